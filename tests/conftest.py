@@ -50,7 +50,7 @@ def _wrap_or_close(*args, _wrap=ssl.SSLContext.wrap_socket, **options):
 ssl.SSLContext.wrap_socket = _wrap_or_close
 
 
-class LabsBesideOthers(LoadFileScheduling):
+class LabAwareScheduling(LoadFileScheduling):
     """Limits the workers that run labs to the number of cores; the others take files without labs.
 
     Labs mostly wait, and no more of them run at once than there are cores (`tests/live/labs.py`).
@@ -78,7 +78,7 @@ def _has_labs(name: str) -> bool:
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config, log):
-    return LabsBesideOthers(config, log) if config.getoption("dist") == "loadfile" else None
+    return LabAwareScheduling(config, log) if config.getoption("dist") == "loadfile" else None
 
 
 def pytest_collection_finish() -> None:
@@ -90,7 +90,7 @@ def pytest_collection_finish() -> None:
 
 
 @pytest.fixture(scope="session")
-def one_boto() -> Iterator[None]:
+def shared_boto_loader() -> Iterator[None]:
     """Let all boto clients share the S3 service description, which takes megabytes to parse."""
     session = pytest.importorskip("botocore.session")
     with pytest.MonkeyPatch.context() as patch:

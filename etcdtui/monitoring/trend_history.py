@@ -10,7 +10,7 @@ from etcdtui.monitoring.state_files import write_json_atomically
 
 DEFAULT_SAMPLE_INTERVAL = 1800.0  # seconds between two samples
 DEFAULT_RETENTION_SECONDS = 7 * 86400.0
-Points = tuple[tuple[float, int], ...]  # (epoch seconds, value), oldest first
+Samples = tuple[tuple[float, int], ...]  # (epoch seconds, value), oldest first
 
 
 class TrendHistory:
@@ -24,9 +24,9 @@ class TrendHistory:
     ) -> None:
         self._path, self._interval, self._retention = path, interval, retention
         self._lock = threading.Lock()
-        self._cache: dict[str, Points] | None = None
+        self._cache: dict[str, Samples] | None = None
 
-    def add_sample(self, key: str, timestamp: float, value: int) -> Points:
+    def add_sample(self, key: str, timestamp: float, value: int) -> Samples:
         """Add a sample unless the newest is less than ``interval`` seconds old.
 
         Return all samples for ``key``, oldest first.
@@ -59,12 +59,12 @@ class TrendHistory:
             return samples
 
 
-def _get_newest_time(samples: Points) -> float:
+def _get_newest_time(samples: Samples) -> float:
     timestamp, _ = samples[-1]
     return timestamp
 
 
-def _load_history(path: Path) -> dict[str, Points]:
+def _load_history(path: Path) -> dict[str, Samples]:
     """Load the saved samples. The result is empty if the file is missing or invalid."""
     try:
         data = json.loads(path.read_text(encoding="utf-8"))

@@ -10,25 +10,32 @@ from pathlib import Path
 
 from etcdtui.lab.demo import Lab
 from tests.bench import (
-    api_reach,
-    both_ways,
+    api_transport,
     extract,
+    fallback_overhead,
+    fault_detection,
     graphs,
     growth,
-    noticed,
-    proof,
+    host_overhead,
+    many_backups,
     refresh,
-    shelf,
     space,
-    start,
-    steady,
+    startup,
+    steady_state,
     transfer,
-    watched,
+    verification,
 )
-from tests.bench.report import Result, load
+from tests.bench.report import Result, describe_load
 
-LAB = ("refresh", "start", "watched", "graphs", "keys", "noticed")  # parts that need a running control plane
-PARTS = (*LAB, "api", "ways", "crowd", "transfer", "shelf", "proof", "space", "extract", "growth")
+LAB_PARTS = (
+    "refresh",
+    "start",
+    "watched",
+    "graphs",
+    "keys",
+    "noticed",
+)  # parts that need a running control plane
+PARTS = (*LAB_PARTS, "api", "ways", "crowd", "transfer", "shelf", "proof", "space", "extract", "growth")
 
 
 def main() -> int:
@@ -38,53 +45,53 @@ def main() -> int:
     parser.add_argument("--nodes", type=int, default=9, help="number of members for the part 'crowd'")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the snapshots in DIR for later runs")
     options = parser.parse_args()
-    wanted = options.parts or PARTS
-    if unknown := set(wanted) - set(PARTS):
+    parts = options.parts or PARTS
+    if unknown := set(parts) - set(PARTS):
         parser.error(f"no such part: {', '.join(sorted(unknown))}")
-    print(f"Python {sys.version.split()[0]}, {load()}", flush=True)
+    print(f"Python {sys.version.split()[0]}, {describe_load()}", flush=True)
     results = []
-    for result in _measure(wanted, options):
+    for result in _run_benchmarks(parts, options):
         results.append(result)
-        print("\n".join(result.lines()), flush=True)
-    print(f"\n{sum(r.met is True for r in results)} of {len(results)} goals met; {load()}")
+        print("\n".join(result.format_lines()), flush=True)
+    print(f"\n{sum(r.met is True for r in results)} of {len(results)} goals met; {describe_load()}")
     return 0
 
 
-def _measure(wanted: Sequence[str], options: argparse.Namespace) -> Iterator[Result]:
+def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterator[Result]:
     with tempfile.TemporaryDirectory(prefix="etcdtui-bench-") as name:
-        folder, quick = Path(name), options.quick
-        if set(wanted) & set(LAB):
+        directory, quick = Path(name), options.quick
+        if set(parts) & set(LAB_PARTS):
             with Lab() as lab:
-                if "refresh" in wanted:
-                    yield from refresh.measure(lab, quick)
-                if "start" in wanted:
-                    yield from start.measure(lab, folder, quick)
-                if "watched" in wanted:
-                    yield from watched.measure(lab, folder, quick)
-                if "graphs" in wanted:
-                    yield from graphs.measure(lab, folder, quick)
-                if "keys" in wanted:
-                    yield from steady.measure_keys(lab, folder, quick)
-                if "noticed" in wanted:
-                    yield from noticed.measure(lab, folder, quick)
-        if "api" in wanted:
-            yield from api_reach.measure(folder, quick)
-        if "ways" in wanted:
-            yield from both_ways.measure(folder, quick)
-        if "crowd" in wanted:
-            yield from steady.measure_crowd(folder, options.nodes, quick)
-        if "transfer" in wanted:
-            yield from transfer.measure(folder, quick)
-        if "shelf" in wanted:
-            yield from shelf.measure(folder, quick)
-        if "proof" in wanted:
-            yield from proof.measure(options.keep or folder / "snapshots", quick)
-        if "space" in wanted:
-            yield from space.measure(options.keep or folder / "snapshots", quick)
-        if "extract" in wanted:
-            yield from extract.measure(options.keep or folder / "snapshots", quick)
-        if "growth" in wanted:
-            yield from growth.measure(folder, quick)
+                if "refresh" in parts:
+                    yield from refresh.run_benchmark(lab, quick)
+                if "start" in parts:
+                    yield from startup.run_benchmark(lab, directory, quick)
+                if "watched" in parts:
+                    yield from host_overhead.run_benchmark(lab, directory, quick)
+                if "graphs" in parts:
+                    yield from graphs.run_benchmark(lab, directory, quick)
+                if "keys" in parts:
+                    yield from steady_state.measure_keys(lab, directory, quick)
+                if "noticed" in parts:
+                    yield from fault_detection.run_benchmark(lab, directory, quick)
+        if "api" in parts:
+            yield from api_transport.run_benchmark(directory, quick)
+        if "ways" in parts:
+            yield from fallback_overhead.run_benchmark(directory, quick)
+        if "crowd" in parts:
+            yield from steady_state.measure_large_cluster(directory, options.nodes, quick)
+        if "transfer" in parts:
+            yield from transfer.run_benchmark(directory, quick)
+        if "shelf" in parts:
+            yield from many_backups.run_benchmark(directory, quick)
+        if "proof" in parts:
+            yield from verification.run_benchmark(options.keep or directory / "snapshots", quick)
+        if "space" in parts:
+            yield from space.run_benchmark(options.keep or directory / "snapshots", quick)
+        if "extract" in parts:
+            yield from extract.run_benchmark(options.keep or directory / "snapshots", quick)
+        if "growth" in parts:
+            yield from growth.run_benchmark(directory, quick)
 
 
 if __name__ == "__main__":

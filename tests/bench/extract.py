@@ -12,11 +12,11 @@ from pathlib import Path
 
 from etcdtui.etcd.snapshot.verify import DIGEST_BYTES
 from etcdtui.openshift.objects.encode import encode_value
-from tests.bench import made_snapshot
-from tests.bench.report import Result, load
-from tests.bench.space import MEMORY, run_program
+from tests.bench import synthetic_snapshot
+from tests.bench.report import Result, describe_load
+from tests.bench.space import MAX_MEGABYTES, run_program
 
-KEYS, NAMESPACES = 131_072, 1024
+KEY_COUNT, NAMESPACE_COUNT = 131_072, 1024
 
 
 def _list_values() -> Iterator[tuple[str, bytes]]:
@@ -27,23 +27,23 @@ def _list_values() -> Iterator[tuple[str, bytes]]:
         "configmaps": {"apiVersion": "v1", "kind": "ConfigMap", "data": {"text": "a line of text\n" * 700}},
     }
     values = [(kind, encode_value({**body, "metadata": {"name": "web"}})) for kind, body in bodies.items()]
-    for number in range(KEYS):
-        kind, value = values[number // NAMESPACES % 2]
-        yield f"/kubernetes.io/{kind}/team-{number % NAMESPACES}/web-{number}", value
+    for number in range(KEY_COUNT):
+        kind, value = values[number // NAMESPACE_COUNT % 2]
+        yield f"/kubernetes.io/{kind}/team-{number % NAMESPACE_COUNT}/web-{number}", value
 
 
-def _make(path: Path) -> None:
-    made_snapshot.write_values(path, dict(_list_values()))
+def _write_snapshot(path: Path) -> None:
+    synthetic_snapshot.write_values(path, dict(_list_values()))
     with path.open("r+b") as file:
         file.truncate(path.stat().st_size - DIGEST_BYTES)
         file.write(hashlib.file_digest(file, "sha256").digest())
 
 
-def measure(folder: Path, quick: bool) -> Iterator[Result]:
+def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
     """Measure the extraction. The snapshot is kept in ``directory`` for later runs."""
-    folder.mkdir(parents=True, exist_ok=True)
-    if not (path := folder / "objects.db").exists():
-        _make(path)
+    directory.mkdir(parents=True, exist_ok=True)
+    if not (path := directory / "objects.db").exists():
+        _write_snapshot(path)
     rounds = [
         (
             *run_program("extract", str(path), "-n", "team-7"),
@@ -51,9 +51,17 @@ def measure(folder: Path, quick: bool) -> Iterator[Result]:
         )
         for _ in range(1 if quick else 3)
     ]
-    ours, peaks, theirs = zip(*rounds, strict=True)
-    spent, beside = statistics.median(ours), statistics.median(theirs)
-    title = f"extract of {KEYS // NAMESPACES} objects from {path.stat().st_size >> 20} MiB"
-    raw = [f"extract {spent:.2f} s, verify --contents {beside:.2f} s", load()]
-    yield Result(title, f"{spent / beside:.2f} × verify", "≤ 1", spent <= beside, raw)
-    yield Result(f"memory of {title}", f"{max(peaks):.0f} MB", f"< {MEMORY:.0f} MB", max(peaks) < MEMORY)
+    extract_times, peaks, verify_times = zip(*rounds, strict=True)
+    extract_seconds, verify_seconds = statistics.median(extract_times), statistics.median(verify_times)
+    title = f"extract of {KEY_COUNT // NAMESPACE_COUNT} objects from {path.stat().st_size >> 20} MiB"
+    raw = [f"extract {extract_seconds:.2f} s, verify --contents {verify_seconds:.2f} s", describe_load()]
+    yield Result(
+        title,
+        f"{extract_seconds / verify_seconds:.2f} × verify",
+        "≤ 1",
+        extract_seconds <= verify_seconds,
+        raw,
+    )
+    yield Result(
+        f"memory of {title}", f"{max(peaks):.0f} MB", f"< {MAX_MEGABYTES:.0f} MB", max(peaks) < MAX_MEGABYTES
+    )

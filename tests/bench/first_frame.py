@@ -14,9 +14,9 @@ from etcdtui.cli import main as cli
 from etcdtui.monitoring import cluster
 
 
-def main(config: str, told: Path) -> None:
+def main(config: str, output_file: Path) -> None:
     def start(self: cluster.Cluster, on_change: Callable[[], None]) -> None:
-        told.write_text("\n".join(sorted(sys.modules)))
+        output_file.write_text("\n".join(sorted(sys.modules)))
         os._exit(0)
 
     cluster.Cluster.start = start  # type: ignore[method-assign,assignment]

@@ -18,12 +18,12 @@ class Result:
     met: bool | None
     raw: Sequence[str] = field(default=())
 
-    def lines(self) -> list[str]:
+    def format_lines(self) -> list[str]:
         sign = {True: "✓", False: "✗", None: "?"}[self.met]
         return [f"{sign} {self.name}: {self.measured}   (goal: {self.goal})", *(f"    {r}" for r in self.raw)]
 
 
-def milliseconds(name: str, seconds: Sequence[float]) -> str:
+def format_milliseconds(name: str, seconds: Sequence[float]) -> str:
     """Median, 95th percentile, extremes and count of times in seconds."""
     ranked = sorted(seconds)
     high = ranked[min(len(ranked) - 1, int(0.95 * len(ranked)))]
@@ -42,6 +42,6 @@ def p95(seconds: Sequence[float]) -> float:
     return ranked[min(len(ranked) - 1, int(0.95 * len(ranked)))]
 
 
-def load() -> str:
+def describe_load() -> str:
     """Load of the machine, including the measurement."""
     return f"load {os.getloadavg()[0]:.2f} on {os.cpu_count()} cores"

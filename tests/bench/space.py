@@ -8,36 +8,47 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.bench.proof import CASES, make
-from tests.bench.report import Result, load
-from tests.data.record import found_binaries
+from tests.bench.report import Result, describe_load
+from tests.bench.verification import CASES, ensure_snapshot
+from tests.data.record import find_etcd_binaries
 
-GOAL, MEMORY = 1.5, 300.0
+MAX_SLOWDOWN, MAX_MEGABYTES = 1.5, 300.0
 
 
-def run_program(*words: str) -> tuple[float, float]:
+def run_program(*args: str) -> tuple[float, float]:
     """Seconds of processor time, and peak memory in MB."""
     silent = [(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)]
-    argv = [sys.executable, "-m", "etcdtui", *words]
+    argv = [sys.executable, "-m", "etcdtui", *args]
     _, status, usage = os.wait4(os.posix_spawn(sys.executable, argv, os.environ, file_actions=silent), 0)
     if status:
-        raise RuntimeError(f"etcdtui {' '.join(words)} ended with {os.waitstatus_to_exitcode(status)}")
+        raise RuntimeError(f"etcdtui {' '.join(args)} ended with {os.waitstatus_to_exitcode(status)}")
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
 
 
-def measure(folder: Path, quick: bool) -> Iterator[Result]:
+def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
     """Measure both snapshots, which are kept in ``directory`` for later runs."""
-    binaries = list(found_binaries().values())[-1]
-    folder.mkdir(parents=True, exist_ok=True)
+    binaries = list(find_etcd_binaries().values())[-1]
+    directory.mkdir(parents=True, exist_ok=True)
     for name in CASES:
-        path = make(folder, name, binaries)
+        path = ensure_snapshot(directory, name, binaries)
         rounds = [
             (*run_program("space", str(path)), run_program("verify", "--contents", str(path))[0])
             for _ in range(1 if quick else 3)
         ]
-        ours, peaks, theirs = zip(*rounds, strict=True)
-        spent, beside = statistics.median(ours), statistics.median(theirs)
+        space_times, peaks, verify_times = zip(*rounds, strict=True)
+        space_seconds, verify_seconds = statistics.median(space_times), statistics.median(verify_times)
         title = f"space of {path.name}, {path.stat().st_size >> 20} MiB"
-        raw = [f"space {spent:.2f} s, verify --contents {beside:.2f} s", load()]
-        yield Result(title, f"{spent / beside:.2f} × verify", f"≤ {GOAL}", spent <= beside * GOAL, raw)
-        yield Result(f"memory of {title}", f"{max(peaks):.0f} MB", f"< {MEMORY:.0f} MB", max(peaks) < MEMORY)
+        raw = [f"space {space_seconds:.2f} s, verify --contents {verify_seconds:.2f} s", describe_load()]
+        yield Result(
+            title,
+            f"{space_seconds / verify_seconds:.2f} × verify",
+            f"≤ {MAX_SLOWDOWN}",
+            space_seconds <= verify_seconds * MAX_SLOWDOWN,
+            raw,
+        )
+        yield Result(
+            f"memory of {title}",
+            f"{max(peaks):.0f} MB",
+            f"< {MAX_MEGABYTES:.0f} MB",
+            max(peaks) < MAX_MEGABYTES,
+        )

@@ -22,20 +22,20 @@ _ESCAPES = re.compile(
 )
 
 
-class Program:
+class TerminalProgram:
     """A program that starts immediately. ``started_at`` is the monotonic time just before its start."""
 
-    def __init__(self, words: Sequence[str], env: Mapping[str, str], *, columns: int, lines: int) -> None:
-        self._master, slave = pty.openpty()
-        fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", lines, columns, 0, 0))
+    def __init__(self, argv: Sequence[str], env: Mapping[str, str], *, columns: int, lines: int) -> None:
+        self._pty, child_end = pty.openpty()
+        fcntl.ioctl(child_end, termios.TIOCSWINSZ, struct.pack("HHHH", lines, columns, 0, 0))
         self._blocks: list[tuple[float, bytes]] = []
         self._changed = threading.Condition()
-        self._over = False
-        self.began = time.monotonic()
+        self._is_closed = False
+        self.started_at = time.monotonic()
         self.process = subprocess.Popen(
-            words, stdin=slave, stdout=slave, stderr=slave, env=dict(env), start_new_session=True
+            argv, stdin=child_end, stdout=child_end, stderr=child_end, env=dict(env), start_new_session=True
         )
-        os.close(slave)
+        os.close(child_end)
         threading.Thread(target=self._read, daemon=True).start()
 
     def __enter__(self) -> Self:
@@ -51,7 +51,7 @@ class Program:
         return self.process.pid
 
     @property
-    def written(self) -> int:
+    def bytes_written(self) -> int:
         """Number of bytes written so far."""
         with self._changed:
             return sum(len(data) for _, data in self._blocks)
@@ -60,41 +60,41 @@ class Program:
         """Press keys and return the monotonic time just before. Does nothing if the program has exited."""
         now = time.monotonic()
         with contextlib.suppress(OSError):
-            os.write(self._master, keys.encode())
+            os.write(self._pty, keys.encode())
         return now
 
-    def place(self) -> int:
+    def get_position(self) -> int:
         """Return the current position in the output, for ``wait_for_text``."""
         with self._changed:
             return len(self._blocks)
 
-    def when(self, *marks: str | re.Pattern[str], timeout: float, since: int = 0) -> float | None:
+    def wait_for_text(self, *marks: str | re.Pattern[str], timeout: float, since: int = 0) -> float | None:
         """Return the monotonic time at which the last of these texts appeared, or None after the timeout."""
         deadline = time.monotonic() + timeout
-        wanted = [re.compile(re.escape(mark)) if isinstance(mark, str) else mark for mark in marks]
-        seen = since
+        patterns = [re.compile(re.escape(mark)) if isinstance(mark, str) else mark for mark in marks]
+        position = since
         with self._changed:
             while True:
-                while seen < len(self._blocks):
-                    seen += 1
-                    text = self._plain(since, seen)
-                    if all(mark.search(text) for mark in wanted):
-                        return self._blocks[seen - 1][0]
-                left = deadline - time.monotonic()
-                if left <= 0 or self._over:
+                while position < len(self._blocks):
+                    position += 1
+                    text = self._strip_escapes(since, position)
+                    if all(mark.search(text) for mark in patterns):
+                        return self._blocks[position - 1][0]
+                remaining = deadline - time.monotonic()
+                if remaining <= 0 or self._is_closed:
                     return None
-                self._changed.wait(left)
+                self._changed.wait(remaining)
 
     def text(self) -> str:
         """Complete output without escape sequences."""
         with self._changed:
-            return self._plain(0, len(self._blocks))
+            return self._strip_escapes(0, len(self._blocks))
 
-    def last_words(self) -> str:
+    def get_output_tail(self) -> str:
         """End of the output in one line."""
         return " ".join(self.text().split())[-200:]
 
-    def ended(self, timeout: float) -> float | None:
+    def wait_for_exit(self, timeout: float) -> float | None:
         """Return the monotonic time of the exit, or None after the timeout."""
         with contextlib.suppress(subprocess.TimeoutExpired):
             self.process.wait(timeout)
@@ -110,22 +110,22 @@ class Program:
             self.process.kill()
             self.process.wait()
 
-    def _plain(self, since: int, until: int) -> str:
-        said = b"".join(data for _, data in self._blocks[since:until])
-        return _ESCAPES.sub(b"", said).decode("utf-8", "replace")
+    def _strip_escapes(self, since: int, until: int) -> str:
+        output = b"".join(data for _, data in self._blocks[since:until])
+        return _ESCAPES.sub(b"", output).decode("utf-8", "replace")
 
     def _read(self) -> None:
         while True:
             try:
-                data = os.read(self._master, 65536)
+                data = os.read(self._pty, 65536)
             except OSError:  # the other end is closed
                 data = b""
             with self._changed:
                 if data:
                     self._blocks.append((time.monotonic(), data))
                 else:
-                    self._over = True
+                    self._is_closed = True
                 self._changed.notify_all()
             if not data:
-                os.close(self._master)
+                os.close(self._pty)
                 return

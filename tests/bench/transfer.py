@@ -21,17 +21,17 @@ from pathlib import Path
 from time import perf_counter
 from typing import TypeVar
 
-from tests.bench.report import Result, load
-from tests.live.reach_sshd import SSHD, Sshd, me, stopping
+from tests.bench.report import Result, describe_load
+from tests.live.ssh_servers import SSHD, Sshd, get_user_name, stop_on_exit
 
-SIZE = (1 << 30) + (5 << 20)  # bytes before the digest; paramiko would renew its keys twice
-SCP, SFTP, MEMORY = 0.85, 2.5, 150.0  # multiples of the others' rates; MB
+SNAPSHOT_BYTES = (1 << 30) + (5 << 20)  # bytes before the digest; paramiko would renew its keys twice
+MIN_SCP_RATIO, MIN_SFTP_RATIO, MAX_MEGABYTES = 0.85, 2.5, 150.0  # multiples of the others' rates; MB
 T = TypeVar("T")
-STUCK = 90.0  # seconds; paramiko's get can hang if a key renewal coincides with the end
-GOAL = f"≥ {SCP} × scp, ≥ {SFTP} × sftp.get"
+SCRIPT_TIMEOUT = 90.0  # seconds; paramiko's get can hang if a key renewal coincides with the end
+GOAL = f"≥ {MIN_SCP_RATIO} × scp, ≥ {MIN_SFTP_RATIO} × sftp.get"
 
 # Process that only downloads; prints seconds, peak memory in MB, and a profile.
-_FETCH = """
+_FETCH_SCRIPT = """
 import cProfile, contextlib, io, pstats, resource, sys, time
 from pathlib import Path
 from etcdtui.config.clusters import ConfiguredHost, SshOptions
@@ -55,7 +55,7 @@ if profile:
     print(text.getvalue().partition("percall filename")[2].partition("\\n")[2])
 """
 
-_GET = """
+_SFTP_GET_SCRIPT = """
 import sys, time
 import paramiko
 port, user, identity, source, target = sys.argv[1:]
@@ -69,100 +69,108 @@ transport.close()
 
 
 @dataclass(slots=True)
-class _Ways:
+class _Downloaders:
     """The download methods. Each copies ``source`` from the server to a file in ``target_directory``."""
 
     server: Sshd
     source: Path
-    there: Path
+    target_directory: Path
     peaks: list[float] = field(default_factory=list)
     profile: str = ""
 
-    def unsealed(self) -> float:
+    def time_fetch_without_digest(self) -> float:
         """A file without its own digest, which the host has to hash at the same time."""
         return self._fetch(self.source.with_suffix(".gz"))
 
-    def scp(self) -> float:
+    def time_scp(self) -> float:
         return self._scp(synced=False)
 
-    def scp_synced(self) -> float:
+    def time_scp_with_sync(self) -> float:
         return self._scp(synced=True)
 
     def _scp(self, *, synced: bool) -> float:
         known = ("-o", f"UserKnownHostsFile={self.server.known}", "-o", "IdentitiesOnly=yes")
         login = ("-F", "none", "-i", str(self.server.user_key), "-P", str(self.server.port))
-        target = self._target()
-        begin = perf_counter()
-        words = ("scp", "-q", *login, *known, f"{me()}@127.0.0.1:{self.source}", str(target))
-        subprocess.run(words, check=True, stdin=subprocess.DEVNULL)
+        target = self._prepare_target()
+        start = perf_counter()
+        args = ("scp", "-q", *login, *known, f"{get_user_name()}@127.0.0.1:{self.source}", str(target))
+        subprocess.run(args, check=True, stdin=subprocess.DEVNULL)
         if synced:
             with target.open("rb") as file:
                 os.fsync(file.fileno())
-        return perf_counter() - begin
+        return perf_counter() - start
 
-    def get(self) -> float:
-        words = (str(self.server.port), me(), str(self.server.user_key))
+    def time_sftp_get(self) -> float:
+        args = (str(self.server.port), get_user_name(), str(self.server.user_key))
         try:
-            done = python(_GET, *words, str(self.source), str(self._target()))
+            result = run_python(_SFTP_GET_SCRIPT, *args, str(self.source), str(self._prepare_target()))
         except subprocess.TimeoutExpired:
             return float("inf")
-        return float(done)
+        return float(result)
 
-    def fetch(self) -> float:
+    def time_fetch(self) -> float:
         return self._fetch(self.source)
 
     def _fetch(self, source: Path, profile: str = "") -> float:
-        words = (str(self.server.port), me(), str(self.server.user_key), str(self.server.known))
-        target = self._target().with_name(source.name)
-        said = python(_FETCH, *words, str(source), str(target), str(source.stat().st_size), profile)
-        first, _, self.profile = said.partition("\n")
-        spent, peak = map(float, first.split())
+        args = (str(self.server.port), get_user_name(), str(self.server.user_key), str(self.server.known))
+        target = self._prepare_target().with_name(source.name)
+        output = run_python(
+            _FETCH_SCRIPT, *args, str(source), str(target), str(source.stat().st_size), profile
+        )
+        first, _, self.profile = output.partition("\n")
+        seconds, peak = map(float, first.split())
         self.peaks.append(peak)
-        return spent
+        return seconds
 
-    def profiled(self) -> list[str]:
+    def profile_fetch(self) -> list[str]:
         self._fetch(self.source, profile="yes")
         return [line for line in self.profile.splitlines() if line.strip()]
 
-    def _target(self) -> Path:
-        shutil.rmtree(self.there, ignore_errors=True)
-        self.there.mkdir(mode=0o700)
-        return self.there / "snapshot.db"
+    def _prepare_target(self) -> Path:
+        shutil.rmtree(self.target_directory, ignore_errors=True)
+        self.target_directory.mkdir(mode=0o700)
+        return self.target_directory / "snapshot.db"
 
 
-def measure(folder: Path, quick: bool) -> Iterator[Result]:
+def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
     """Goals 8 and 9. Files are in memory if possible, so that no disk is measured."""
     if not SSHD or not shutil.which("scp"):
         yield Result("8 download of a backup", "not measured: no sshd or no scp here", GOAL, None)
         return
     memory = Path("/dev/shm")
-    place = memory if memory.is_dir() and shutil.disk_usage(memory).free > 3 * SIZE else folder
+    parent = memory if memory.is_dir() and shutil.disk_usage(memory).free > 3 * SNAPSHOT_BYTES else directory
     with (
-        stopping(Sshd(folder / "sshd", "Subsystem sftp internal-sftp")) as server,
-        tempfile.TemporaryDirectory(prefix="etcdtui-bench-", dir=place) as name,
+        stop_on_exit(Sshd(directory / "sshd", "Subsystem sftp internal-sftp")) as server,
+        tempfile.TemporaryDirectory(prefix="etcdtui-bench-", dir=parent) as name,
     ):
         source = Path(name) / "source.db"
-        snapshot(source, SIZE >> 3 if quick else SIZE)
+        write_random_snapshot(source, SNAPSHOT_BYTES >> 3 if quick else SNAPSHOT_BYTES)
         source.with_suffix(".gz").hardlink_to(source)
-        yield from _compare(_Ways(server, source, Path(name) / "here"), 2 if quick else 5)
-        yield from _on_disk(_Ways(server, source, folder / "here"), 1 if quick else 3)
+        yield from _compare_in_memory(_Downloaders(server, source, Path(name) / "here"), 2 if quick else 5)
+        yield from _compare_on_disk(_Downloaders(server, source, directory / "here"), 1 if quick else 3)
 
 
-def _compare(ways: _Ways, rounds: int) -> Iterator[Result]:
-    size = ways.source.stat().st_size
-    scp, ours, get, unsealed = turns(rounds, ways.scp, ways.fetch, ways.get, ways.unsealed)
-    to_scp, to_get = _ratio(scp, ours), _ratio(get, ours)
-    met = to_scp >= SCP and to_get >= SFTP
+def _compare_in_memory(downloaders: _Downloaders, rounds: int) -> Iterator[Result]:
+    size = downloaders.source.stat().st_size
+    scp, ours, get, unsealed = run_alternately(
+        rounds,
+        downloaders.time_scp,
+        downloaders.time_fetch,
+        downloaders.time_sftp_get,
+        downloaders.time_fetch_without_digest,
+    )
+    to_scp, to_get = _median_ratio(scp, ours), _median_ratio(get, ours)
+    met = to_scp >= MIN_SCP_RATIO and to_get >= MIN_SFTP_RATIO
     raw = [
-        rates("fetch", size, ours),
-        rates("fetch of a file that the host must hash too", size, unsealed),
-        rates("scp", size, scp),
-        rates("sftp.get", size, get) + f"; stuck: {get.count(float('inf'))}",
+        format_rates("fetch", size, ours),
+        format_rates("fetch of a file that the host must hash too", size, unsealed),
+        format_rates("scp", size, scp),
+        format_rates("sftp.get", size, get) + f"; stuck: {get.count(float('inf'))}",
         f"at their best: {min(scp) / min(ours):.2f} × scp, {min(get) / min(ours):.2f} × sftp.get",
-        f"where the host must hash too: {_ratio(scp, unsealed):.2f} × scp; " + load(),
+        f"where the host must hash too: {_median_ratio(scp, unsealed):.2f} × scp; " + describe_load(),
     ]
     if not met:
-        raw += ["profile of the downloading thread:", *ways.profiled()]
+        raw += ["profile of the downloading thread:", *downloaders.profile_fetch()]
     yield Result(
         f"8 download of a backup of {size >> 20} MiB",
         f"{to_scp:.2f} × scp, {to_get:.2f} × sftp.get",
@@ -170,73 +178,79 @@ def _compare(ways: _Ways, rounds: int) -> Iterator[Result]:
         met,
         raw,
     )
-    small = ways.source.with_name("small.db")
-    snapshot(small, size >> 4)
-    peak = max(ways.peaks)
-    less = _Ways(ways.server, small, ways.there)
-    less.fetch()
+    small = downloaders.source.with_name("small.db")
+    write_random_snapshot(small, size >> 4)
+    peak = max(downloaders.peaks)
+    small_downloaders = _Downloaders(downloaders.server, small, downloaders.target_directory)
+    small_downloaders.time_fetch()
     yield Result(
         "9 memory of the download",
         f"{peak:.0f} MB",
-        f"≤ {MEMORY:.0f} MB, whatever the size",
-        peak <= MEMORY,
-        [f"a sixteenth of the size: {less.peaks[0]:.0f} MB"],
+        f"≤ {MAX_MEGABYTES:.0f} MB, whatever the size",
+        peak <= MAX_MEGABYTES,
+        [f"a sixteenth of the size: {small_downloaders.peaks[0]:.0f} MB"],
     )
 
 
-def _on_disk(ways: _Ways, rounds: int) -> Iterator[Result]:
+def _compare_on_disk(downloaders: _Downloaders, rounds: int) -> Iterator[Result]:
     """Compare downloads to a directory on disk, where syncing takes time. For information only."""
-    size = ways.source.stat().st_size
-    scp, synced, ours = turns(rounds, ways.scp, ways.scp_synced, ways.fetch)
-    ratio = _ratio(synced, ours)
+    size = downloaders.source.stat().st_size
+    scp, synced, ours = run_alternately(
+        rounds, downloaders.time_scp, downloaders.time_scp_with_sync, downloaders.time_fetch
+    )
+    ratio = _median_ratio(synced, ours)
     yield Result(
         "8 the same download to disk",
         f"{ratio:.2f} × scp and a sync of its file",
-        f"≥ {SCP}",
-        ratio >= SCP,
+        f"≥ {MIN_SCP_RATIO}",
+        ratio >= MIN_SCP_RATIO,
         [
-            rates("fetch", size, ours),
-            rates("scp and sync", size, synced),
-            rates("scp alone", size, scp),
-            load(),
+            format_rates("fetch", size, ours),
+            format_rates("scp and sync", size, synced),
+            format_rates("scp alone", size, scp),
+            describe_load(),
         ],
     )
 
 
-def turns(rounds: int, *ways: Callable[[], T]) -> Sequence[list[T]]:
+def run_alternately(rounds: int, *methods: Callable[[], T]) -> Sequence[list[T]]:
     """Times of each method in seconds; the methods alternate."""
-    times: Sequence[list[T]] = [[] for _ in ways]
+    times: Sequence[list[T]] = [[] for _ in methods]
     for _ in range(rounds):
-        for way, found in zip(ways, times, strict=True):
-            found.append(way())
+        for method, results in zip(methods, times, strict=True):
+            results.append(method())
     return times
 
 
-def _ratio(theirs: Sequence[float], ours: Sequence[float]) -> float:
+def _median_ratio(theirs: Sequence[float], ours: Sequence[float]) -> float:
     """Median ratio of both times in each round, which had the same conditions."""
     return statistics.median(them / us for them, us in zip(theirs, ours, strict=True))
 
 
-def rates(name: str, size: int, seconds: Sequence[float]) -> str:
+def format_rates(name: str, size: int, seconds: Sequence[float]) -> str:
     """Median and all rates for ``size`` bytes."""
-    shown = " ".join(f"{size / each / (1 << 20):.0f}" for each in seconds)
-    return f"{name}: median {size / statistics.median(seconds) / (1 << 20):.0f} MiB/s of {shown}"
+    all_rates = " ".join(f"{size / duration / (1 << 20):.0f}" for duration in seconds)
+    return f"{name}: median {size / statistics.median(seconds) / (1 << 20):.0f} MiB/s of {all_rates}"
 
 
-def snapshot(path: Path, size: int) -> None:
+def write_random_snapshot(path: Path, size: int) -> None:
     """Random bytes, like encrypted secrets, followed by their digest as in a snapshot."""
     digest, block = hashlib.sha256(), os.urandom(1 << 20)
     with path.open("wb") as file:
-        for at in range(0, size, len(block)):
-            piece = at.to_bytes(8, "little") + block[8 : min(len(block), size - at)]
+        for offset in range(0, size, len(block)):
+            piece = offset.to_bytes(8, "little") + block[8 : min(len(block), size - offset)]
             file.write(piece)
             digest.update(piece)
         file.write(digest.digest())
 
 
-def python(code: str, *words: str) -> str:
+def run_python(code: str, *args: str) -> str:
     """Output of a process that runs ``code``. Raises TimeoutExpired after STUCK seconds."""
-    done = subprocess.run(
-        [sys.executable, "-c", code, *words], check=True, stdout=subprocess.PIPE, text=True, timeout=STUCK
+    result = subprocess.run(
+        [sys.executable, "-c", code, *args],
+        check=True,
+        stdout=subprocess.PIPE,
+        text=True,
+        timeout=SCRIPT_TIMEOUT,
     )
-    return done.stdout
+    return result.stdout

@@ -12,7 +12,7 @@ from typing import Any
 
 from etcdtui.openshift import debug_pod
 from tests.live.labs import Lab
-from tests.waiting import GIVE_UP, until
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 ETCD = "/apis/operator.openshift.io/v1/etcds/cluster"
 NODES = "/api/v1/nodes"
@@ -25,15 +25,15 @@ _ETCDCTL = "sudo crictl exec $(sudo crictl ps -q --state Running --name '^etcd$'
 OVERRIDE = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
 
 
-def debug_pods(lab: Lab) -> list[str]:
+def list_debug_pod_namespaces(lab: Lab) -> list[str]:
     """The namespaces in which etcdtui has debug pods now."""
     client = LabClient(lab)
-    found = [
+    pods = [
         item for name in debug_pod.NAMESPACES for item in client.get(debug_pod.build_pods_path(name))["items"]
     ]
     return [
         item["metadata"]["namespace"]
-        for item in found
+        for item in pods
         if item["metadata"].get("labels", {}).get(debug_pod.MANAGED_BY_LABEL) == debug_pod.MANAGER
     ]
 
@@ -43,19 +43,19 @@ class LabClient:
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
-        known = json.loads((lab.directory / "kubeconfig").read_text())
-        self._url = known["clusters"][0]["cluster"]["server"]
-        self._token = known["users"][0]["user"]["token"]
+        kubeconfig = json.loads((lab.directory / "kubeconfig").read_text())
+        self._url = kubeconfig["clusters"][0]["cluster"]["server"]
+        self._token = kubeconfig["users"][0]["user"]["token"]
         self._context = ssl.create_default_context(cafile=str(lab.directory / "api" / "ca.crt"))
 
-    def ask(self, method: str, path: str, body: Any = None, kind: str = JSON) -> tuple[int, Any]:
+    def request(self, method: str, path: str, body: Any = None, kind: str = JSON) -> tuple[int, Any]:
         """Status and body of an API response; 0 if nothing listens."""
         data = None if body is None else json.dumps(body).encode()
         headers = {"Authorization": f"Bearer {self._token}", "Content-Type": kind}
         request = urllib.request.Request(self._url + path, method=method, data=data, headers=headers)
         try:
-            with urllib.request.urlopen(request, timeout=15, context=self._context) as answer:
-                return answer.status, json.loads(answer.read())
+            with urllib.request.urlopen(request, timeout=15, context=self._context) as response:
+                return response.status, json.loads(response.read())
         except urllib.error.HTTPError as exc:
             with exc:
                 return exc.code, json.loads(exc.read())
@@ -64,100 +64,100 @@ class LabClient:
 
     def get(self, path: str) -> Any:
         """An existing object, with retries while the quorum is lost."""
-        return until(lambda: (got := self.ask("GET", path))[0] == 200 and got[1])
+        return poll_until(lambda: (response := self.request("GET", path))[0] == 200 and response[1])
 
     def patch(self, path: str, spec: dict[str, Any]) -> Any:
         """Apply a merge patch to a specification."""
-        status, answer = self.ask("PATCH", path, {"spec": spec}, MERGE)
+        status, answer = self.request("PATCH", path, {"spec": spec}, MERGE)
         assert status == 200, answer
         return answer
 
-    def guard(self, on: bool) -> None:
+    def set_quorum_guard(self, on: bool) -> None:
         """Enable or disable the operator's quorum guard."""
         self.patch(ETCD, {"unsupportedConfigOverrides": None if on else {OVERRIDE: True}})
 
-    def condition(self, kind: str, path: str = ETCD) -> dict[str, str]:
+    def get_condition(self, kind: str, path: str = ETCD) -> dict[str, str]:
         """One condition of an operator's resource."""
-        found = [c for c in self.get(path)["status"]["conditions"] if c["type"] == kind]
-        return dict(found[0]) if found else {"status": "", "reason": "", "message": ""}
+        matches = [c for c in self.get(path)["status"]["conditions"] if c["type"] == kind]
+        return dict(matches[0]) if matches else {"status": "", "reason": "", "message": ""}
 
-    def available(self) -> str:
+    def get_availability_message(self) -> str:
         """The operator's message about the members."""
-        return self.condition("EtcdMembersAvailable")["message"]
+        return self.get_condition("EtcdMembersAvailable")["message"]
 
-    def settled(self, revision: int) -> bool:
+    def is_rolled_out(self, revision: int) -> bool:
         """Whether three nodes run this revision or a later one, which was made for their three members."""
-        latest = self.revision()
+        latest = self.get_revision()
         voters = self.get(f"/api/v1/namespaces/openshift-etcd/configmaps/etcd-endpoints-{latest}")["data"]
-        if latest < revision or set(voters) != {member["id"] for member in self.state()["members"]}:
+        if latest < revision or set(voters) != {member["id"] for member in self.read_status()["members"]}:
             return False
-        installer = self.condition("NodeInstallerProgressing")
-        done = (installer["reason"], installer["message"])
-        wanted = ("AllNodesAtLatestRevision", f"3 nodes are at revision {latest}")
-        return done == wanted and self.available() == "3 members are available"
+        installer = self.get_condition("NodeInstallerProgressing")
+        actual = (installer["reason"], installer["message"])
+        expected = ("AllNodesAtLatestRevision", f"3 nodes are at revision {latest}")
+        return actual == expected and self.get_availability_message() == "3 members are available"
 
-    def nodes(self) -> list[str]:
+    def list_nodes(self) -> list[str]:
         """Names of all nodes."""
         return sorted(node["metadata"]["name"] for node in self.get(NODES)["items"])
 
-    def revision(self) -> int:
+    def get_revision(self) -> int:
         """Latest revision of the etcd pods."""
         return int(self.get(ETCD)["status"]["latestAvailableRevision"])
 
-    def etcd(self, node: str) -> dict[str, Any]:
+    def get_etcd_container(self, node: str) -> dict[str, Any]:
         """Status of a node's etcd container in its pod."""
         statuses = self.get(f"{PODS}/etcd-{node}")["status"]["containerStatuses"]
         return next(status for status in statuses if status["name"] == "etcd")
 
-    def ready(self, node: str) -> str:
+    def get_ready_status(self, node: str) -> str:
         """Ready condition of a node."""
         return str(self.get(f"{NODES}/{node}")["status"]["conditions"][0]["status"])
 
     def approve(self, signer: str, node: str) -> None:
         """Wait for a node's CSR and approve it."""
 
-        def pending() -> Any:
+        def find_pending_csr() -> Any:
             for csr in self.get(CSRS)["items"]:
                 if csr["spec"]["signerName"].endswith(signer) and not csr["status"].get("conditions"):
                     return csr
             return None
 
-        csr = until(pending)
+        csr = poll_until(find_pending_csr)
         csr["status"]["conditions"] = [{"type": "Approved", "status": "True", "reason": "test"}]
-        status, told = self.ask("PUT", f"{CSRS}/{csr['metadata']['name']}/approval", csr)
-        assert status == 200, told
+        status, body = self.request("PUT", f"{CSRS}/{csr['metadata']['name']}/approval", csr)
+        assert status == 200, body
 
-    def state(self) -> Any:
+    def read_status(self) -> Any:
         """The lab's own status."""
         return json.loads(self.lab.run_action("status"))
 
     def member_id(self, name: str) -> str:
-        return str(next(m["id"] for m in self.state()["members"] if m["name"] == name))
+        return str(next(m["id"] for m in self.read_status()["members"] if m["name"] == name))
 
     def root(self, node: str) -> Path:
         return self.lab.directory / "nodes" / node
 
     def ssh(self, node: str, command: str) -> str:
         """Output of a command on a host, which must succeed."""
-        done = self.tried(node, command)
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
+        result = self.try_ssh(node, command)
+        assert result.returncode == 0, result.stdout + result.stderr
+        return result.stdout
 
-    def tried(self, node: str, command: str) -> subprocess.CompletedProcess[str]:
+    def try_ssh(self, node: str, command: str) -> subprocess.CompletedProcess[str]:
         """Run a command on a host and return its result, even if it fails."""
-        port = self.state()["nodes"][node]["ssh_port"]
-        known = f"UserKnownHostsFile={self.lab.directory}/known_hosts"
-        words = ["ssh", "-F", "none", "-i", f"{self.lab.directory}/operator_ed25519", "-p", str(port)]
-        words += ["-o", "BatchMode=yes", "-o", known, "127.0.0.1", command]
+        port = self.read_status()["nodes"][node]["ssh_port"]
+        known_hosts_option = f"UserKnownHostsFile={self.lab.directory}/known_hosts"
+        args = ["ssh", "-F", "none", "-i", f"{self.lab.directory}/operator_ed25519", "-p", str(port)]
+        args += ["-o", "BatchMode=yes", "-o", known_hosts_option, "127.0.0.1", command]
         return subprocess.run(
-            words, capture_output=True, text=True, timeout=GIVE_UP, stdin=subprocess.DEVNULL, check=False
+            args, capture_output=True, text=True, timeout=WAIT_TIMEOUT, stdin=subprocess.DEVNULL, check=False
         )
 
-    def etcdctl(self, node: str, words: str) -> str:
+    def etcdctl(self, node: str, args: str) -> str:
         """Run etcdctl in a host's container."""
-        return self.ssh(node, f"{_ETCDCTL} {words}")
+        return self.ssh(node, f"{_ETCDCTL} {args}")
 
     def remove_member(self, node: str, name: str) -> None:
         """Remove a member through a host. Retried, because etcd refuses it during an election."""
-        words = f"{_ETCDCTL} member remove {self.member_id(name)}"
-        until(lambda: self.tried(node, words).returncode == 0)
+        command = f"{_ETCDCTL} member remove {self.member_id(name)}"
+        poll_until(lambda: self.try_ssh(node, command).returncode == 0)

@@ -12,7 +12,7 @@ from typing import IO, ClassVar
 
 from etcdtui.lab import demo
 
-PLACES = os.cpu_count() or 1
+MAX_CONCURRENT_LABS = os.cpu_count() or 1
 
 
 class Lab(demo.Lab):
@@ -20,12 +20,12 @@ class Lab(demo.Lab):
 
     _lock = threading.Lock()
     _running: ClassVar[set[int]] = set()
-    _place: IO[str] | None = None
+    _slot: IO[str] | None = None
 
     def start(self) -> None:
         with self._lock:
             if not self._running:
-                Lab._place = take_free_place()
+                Lab._slot = acquire_lab_slot()
             self._running.add(id(self))
         super().start()
 
@@ -33,18 +33,18 @@ class Lab(demo.Lab):
         super().close()
         with self._lock:
             self._running.discard(id(self))
-            if not self._running and Lab._place is not None:
-                Lab._place.close()
+            if not self._running and Lab._slot is not None:
+                Lab._slot.close()
 
 
-def take_free_place() -> IO[str]:
+def acquire_lab_slot() -> IO[str]:
     """Wait until another lab may run. Closing the returned file frees the slot."""
     while True:
-        for number in range(PLACES):
-            place = (Path(tempfile.gettempdir()) / f"etcdtui-tests-{os.getuid()}-{number}").open("w")
+        for number in range(MAX_CONCURRENT_LABS):
+            slot = (Path(tempfile.gettempdir()) / f"etcdtui-tests-{os.getuid()}-{number}").open("w")
             try:
-                fcntl.flock(place, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                return place
+                fcntl.flock(slot, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                return slot
             except BlockingIOError:
-                place.close()
+                slot.close()
         time.sleep(0.2)

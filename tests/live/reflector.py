@@ -13,33 +13,33 @@ from typing import Any, Self
 from urllib.parse import urlencode, urlsplit
 
 from tests.live.labs import Lab
-from tests.waiting import GIVE_UP, until
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 CONFIGMAPS = "/api/v1/configmaps"
-_BACKOFF = 0.2
-_LASTS = 300  # seconds of one watch
+_BACKOFF_SECONDS = 0.2
+_WATCH_SECONDS = 300  # seconds of one watch
 Item = tuple[str, str]  # resourceVersion, digest of its data
 
 
-def key_of(item: Any) -> str:
+def get_object_key(item: Any) -> str:
     return f"{item['metadata']['namespace']}/{item['metadata']['name']}"
 
 
-def held(item: Any) -> Item:
+def get_version_and_digest(item: Any) -> Item:
     return item["metadata"]["resourceVersion"], item["data"]["sha256"]
 
 
-class Wire:
+class ApiConnection:
     """A connection to the API of a lab."""
 
     def __init__(self, lab: Lab) -> None:
-        known = json.loads((lab.directory / "kubeconfig").read_text())
-        self._token = known["users"][0]["user"]["token"]
+        kubeconfig = json.loads((lab.directory / "kubeconfig").read_text())
+        self._token = kubeconfig["users"][0]["user"]["token"]
         context = ssl.create_default_context(cafile=str(lab.directory / "api" / "ca.crt"))
-        where = urlsplit(known["clusters"][0]["cluster"]["server"])
-        assert where.hostname
+        url = urlsplit(kubeconfig["clusters"][0]["cluster"]["server"])
+        assert url.hostname
         self._connection = http.client.HTTPSConnection(
-            where.hostname, where.port, timeout=_LASTS + 10, context=context
+            url.hostname, url.port, timeout=_WATCH_SECONDS + 10, context=context
         )
 
     def get(self, path: str, **query: str | int) -> http.client.HTTPResponse:
@@ -48,21 +48,21 @@ class Wire:
         self._connection.request("GET", f"{path}?{urlencode(query)}", headers=headers)
         return self._connection.getresponse()
 
-    def asked(self, path: str, **query: str | int) -> tuple[int, Any]:
-        with self.get(path, **query) as answer:
-            return answer.status, json.loads(answer.read())
+    def get_json(self, path: str, **query: str | int) -> tuple[int, Any]:
+        with self.get(path, **query) as response:
+            return response.status, json.loads(response.read())
 
     def watch(self, path: str = CONFIGMAPS, **query: str | int) -> Iterator[Any]:
         """Start a watch; returns its events until it ends. Raises OSError or HTTPException."""
-        answer = self.get(path, watch="true", **query)
-        if answer.status != 200:
-            raise OSError(f"{answer.status} {answer.read()!r}")
-        return self._events(answer)
+        response = self.get(path, watch="true", **query)
+        if response.status != 200:
+            raise OSError(f"{response.status} {response.read()!r}")
+        return self._events(response)
 
     @staticmethod
-    def _events(answer: http.client.HTTPResponse) -> Iterator[Any]:
-        with answer:
-            while line := answer.readline():
+    def _events(response: http.client.HTTPResponse) -> Iterator[Any]:
+        with response:
+            while line := response.readline():
                 yield json.loads(line)
 
     def close(self) -> None:
@@ -83,12 +83,12 @@ class Reflector:
         self.last_revision = ""
         self._closing = threading.Event()
         self._watching = threading.Event()
-        self._wire: Wire | None = None
+        self._api: ApiConnection | None = None
         self._thread = threading.Thread(target=self._work, name="reflector", daemon=True)
         self._thread.start()
 
     def __enter__(self) -> Self:
-        assert self._watching.wait(GIVE_UP)
+        assert self._watching.wait(WAIT_TIMEOUT)
         return self
 
     def __exit__(
@@ -98,16 +98,16 @@ class Reflector:
 
     def close(self) -> None:
         self._closing.set()
-        until(self._ended, "the reflector did not end")
+        poll_until(self._try_to_stop, "the reflector did not end")
 
-    def _ended(self) -> bool:
-        self._hang_up()  # again and again, because it may be connecting
+    def _try_to_stop(self) -> bool:
+        self._disconnect()  # again and again, because it may be connecting
         self._thread.join(0.1)
         return not self._thread.is_alive()
 
-    def _hang_up(self) -> None:
-        wire = self._wire
-        connection = wire._connection.sock if wire else None
+    def _disconnect(self) -> None:
+        api = self._api
+        connection = api._connection.sock if api else None
         if connection is not None:
             with contextlib.suppress(OSError):
                 connection.shutdown(2)
@@ -116,7 +116,7 @@ class Reflector:
         listing, since = True, ""
         while not self._closing.is_set():
             try:
-                self._wire = Wire(self._lab)
+                self._api = ApiConnection(self._lab)
                 if listing and self._list(since):
                     listing = False
                 elif listing:
@@ -127,27 +127,29 @@ class Reflector:
             except (OSError, http.client.HTTPException, ValueError):
                 pass
             finally:
-                if self._wire is not None:
-                    self._wire.close()
-            self._closing.wait(_BACKOFF)
+                if self._api is not None:
+                    self._api.close()
+            self._closing.wait(_BACKOFF_SECONDS)
 
     def _list(self, since: str) -> bool:
-        assert self._wire
-        status, answer = self._wire.asked(self._path, **({"resourceVersion": since} if since else {}))
-        causes = [one["reason"] for one in answer.get("details", {}).get("causes", ())]
+        assert self._api
+        status, response = self._api.get_json(self._path, **({"resourceVersion": since} if since else {}))
+        causes = [cause["reason"] for cause in response.get("details", {}).get("causes", ())]
         if "ResourceVersionTooLarge" in causes or status == 410:
             return False
         if status != 200:
-            raise OSError(answer["message"])
-        self.items = {key_of(item): held(item) for item in answer["items"]}
-        self.last_revision = answer["metadata"]["resourceVersion"]
+            raise OSError(response["message"])
+        self.items = {get_object_key(item): get_version_and_digest(item) for item in response["items"]}
+        self.last_revision = response["metadata"]["resourceVersion"]
         self.relists += 1
         return True
 
     def _watch(self) -> bool:
         """False if it has to list again."""
-        assert self._wire
-        events = self._wire.watch(self._path, resourceVersion=self.last_revision, timeoutSeconds=_LASTS)
+        assert self._api
+        events = self._api.watch(
+            self._path, resourceVersion=self.last_revision, timeoutSeconds=_WATCH_SECONDS
+        )
         self.watches += 1
         self._watching.set()
         for event in events:
@@ -155,19 +157,19 @@ class Reflector:
             if event["type"] == "ERROR":
                 return bool(item["code"] != 410)
             if event["type"] == "DELETED":
-                self.items.pop(key_of(item), None)
+                self.items.pop(get_object_key(item), None)
             else:
-                self.items[key_of(item)] = held(item)
+                self.items[get_object_key(item)] = get_version_and_digest(item)
             self.last_revision = item["metadata"]["resourceVersion"]
         return True
 
 
-def fresh(lab: Lab, path: str = CONFIGMAPS) -> dict[str, Item]:
+def list_current_objects(lab: Lab, path: str = CONFIGMAPS) -> dict[str, Item]:
     """List the objects that exist now."""
-    wire = Wire(lab)
+    api = ApiConnection(lab)
     try:
-        status, answer = wire.asked(path)
-        assert status == 200, answer
-        return {key_of(item): held(item) for item in answer["items"]}
+        status, response = api.get_json(path)
+        assert status == 200, response
+        return {get_object_key(item): get_version_and_digest(item) for item in response["items"]}
     finally:
-        wire.close()
+        api.close()

@@ -19,7 +19,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 
-REACHED = 20.0  # seconds for the first reading of the hosts
+HOST_READ_TIMEOUT = 20.0  # seconds for the first reading of the hosts
 
 
 def main(configuration: str, state: str, run: str) -> None:
@@ -28,13 +28,14 @@ def main(configuration: str, state: str, run: str) -> None:
     cluster = Cluster(clusters.load_config(Path(configuration)).get_cluster(None), Path(state) / "etcdtui")
     cluster.start()
     cluster.wait(
-        lambda view: all(h.link.read_at or h.link.problem for h in view.hosts) and bool(view.hosts), REACHED
+        lambda view: all(h.link.read_at or h.link.problem for h in view.hosts) and bool(view.hosts),
+        HOST_READ_TIMEOUT,
     )
 
     def emit(event: Event) -> None:
         if not isinstance(event, StepChanged):
             return
-        say({"step": event.step, "state": event.state.value, "message": event.message})
+        print_json({"step": event.step, "state": event.state.value, "message": event.message})
         if not event.choices:
             return
         step = procedure.get_step(event.step)
@@ -43,17 +44,17 @@ def main(configuration: str, state: str, run: str) -> None:
             engine.answer(UserAnswer(UserChoice.PROCEED, text, step.key))
         elif UserChoice.WAIT in event.choices or UserChoice.RETRY in event.choices:
             # Waits or retries, like a patient user.
-            patient = UserChoice.WAIT if UserChoice.WAIT in event.choices else UserChoice.RETRY
-            engine.answer(UserAnswer(patient, "", step.key))
+            choice = UserChoice.WAIT if UserChoice.WAIT in event.choices else UserChoice.RETRY
+            engine.answer(UserAnswer(choice, "", step.key))
 
     engine = Engine(procedure, cluster, journal, emit, intervals=Intervals(refresh_timeout=2.0))
     finished = engine.run()
-    say({"ending": finished.ending.value, "message": finished.message})
+    print_json({"ending": finished.ending.value, "message": finished.message})
     cluster.close()
 
 
-def say(told: dict[str, str]) -> None:
-    sys.stdout.write(json.dumps(told) + "\n")
+def print_json(fields: dict[str, str]) -> None:
+    sys.stdout.write(json.dumps(fields) + "\n")
     sys.stdout.flush()
 
 

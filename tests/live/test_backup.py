@@ -23,11 +23,11 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, StepState, UserChoice
-from tests.live.backing import HOST, Ground, digests
+from tests.live.backup_lab import HOST, BackupLab, compute_digests
+from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.live.storing import LOGIN, NGINX, make_certificate, nginx_serving
-from tests.live.watched import Watched, watched
-from tests.waiting import GIVE_UP, until
+from tests.live.store_servers import LOGIN, NGINX, make_certificate, serve_nginx
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
@@ -39,26 +39,26 @@ def lab() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def cluster(lab: Lab, tmp_path: Path) -> Iterator[Watched]:
-    with watched(lab, tmp_path) as watch:
-        yield watch
-        watch.heal()
+def monitor(lab: Lab, tmp_path: Path) -> Iterator[LabMonitor]:
+    with monitor_lab(lab, tmp_path) as monitor:
+        yield monitor
+        monitor.heal()
 
 
-class Run:
+class TriggeredBackupRun:
     """A backup that is confirmed automatically, and runs actions when their triggers match an event."""
 
-    def __init__(self, watch: Watched, procedure: Procedure, journal: Journal) -> None:
-        self.engine = Engine(procedure, watch.cluster, journal, self._emit)
+    def __init__(self, monitor: LabMonitor, procedure: Procedure, journal: Journal) -> None:
+        self.engine = Engine(procedure, monitor.cluster, journal, self._emit)
         self.events: list[Event] = []
-        self.when: list[tuple[Callable[[Event], bool], Callable[[], object]]] = []
+        self.triggers: list[tuple[Callable[[Event], bool], Callable[[], object]]] = []
 
     def _emit(self, event: Event) -> None:
         self.events.append(event)
-        for happens, act in list(self.when):
-            if happens(event):
-                self.when.remove((happens, act))
-                act()
+        for matches, action in list(self.triggers):
+            if matches(event):
+                self.triggers.remove((matches, action))
+                action()
         if isinstance(event, StepChanged) and UserChoice.PROCEED in event.choices:
             self.engine.answer(UserAnswer(UserChoice.PROCEED, step=event.step))
 
@@ -66,146 +66,152 @@ class Run:
         return self.engine.run()
 
     @property
-    def awaited(self) -> list[str]:
+    def wait_reasons(self) -> list[str]:
         return [e.awaiting for e in self.events if isinstance(e, Progress)]
 
 
-def plan(watch: Watched) -> Procedure:
-    view = watch.healthy().view
+def plan_backup(monitor: LabMonitor) -> Procedure:
+    view = monitor.wait_until_healthy().view
     name = f"backup-live-{secrets.token_hex(4)}"
     return backup_plan.plan_backup(
-        view, watch.cluster.get_layout, watch.cluster.backup_locations, procedure_id=name, now=view.now
+        view, monitor.cluster.get_layout, monitor.cluster.backup_locations, procedure_id=name, now=view.now
     )
 
 
-def running(event: Event) -> bool:
+def is_snapshot_started(event: Event) -> bool:
     return isinstance(event, StepChanged) and event.step == "take" and event.state is StepState.RUNNING
 
 
-def following(event: Event) -> bool:
+def is_polling_snapshot_job(event: Event) -> bool:
     return isinstance(event, Progress) and event.step == "take" and "command on" in event.awaiting
 
 
-def sets(watch: Watched, procedure: Procedure) -> list[BackupSet]:
-    layout = watch.cluster.get_layout(procedure.decision.host)
+def list_backup_sets(monitor: LabMonitor, procedure: Procedure) -> list[BackupSet]:
+    layout = monitor.cluster.get_layout(procedure.decision.host)
     names = [path.name for path in Path(procedure.decision.directory).glob("*")]
     files = [name for name in names if not name.endswith(MANIFEST_SUFFIX)]
     assert str(Path(layout.root)) in procedure.decision.directory
-    view = watch.cluster.refresh_view(GIVE_UP)
-    found = [s for s in view.backups if s.host == procedure.decision.host]
-    assert sum(len(s.files) for s in found) == len(files)
-    return found
+    view = monitor.cluster.refresh_view(WAIT_TIMEOUT)
+    backup_sets = [s for s in view.backups if s.host == procedure.decision.host]
+    assert sum(len(s.files) for s in backup_sets) == len(files)
+    return backup_sets
 
 
-def leftovers(procedure: Procedure) -> list[Path]:
+def list_job_records(procedure: Procedure) -> list[Path]:
     """List the job records on the host. A lab host's files are on this machine."""
     return list(Path(procedure.decision.layout.resolve(procedure.decision.layout.jobs)).glob("*"))
 
 
-def test_a_backup(cluster: Watched, tmp_path: Path) -> None:
+def test_backup_is_verified_stored_everywhere_and_leaves_no_job_record(
+    monitor: LabMonitor, tmp_path: Path
+) -> None:
     journal = Journal(tmp_path / "journal")
-    made = plan(cluster)
-    assert any("is chosen" in reason for reason in made.reasons)
-    before = len(sets(cluster, made))
-    take = Run(cluster, made, journal)
-    finished = take()
+    plan = plan_backup(monitor)
+    assert any("is chosen" in reason for reason in plan.reasons)
+    before = len(list_backup_sets(monitor, plan))
+    run = TriggeredBackupRun(monitor, plan, journal)
+    finished = run()
     assert finished.ending is Ending.DONE, finished.message
-    assert f"is verified and stored on {made.decision.host}, here and in “outside”" in finished.message
+    assert f"is verified and stored on {plan.decision.host}, here and in “outside”" in finished.message
     assert "One member can go down now" in finished.message
-    found = sets(cluster, made)
-    assert len(found) == before + 1 and found[0].is_complete
-    assert all(file.mode == 0o600 for file in found[0].files)
-    assert leftovers(made) == []
-    assert journal.read_run(made.id).ending is Ending.DONE
+    backup_sets = list_backup_sets(monitor, plan)
+    assert len(backup_sets) == before + 1 and backup_sets[0].is_complete
+    assert all(file.mode == 0o600 for file in backup_sets[0].files)
+    assert list_job_records(plan) == []
+    assert journal.read_run(plan.id).ending is Ending.DONE
 
 
 @pytest.mark.long
-def test_a_dropped_connection(cluster: Watched, tmp_path: Path) -> None:
-    made = plan(cluster)
-    host = made.decision.host
-    before = len(sets(cluster, made))
-    take = Run(cluster, made, Journal(tmp_path / "journal"))
-    take.when.append((running, lambda: cluster.lab.run_action("freeze", host)))
-    take.when.append((following, lambda: cluster.lab.run_action("stop-ssh", host)))
+def test_backup_completes_after_ssh_drops_during_the_snapshot(monitor: LabMonitor, tmp_path: Path) -> None:
+    plan = plan_backup(monitor)
+    host = plan.decision.host
+    before = len(list_backup_sets(monitor, plan))
+    run = TriggeredBackupRun(monitor, plan, Journal(tmp_path / "journal"))
+    run.triggers.append((is_snapshot_started, lambda: monitor.lab.run_action("freeze", host)))
+    run.triggers.append((is_polling_snapshot_job, lambda: monitor.lab.run_action("stop-ssh", host)))
 
-    def dropped(event: Event) -> bool:
+    def is_connection_lost(event: Event) -> bool:
         return isinstance(event, Progress) and "the command continues there" in event.awaiting
 
-    def mend() -> None:
-        cluster.lab.run_action("thaw", host)
-        cluster.lab.run_action("start-ssh", host)
+    def recover_host() -> None:
+        monitor.lab.run_action("thaw", host)
+        monitor.lab.run_action("start-ssh", host)
 
-    take.when.append((dropped, mend))
-    finished = take()
-    assert finished.ending is Ending.DONE, (finished.message, take.awaited[-3:])
-    assert len(sets(cluster, made)) == before + 1
+    run.triggers.append((is_connection_lost, recover_host))
+    finished = run()
+    assert finished.ending is Ending.DONE, (finished.message, run.wait_reasons[-3:])
+    assert len(list_backup_sets(monitor, plan)) == before + 1
 
 
 @pytest.mark.long
-def test_cancelled(cluster: Watched, tmp_path: Path) -> None:
-    made = plan(cluster)
-    host = made.decision.host
-    before = len(sets(cluster, made))
-    take = Run(cluster, made, Journal(tmp_path / "journal"))
-    take.when.append((running, lambda: cluster.lab.run_action("freeze", host)))
-    take.when.append((following, take.engine.cancel))
+def test_cancelled_backup_stops_the_snapshot_and_reports_leftover_files(
+    monitor: LabMonitor, tmp_path: Path
+) -> None:
+    plan = plan_backup(monitor)
+    host = plan.decision.host
+    before = len(list_backup_sets(monitor, plan))
+    run = TriggeredBackupRun(monitor, plan, Journal(tmp_path / "journal"))
+    run.triggers.append((is_snapshot_started, lambda: monitor.lab.run_action("freeze", host)))
+    run.triggers.append((is_polling_snapshot_job, run.engine.cancel))
 
-    def asked(event: Event) -> bool:
+    def is_stop_prompt(event: Event) -> bool:
         return isinstance(event, StepChanged) and event.choices == (UserChoice.STOP, UserChoice.WAIT)
 
-    take.when.append((asked, lambda: take.engine.answer(UserAnswer(UserChoice.STOP))))
-    finished = take()
-    cluster.lab.run_action("thaw", host)
+    run.triggers.append((is_stop_prompt, lambda: run.engine.answer(UserAnswer(UserChoice.STOP))))
+    finished = run()
+    monitor.lab.run_action("thaw", host)
     assert finished.ending is Ending.CANCELLED, finished.message
-    after = sets(cluster, made)
+    after = list_backup_sets(monitor, plan)
     if len(after) == before:
         assert "No files were left behind" in finished.message
     else:
         assert not after[0].is_complete
         assert all(file.name in finished.message for file in after[0].files)
-    script = ("pgrep", "-f", f"[s]napshot save {made.decision.directory}")
-    assert cluster.cluster.runner(host).run(script, timeout=GIVE_UP).status == 1
+    script = ("pgrep", "-f", f"[s]napshot save {plan.decision.directory}")
+    assert monitor.cluster.runner(host).run(script, timeout=WAIT_TIMEOUT).status == 1
 
 
 @pytest.mark.long
-def test_a_member_that_went_down_after_the_plan(cluster: Watched, tmp_path: Path) -> None:
-    made = plan(cluster)
-    before = len(sets(cluster, made))
-    cluster.lab.run_action("stop", made.decision.host)
-    cluster.until(lambda seen: not seen.member(made.decision.host).is_healthy)
-    finished = Run(cluster, made, Journal(tmp_path / "journal"))()
-    assert finished.ending is Ending.REFUSED
-    assert made.decision.host in finished.message and "is unhealthy" in finished.message
-    assert len(sets(cluster, made)) == before
-
-
-@pytest.mark.long
-def test_without_the_api_the_script_refuses_and_it_is_put_into_words(
-    cluster: Watched, tmp_path: Path
+def test_backup_is_refused_when_its_member_goes_down_after_planning(
+    monitor: LabMonitor, tmp_path: Path
 ) -> None:
-    cluster.healthy()
-    cluster.lab.run_action("api-down")
-    seen = cluster.until(lambda seen: seen.view.api.problem is not None)
-    layout_of = cluster.cluster.get_layout
-    name = f"backup-live-{secrets.token_hex(4)}"
-    made = backup_plan.plan_backup(
-        seen.view, layout_of, cluster.cluster.backup_locations, procedure_id=name, now=0.0
-    )
-    assert any("Could not check whether" in reason for reason in made.reasons)
-    take = Run(cluster, made, Journal(tmp_path / "journal"))
+    plan = plan_backup(monitor)
+    before = len(list_backup_sets(monitor, plan))
+    monitor.lab.run_action("stop", plan.decision.host)
+    monitor.wait_until(lambda observed: not observed.member(plan.decision.host).is_healthy)
+    finished = TriggeredBackupRun(monitor, plan, Journal(tmp_path / "journal"))()
+    assert finished.ending is Ending.REFUSED
+    assert plan.decision.host in finished.message and "is unhealthy" in finished.message
+    assert len(list_backup_sets(monitor, plan)) == before
 
-    def failed(event: Event) -> bool:
+
+@pytest.mark.long
+def test_backup_fails_with_an_explanation_when_the_script_cannot_reach_the_api(
+    monitor: LabMonitor, tmp_path: Path
+) -> None:
+    monitor.wait_until_healthy()
+    monitor.lab.run_action("api-down")
+    observed = monitor.wait_until(lambda observed: observed.view.api.problem is not None)
+    get_layout = monitor.cluster.get_layout
+    name = f"backup-live-{secrets.token_hex(4)}"
+    plan = backup_plan.plan_backup(
+        observed.view, get_layout, monitor.cluster.backup_locations, procedure_id=name, now=0.0
+    )
+    assert any("Could not check whether" in reason for reason in plan.reasons)
+    run = TriggeredBackupRun(monitor, plan, Journal(tmp_path / "journal"))
+
+    def is_failure(event: Event) -> bool:
         return isinstance(event, StepChanged) and event.state is StepState.FAILED
 
-    take.when.append((failed, lambda: take.engine.answer(UserAnswer(UserChoice.STOP))))
-    before = len(sets(cluster, made))
-    finished = take()
+    run.triggers.append((is_failure, lambda: run.engine.answer(UserAnswer(UserChoice.STOP))))
+    before = len(list_backup_sets(monitor, plan))
+    finished = run()
     assert finished.ending is Ending.FAILED
     assert "could not get the status of the etcd operator" in finished.message
-    assert len(sets(cluster, made)) == before
+    assert len(list_backup_sets(monitor, plan)) == before
 
 
-CHILD = """
+BACKUP_SCRIPT = """
 import pathlib, sys, time
 from etcdtui.config import clusters
 from etcdtui.monitoring import Cluster
@@ -238,13 +244,18 @@ print(engine.run(), flush=True)
 
 
 @pytest.mark.long
-def test_killed_in_the_middle_and_resumed(cluster: Watched, tmp_path: Path) -> None:
-    planned = plan(cluster)
-    host, before = planned.decision.host, len([s for s in sets(cluster, planned) if s.is_complete])
+def test_backup_killed_during_the_snapshot_resumes_without_rerunning_it(
+    monitor: LabMonitor, tmp_path: Path
+) -> None:
+    first_plan = plan_backup(monitor)
+    host, before = (
+        first_plan.decision.host,
+        len([s for s in list_backup_sets(monitor, first_plan) if s.is_complete]),
+    )
     name = f"backup-live-{secrets.token_hex(4)}"
-    words = [str(cluster.lab.directory), str(tmp_path), name, host]
+    args = [str(monitor.lab.directory), str(tmp_path), name, host]
     child = subprocess.Popen(
-        [sys.executable, "-c", CHILD, *words],
+        [sys.executable, "-c", BACKUP_SCRIPT, *args],
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
@@ -252,28 +263,30 @@ def test_killed_in_the_middle_and_resumed(cluster: Watched, tmp_path: Path) -> N
     )
     journal = Journal(tmp_path / "journal")
     try:
-        until(lambda: _begun(journal) or child.poll() is not None)
+        poll_until(lambda: _has_started_job(journal) or child.poll() is not None)
         assert child.poll() is None, child.stdout and child.stdout.read()
         assert journal.read_run(name).is_alive
     finally:
         os.kill(child.pid, signal.SIGKILL)
-        said, _ = child.communicate()
-    assert "Traceback" not in said, said
-    left = journal.read_run(name)
-    assert left.is_resumable and left.last_step is not None and left.last_step.key == "take"
-    made = rebuild_for_resume(left)
-    cluster.lab.run_action("thaw", host)
-    cluster.healthy()
-    again = Run(cluster, made, journal)
-    finished = again()
+        output, _ = child.communicate()
+    assert "Traceback" not in output, output
+    interrupted = journal.read_run(name)
+    assert (
+        interrupted.is_resumable and interrupted.last_step is not None and interrupted.last_step.key == "take"
+    )
+    plan = rebuild_for_resume(interrupted)
+    monitor.lab.run_action("thaw", host)
+    monitor.wait_until_healthy()
+    resumed_run = TriggeredBackupRun(monitor, plan, journal)
+    finished = resumed_run()
     assert finished.ending is Ending.DONE, finished.message
-    assert not any(isinstance(e, StepChanged) and UserChoice.PROCEED in e.choices for e in again.events)
-    assert len([s for s in sets(cluster, made) if s.is_complete]) == before + 1
+    assert not any(isinstance(e, StepChanged) and UserChoice.PROCEED in e.choices for e in resumed_run.events)
+    assert len([s for s in list_backup_sets(monitor, plan) if s.is_complete]) == before + 1
     commands = [e for e in journal.read_run(name).entries if e.kind == "command"]
     assert len(commands) == 1
 
 
-def _begun(journal: Journal) -> bool:
+def _has_started_job(journal: Journal) -> bool:
     return any(e.kind == "started" for e in journal.iter_entries())
 
 
@@ -301,7 +314,9 @@ age_recipients = ["{recipient}"]
 
 
 @pytest.mark.long
-def test_the_same_in_every_place(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_backup_copies_are_identical_in_every_kind_of_store(
+    lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The copies are on the host, on this machine, in a directory, on nginx, in S3, and encrypted."""
     boto3, pyrage = pytest.importorskip("boto3"), pytest.importorskip("pyrage")
     moto = pytest.importorskip("moto.server")
@@ -317,54 +332,62 @@ def test_the_same_in_every_place(lab: Lab, tmp_path: Path, monkeypatch: pytest.M
     try:
         endpoint = "http://{}:{}".format(*server.get_host_and_port())
         # The buckets belong to the process, in which other tests may have left theirs.
-        urllib.request.urlopen(f"{endpoint}/moto-api/reset", data=b"", timeout=GIVE_UP).close()
+        urllib.request.urlopen(f"{endpoint}/moto-api/reset", data=b"", timeout=WAIT_TIMEOUT).close()
         client = boto3.client("s3", endpoint_url=endpoint)
         client.create_bucket(Bucket="etcd")
         (files := tmp_path / "nginx").mkdir()
-        with nginx_serving(files, certificate) as (_, url):
-            told = STORES.format(
+        with serve_nginx(files, certificate) as (_, url):
+            stores_config = STORES.format(
                 url=url,
                 certificate=certificate,
                 endpoint=endpoint,
                 sealed=sealed,
                 recipient=identity.to_public(),
             )
-            ground = Ground(lab, tmp_path, told)
+            backup_lab = BackupLab(lab, tmp_path, stores_config)
             try:
-                take = ground.take()
-                finished = take()
-                stamp = take.stamp
-                ground.whole(stamp)
-                known = ground.backup(stamp)
+                run = backup_lab.make_run()
+                finished = run()
+                stamp = run.stamp
+                backup_lab.assert_identical_copies(stamp)
+                backup = backup_lab.find_backup(stamp)
             finally:
-                ground.cluster.close()
-        listed_ = client.list_objects_v2(Bucket="etcd").get("Contents", [])
+                backup_lab.cluster.close()
+        objects = client.list_objects_v2(Bucket="etcd").get("Contents", [])
         bucket = {
-            each["Key"]: client.get_object(Bucket="etcd", Key=each["Key"])["Body"].read() for each in listed_
+            item["Key"]: client.get_object(Bucket="etcd", Key=item["Key"])["Body"].read() for item in objects
         }
     finally:
         server.stop()
-    assert finished.ending is Ending.DONE and not take.failed, (finished.message, take.failed)
-    for place in ("here", "in “outside”", "in “nginx”", "in “bucket”", "in “sealed”"):
-        assert place in finished.message
-    here, folder = digests(ground.kept(stamp), stamp), f"lab/{stamp}-{HOST}"
-    at_nginx = files / "data/repository/etcd" / folder
-    assert here == {path.name: sha256(path.read_bytes()) for path in at_nginx.iterdir()}
-    assert here == {name.removeprefix(f"prod/{folder}/"): sha256(data) for name, data in bucket.items()}
-    opened = {
+    assert finished.ending is Ending.DONE and not run.failure_messages, (
+        finished.message,
+        run.failure_messages,
+    )
+    for location in ("here", "in “outside”", "in “nginx”", "in “bucket”", "in “sealed”"):
+        assert location in finished.message
+    local_digests, directory = (
+        compute_digests(backup_lab.get_local_copy_directory(stamp), stamp),
+        f"lab/{stamp}-{HOST}",
+    )
+    at_nginx = files / "data/repository/etcd" / directory
+    assert local_digests == {path.name: compute_sha256(path.read_bytes()) for path in at_nginx.iterdir()}
+    assert local_digests == {
+        name.removeprefix(f"prod/{directory}/"): compute_sha256(data) for name, data in bucket.items()
+    }
+    decrypted = {
         path.name.removesuffix(".age"): pyrage.decrypt(path.read_bytes(), [identity])
         if path.suffix == ".age"
         else path.read_bytes()
-        for path in (sealed / folder).iterdir()
+        for path in (sealed / directory).iterdir()
     }
-    assert here == {name: sha256(data) for name, data in opened.items()}
+    assert local_digests == {name: compute_sha256(data) for name, data in decrypted.items()}
     assert {path.stat().st_mode & 0o777 for path in sealed.rglob("*.*")} == {0o600}
-    assert known.manifest is not None
-    proven = {copy.location.label for copy in known.copies if copy.is_verified}
+    assert backup.manifest is not None
+    verified = {copy.location.label for copy in backup.copies if copy.is_verified}
     # nginx cannot list its files, so its copy is only known from the manifest.
-    assert proven == {HOST, "here", "outside", "bucket", "sealed"}
-    assert {copy.location_name for copy in known.manifest.copies} == {*proven, "nginx"}
+    assert verified == {HOST, "here", "outside", "bucket", "sealed"}
+    assert {copy.location_name for copy in backup.manifest.copies} == {*verified, "nginx"}
 
 
-def sha256(data: bytes) -> str:
+def compute_sha256(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()

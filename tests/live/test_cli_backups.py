@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.live.backing import HOST, ROOT, Ground
+from tests.live.backup_lab import HOST, ROOT, BackupLab
 from tests.live.labs import Lab
-from tests.waiting import GIVE_UP
+from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
 
@@ -26,124 +26,124 @@ keep = {{last = 1}}
 
 
 @pytest.fixture(scope="module")
-def ground(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ground]:
-    folder = tmp_path_factory.mktemp("ground")
-    (folder / "shelf").mkdir(mode=0o700)
+def backup_lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[BackupLab]:
+    directory = tmp_path_factory.mktemp("ground")
+    (directory / "shelf").mkdir(mode=0o700)
     with Lab(keys=500) as lab:
-        ground = Ground(lab, folder, SHELF.format(path=folder / "shelf"))
-        ground.cluster.close()  # the command line monitors the lab itself
-        yield ground
+        backup_lab = BackupLab(lab, directory, SHELF.format(path=directory / "shelf"))
+        backup_lab.cluster.close()  # the command line monitors the lab itself
+        yield backup_lab
 
 
-def well(ground: Ground) -> AbstractContextManager[None]:
+def no_fault(backup_lab: BackupLab) -> AbstractContextManager[None]:
     return nullcontext()
 
 
 @contextmanager
-def shelf_gone(ground: Ground) -> Iterator[None]:
-    shelf = ground.folder / "shelf"
-    aside = shelf.rename(shelf.with_name("aside"))
+def missing_store(backup_lab: BackupLab) -> Iterator[None]:
+    shelf = backup_lab.directory / "shelf"
+    moved = shelf.rename(shelf.with_name("aside"))
     try:
         yield
     finally:
-        aside.rename(shelf)
+        moved.rename(shelf)
 
 
 @contextmanager
-def half_here(ground: Ground) -> Iterator[None]:
+def missing_resources_file(backup_lab: BackupLab) -> Iterator[None]:
     """Move the resources archive of the local backup away."""
-    (packed,) = ground.here.glob("*/static_kuberesources_*")
-    aside = packed.rename(ground.folder / packed.name)
+    (packed,) = backup_lab.local_directory.glob("*/static_kuberesources_*")
+    moved = packed.rename(backup_lab.directory / packed.name)
     try:
         yield
     finally:
-        aside.rename(packed)
+        moved.rename(packed)
 
 
 @contextmanager
-def not_here(ground: Ground) -> Iterator[None]:
+def missing_local_copy(backup_lab: BackupLab) -> Iterator[None]:
     """Move the local backup away, and delete whatever is downloaded in its place afterwards."""
-    folder = Path(kept(ground))
-    aside = folder.rename(ground.folder / folder.name)
+    directory = Path(find_local_backup_directory(backup_lab))
+    moved = directory.rename(backup_lab.directory / directory.name)
     try:
         yield
     finally:
-        shutil.rmtree(folder, ignore_errors=True)
-        aside.rename(folder)
+        shutil.rmtree(directory, ignore_errors=True)
+        moved.rename(directory)
 
 
 @contextmanager
-def member_down(ground: Ground) -> Iterator[None]:
-    ground.lab.run_action("stop", "masternode3")
+def member_down(backup_lab: BackupLab) -> Iterator[None]:
+    backup_lab.lab.run_action("stop", "masternode3")
     try:
         yield
     finally:
-        ground.lab.run_action("start", "masternode3")
+        backup_lab.lab.run_action("start", "masternode3")
 
 
-def kept(ground: Ground) -> str:
+def find_local_backup_directory(backup_lab: BackupLab) -> str:
     """Return the directory of the local backup, which replaces DIR in a command."""
-    return str(next(path for path in sorted(ground.here.iterdir()) if path.is_dir()))
+    return str(next(path for path in sorted(backup_lab.local_directory.iterdir()) if path.is_dir()))
 
 
 @pytest.mark.parametrize(
-    ("situation", "command", "code", "sentence"),
+    ("situation", "command", "code", "message"),
     [
-        (well, "backups", 1, ""),
-        (well, "prune --yes", 0, "No backups needed to be removed."),
-        (well, "backup --store nosuch", 64, "There is no store nosuch. Known stores: outside and shelf."),
-        (well, "backup --host nosuch", 64, "There is no host nosuch. Known hosts: masternode1"),
-        (well, f"backup --host {HOST}", 0, "is verified and stored on"),
-        (well, "backups", 0, "✓ verified"),
-        (well, "verify DIR", 0, "is good"),
-        (well, "verify STAMP", 0, "is good"),
-        (well, "fetch STAMP", 0, "is already on this machine and verified."),
-        (well, "fetch 2020-01-01_000000", 2, "No backup is called 2020-01-01_000000."),
+        (no_fault, "backups", 1, ""),
+        (no_fault, "prune --yes", 0, "No backups needed to be removed."),
+        (no_fault, "backup --store nosuch", 64, "There is no store nosuch. Known stores: outside and shelf."),
+        (no_fault, "backup --host nosuch", 64, "There is no host nosuch. Known hosts: masternode1"),
+        (no_fault, f"backup --host {HOST}", 0, "is verified and stored on"),
+        (no_fault, "backups", 0, "✓ verified"),
+        (no_fault, "verify DIR", 0, "is good"),
+        (no_fault, "verify STAMP", 0, "is good"),
+        (no_fault, "fetch STAMP", 0, "is already on this machine and verified."),
+        (no_fault, "fetch 2020-01-01_000000", 2, "No backup is called 2020-01-01_000000."),
         (
-            well,
+            no_fault,
             "fetch --store nosuch STAMP",
             64,
             "There is no store nosuch. Known stores: outside and shelf.",
         ),
-        (not_here, "fetch --store shelf STAMP", 0, "Both are in"),
-        (well, "rehearse STAMP", 0, "it matches the backup"),
-        (well, "rehearse last", 0, "The result is saved in snapshot_"),
-        (well, "maintenance masternode1", 0, "masternode1"),
-        (well, "maintenance nosuch", 64, "There is no member called nosuch"),
-        (well, "resume", 0, "Nothing on lab was interrupted."),
-        (well, "resume nosuch-1", 2, "nosuch-1"),
-        (well, "prune", 0, "No backups needed to be removed."),
-        (half_here, "verify STAMP", 1, "The resources file of"),
-        (shelf_gone, "backups", 0, "shelf could not be listed"),
-        (shelf_gone, "prune --yes", 2, "shelf could not be listed"),
-        (shelf_gone, f"backup --host {HOST}", 1, "shelf"),
-        (well, "prune", 1, "Remove 1 old backup"),
-        (well, "prune --yes", 0, "removed"),
-        (well, "prune --yes", 0, "No backups needed to be removed."),
+        (missing_local_copy, "fetch --store shelf STAMP", 0, "Both are in"),
+        (no_fault, "rehearse STAMP", 0, "it matches the backup"),
+        (no_fault, "rehearse last", 0, "The result is saved in snapshot_"),
+        (no_fault, "maintenance masternode1", 0, "masternode1"),
+        (no_fault, "maintenance nosuch", 64, "There is no member called nosuch"),
+        (no_fault, "resume", 0, "Nothing on lab was interrupted."),
+        (no_fault, "resume nosuch-1", 2, "nosuch-1"),
+        (no_fault, "prune", 0, "No backups needed to be removed."),
+        (missing_resources_file, "verify STAMP", 1, "The resources file of"),
+        (missing_store, "backups", 0, "shelf could not be listed"),
+        (missing_store, "prune --yes", 2, "shelf could not be listed"),
+        (missing_store, f"backup --host {HOST}", 1, "shelf"),
+        (no_fault, "prune", 1, "Remove 1 old backup"),
+        (no_fault, "prune --yes", 0, "removed"),
+        (no_fault, "prune --yes", 0, "No backups needed to be removed."),
         (member_down, "maintenance masternode1", 1, "masternode3"),
     ],
 )
-def test_what_it_says_and_how_it_ends(
-    ground: Ground,
-    situation: Callable[[Ground], AbstractContextManager[None]],
+def test_backup_command_prints_its_message_and_exit_code(
+    backup_lab: BackupLab,
+    situation: Callable[[BackupLab], AbstractContextManager[None]],
     command: str,
     code: int,
-    sentence: str,
+    message: str,
 ) -> None:
-    words = command.split()
-    if words[-1] in ("DIR", "STAMP"):
-        folder = Path(kept(ground))
-        words[-1] = str(folder) if words[-1] == "DIR" else folder.name.removesuffix(f"-{HOST}")
-    with situation(ground):
-        done = ground.etcdtui(*words)
-    assert done.returncode == code, done.stdout + done.stderr
-    assert sentence in done.stdout + done.stderr
-    assert "This is a bug" not in done.stderr
+    args = command.split()
+    if args[-1] in ("DIR", "STAMP"):
+        directory = Path(find_local_backup_directory(backup_lab))
+        args[-1] = str(directory) if args[-1] == "DIR" else directory.name.removesuffix(f"-{HOST}")
+    with situation(backup_lab):
+        result = backup_lab.run_etcdtui(*args)
+    assert result.returncode == code, result.stdout + result.stderr
+    assert message in result.stdout + result.stderr
+    assert "This is a bug" not in result.stderr
 
 
-@pytest.mark.parametrize("unread", ["> /dev/full", ">&-", "2>&1 >&- 2>&-", "| true"])
-def test_a_run_ends_as_it_ends_though_nobody_reads_it(ground: Ground, unread: str) -> None:
-    shell = f'"$@" {unread}; exit "${{PIPESTATUS[0]}}"'
-    words = ["bash", "-c", shell, "bash", *ground.words("prune", "--yes")]
-    done = subprocess.run(words, env=ground.environment, cwd=ROOT, timeout=GIVE_UP, check=False)
-    assert done.returncode == 0
+@pytest.mark.parametrize("redirection", ["> /dev/full", ">&-", "2>&1 >&- 2>&-", "| true"])
+def test_prune_succeeds_when_its_output_cannot_be_written(backup_lab: BackupLab, redirection: str) -> None:
+    shell = f'"$@" {redirection}; exit "${{PIPESTATUS[0]}}"'
+    args = ["bash", "-c", shell, "bash", *backup_lab.build_argv("prune", "--yes")]
+    result = subprocess.run(args, env=backup_lab.environment, cwd=ROOT, timeout=WAIT_TIMEOUT, check=False)
+    assert result.returncode == 0

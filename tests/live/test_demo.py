@@ -11,37 +11,41 @@ import pytest
 from etcdtui.config import clusters
 from etcdtui.drill.demo import Demo
 from etcdtui.procedures.journal.writer import Journal
-from tests.bench.program import environment
-from tests.bench.terminal import Program
-from tests.live.labs import Lab, take_free_place
-from tests.waiting import GIVE_UP, until
+from tests.bench.launch import make_environment
+from tests.bench.terminal import TerminalProgram
+from tests.live.labs import Lab, acquire_lab_slot
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
 
-def test_a_drill_from_its_story_to_its_debrief(tmp_path: Path) -> None:
-    home = {**environment(tmp_path), "TMPDIR": str(tmp_path)}
-    words = [sys.executable, "-m", "etcdtui", "demo", "--era", "4.12", "--drill", "refused-tokens"]
-    with take_free_place(), Program(words, home, columns=80, lines=24) as program:
-        assert program.when("Press Enter", timeout=GIVE_UP), program.last_words()
+def test_drill_runs_in_a_terminal_from_briefing_to_debrief_and_cleans_up(tmp_path: Path) -> None:
+    home = {**make_environment(tmp_path), "TMPDIR": str(tmp_path)}
+    args = [sys.executable, "-m", "etcdtui", "demo", "--era", "4.12", "--drill", "refused-tokens"]
+    with acquire_lab_slot(), TerminalProgram(args, home, columns=80, lines=24) as program:
+        assert program.wait_for_text("Press Enter", timeout=WAIT_TIMEOUT), program.get_output_tail()
         program.send("\n")
-        for words in ("OpenShift 4.12", "WARNING  3/3 healthy", "masternode3: clock is"):
-            assert program.when(words, timeout=GIVE_UP), (words, program.last_words())
+        for args in ("OpenShift 4.12", "WARNING  3/3 healthy", "masternode3: clock is"):
+            assert program.wait_for_text(args, timeout=WAIT_TIMEOUT), (args, program.get_output_tail())
         program.send("q")
-        assert program.when("drill>", timeout=GIVE_UP), program.last_words()
-        asked = program.place()
+        assert program.wait_for_text("drill>", timeout=WAIT_TIMEOUT), program.get_output_tail()
+        position = program.get_position()
         program.send("clock-right masternode3\n")
-        assert program.when("drill>", timeout=GIVE_UP, since=asked), program.last_words()
+        assert program.wait_for_text("drill>", timeout=WAIT_TIMEOUT, since=position), (
+            program.get_output_tail()
+        )
         program.send("\n")  # return to the dashboard; the goal is checked again when it is quit
-        assert program.when("1 Members", timeout=GIVE_UP, since=asked), program.last_words()
+        assert program.wait_for_text("1 Members", timeout=WAIT_TIMEOUT, since=position), (
+            program.get_output_tail()
+        )
         program.send("q")
-        assert program.ended(GIVE_UP), program.last_words()
+        assert program.wait_for_exit(WAIT_TIMEOUT), program.get_output_tail()
         assert program.process.returncode == 0, program.text()[-2000:]
-    left = [path.name for path in tmp_path.iterdir() if path.name.startswith("etcdtui-")]
-    assert not left, "the lab's directory was not removed"
+    leftovers = [path.name for path in tmp_path.iterdir() if path.name.startswith("etcdtui-")]
+    assert not leftovers, "the lab's directory was not removed"
 
 
-def test_demo_has_a_backup_at_once_and_its_menu_breaks_and_heals(tmp_path: Path) -> None:
+def test_demo_starts_with_a_backup_and_its_menu_injects_and_heals_faults(tmp_path: Path) -> None:
     with Lab(keys=100) as lab:
         config = clusters.load_config(lab.config).get_cluster(None)
 
@@ -53,8 +57,8 @@ def test_demo_has_a_backup_at_once_and_its_menu_breaks_and_heals(tmp_path: Path)
             assert list((lab.directory / "outside").rglob("snapshot_*"))
             demo.stop_backups()
             assert not any(run.is_unfinished for run in Journal(tmp_path / "journal").list_runs(config.name))
-            until(lambda: not list_unhealthy())
+            poll_until(lambda: not list_unhealthy())
             demo.apply_fault("Damage a member's data")
-            until(list_unhealthy)
+            poll_until(list_unhealthy)
             demo.apply_fault("Heal everything")
-            until(lambda: not list_unhealthy())
+            poll_until(lambda: not list_unhealthy())

@@ -9,7 +9,7 @@ import pytest
 
 from etcdtui.lab import runaway
 from tests.live.labs import Lab
-from tests.waiting import until
+from tests.support.waiting import poll_until
 
 pytestmark = [pytest.mark.live, pytest.mark.long, pytest.mark.slowness]
 
@@ -26,18 +26,18 @@ def test_runaway_controller_is_named_with_resource_and_account(tmp_path):
             "--config",
             lab.config,
         ]
-        done = subprocess.run(
+        result = subprocess.run(
             command, env={**os.environ, "XDG_STATE_HOME": str(tmp_path)}, capture_output=True
         )
-        assert done.returncode in (0, 1, 3) and b"Traceback" not in done.stderr, done.stderr
-        diagnoses = json.loads(done.stdout)["diagnoses"] if done.stdout else []
-        return next(((done.returncode, one) for one in diagnoses if one["cause"] == "write-load"), None)
+        assert result.returncode in (0, 1, 3) and b"Traceback" not in result.stderr, result.stderr
+        diagnoses = json.loads(result.stdout)["diagnoses"] if result.stdout else []
+        return next(((result.returncode, item) for item in diagnoses if item["cause"] == "write-load"), None)
 
     with Lab(keys=100) as lab:
         lab.run_action("runaway", "masternode2")
-        code, said = until(diagnose)
-    assert (code, said["member"]) == (1, "masternode2")
-    assert said["culprits"] == [
+        code, diagnosis = poll_until(diagnose)
+    assert (code, diagnosis["member"]) == (1, "masternode2")
+    assert diagnosis["culprits"] == [
         {"kind": "resource", "name": f"configmaps in {runaway.NAMESPACE}"},
         {"kind": "account", "name": runaway.ACCOUNT},
     ]

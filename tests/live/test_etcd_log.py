@@ -6,27 +6,27 @@ from pathlib import Path
 
 import pytest
 
+from tests.live.lab_monitor import ObservedState, monitor_lab
 from tests.live.labs import Lab
-from tests.live.versions import FOUND, VERSIONS
-from tests.live.watched import Seen, watched
+from tests.live.versions import ETCD_DIRECTORIES, VERSIONS
 
 pytestmark = pytest.mark.live
-LOOKS = 5
+MIN_POLLS = 5
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("version", VERSIONS)
-def test_watching_writes_nothing_into_etcds_log(version: str, tmp_path: Path) -> None:
-    with Lab(etcd_dir=FOUND[version], keys=50) as lab, watched(lab, tmp_path) as watch:
-        looked: dict[str, set[float | None]] = {}
+def test_monitoring_writes_nothing_to_the_etcd_log(version: str, tmp_path: Path) -> None:
+    with Lab(etcd_dir=ETCD_DIRECTORIES[version], keys=50) as lab, monitor_lab(lab, tmp_path) as monitor:
+        read_times: dict[str, set[float | None]] = {}
 
-        def often(seen: Seen) -> bool:
-            for endpoint in seen.view.endpoints:
-                looked.setdefault(endpoint.url, set()).add(endpoint.reads.read_at)
-            return len(looked) == 3 and all(len(times) > LOOKS for times in looked.values())
+        def has_enough_polls(observed: ObservedState) -> bool:
+            for endpoint in observed.view.endpoints:
+                read_times.setdefault(endpoint.url, set()).add(endpoint.reads.read_at)
+            return len(read_times) == 3 and all(len(times) > MIN_POLLS for times in read_times.values())
 
-        watch.until(often)
+        monitor.wait_until(has_enough_polls)
         logs = [log.read_text() for log in lab.directory.glob("nodes/*/var/log/pods/*/etcd/*.log")]
         assert len(logs) == 3 and all(logs)
-        noted = [line for log in logs for line in log.splitlines() if "gateway" in line]
-        assert noted == [], f"{len(noted)} lines, the first: {noted[0]}"
+        gateway_lines = [line for log in logs for line in log.splitlines() if "gateway" in line]
+        assert gateway_lines == [], f"{len(gateway_lines)} lines, the first: {gateway_lines[0]}"

@@ -25,7 +25,7 @@ import pytest
 from etcdtui.child_processes import processes
 from etcdtui.lab.control import read_lab_file
 from tests.live.labs import Lab
-from tests.waiting import GIVE_UP, until
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
 
@@ -36,28 +36,28 @@ class Host:
     """A host of a lab, as the lab's own configuration names it."""
 
     def __init__(self, lab: Lab, position: int = 0) -> None:
-        known = tomllib.loads(lab.config.read_text())["clusters"]["lab"]
-        self.ssh = known["ssh"]
-        self.name: str = known["hosts"][position]["name"]
-        self.port: int = known["hosts"][position]["port"]
-        self.root: str = known["hosts"][position]["layout"]["root"]
+        config = tomllib.loads(lab.config.read_text())["clusters"]["lab"]
+        self.ssh = config["ssh"]
+        self.name: str = config["hosts"][position]["name"]
+        self.port: int = config["hosts"][position]["port"]
+        self.root: str = config["hosts"][position]["layout"]["root"]
 
-    def client(self, *words: str) -> subprocess.CompletedProcess[str]:
+    def run_with_openssh(self, *args: str) -> subprocess.CompletedProcess[str]:
         """Run a command with OpenSSH's client."""
         options = ("BatchMode=yes", f"UserKnownHostsFile={self.ssh['known_hosts']}", "IdentitiesOnly=yes")
-        flags = [word for option in options for word in ("-o", option)]
-        where = ["-F", "none", "-i", self.ssh["identity"], "-p", str(self.port)]
+        flags = [arg for option in options for arg in ("-o", option)]
+        target = ["-F", "none", "-i", self.ssh["identity"], "-p", str(self.port)]
         return subprocess.run(
-            ["ssh", *where, *flags, f"{self.ssh['user']}@127.0.0.1", *words],
+            ["ssh", *target, *flags, f"{self.ssh['user']}@127.0.0.1", *args],
             capture_output=True,
             text=True,
-            timeout=GIVE_UP,
+            timeout=WAIT_TIMEOUT,
             stdin=subprocess.DEVNULL,
             check=False,
         )
 
     @contextlib.contextmanager
-    def connected(self) -> Iterator[paramiko.SSHClient]:
+    def connect(self) -> Iterator[paramiko.SSHClient]:
         """Connect with paramiko."""
         client = paramiko.SSHClient()
         client.load_host_keys(self.ssh["known_hosts"])
@@ -66,7 +66,7 @@ class Host:
             self.port,
             self.ssh["user"],
             key_filename=self.ssh["identity"],
-            timeout=GIVE_UP,
+            timeout=WAIT_TIMEOUT,
             allow_agent=False,
             look_for_keys=False,
         )
@@ -76,12 +76,12 @@ class Host:
             client.close()
 
     def run(self, command: str, stdin: bytes = b"") -> tuple[int, str, str]:
-        with self.connected() as client:
-            source, out, err = client.exec_command(command, timeout=GIVE_UP)
+        with self.connect() as client:
+            source, out, err = client.exec_command(command, timeout=WAIT_TIMEOUT)
             source.write(stdin)
             source.channel.shutdown_write()
-            said, complained = out.read().decode(), err.read().decode()
-            return out.channel.recv_exit_status(), said, complained
+            stdout, stderr = out.read().decode(), err.read().decode()
+            return out.channel.recv_exit_status(), stdout, stderr
 
 
 class Labs(dict[str, Lab]):
@@ -99,13 +99,13 @@ class Labs(dict[str, Lab]):
 
 @pytest.fixture(scope="module")
 def labs() -> Iterator[Labs]:
-    made = Labs()
+    started_labs = Labs()
     try:
-        yield made
+        yield started_labs
     finally:
-        for lab in made.values():
+        for lab in started_labs.values():
             lab.close()
-    assert not any(lab.directory.exists() for lab in made.values())
+    assert not any(lab.directory.exists() for lab in started_labs.values())
 
 
 @pytest.fixture(params=["auto", pytest.param("builtin", marks=pytest.mark.long)])
@@ -113,39 +113,39 @@ def lab(request: pytest.FixtureRequest, labs: Labs) -> Lab:
     return labs[request.param]
 
 
-def ask(lab: Lab, path: str, *, token: bool = True) -> tuple[int, Any]:
-    known = json.loads((lab.directory / "kubeconfig").read_text())
+def request_api(lab: Lab, path: str, *, token: bool = True) -> tuple[int, Any]:
+    kubeconfig = json.loads((lab.directory / "kubeconfig").read_text())
     context = ssl.create_default_context(cafile=str(lab.directory / "api" / "ca.crt"))
-    headers = {"Authorization": f"Bearer {known['users'][0]['user']['token']}"} if token else {}
-    request = urllib.request.Request(known["clusters"][0]["cluster"]["server"] + path, headers=headers)
+    headers = {"Authorization": f"Bearer {kubeconfig['users'][0]['user']['token']}"} if token else {}
+    request = urllib.request.Request(kubeconfig["clusters"][0]["cluster"]["server"] + path, headers=headers)
     try:
-        with urllib.request.urlopen(request, timeout=GIVE_UP, context=context) as answer:
-            return answer.status, json.loads(answer.read())
+        with urllib.request.urlopen(request, timeout=WAIT_TIMEOUT, context=context) as response:
+            return response.status, json.loads(response.read())
     except urllib.error.HTTPError as exc:
         with exc:
             return exc.code, json.loads(exc.read())
 
 
-def available(lab: Lab) -> str:
-    _, etcd = ask(lab, "/apis/operator.openshift.io/v1/etcds/cluster")
+def get_availability_message(lab: Lab) -> str:
+    _, etcd = request_api(lab, "/apis/operator.openshift.io/v1/etcds/cluster")
     conditions = {c["type"]: c for c in etcd.get("status", {}).get("conditions", [])}
     return str(conditions["EtcdMembersAvailable"]["message"]) if conditions else ""
 
 
-def test_openssh_lands_in_the_hosts_home(lab: Lab) -> None:
+def test_openssh_session_starts_in_the_home_directory_of_the_host(lab: Lab) -> None:
     host = Host(lab)
-    done = host.client("pwd; hostname; command -v etcdctl; exit 7")
-    assert done.returncode == 7
-    assert done.stdout.splitlines() == [f"{host.root}/var/home/core", "masternode1"]
+    result = host.run_with_openssh("pwd; hostname; command -v etcdctl; exit 7")
+    assert result.returncode == 7
+    assert result.stdout.splitlines() == [f"{host.root}/var/home/core", "masternode1"]
 
 
-def test_paramiko_has_three_separate_streams_and_a_status(lab: Lab) -> None:
+def test_paramiko_session_has_separate_streams_and_an_exit_status(lab: Lab) -> None:
     status, out, err = Host(lab, 1).run("cat; echo oops >&2; exit 3", stdin=b"x" * 300_000)
     assert (status, len(out), err) == (3, 300_000, "oops\n")
 
 
-def test_many_commands_at_once_on_one_connection(lab: Lab, tmp_path: Path) -> None:
-    with Host(lab).connected() as client:
+def test_ssh_connection_runs_eight_commands_concurrently(lab: Lab, tmp_path: Path) -> None:
+    with Host(lab).connect() as client:
         # Each command waits until the last has started.
         meet = (
             f"mkdir -p {tmp_path}/met; >{tmp_path}/met/%s; until [ -e {tmp_path}/met/7 ]; do sleep 0.1; done"
@@ -154,7 +154,7 @@ def test_many_commands_at_once_on_one_connection(lab: Lab, tmp_path: Path) -> No
         assert [channel.read().decode().strip() for channel in channels] == [str(n) for n in range(8)]
 
 
-def test_what_was_detached_outlives_the_connection(lab: Lab) -> None:
+def test_detached_process_outlives_its_ssh_connection(lab: Lab) -> None:
     host = Host(lab)
     _, out, _ = host.run("setsid nohup sleep 300 >/dev/null 2>&1 </dev/null & echo $!")
     time.sleep(0.3)
@@ -162,7 +162,7 @@ def test_what_was_detached_outlives_the_connection(lab: Lab) -> None:
     host.run(f"kill {out}")
 
 
-def test_a_fresh_host_has_the_real_traps(labs: Labs) -> None:
+def test_etcdctl_fails_on_a_fresh_host_as_it_does_on_openshift(labs: Labs) -> None:
     host = Host(labs["auto"], 2)
     scripts = f"{host.root}/etc/kubernetes/static-pod-resources/etcd-certs/configmaps/etcd-scripts"
     assert host.run("command -v etcdctl")[0] != 0
@@ -175,7 +175,7 @@ def test_a_fresh_host_has_the_real_traps(labs: Labs) -> None:
     assert "static-pod-certs" in err and "no such file or directory" in err
 
 
-def test_crictl_execs_etcdctl(lab: Lab) -> None:
+def test_etcdctl_runs_in_its_container_through_crictl(lab: Lab) -> None:
     host = Host(lab)
     assert host.run("crictl ps")[0] == 1
     _, listed, _ = host.run("sudo crictl ps --label io.kubernetes.container.name=etcdctl -q")
@@ -184,14 +184,14 @@ def test_crictl_execs_etcdctl(lab: Lab) -> None:
     assert (out + err).count("is healthy") == 3
 
 
-def test_backup_leaves_the_two_files_and_says_so(lab: Lab) -> None:
+def test_backup_script_writes_both_files_and_prints_its_success_message(lab: Lab) -> None:
     host = Host(lab)
     script, target = f"{host.root}/usr/local/bin/cluster-backup.sh", f"{host.root}/home/core/backup"
     assert host.run(f"{script} {target}") == (1, "This script must be run as root\n", "")
     assert host.run(f"sudo {script}")[0] == 1
-    done = host.client("sudo", "-n", script, target)
-    assert done.returncode == 0, done.stderr
-    lines = done.stdout.splitlines()
+    result = host.run_with_openssh("sudo", "-n", script, target)
+    assert result.returncode == 0, result.stderr
+    lines = result.stdout.splitlines()
     assert lines[-1] == f"snapshot db and kube resources are successfully saved to {target}"
     assert sum(line.startswith("found latest ") for line in lines) == 4
     files = {path.name.partition("_")[0]: path for path in Path(target).iterdir()}
@@ -202,7 +202,7 @@ def test_backup_leaves_the_two_files_and_says_so(lab: Lab) -> None:
     shutil.rmtree(Path(target))
 
 
-def test_backup_refuses_and_cleans_up(labs: Labs) -> None:
+def test_backup_script_fails_on_unmet_preconditions_and_leaves_no_files(labs: Labs) -> None:
     lab = labs["auto"]
     host = Host(lab, 1)
     target = Path(f"{host.root}/home/core/trouble")
@@ -231,19 +231,19 @@ def test_backup_refuses_and_cleans_up(labs: Labs) -> None:
     manifest.with_suffix(".away").rename(manifest)
     assert status == 1 and list(target.iterdir()) == []
     lab.run_action("start", "masternode2")
-    until(lambda: available(lab) == "3 members are available")
+    poll_until(lambda: get_availability_message(lab) == "3 members are available")
 
 
-def test_the_api_answers_for_what_runs(lab: Lab) -> None:
-    assert ask(lab, "/api/v1/nodes", token=False)[0] == 401
-    assert ask(lab, "/version")[1]["gitVersion"].startswith("v1.")
-    _, nodes = ask(lab, "/api/v1/nodes")
+def test_api_serves_the_nodes_pods_and_configuration_of_the_lab(lab: Lab) -> None:
+    assert request_api(lab, "/api/v1/nodes", token=False)[0] == 401
+    assert request_api(lab, "/version")[1]["gitVersion"].startswith("v1.")
+    _, nodes = request_api(lab, "/api/v1/nodes")
     assert nodes["kind"] == "NodeList"
     assert [node["metadata"]["name"] for node in nodes["items"]] == [f"masternode{n}" for n in (1, 2, 3)]
-    _, pods = ask(lab, "/api/v1/namespaces/openshift-etcd/pods?labelSelector=k8s-app%3Detcd")
+    _, pods = request_api(lab, "/api/v1/namespaces/openshift-etcd/pods?labelSelector=k8s-app%3Detcd")
     assert len(pods["items"]) == 3
     assert all(len(pod["status"]["containerStatuses"]) == 4 for pod in pods["items"])
-    status, missing = ask(lab, "/apis/config.openshift.io/v1/clusteroperators/nothing")
+    status, missing = request_api(lab, "/apis/config.openshift.io/v1/clusteroperators/nothing")
     assert (status, missing["kind"], missing["reason"]) == (404, "Status", "NotFound")
     for path in (
         "clusteroperators/etcd",
@@ -251,56 +251,60 @@ def test_the_api_answers_for_what_runs(lab: Lab) -> None:
         "infrastructures/cluster",
         "networks/cluster",
     ):
-        assert ask(lab, f"/apis/config.openshift.io/v1/{path}")[0] == 200
-    until(lambda: available(lab) == "3 members are available")
+        assert request_api(lab, f"/apis/config.openshift.io/v1/{path}")[0] == 200
+    poll_until(lambda: get_availability_message(lab) == "3 members are available")
 
 
 @pytest.mark.parametrize(
-    ("hurt", "heal"), [("stop", "start"), ("freeze", "thaw"), ("wrong-cert", "right-cert")]
+    ("fault", "heal"), [("stop", "start"), ("freeze", "thaw"), ("wrong-cert", "right-cert")]
 )
-def test_trouble_shows_in_the_api_and_passes(labs: Labs, hurt: str, heal: str) -> None:
+def test_operator_reports_a_faulty_member_until_it_is_healed(labs: Labs, fault: str, heal: str) -> None:
     lab = labs["auto"]
-    lab.run_action(hurt, "masternode3")
-    until(lambda: available(lab) == "2 of 3 members are available, masternode3 is unhealthy")
+    lab.run_action(fault, "masternode3")
+    poll_until(
+        lambda: get_availability_message(lab) == "2 of 3 members are available, masternode3 is unhealthy"
+    )
     lab.run_action(heal, "masternode3")
-    until(lambda: available(lab) == "3 members are available")
+    poll_until(lambda: get_availability_message(lab) == "3 members are available")
 
 
-def test_a_slow_member_stays_one(labs: Labs) -> None:
+def test_slow_member_is_still_reported_as_available(labs: Labs) -> None:
     lab = labs["auto"]
     lab.run_action("slow", "masternode3")
     time.sleep(1.5)
-    assert available(lab) == "3 members are available"
+    assert get_availability_message(lab) == "3 members are available"
     lab.run_action("fast", "masternode3")
 
 
-def test_without_a_quorum_the_api_cannot_read(labs: Labs) -> None:
+def test_api_reads_time_out_while_quorum_is_lost(labs: Labs) -> None:
     lab = labs["builtin"]
     lab.run_action("stop", "masternode2")
     lab.run_action("freeze", "masternode3")
-    _, said = until(lambda: (got := ask(lab, "/api/v1/nodes"))[0] == 500 and got)
-    assert (said["kind"], said["message"]) == ("Status", "etcdserver: request timed out")
-    assert ask(lab, "/version")[0] == 200
+    _, body = poll_until(lambda: (response := request_api(lab, "/api/v1/nodes"))[0] == 500 and response)
+    assert (body["kind"], body["message"]) == ("Status", "etcdserver: request timed out")
+    assert request_api(lab, "/version")[0] == 200
     lab.run_action("start", "masternode2")
     lab.run_action("thaw", "masternode3")
-    until(lambda: ask(lab, "/api/v1/nodes")[0] == 200)
+    poll_until(lambda: request_api(lab, "/api/v1/nodes")[0] == 200)
 
 
-def test_the_kubelet_obeys_its_folder(labs: Labs) -> None:
+def test_kubelet_follows_the_manifest_and_restarts_a_crashed_etcd(labs: Labs) -> None:
     lab = labs["auto"]
     host = Host(lab, 2)
     manifest = Path(host.root) / "etc/kubernetes/manifests/etcd-pod.yaml"
     manifest.rename(Path(host.root) / "tmp/etcd-pod.yaml")
-    until(lambda: host.run("sudo crictl ps --name '^etcd$' -q")[1] == "")
+    poll_until(lambda: host.run("sudo crictl ps --name '^etcd$' -q")[1] == "")
     (Path(host.root) / "tmp/etcd-pod.yaml").rename(manifest)
-    until(lambda: available(lab) == "3 members are available")
+    poll_until(lambda: get_availability_message(lab) == "3 members are available")
     before = json.loads(lab.run_action("status"))["nodes"]["masternode3"]["pid"]
     lab.run_action("crash", "masternode3")
-    until(lambda: json.loads(lab.run_action("status"))["nodes"]["masternode3"]["pid"] not in (before, None))
-    until(lambda: available(lab) == "3 members are available")
+    poll_until(
+        lambda: json.loads(lab.run_action("status"))["nodes"]["masternode3"]["pid"] not in (before, None)
+    )
+    poll_until(lambda: get_availability_message(lab) == "3 members are available")
 
 
-def test_a_frozen_ssh_server_says_nothing_until_it_thaws(lab: Lab) -> None:
+def test_frozen_or_stopped_ssh_server_answers_again_after_recovery(lab: Lab) -> None:
     host = Host(lab, 2)
     lab.run_action("freeze-ssh", "masternode3")
     with socket.create_connection(("127.0.0.1", host.port), 2) as silent:
@@ -310,12 +314,12 @@ def test_a_frozen_ssh_server_says_nothing_until_it_thaws(lab: Lab) -> None:
     lab.run_action("thaw-ssh", "masternode3")
     assert host.run("hostname")[1] == "masternode3\n"
     lab.run_action("stop-ssh", "masternode3")
-    assert host.client("true").returncode == 255
+    assert host.run_with_openssh("true").returncode == 255
     lab.run_action("start-ssh", "masternode3")
     assert host.run("hostname")[1] == "masternode3\n"
 
 
-def test_a_full_disk_shows_in_df(labs: Labs) -> None:
+def test_full_disk_shows_in_df(labs: Labs) -> None:
     lab = labs["auto"]
     host = Host(lab)
     lab.run_action("fill-disk", "masternode1")
@@ -325,14 +329,14 @@ def test_a_full_disk_shows_in_df(labs: Labs) -> None:
 
 
 @pytest.fixture(scope="module")
-def single() -> Iterator[Lab]:
+def single_node_lab() -> Iterator[Lab]:
     """A lab with a single host."""
     with Lab(nodes=1, keys=10) as lab:
         yield lab
 
 
-def test_restore_brings_back_what_the_backup_had(single: Lab) -> None:
-    host = Host(single)
+def test_restore_script_brings_back_only_the_keys_of_the_backup(single_node_lab: Lab) -> None:
+    host = Host(single_node_lab)
     tools, target = f"{host.root}/usr/local/bin", f"{host.root}/home/core/backup"
     etcdctl = "sudo crictl exec $(sudo crictl ps -q --name '^etcd$') etcdctl"
     assert host.run(f"{etcdctl} put before yes")[0] == 0
@@ -344,16 +348,16 @@ def test_restore_brings_back_what_the_backup_had(single: Lab) -> None:
         assert line in out.splitlines()
     assert Path(f"{host.root}/var/lib/etcd-backup/member").is_dir()
     read_both = f"{etcdctl} get --keys-only --prefix ''"
-    keys = until(lambda: (found := host.run(read_both))[0] == 0 and found[1].split())
+    keys = poll_until(lambda: (result := host.run(read_both))[0] == 0 and result[1].split())
     assert "before" in keys and "after" not in keys
-    until(lambda: available(single) == "1 members are available")
+    poll_until(lambda: get_availability_message(single_node_lab) == "1 members are available")
 
 
-def test_kill_9_of_the_lab_leaves_nothing(single: Lab) -> None:
-    _, out, _ = Host(single).run("setsid nohup sleep 300 >/dev/null 2>&1 </dev/null & echo $!")
-    pid = int(read_lab_file(single.directory)["pid"])
-    known = processes.list_process_tree([pid])
-    assert len(known) >= 4  # itself, its reaper, etcd and an SSH server
+def test_killed_lab_leaves_no_directory_or_process(single_node_lab: Lab) -> None:
+    _, out, _ = Host(single_node_lab).run("setsid nohup sleep 300 >/dev/null 2>&1 </dev/null & echo $!")
+    pid = int(read_lab_file(single_node_lab.directory)["pid"])
+    pids = processes.list_process_tree([pid])
+    assert len(pids) >= 4  # itself, its reaper, etcd and an SSH server
     os.kill(pid, signal.SIGKILL)
-    until(lambda: not single.directory.exists())
-    assert processes.wait_for_exit([p for p in known if p != pid] + [int(out)], 5)
+    poll_until(lambda: not single_node_lab.directory.exists())
+    assert processes.wait_for_exit([p for p in pids if p != pid] + [int(out)], 5)

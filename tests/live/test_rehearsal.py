@@ -24,69 +24,81 @@ from etcdtui.model.backups.verification import CheckOutcome
 from etcdtui.procedures.backup import manifests, rehearsal
 from etcdtui.procedures.backup.rehearsal import RehearsalResult, rehearse_restore
 from etcdtui.remote import scratch_etcd
-from tests.data.record import found_binaries
-from tests.shelved import placed
-from tests.snapshotfiles import RAISED, REAL, database, mutated, resealed, written
-from tests.waiting import GIVE_UP, until
+from tests.data.record import find_etcd_binaries
+from tests.support.backups.local_backups import write_local_copy
+from tests.support.backups.snapshot_files import (
+    BUMPED_SNAPSHOT,
+    REAL_SNAPSHOTS,
+    damage_randomly,
+    make_database_file,
+    recompute_digest,
+    write_snapshot_file,
+)
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
-FOUND = found_binaries()
+ETCD_DIRECTORIES = find_etcd_binaries()
 ROOT = Path(__file__).parents[2]
 STAMP = "2026-11-23_020004"
 VALUE = b"00000003"  # a value in the recorded snapshots
 
 
-def binaries(version: str) -> EtcdBinaries:
-    folder = FOUND[version]
-    tool = folder / "etcdutl"
-    return EtcdBinaries(folder / "etcd", folder / "etcdctl", tool if tool.exists() else None, version)
+def get_binaries(version: str) -> EtcdBinaries:
+    directory = ETCD_DIRECTORIES[version]
+    tool = directory / "etcdutl"
+    return EtcdBinaries(directory / "etcd", directory / "etcdctl", tool if tool.exists() else None, version)
 
 
-NEWEST = next((version for version in reversed(sorted(FOUND)) if version in REAL), "")
+NEWEST = next((version for version in reversed(sorted(ETCD_DIRECTORIES)) if version in REAL_SNAPSHOTS), "")
 
 
 @pytest.fixture(autouse=True)
-def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def scratch_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The temporary directory of rehearsals. Its path is short enough for a socket name."""
     import tempfile
 
-    made = Path(tempfile.mkdtemp(prefix="rh-", dir="/tmp"))
-    monkeypatch.setattr(tempfile, "tempdir", str(made))
-    monkeypatch.setenv("TMPDIR", str(made))
-    yield made  # type: ignore[misc]
-    left = sorted(made.iterdir())
-    made.rmdir() if not left else None
-    assert left == []
+    directory = Path(tempfile.mkdtemp(prefix="rh-", dir="/tmp"))
+    monkeypatch.setattr(tempfile, "tempdir", str(directory))
+    monkeypatch.setenv("TMPDIR", str(directory))
+    yield directory  # type: ignore[misc]
+    leftovers = sorted(directory.iterdir())
+    directory.rmdir() if not leftovers else None
+    assert leftovers == []
 
 
-def tried(path: Path, using: EtcdBinaries | None = None) -> RehearsalResult:
+def rehearse(path: Path, etcd_binaries: EtcdBinaries | None = None) -> RehearsalResult:
     def find() -> EtcdBinaries:
-        return using or binaries(NEWEST)
+        return etcd_binaries or get_binaries(NEWEST)
 
     return rehearse_restore(path, find, lambda *_: None, lambda: False)
 
 
-@pytest.mark.parametrize("version", [version for version in FOUND if version in REAL])
-def test_a_good_one_is_what_was_proven(version: str, tmp_path: Path) -> None:
-    done = tried(written(tmp_path, REAL[version]), binaries(version))
-    assert done.outcome is CheckOutcome.OK, done.message
-    assert f"Restored with etcd {version}, it matches the backup: revision 9, 74 live keys" in done.message
-    assert [check.name for check in done.checks] == ["etcd's hash", "revision", "keys", "objects"]
-    assert all(check.ok for check in done.checks) and done.manifest_note == ""
+@pytest.mark.parametrize("version", [version for version in ETCD_DIRECTORIES if version in REAL_SNAPSHOTS])
+def test_rehearsal_of_a_good_snapshot_matches_its_verification(version: str, tmp_path: Path) -> None:
+    result = rehearse(write_snapshot_file(tmp_path, REAL_SNAPSHOTS[version]), get_binaries(version))
+    assert result.outcome is CheckOutcome.OK, result.message
+    assert f"Restored with etcd {version}, it matches the backup: revision 9, 74 live keys" in result.message
+    assert [check.name for check in result.checks] == ["etcd's hash", "revision", "keys", "objects"]
+    assert all(check.ok for check in result.checks) and result.manifest_note == ""
 
 
-@pytest.mark.parametrize("version", [version for version in FOUND if version in REAL])
-def test_a_database_copy_is_restored_without_a_digest(version: str, tmp_path: Path) -> None:
-    done = tried(written(tmp_path, database(REAL[version], 40, 41, 8), "db"), binaries(version))
-    assert done.outcome is CheckOutcome.OK, done.message
-    assert "--skip-hash-check" in done.hint
+@pytest.mark.parametrize("version", [version for version in ETCD_DIRECTORIES if version in REAL_SNAPSHOTS])
+def test_database_copy_without_a_digest_is_restored_with_skip_hash_check(
+    version: str, tmp_path: Path
+) -> None:
+    result = rehearse(
+        write_snapshot_file(tmp_path, make_database_file(REAL_SNAPSHOTS[version], 40, 41, 8), "db"),
+        get_binaries(version),
+    )
+    assert result.outcome is CheckOutcome.OK, result.message
+    assert "--skip-hash-check" in result.hint
 
 
 @pytest.mark.skipif(not NEWEST.startswith("3.5"), reason="no etcd 3.5 here")
-def test_one_with_a_raised_revision_is_what_was_proven(tmp_path: Path) -> None:
-    done = tried(written(tmp_path, RAISED))
-    assert done.outcome is CheckOutcome.OK, done.message
-    assert "revision 1,000,000,007, 4 live keys" in done.message
+def test_rehearsal_passes_for_a_snapshot_with_a_raised_revision(tmp_path: Path) -> None:
+    result = rehearse(write_snapshot_file(tmp_path, BUMPED_SNAPSHOT))
+    assert result.outcome is CheckOutcome.OK, result.message
+    assert "revision 1,000,000,007, 4 live keys" in result.message
 
 
 @pytest.mark.parametrize(
@@ -100,29 +112,34 @@ def test_one_with_a_raised_revision_is_what_was_proven(tmp_path: Path) -> None:
         lambda good: b"",
     ],
 )
-def test_a_bad_one_is_refused_before_anything_is_started(
+def test_damaged_snapshot_is_refused_before_etcd_is_started(
     damage: Callable[[bytes], bytes], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(scratch_etcd.ScratchEtcd, "__enter__", lambda self: pytest.fail("etcd was started"))
-    done = tried(written(tmp_path, damage(REAL[NEWEST])))
-    assert done.outcome is CheckOutcome.FAILED and "was not restored" in done.message
+    result = rehearse(write_snapshot_file(tmp_path, damage(REAL_SNAPSHOTS[NEWEST])))
+    assert result.outcome is CheckOutcome.FAILED and "was not restored" in result.message
 
 
-def test_bad_ones_at_random(tmp_path: Path) -> None:
+def test_randomly_damaged_snapshots_fail_the_rehearsal(tmp_path: Path) -> None:
     """With a recomputed digest, etcd must be able to restore whatever passes the verification."""
-    pick = random.Random(5)
+    rng = random.Random(5)
     for _ in range(40):
-        damaged = mutated(REAL[NEWEST], pick)
-        if damaged != REAL[NEWEST]:
-            assert tried(written(tmp_path, damaged)).outcome is CheckOutcome.FAILED
-    sealed = [tried(written(tmp_path, resealed(mutated(REAL[NEWEST], pick)))).outcome for _ in range(4)]
+        damaged = damage_randomly(REAL_SNAPSHOTS[NEWEST], rng)
+        if damaged != REAL_SNAPSHOTS[NEWEST]:
+            assert rehearse(write_snapshot_file(tmp_path, damaged)).outcome is CheckOutcome.FAILED
+    sealed = [
+        rehearse(
+            write_snapshot_file(tmp_path, recompute_digest(damage_randomly(REAL_SNAPSHOTS[NEWEST], rng)))
+        ).outcome
+        for _ in range(4)
+    ]
     assert CheckOutcome.NOT_APPLICABLE not in sealed
 
 
-def swapped(folder: Path, snapshot: Path) -> EtcdBinaries:
+def make_binaries_that_swap_snapshot(directory: Path, snapshot: Path) -> EtcdBinaries:
     """Return binaries whose etcdutl restores ``snapshot`` instead of the requested file."""
-    real = binaries(NEWEST)
-    script = folder / "etcdutl"
+    real = get_binaries(NEWEST)
+    script = directory / "etcdutl"
     script.write_text(
         f'#!/bin/sh\nif [ "$2" = restore ]; then shift 3; set -- snapshot restore {snapshot} "$@"; fi\n'
         f'exec {real.etcdutl or real.etcdctl} "$@"\n'
@@ -131,30 +148,30 @@ def swapped(folder: Path, snapshot: Path) -> EtcdBinaries:
     return replace(real, etcdutl=script)
 
 
-def test_what_is_restored_to_something_else_is_found_out(
+def test_rehearsal_fails_when_the_restored_data_differs_from_the_snapshot(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(rehearsal, "SAMPLED_KEYS", 1000)  # one value is changed: it must be among them
-    other = resealed(REAL[NEWEST].replace(VALUE, bytes(len(VALUE))))
-    assert other != REAL[NEWEST]
+    other = recompute_digest(REAL_SNAPSHOTS[NEWEST].replace(VALUE, bytes(len(VALUE))))
+    assert other != REAL_SNAPSHOTS[NEWEST]
     (tmp_path / "other").mkdir()
-    using = swapped(tmp_path, written(tmp_path / "other", other))
-    backup = placed(tmp_path, STAMP, NEWEST)
+    etcd_binaries = make_binaries_that_swap_snapshot(tmp_path, write_snapshot_file(tmp_path / "other", other))
+    backup = write_local_copy(tmp_path, STAMP, NEWEST)
     assert backup.file_set.snapshot is not None
-    done = tried(Path(backup.file_set.directory) / backup.file_set.snapshot.name, using)
-    assert done.outcome is CheckOutcome.FAILED and "it does NOT match the backup" in done.message
+    result = rehearse(Path(backup.file_set.directory) / backup.file_set.snapshot.name, etcd_binaries)
+    assert result.outcome is CheckOutcome.FAILED and "it does NOT match the backup" in result.message
     _, manifest = manifests.load_manifest(Path(backup.file_set.directory))
     assert not manifest.is_good  # nobody relies on it any more
 
 
-def test_the_result_goes_into_the_manifest_once(tmp_path: Path) -> None:
-    backup = placed(tmp_path, STAMP, NEWEST)
+def test_repeated_rehearsals_add_a_single_check_to_the_manifest(tmp_path: Path) -> None:
+    backup = write_local_copy(tmp_path, STAMP, NEWEST)
     assert backup.file_set.snapshot is not None and backup.manifest is not None
     path = Path(backup.file_set.directory) / backup.file_set.snapshot.name
     before = path.read_bytes()
     for _ in range(2):
-        done = tried(path)
-        assert done.outcome is CheckOutcome.OK and "saved in snapshot_" in done.manifest_note
+        result = rehearse(path)
+        assert result.outcome is CheckOutcome.OK and "saved in snapshot_" in result.manifest_note
     _, manifest = manifests.load_manifest(Path(backup.file_set.directory))
     (check,) = [check for check in manifest.checks if check.name == "restored"]
     assert check.ok and f"etcd {NEWEST}" in check.details and check.details[0].startswith("rehearsed 20")
@@ -162,29 +179,29 @@ def test_the_result_goes_into_the_manifest_once(tmp_path: Path) -> None:
     assert path.read_bytes() == before
 
 
-def test_another_file_than_its_manifest_names_is_not_restored(tmp_path: Path) -> None:
-    backup = placed(tmp_path, STAMP, NEWEST)
+def test_snapshot_that_does_not_match_its_manifest_is_not_restored(tmp_path: Path) -> None:
+    backup = write_local_copy(tmp_path, STAMP, NEWEST)
     assert backup.file_set.snapshot is not None
     path = Path(backup.file_set.directory) / backup.file_set.snapshot.name
-    path.write_bytes(REAL[next(version for version in REAL if version != NEWEST)])
-    done = tried(path)
+    path.write_bytes(REAL_SNAPSHOTS[next(version for version in REAL_SNAPSHOTS if version != NEWEST)])
+    result = rehearse(path)
     assert (
-        done.outcome is CheckOutcome.FAILED
-        and "differs from that of the file that was verified" in done.message
+        result.outcome is CheckOutcome.FAILED
+        and "differs from that of the file that was verified" in result.message
     )
     assert not manifests.load_manifest(path.parent)[1].is_good
 
 
-def saying(folder: Path, words: str) -> EtcdBinaries:
+def make_binaries_with_fake_etcd(directory: Path, commands: str) -> EtcdBinaries:
     """Return binaries whose etcd only runs these shell commands."""
-    script = folder / "etcd"
-    script.write_text(f"#!/bin/sh\n{words}\n")
+    script = directory / "etcd"
+    script.write_text(f"#!/bin/sh\n{commands}\n")
     script.chmod(0o755)
-    return replace(binaries(NEWEST), etcd=script)
+    return replace(get_binaries(NEWEST), etcd=script)
 
 
 @pytest.mark.parametrize(
-    ("words", "outcome", "says"),
+    ("commands", "outcome", "message"),
     [
         (
             'echo \'{"level":"panic","msg":"failed to recover v3 backend","error":"bad"}\' >&2; exit 2',
@@ -195,50 +212,53 @@ def saying(folder: Path, words: str) -> EtcdBinaries:
         ("kill -9 $$", CheckOutcome.NOT_APPLICABLE, "was killed by SIGKILL"),
     ],
 )
-def test_an_etcd_that_dies_is_told_with_its_last_words(
-    words: str, outcome: CheckOutcome, says: str, tmp_path: Path
+def test_crash_of_the_restored_etcd_is_reported_with_its_last_log_line(
+    commands: str, outcome: CheckOutcome, message: str, tmp_path: Path
 ) -> None:
-    done = tried(written(tmp_path, REAL[NEWEST]), saying(tmp_path, words))
-    assert done.outcome is outcome and says in done.message
+    result = rehearse(
+        write_snapshot_file(tmp_path, REAL_SNAPSHOTS[NEWEST]),
+        make_binaries_with_fake_etcd(tmp_path, commands),
+    )
+    assert result.outcome is outcome and message in result.message
 
 
-def test_what_could_not_be_tried_says_why_and_is_no_verdict(
+def test_rehearsal_that_cannot_run_gives_the_reason_and_keeps_the_manifest(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    backup = placed(tmp_path, STAMP, NEWEST)
+    backup = write_local_copy(tmp_path, STAMP, NEWEST)
     assert backup.file_set.snapshot is not None and backup.manifest is not None
     path = Path(backup.file_set.directory) / backup.file_set.snapshot.name
 
-    def none() -> EtcdBinaries:
+    def raise_no_etcd() -> EtcdBinaries:
         raise ConfigError("This machine has no etcd.", "Install one.")
 
-    done = rehearse_restore(path, none, lambda *_: None, lambda: False)
-    assert done.outcome is CheckOutcome.NOT_APPLICABLE and "has no etcd" in done.message and done.hint
-    done = tried(path, replace(binaries(NEWEST), version="3.3.27"))
-    assert done.outcome is CheckOutcome.NOT_APPLICABLE and "too old to restore" in done.message
+    result = rehearse_restore(path, raise_no_etcd, lambda *_: None, lambda: False)
+    assert result.outcome is CheckOutcome.NOT_APPLICABLE and "has no etcd" in result.message and result.hint
+    result = rehearse(path, replace(get_binaries(NEWEST), version="3.3.27"))
+    assert result.outcome is CheckOutcome.NOT_APPLICABLE and "too old to restore" in result.message
 
-    def full(folder: Path, count: int, hint: str) -> None:
+    def raise_disk_full(directory: Path, count: int, hint: str) -> None:
         raise LocalFileError("/tmp has 1M free, and 160M are needed.", hint, disk_full=True)
 
-    monkeypatch.setattr(scratch_etcd, "require_free_space", full)
-    done = tried(path)
-    assert done.outcome is CheckOutcome.NOT_APPLICABLE and "TMPDIR" in done.hint
+    monkeypatch.setattr(scratch_etcd, "require_free_space", raise_disk_full)
+    result = rehearse(path)
+    assert result.outcome is CheckOutcome.NOT_APPLICABLE and "TMPDIR" in result.hint
     assert manifests.load_manifest(path.parent)[1] == backup.manifest
-    assert tried(tmp_path / "nosuch.db").outcome is CheckOutcome.NOT_APPLICABLE
+    assert rehearse(tmp_path / "nosuch.db").outcome is CheckOutcome.NOT_APPLICABLE
 
 
-def test_nobody_else_gets_in_and_no_port_is_opened(tmp_path: Path) -> None:
-    with scratch_etcd.ScratchEtcd(binaries(NEWEST), lambda: False) as etcd:
-        etcd.restore(written(tmp_path, REAL[NEWEST]))
+def test_scratch_etcd_has_a_private_directory_and_opens_no_port(tmp_path: Path) -> None:
+    with scratch_etcd.ScratchEtcd(get_binaries(NEWEST), lambda: False) as etcd:
+        etcd.restore(write_snapshot_file(tmp_path, REAL_SNAPSHOTS[NEWEST]))
         etcd.start()
         assert etcd.directory.stat().st_mode & 0o777 == 0o700
         assert etcd._etcd is not None
         inodes = set()
         for fd in Path(f"/proc/{etcd._etcd.pid}/fd").iterdir():
             with contextlib.suppress(FileNotFoundError):  # closed since it was listed
-                found = os.readlink(fd)
-                if found.startswith("socket:["):
-                    inodes.add(found[8:-1])
+                target = os.readlink(fd)
+                if target.startswith("socket:["):
+                    inodes.add(target[8:-1])
         assert inodes  # it listens on Unix sockets
         for table in ("tcp", "tcp6", "udp", "udp6"):
             lines = Path(f"/proc/net/{table}").read_text().splitlines()[1:]
@@ -246,20 +266,20 @@ def test_nobody_else_gets_in_and_no_port_is_opened(tmp_path: Path) -> None:
         assert etcd.read_revision() == 9
 
 
-def test_stopped_in_the_middle_nothing_is_left(tmp_path: Path) -> None:
-    asked: list[str] = []
+def test_cancelled_rehearsal_leaves_no_files(tmp_path: Path) -> None:
+    phases: list[str] = []
     with pytest.raises(Cancelled, match="was stopped"):
         rehearse_restore(
-            written(tmp_path, REAL[NEWEST]),
-            lambda: binaries(NEWEST),
-            lambda what, *_: asked.append(what),
-            lambda: any(what.startswith("starting") for what in asked),
+            write_snapshot_file(tmp_path, REAL_SNAPSHOTS[NEWEST]),
+            lambda: get_binaries(NEWEST),
+            lambda phase, *_: phases.append(phase),
+            lambda: any(phase.startswith("starting") for phase in phases),
         )
 
 
-def etcdtui(*words: str) -> subprocess.Popen[str]:
+def start_rehearse_command(*args: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
-        [sys.executable, "-m", "etcdtui", "rehearse", *words, "--etcd-dir", str(FOUND[NEWEST])],
+        [sys.executable, "-m", "etcdtui", "rehearse", *args, "--etcd-dir", str(ETCD_DIRECTORIES[NEWEST])],
         cwd=ROOT,
         env=make_python_environment(),
         stdout=subprocess.PIPE,
@@ -270,18 +290,20 @@ def etcdtui(*words: str) -> subprocess.Popen[str]:
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
-def test_however_the_program_ends_its_etcd_is_gone(number: int, tmp_path: Path, folder: Path) -> None:
-    process = etcdtui(str(written(tmp_path, REAL[NEWEST])))
+def test_scratch_etcd_is_removed_when_the_program_is_interrupted_or_killed(
+    number: int, tmp_path: Path, scratch_directory: Path
+) -> None:
+    process = start_rehearse_command(str(write_snapshot_file(tmp_path, REAL_SNAPSHOTS[NEWEST])))
     assert process.stdout is not None
     line = next(line for line in process.stdout if "restoring" in line or "starting" in line)
     assert line
     os.kill(process.pid, number)
-    process.communicate(timeout=GIVE_UP)
+    process.communicate(timeout=WAIT_TIMEOUT)
     assert process.returncode == (130 if number == signal.SIGINT else -signal.SIGKILL)
-    until_nothing_is_left(folder)
+    wait_for_cleanup(scratch_directory)
 
 
-UNTOLD = """
+KILL_BEFORE_REGISTERING_SCRIPT = """
 import os, signal, sys
 from etcdtui.child_processes.reaper import Reaper
 pids = []
@@ -295,9 +317,11 @@ sys.exit(main(sys.argv[1:]))
 """
 
 
-def test_killed_before_anybody_was_told_of_its_child_nothing_is_left(tmp_path: Path, folder: Path) -> None:
+def test_kill_before_the_reaper_knows_the_child_leaves_no_data(
+    tmp_path: Path, scratch_directory: Path
+) -> None:
     """A snapshot holds every secret: no data of it may stay behind."""
-    real, slow = binaries(NEWEST), tmp_path / "slow"
+    real, slow = get_binaries(NEWEST), tmp_path / "slow"
     assert real.etcdutl is not None
     slow.mkdir()
     for program in (real.etcd, real.etcdctl):
@@ -305,13 +329,15 @@ def test_killed_before_anybody_was_told_of_its_child_nothing_is_left(tmp_path: P
     # The restore is delayed until the directory would have been removed.
     (slow / "etcdutl").write_text(f'#!/bin/sh\n[ "$2" != restore ] || sleep 2\nexec {real.etcdutl} "$@"\n')
     (slow / "etcdutl").chmod(0o755)
-    words = ["rehearse", "--etcd-dir", str(slow), str(written(tmp_path, REAL[NEWEST]))]
-    done = subprocess.run([sys.executable, "-c", UNTOLD, *words], timeout=GIVE_UP)
-    assert done.returncode == -signal.SIGKILL
-    until_nothing_is_left(folder)
+    args = ["rehearse", "--etcd-dir", str(slow), str(write_snapshot_file(tmp_path, REAL_SNAPSHOTS[NEWEST]))]
+    result = subprocess.run(
+        [sys.executable, "-c", KILL_BEFORE_REGISTERING_SCRIPT, *args], timeout=WAIT_TIMEOUT
+    )
+    assert result.returncode == -signal.SIGKILL
+    wait_for_cleanup(scratch_directory)
 
 
-UNMARKED = """
+KILL_BEFORE_EXEC_SCRIPT = """
 import os, signal, subprocess, sys
 from etcdtui.child_processes.processes import MARKER_VARIABLE
 from etcdtui.cli.main import main
@@ -328,43 +354,54 @@ sys.exit(main(sys.argv[1:]))
 """
 
 
-def test_killed_before_its_child_shows_the_mark_nothing_is_left(tmp_path: Path, folder: Path) -> None:
+def test_kill_before_the_child_has_its_marker_variable_leaves_no_data(
+    tmp_path: Path, scratch_directory: Path
+) -> None:
     """The marker only appears with exec, which a busy machine delays."""
-    words = ["rehearse", "--etcd-dir", str(FOUND[NEWEST]), str(written(tmp_path, REAL[NEWEST]))]
-    done = subprocess.run([sys.executable, "-c", UNMARKED, *words], timeout=GIVE_UP)
-    assert done.returncode == -signal.SIGKILL
-    until_nothing_is_left(folder)
+    args = [
+        "rehearse",
+        "--etcd-dir",
+        str(ETCD_DIRECTORIES[NEWEST]),
+        str(write_snapshot_file(tmp_path, REAL_SNAPSHOTS[NEWEST])),
+    ]
+    result = subprocess.run([sys.executable, "-c", KILL_BEFORE_EXEC_SCRIPT, *args], timeout=WAIT_TIMEOUT)
+    assert result.returncode == -signal.SIGKILL
+    wait_for_cleanup(scratch_directory)
 
 
-def until_nothing_is_left(folder: Path) -> None:
+def wait_for_cleanup(directory: Path) -> None:
     """Wait for every process to end, including the reaper, and check that the directory is empty."""
-    until(lambda: not alive(folder) and not find_processes_with_variable(f"TMPDIR={folder}"))
-    assert not list(folder.iterdir())
+    poll_until(
+        lambda: (
+            not list_processes_using(directory) and not find_processes_with_variable(f"TMPDIR={directory}")
+        )
+    )
+    assert not list(directory.iterdir())
 
 
-def alive(folder: Path) -> list[str]:
+def list_processes_using(directory: Path) -> list[str]:
     """List the processes whose data directory is in that directory."""
     if processes._HAS_PROCFS:  # a bare Debian has no ps
-        lines = [os.fsdecode(words).replace("\0", " ") for _, words in processes._read_proc_files("cmdline")]
+        lines = [os.fsdecode(args).replace("\0", " ") for _, args in processes._read_proc_files("cmdline")]
     else:
         lines = processes._run_ps("-axww", "-o", "args=").splitlines()
-    return [line for line in lines if f"--data-dir {folder}" in line]
+    return [line for line in lines if f"--data-dir {directory}" in line]
 
 
-def test_the_command_its_exit_codes_and_metrics(tmp_path: Path) -> None:
+def test_rehearse_command_reports_results_in_exit_code_json_and_metrics(tmp_path: Path) -> None:
     good, bad, metrics = (tmp_path / name for name in ("good", "bad", "metrics.prom"))
-    for each, content in ((good, REAL[NEWEST]), (bad, REAL[NEWEST][:-32])):
-        each.mkdir()
-        written(each, content, f"snapshot_{STAMP}.db")
-    process = etcdtui(str(good), "--json", "--metrics-file", str(metrics))
-    out, err = process.communicate(timeout=GIVE_UP)
-    (told,) = json.loads(out)["rehearsals"]
+    for directory, content in ((good, REAL_SNAPSHOTS[NEWEST]), (bad, REAL_SNAPSHOTS[NEWEST][:-32])):
+        directory.mkdir()
+        write_snapshot_file(directory, content, f"snapshot_{STAMP}.db")
+    process = start_rehearse_command(str(good), "--json", "--metrics-file", str(metrics))
+    out, err = process.communicate(timeout=WAIT_TIMEOUT)
+    (report,) = json.loads(out)["rehearsals"]
     assert process.returncode == 0, err
-    assert told["restored"] is True and told["etcd"] == NEWEST and len(told["checks"]) == 4
+    assert report["restored"] is True and report["etcd"] == NEWEST and len(report["checks"]) == 4
     labels = f'cluster="",snapshot="snapshot_{STAMP}.db"'  # there is no manifest
     assert f"etcdtui_rehearsal_success{{{labels}}} 1" in metrics.read_text()
-    process = etcdtui(str(bad))
-    out, err = process.communicate(timeout=GIVE_UP)
+    process = start_rehearse_command(str(bad))
+    out, err = process.communicate(timeout=WAIT_TIMEOUT)
     assert process.returncode == 1 and "NOT good" in out
-    process = etcdtui(str(tmp_path / "nosuch"))
-    assert "is not a file" in process.communicate(timeout=GIVE_UP)[1] and process.returncode == 64
+    process = start_rehearse_command(str(tmp_path / "nosuch"))
+    assert "is not a file" in process.communicate(timeout=WAIT_TIMEOUT)[1] and process.returncode == 64

@@ -14,7 +14,7 @@ import pytest
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending
 from tests.live.labs import Lab
-from tests.waiting import GIVE_UP
+from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
 
@@ -24,10 +24,12 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture
 def released(tmp_path):
-    done = subprocess.run(["git", "archive", RELEASE, "etcdtui"], cwd=ROOT, capture_output=True, check=False)
-    if done.returncode:
+    result = subprocess.run(
+        ["git", "archive", RELEASE, "etcdtui"], cwd=ROOT, capture_output=True, check=False
+    )
+    if result.returncode:
         pytest.skip(f"git has no commit {RELEASE} here")
-    with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
+    with tarfile.open(fileobj=io.BytesIO(result.stdout)) as archive:
         archive.extractall(tmp_path / RELEASE, filter="data")
     return tmp_path / RELEASE
 
@@ -66,22 +68,22 @@ def use_context(tmp_path, monkeypatch, closed_port):
         yield use
 
 
-def start(program, *words):
-    argv = [sys.executable, "-m", "etcdtui", *words, "--json"]
+def start_etcdtui(program, *args):
+    argv = [sys.executable, "-m", "etcdtui", *args, "--json"]
     env = {**os.environ, "PYTHONPATH": str(program)}
     return subprocess.Popen(argv, cwd=program, env=env, stdout=subprocess.PIPE, text=True)
 
 
-def run(program, *words):
-    with start(program, *words) as process:
-        output, _ = process.communicate(timeout=3 * GIVE_UP)
+def run_etcdtui(program, *args):
+    with start_etcdtui(program, *args) as process:
+        output, _ = process.communicate(timeout=3 * WAIT_TIMEOUT)
     return process.returncode, output
 
 
-def test_records_under_the_shared_name_go_only_to_their_cluster(released, use_context, tmp_path):
+def test_records_under_the_old_default_name_are_used_only_for_their_cluster(released, use_context, tmp_path):
     use_context("lab")
-    assert run(released, "backup")[0] == 0
-    with start(released, "backup") as process:
+    assert run_etcdtui(released, "backup")[0] == 0
+    with start_etcdtui(released, "backup") as process:
         for event in map(json.loads, process.stdout):
             if (event.get("step"), event.get("state")) == ("take", "done"):
                 break
@@ -91,16 +93,16 @@ def test_records_under_the_shared_name_go_only_to_their_cluster(released, use_co
     assert interrupted.is_resumable and (tmp_path / "etcdtui" / "clusters" / "cluster.json").exists()
 
     use_context("down")
-    status = json.loads(run(ROOT, "status")[1])
+    status = json.loads(run_etcdtui(ROOT, "status")[1])
     assert (status["hosts"], status["known_backups"]) == ([], [])
-    assert json.loads(run(ROOT, "resume", interrupted.id)[1])["code"] == "other-cluster"
+    assert json.loads(run_etcdtui(ROOT, "resume", interrupted.id)[1])["code"] == "other-cluster"
 
     use_context("lab")
     # A backup names no member ID, and the record of its job is deleted once that has ended.
-    code, output = run(ROOT, "resume", interrupted.id, "--adopt", "--yes")
+    code, output = run_etcdtui(ROOT, "resume", interrupted.id, "--adopt", "--yes")
     assert (code, journal.read_run(interrupted.id).ending) == (0, Ending.DONE), output
-    newer, older = json.loads(run(ROOT, "backups")[1])["backups"]
+    newer, older = json.loads(run_etcdtui(ROOT, "backups")[1])["backups"]
     assert newer["off_cluster"] and older["off_cluster"]
     (local,) = (copy["location"] for copy in older["copies"] if copy["kind"] != "host")
     assert Path(local).parent.name == "cluster"
-    assert run(ROOT, "verify", older["stamp"], "--cluster", "cluster")[0] == 0
+    assert run_etcdtui(ROOT, "verify", older["stamp"], "--cluster", "cluster")[0] == 0

@@ -15,11 +15,17 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
-from tests.live.guiding import GONE, Guided, assert_settled, keys_of, whole
+from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.live.watched import Watched, watched
-from tests.support.labs.restore import Typing, keys, on_etcd
-from tests.waiting import GIVE_UP
+from tests.live.replacement_runs import (
+    FAILED_NODE,
+    AutoAnsweredRun,
+    assert_member_replaced,
+    assert_settled,
+    read_key_revisions,
+)
+from tests.support.labs.restore_runs import PhraseTypingRun, read_wanted_keys, run_lab_etcdctl
+from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = [pytest.mark.live, pytest.mark.drill]
 
@@ -30,15 +36,15 @@ ROOT = Path(__file__).parents[2]
 @pytest.fixture(scope="module", params=RELEASED)
 def released(request, tmp_path_factory):
     """The directory of a released program, named after its commit."""
-    done = subprocess.run(
+    result = subprocess.run(
         ["git", "archive", request.param, "etcdtui"], cwd=ROOT, capture_output=True, check=False
     )
-    if done.returncode:
+    if result.returncode:
         pytest.skip(f"git has no commit {request.param} here")
-    folder = tmp_path_factory.mktemp(request.param, numbered=False)
-    with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
-        archive.extractall(folder, filter="data")
-    return folder
+    directory = tmp_path_factory.mktemp(request.param, numbered=False)
+    with tarfile.open(fileobj=io.BytesIO(result.stdout)) as archive:
+        archive.extractall(directory, filter="data")
+    return directory
 
 
 @pytest.fixture
@@ -50,127 +56,131 @@ def state(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def cluster(state, tmp_path):
-    with Lab(keys=200, pace=0.2) as lab, watched(lab, tmp_path / "watch") as watch:
-        yield watch
+def monitor(state, tmp_path):
+    with Lab(keys=200, pace=0.2) as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
+        yield monitor
 
 
-def begun(released, cluster: Watched, state, *words, until=("", ""), after=0.0):
+def run_released_program(released, monitor: LabMonitor, state, *args, until=("", ""), after=0.0):
     """Run a procedure with the released program, and kill it ``after`` seconds in that state of a step."""
     process = subprocess.Popen(
         [
             sys.executable,
             Path(__file__).with_name(f"released_{released.name}.py"),
-            cluster.lab.config,
+            monitor.lab.config,
             state,
-            *words,
+            *args,
         ],
         stdout=subprocess.PIPE,
         text=True,
         cwd=released,
         env={**os.environ, "PYTHONPATH": str(released)},
     )
-    told, end = {}, time.monotonic() + 3 * GIVE_UP
+    event, deadline = {}, time.monotonic() + 3 * WAIT_TIMEOUT
     try:
         for line in process.stdout:
-            told = json.loads(line)
-            assert time.monotonic() < end, told
-            if (told.get("step"), told.get("state")) == until:
+            event = json.loads(line)
+            assert time.monotonic() < deadline, event
+            if (event.get("step"), event.get("state")) == until:
                 time.sleep(after)
                 break
     finally:
         process.kill()
         process.wait()
         process.stdout.close()
-    return told
+    return event
 
 
-def etcdtui(cluster: Watched, *words):
+def run_etcdtui(monitor: LabMonitor, *args):
     """Run a command, which must end with exit code 0; returns its output."""
-    where = ("--config", str(cluster.lab.config))
-    done = subprocess.run(
-        [sys.executable, "-m", "etcdtui", *words, *where],
+    config_args = ("--config", str(monitor.lab.config))
+    result = subprocess.run(
+        [sys.executable, "-m", "etcdtui", *args, *config_args],
         cwd=ROOT,
         capture_output=True,
         text=True,
         check=False,
     )
-    assert done.returncode == 0, (words, done.stdout, done.stderr)
-    return done.stdout
+    assert result.returncode == 0, (args, result.stdout, result.stderr)
+    return result.stdout
 
 
-def left(cluster: Watched, state):
+def resume_interrupted_run(monitor: LabMonitor, state):
     """Return the operations, and the plan that resumes the only interrupted run."""
-    operations = Operations(cluster.cluster, state)
+    operations = Operations(monitor.cluster, state)
     (run,) = operations.list_interrupted_runs()
     return operations, operations.resume(run)
 
 
-def test_a_backup(released, cluster: Watched, state):
-    assert begun(released, cluster, state, "backup")["ending"] == "done"
-    begun(released, cluster, state, "backup", until=("take", "running"), after=0.2)
-    etcdtui(cluster, "resume", "--yes")
+def test_backup_interrupted_in_an_earlier_release_is_resumed_and_verified(
+    released, monitor: LabMonitor, state
+):
+    assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
+    run_released_program(released, monitor, state, "backup", until=("take", "running"), after=0.2)
+    run_etcdtui(monitor, "resume", "--yes")
     runs = Journal(state / "journal").list_runs("lab")
     assert [(run.ending, run.unreadable_lines) for run in runs] == [(Ending.DONE, 0)] * 2
-    backups = json.loads(etcdtui(cluster, "backups", "--json"))["backups"]
+    backups = json.loads(run_etcdtui(monitor, "backups", "--json"))["backups"]
     assert len(backups) == 2 and all(backup["proven"] for backup in backups)
     for backup in backups:
-        etcdtui(cluster, "verify", backup["stamp"])
+        run_etcdtui(monitor, "verify", backup["stamp"])
 
 
-def test_a_restore(released, cluster: Watched, state):
-    on_etcd(cluster, "put", "/wanted/before", "1")
-    assert begun(released, cluster, state, "backup")["ending"] == "done"
-    before = keys(cluster)
-    on_etcd(cluster, "put", "/wanted/after", "2")
-    begun(released, cluster, state, "restore", until=("restore", "running"), after=2.0)
-    _, made = left(cluster, state)
-    run = Typing(cluster, made, Journal(state / "journal"))
+def test_restore_interrupted_in_an_earlier_release_resumes_without_rerunning_the_script(
+    released, monitor: LabMonitor, state
+):
+    run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
+    assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
+    before = read_wanted_keys(monitor)
+    run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
+    run_released_program(released, monitor, state, "restore", until=("restore", "running"), after=2.0)
+    _, plan = resume_interrupted_run(monitor, state)
+    run = PhraseTypingRun(monitor, plan, Journal(state / "journal"))
     finished = run.run()
-    assert finished.ending is Ending.DONE, (finished.message, run.stuck)
-    entries = Journal(state / "journal").read_run(made.id).entries
+    assert finished.ending is Ending.DONE, (finished.message, run.failures)
+    entries = Journal(state / "journal").read_run(plan.id).entries
     assert [entry.step for entry in entries if entry.kind == "started"].count("restore") == 1
-    cluster.healthy()
-    assert keys(cluster) == before
+    monitor.wait_until_healthy()
+    assert read_wanted_keys(monitor) == before
 
 
-def test_restore_that_the_quorum_guard_held_up_is_resumed_and_settles(released, state, tmp_path):
+def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(released, state, tmp_path):
     if released.name != "37de8766":
         pytest.skip("the others plan the same steps")
-    with Lab(keys=200, pace=0.2, release="newest") as lab, watched(lab, tmp_path / "watch") as cluster:
-        on_etcd(cluster, "put", "/wanted/before", "1")
-        assert begun(released, cluster, state, "backup")["ending"] == "done"
-        on_etcd(cluster, "put", "/wanted/after", "2")
-        last = begun(released, cluster, state, "restore", until=("redeploy etcd", "failed"))
-        assert last["state"] == "failed" and len(cluster.look().health.members) == 1
-        operations, made = left(cluster, state)
-        run = Typing(cluster, made, Journal(state / "journal"))
+    with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
+        run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
+        assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
+        run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
+        last = run_released_program(released, monitor, state, "restore", until=("redeploy etcd", "failed"))
+        assert last["state"] == "failed" and len(monitor.observe().health.members) == 1
+        operations, plan = resume_interrupted_run(monitor, state)
+        run = PhraseTypingRun(monitor, plan, Journal(state / "journal"))
         finished = run.run()
-        assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.stuck)
-        assert_settled(cluster)
-        assert keys(cluster) == {"/wanted/before"} and operations.list_guard_reminders() == ()
-        assert "guard off" in etcdtui(cluster, "journal", made.id, "--json")
+        assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.failures)
+        assert_settled(monitor)
+        assert read_wanted_keys(monitor) == {"/wanted/before"} and operations.list_guard_reminders() == ()
+        assert "guard off" in run_etcdtui(monitor, "journal", plan.id, "--json")
 
 
-def test_a_replacement(released, cluster: Watched, state):
-    before = keys_of(cluster)
-    target = cluster.look().member(GONE).member.id
-    cluster.lab.run_action("destroy-node", GONE)
-    begun(released, cluster, state, "replace", GONE, until=("remove", "done"))
-    operations, made = left(cluster, state)
-    guided = Guided(cluster, made, Journal(state / "journal"))
-    finished = guided.run()
-    assert finished.ending is Ending.DONE, (finished.message, guided.awaited[-3:])
-    whole(cluster, operations, target)
-    assert before <= keys_of(cluster)
+def test_replacement_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
+    before = read_key_revisions(monitor)
+    target = monitor.observe().member(FAILED_NODE).member.id
+    monitor.lab.run_action("destroy-node", FAILED_NODE)
+    run_released_program(released, monitor, state, "replace", FAILED_NODE, until=("remove", "done"))
+    operations, plan = resume_interrupted_run(monitor, state)
+    run = AutoAnsweredRun(monitor, plan, Journal(state / "journal"))
+    finished = run.run()
+    assert finished.ending is Ending.DONE, (finished.message, run.wait_reasons[-3:])
+    assert_member_replaced(monitor, operations, target)
+    assert before <= read_key_revisions(monitor)
 
 
-def test_interrupted_repair_is_finished(released, cluster: Watched, state):
+def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     if released.name == RELEASED[0]:
         pytest.skip("it repaired no members")
-    cluster.lab.run_action("freeze", GONE)
-    begun(released, cluster, state, "repair", GONE, until=("end", "verifying"))
-    etcdtui(cluster, "resume", "--yes")
+    monitor.lab.run_action("freeze", FAILED_NODE)
+    run_released_program(released, monitor, state, "repair", FAILED_NODE, until=("end", "verifying"))
+    run_etcdtui(monitor, "resume", "--yes")
     (run,) = Journal(state / "journal").list_runs("lab")
     assert (run.kind, run.schema, run.ending) == (
         "repair",
@@ -178,18 +188,18 @@ def test_interrupted_repair_is_finished(released, cluster: Watched, state):
         Ending.DONE,
     )
     assert [entry.step for entry in run.entries if entry.kind == "command"] == ["end"]
-    cluster.healthy()
+    monitor.wait_until_healthy()
 
 
-def test_a_restore_that_is_undone(released, cluster: Watched, state):
-    assert begun(released, cluster, state, "backup")["ending"] == "done"
-    on_etcd(cluster, "put", "/wanted/after", "1")
-    begun(released, cluster, state, "restore", until=("safe", "done"))
-    operations, interrupted = left(cluster, state)
-    made = operations.plan(UndoRequest(interrupted.id, abandon=True))
-    run = Typing(cluster, made, Journal(state / "journal"))
+def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monitor: LabMonitor, state):
+    assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
+    run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
+    run_released_program(released, monitor, state, "restore", until=("safe", "done"))
+    operations, interrupted = resume_interrupted_run(monitor, state)
+    plan = operations.plan(UndoRequest(interrupted.id, abandon=True))
+    run = PhraseTypingRun(monitor, plan, Journal(state / "journal"))
     finished = run.run()
-    assert finished.ending is Ending.DONE, (finished.message, run.stuck)
-    cluster.healthy()
-    assert keys(cluster) == {"/wanted/after"}
+    assert finished.ending is Ending.DONE, (finished.message, run.failures)
+    monitor.wait_until_healthy()
+    assert read_wanted_keys(monitor) == {"/wanted/after"}
     assert operations.find_restore_to_undo() is None

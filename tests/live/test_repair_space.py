@@ -23,77 +23,85 @@ from etcdtui.procedures.repair.nospace_gain import TOO_LARGE_LABEL
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
-from tests.live.guiding import keys_of
+from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.live.repairing import Repairing, killed, resumed
-from tests.live.versions import FOUND, VERSIONS
-from tests.live.watched import Watched, watched
-from tests.waiting import GIVE_UP
+from tests.live.repair_runs import RepairRun, kill_at_first_command, resume_run
+from tests.live.replacement_runs import read_key_revisions
+from tests.live.versions import ETCD_DIRECTORIES, VERSIONS
+from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
 
-DEFECTIVE = [folder for version, folder in FOUND.items() if find_defrag_defect(version)]
-SOUND = [folder for folder in FOUND.values() if folder not in DEFECTIVE]
-WAYS = [pytest.param({}, id="ssh"), pytest.param({"ssh": "none"}, id="api", marks=pytest.mark.long)]
+DEFECTIVE_ETCD_DIRECTORIES = [
+    directory for version, directory in ETCD_DIRECTORIES.items() if find_defrag_defect(version)
+]
+SAFE_ETCD_DIRECTORIES = [
+    directory for directory in ETCD_DIRECTORIES.values() if directory not in DEFECTIVE_ETCD_DIRECTORIES
+]
+TRANSPORTS = [pytest.param({}, id="ssh"), pytest.param({"ssh": "none"}, id="api", marks=pytest.mark.long)]
 
 
-@pytest.fixture(params=WAYS)
+@pytest.fixture(params=TRANSPORTS)
 def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
-    if not SOUND:
+    if not SAFE_ETCD_DIRECTORIES:
         pytest.skip("needs etcd 3.5.6 or newer: run .ci/newer-etcd DIR, and set ETCDTUI_ETCD_DIR")
-    with Lab(etcd_dir=SOUND[-1], keys=300, **request.param) as running:
+    with Lab(etcd_dir=SAFE_ETCD_DIRECTORIES[-1], keys=300, **request.param) as running:
         yield running
 
 
 @pytest.fixture
-def cluster(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watched]:
+def monitor(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabMonitor]:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with watched(lab, tmp_path) as watch:
-        yield watch
+    with monitor_lab(lab, tmp_path) as monitor:
+        yield monitor
 
 
-def carry_out(watch: Watched, request: PlanRequest, folder: Path) -> Finished:
-    made = Operations(watch.cluster, folder).plan(request, watch.cluster.refresh_view(GIVE_UP))
-    return Repairing(watch, made, Journal(folder / "journal")).run()
+def plan_and_run(monitor: LabMonitor, request: PlanRequest, directory: Path) -> Finished:
+    plan = Operations(monitor.cluster, directory).plan(request, monitor.cluster.refresh_view(WAIT_TIMEOUT))
+    return RepairRun(monitor, plan, Journal(directory / "journal")).run()
 
 
-def free(row: MemberHealth) -> bool:
+def is_fragmented(row: MemberHealth) -> bool:
     database = get_database_size(row)
     return database is not None and database.is_worth_defragmenting
 
 
-@pytest.mark.skipif(not DEFECTIVE, reason="needs an etcd that a defragmentation can corrupt, such as 3.5.1")
-def test_defective_etcd_is_defragmented_after_a_backup_and_a_phrase(
+@pytest.mark.skipif(
+    not DEFECTIVE_ETCD_DIRECTORIES, reason="needs an etcd that a defragmentation can corrupt, such as 3.5.1"
+)
+def test_etcd_with_the_defrag_bug_is_defragmented_only_after_a_backup(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with Lab(etcd_dir=DEFECTIVE[-1], keys=300) as lab, watched(lab, tmp_path) as watch:
+    with Lab(etcd_dir=DEFECTIVE_ETCD_DIRECTORIES[-1], keys=300) as lab, monitor_lab(lab, tmp_path) as monitor:
         lab.run_action("fragment")
-        watch.until(lambda s: all(map(free, s.health.members)))
+        monitor.wait_until(lambda observed: all(map(is_fragmented, observed.health.members)))
         with pytest.raises(NotAllowed) as refusal:
-            carry_out(watch, DefragmentRequest(), tmp_path)
+            plan_and_run(monitor, DefragmentRequest(), tmp_path)
         assert refusal.value.code is Refusal.NO_BACKUP
-        assert carry_out(watch, BackupRequest(), tmp_path).ending is Ending.DONE
-        assert carry_out(watch, DefragmentRequest(), tmp_path).ending is Ending.DONE
-        assert not any(map(free, watch.healthy().health.members))
+        assert plan_and_run(monitor, BackupRequest(), tmp_path).ending is Ending.DONE
+        assert plan_and_run(monitor, DefragmentRequest(), tmp_path).ending is Ending.DONE
+        assert not any(map(is_fragmented, monitor.wait_until_healthy().health.members))
 
 
 @pytest.mark.long
-def test_keys_that_fill_the_quota_are_deleted_and_the_second_repair_ends_the_alarm(tmp_path: Path) -> None:
+def test_nospace_repair_succeeds_only_after_the_oversized_keys_are_deleted(tmp_path: Path) -> None:
     """A rollout is in progress, and cannot finish while the alarm is raised."""
-    with Lab(keys=300) as lab, watched(lab, tmp_path) as watch:
-        host, access = watch.cluster.find_etcdctl()
-        urls = [endpoint.url for endpoint in watch.healthy().view.endpoints]
+    with Lab(keys=300) as lab, monitor_lab(lab, tmp_path) as monitor:
+        host, access = monitor.cluster.find_etcdctl()
+        urls = [endpoint.url for endpoint in monitor.wait_until_healthy().view.endpoints]
 
-        def run_etcdctl(*words: str, stdin: bytes = b"") -> bool:
-            argv = make_etcdctl_command(access, *words, endpoints=urls)
-            return watch.cluster.runner(host).run(argv, timeout=GIVE_UP, stdin=stdin).ok
+        def run_etcdctl(*args: str, stdin: bytes = b"") -> bool:
+            argv = make_etcdctl_command(access, *args, endpoints=urls)
+            return monitor.cluster.runner(host).run(argv, timeout=WAIT_TIMEOUT, stdin=stdin).ok
 
         def repair() -> Finished:
-            seen = watch.until(
-                lambda s: all(r.is_current and has_only_nospace_alarm(r) for r in s.health.members)
+            observed = monitor.wait_until(
+                lambda observed: all(
+                    r.is_current and has_only_nospace_alarm(r) for r in observed.health.members
+                )
             )
-            return carry_out(watch, RepairRequest(seen.health.members[0].member.id), tmp_path)
+            return plan_and_run(monitor, RepairRequest(observed.health.members[0].member.id), tmp_path)
 
         for number in range(40):
             assert run_etcdctl("put", f"/kubernetes.io/events/{number}", stdin=b"x" * (1 << 20))
@@ -101,81 +109,94 @@ def test_keys_that_fill_the_quota_are_deleted_and_the_second_repair_ends_the_ala
         assert not run_etcdctl("put", "one more", "x")
         lab.run_action("progressing")
         assert repair().code is Refusal.DATABASE_FULL
-        made = Operations(watch.cluster, tmp_path).plan(NospaceRequest(), watch.cluster.refresh_view(GIVE_UP))
-        assert made.warning and dict(made.summary)[TOO_LARGE_LABEL].startswith("events")
+        plan = Operations(monitor.cluster, tmp_path).plan(
+            NospaceRequest(), monitor.cluster.refresh_view(WAIT_TIMEOUT)
+        )
+        assert plan.warning and dict(plan.summary)[TOO_LARGE_LABEL].startswith("events")
         assert run_etcdctl("del", "--prefix", "/kubernetes.io/events/")
-        watch.cluster.refresh_view(GIVE_UP)
+        monitor.cluster.refresh_view(WAIT_TIMEOUT)
         finished = repair()
         assert finished.ending is Ending.DONE, finished.message
 
 
-def test_free_pages_are_given_back_the_leader_last(cluster: Watched, tmp_path: Path) -> None:
-    cluster.lab.run_action("fragment")
-    before = keys_of(cluster)
-    seen = cluster.until(lambda s: all(map(free, s.health.members)))
-    assert seen.health.leader is not None
-    led = seen.health.leader.member
-    made = Operations(cluster.cluster, tmp_path).plan(DefragmentRequest(), seen.view)
-    turns = [step.key for step in made.steps if step.key.startswith("defragment ")]
-    assert turns[-1] == f"defragment {led.hex_id}" and len(turns) == 3
-    run = Repairing(cluster, made, Journal(tmp_path / "journal"))
+def test_defragmentation_shrinks_every_member_and_does_the_leader_last(
+    monitor: LabMonitor, tmp_path: Path
+) -> None:
+    monitor.lab.run_action("fragment")
+    before = read_key_revisions(monitor)
+    observed = monitor.wait_until(lambda observed: all(map(is_fragmented, observed.health.members)))
+    assert observed.health.leader is not None
+    old_leader = observed.health.leader.member
+    plan = Operations(monitor.cluster, tmp_path).plan(DefragmentRequest(), observed.view)
+    defragment_steps = [step.key for step in plan.steps if step.key.startswith("defragment ")]
+    assert defragment_steps[-1] == f"defragment {old_leader.hex_id}" and len(defragment_steps) == 3
+    run = RepairRun(monitor, plan, Journal(tmp_path / "journal"))
     finished = run.run()
     assert finished.ending is Ending.DONE, finished.message
-    assert "All members are healthy and have caught up" in run.done("votes")
-    after = cluster.healthy()
-    assert not any(map(free, after.health.members))
-    assert after.health.leader is not None and after.health.leader.member != led
-    assert keys_of(cluster) == before
+    assert "All members are healthy and have caught up" in run.get_done_message("votes")
+    after = monitor.wait_until_healthy()
+    assert not any(map(is_fragmented, after.health.members))
+    assert after.health.leader is not None and after.health.leader.member != old_leader
+    assert read_key_revisions(monitor) == before
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("version", VERSIONS)
-@pytest.mark.parametrize("way", WAYS)
-def test_a_full_database_takes_writes_again(version: str, way: dict[str, str], tmp_path: Path) -> None:
-    with Lab(etcd_dir=FOUND[version], keys=300, **way) as lab, watched(lab, tmp_path) as watch:
+@pytest.mark.parametrize("lab_options", TRANSPORTS)
+def test_full_database_accepts_writes_again_after_the_repair(
+    version: str, lab_options: dict[str, str], tmp_path: Path
+) -> None:
+    with (
+        Lab(etcd_dir=ETCD_DIRECTORIES[version], keys=300, **lab_options) as lab,
+        monitor_lab(lab, tmp_path) as monitor,
+    ):
         lab.run_action("fill-database", timeout=300)
         lab.run_action("deny-pods")  # a genuine API cannot store one now
-        seen = watch.until(lambda s: all(r.status and r.status.alarms for r in s.health.members))
-        before = keys_of(watch)
-        made = Operations(watch.cluster, tmp_path).plan(
-            RepairRequest(seen.member("masternode1").member.id), seen.view
+        observed = monitor.wait_until(
+            lambda observed: all(r.status and r.status.alarms for r in observed.health.members)
         )
-        space = watch.cluster.measure_space(lambda *_: None, lambda: False)
-        assert space.history > space.live and not made.warning
-        run = Repairing(watch, made, Journal(tmp_path / "journal"))
+        before = read_key_revisions(monitor)
+        plan = Operations(monitor.cluster, tmp_path).plan(
+            RepairRequest(observed.member("masternode1").member.id), observed.view
+        )
+        space = monitor.cluster.measure_space(lambda *_: None, lambda: False)
+        assert space.history > space.live and not plan.warning
+        run = RepairRun(monitor, plan, Journal(tmp_path / "journal"))
         finished = run.run()
         assert finished.ending is Ending.DONE, finished.message
-        assert run.done("write") == "The cluster is accepting writes."
-        assert keys_of(watch) == before
-        watch.healthy()
+        assert run.get_done_message("write") == "The cluster is accepting writes."
+        assert read_key_revisions(monitor) == before
+        monitor.wait_until_healthy()
 
 
 @pytest.mark.long
-def test_a_killed_defragmentation_is_gone_on_with(
-    cluster: Watched, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_killed_defragmentation_is_resumed(
+    monitor: LabMonitor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    cluster.lab.run_action("fragment")
-    cluster.until(lambda s: all(free(row) for row in s.health.members))
-    killed(cluster.lab, "defrag", "--yes")
-    assert "was interrupted" in resumed(cluster.lab)
-    cluster.cluster.refresh_view(GIVE_UP)  # another process did the work: the sizes may be from before
-    after = cluster.healthy()
-    assert not any(free(row) for row in after.health.members)
+    monitor.lab.run_action("fragment")
+    monitor.wait_until(lambda observed: all(is_fragmented(row) for row in observed.health.members))
+    kill_at_first_command(monitor.lab, "defrag", "--yes")
+    assert "was interrupted" in resume_run(monitor.lab)
+    monitor.cluster.refresh_view(WAIT_TIMEOUT)  # another process did the work: the sizes may be from before
+    after = monitor.wait_until_healthy()
+    assert not any(is_fragmented(row) for row in after.health.members)
 
 
 @pytest.mark.long
-def test_a_killed_end_of_the_alarm_is_gone_on_with(
+def test_killed_nospace_repair_is_resumed_without_losing_keys(
     lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It runs on the command line, including its backup."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with watched(lab, tmp_path) as watch:
+    with monitor_lab(lab, tmp_path) as monitor:
         lab.run_action("fill-database", timeout=300)
-        watch.until(lambda s: all(r.status and r.status.alarms for r in s.health.members))
-        before = keys_of(watch)
-        killed(lab, "fix", "masternode1", "--yes")
-        assert "was interrupted" in resumed(lab)
-        watch.healthy()
-        assert keys_of(watch) == before
+        monitor.wait_until(
+            lambda observed: all(r.status and r.status.alarms for r in observed.health.members)
+        )
+        before = read_key_revisions(monitor)
+        kill_at_first_command(lab, "fix", "masternode1", "--yes")
+        assert "was interrupted" in resume_run(lab)
+        monitor.wait_until_healthy()
+        assert read_key_revisions(monitor) == before

@@ -13,67 +13,83 @@ from etcdtui.monitoring import Cluster
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState
-from tests.live.guiding import GONE, Guided, keys_of, plan_of, whole
+from tests.live.lab_monitor import LabMonitor
 from tests.live.labs import Lab
-from tests.live.watched import Watched
+from tests.live.replacement_runs import (
+    FAILED_NODE,
+    AutoAnsweredRun,
+    assert_member_replaced,
+    plan_replacement,
+    read_key_revisions,
+)
 
 pytestmark = [pytest.mark.live, pytest.mark.drill]
 
-OLD = Path("/usr/bin")
+ETCD_3_4_DIRECTORY = Path("/usr/bin")
 
 
-@pytest.mark.parametrize("folder", [None, OLD], ids=["etcd 3.5", "etcd 3.4"])
-def test_added_caught_up_and_promoted(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, folder: Path | None
+@pytest.mark.parametrize("directory", [None, ETCD_3_4_DIRECTORY], ids=["etcd 3.5", "etcd 3.4"])
+def test_member_is_added_as_a_learner_and_promoted_without_the_operator(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, directory: Path | None
 ) -> None:
-    if folder is not None and not (folder / "etcdctl").exists():
+    if directory is not None and not (directory / "etcdctl").exists():
         pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with Lab(keys=100, pace=0.3, etcd_dir=folder) as lab:
+    with Lab(keys=100, pace=0.3, etcd_dir=directory) as lab:
         lab.run_action("api-down")  # the operator is idle while the API is down
-        told = [line for line in lab.config.read_text().splitlines() if not line.startswith("kubeconfig")]
-        alone = tmp_path / "clusters.toml"
-        alone.write_text("\n".join(told))
-        cluster = Cluster(clusters.load_config(alone).get_cluster(None), tmp_path / "state")
+        lines = [line for line in lab.config.read_text().splitlines() if not line.startswith("kubeconfig")]
+        config_without_api = tmp_path / "clusters.toml"
+        config_without_api.write_text("\n".join(lines))
+        cluster = Cluster(clusters.load_config(config_without_api).get_cluster(None), tmp_path / "state")
         cluster.start()
         try:
-            _walk(Watched(lab, cluster, tmp_path), tmp_path)
+            _replace_without_operator(LabMonitor(lab, cluster, tmp_path), tmp_path)
         finally:
             cluster.close()
 
 
-def _walk(watch: Watched, state: Path) -> None:
-    watch.until(lambda seen: _well(seen.health.level, len(seen.health.members)))
-    before = keys_of(watch)
-    target = watch.look().member(GONE).member.id
-    watch.lab.run_action("damage-data", GONE)
-    watch.until(lambda seen: not seen.member(GONE).is_healthy and not seen.member(GONE).is_current)
-    operations = Operations(watch.cluster, state)
-    made = plan_of(watch, operations, target)
-    keys = [step.key for step in made.steps]
-    assert keys[keys.index("remove") :] == ["remove", "add", "start", "promote", "whole", "hash", "report"]
-    decision = made.decision.members[0]
-
-    def put_back() -> None:
-        """Do the manual step: restore the manifest with the current member list, as a joining member."""
-        told = Path(decision.moved_manifest_path).read_text()
-        for name, value in (("CLUSTER", decision.initial_cluster), ("CLUSTER_STATE", "existing")):
-            told, count = re.subn(rf"(name: ETCD_INITIAL_{name}\n\s+value: ).*", rf"\g<1>{value}", told)
-            assert count == 1
-        Path(decision.manifest_path).write_text(told)
-
-    guided = Guided(watch, made, Journal(state / "journal"), {("start", StepState.WAITING): put_back})
-    finished = guided.run()
-    assert finished.ending is Ending.DONE, (finished.message, guided.awaited[-3:])
-    assert "--learner" in made.get_step("add").argv and "is voting" in guided.done("promote")
-    assert (
-        f"{GONE}=https://" in made.get_step("start").explanation
-        and "existing" in made.get_step("start").explanation
+def _replace_without_operator(monitor: LabMonitor, state: Path) -> None:
+    monitor.wait_until(
+        lambda observed: _is_healthy_with_three_members(observed.health.level, len(observed.health.members))
     )
-    whole(watch, operations, target)
-    assert "identical keys" in guided.done("hash")
-    assert before <= keys_of(watch)
+    before = read_key_revisions(monitor)
+    target = monitor.observe().member(FAILED_NODE).member.id
+    monitor.lab.run_action("damage-data", FAILED_NODE)
+    monitor.wait_until(
+        lambda observed: (
+            not observed.member(FAILED_NODE).is_healthy and not observed.member(FAILED_NODE).is_current
+        )
+    )
+    operations = Operations(monitor.cluster, state)
+    plan = plan_replacement(monitor, operations, target)
+    keys = [step.key for step in plan.steps]
+    assert keys[keys.index("remove") :] == ["remove", "add", "start", "promote", "whole", "hash", "report"]
+    decision = plan.decision.members[0]
+
+    def restore_manifest() -> None:
+        """Do the manual step: restore the manifest with the current member list, as a joining member."""
+        manifest = Path(decision.moved_manifest_path).read_text()
+        for name, value in (("CLUSTER", decision.initial_cluster), ("CLUSTER_STATE", "existing")):
+            manifest, count = re.subn(
+                rf"(name: ETCD_INITIAL_{name}\n\s+value: ).*", rf"\g<1>{value}", manifest
+            )
+            assert count == 1
+        Path(decision.manifest_path).write_text(manifest)
+
+    run = AutoAnsweredRun(
+        monitor, plan, Journal(state / "journal"), {("start", StepState.WAITING): restore_manifest}
+    )
+    finished = run.run()
+    assert finished.ending is Ending.DONE, (finished.message, run.wait_reasons[-3:])
+    assert "--learner" in plan.get_step("add").argv and "is voting" in run.get_done_message("promote")
+    assert (
+        f"{FAILED_NODE}=https://" in plan.get_step("start").explanation
+        and "existing" in plan.get_step("start").explanation
+    )
+    assert_member_replaced(monitor, operations, target)
+    assert "identical keys" in run.get_done_message("hash")
+    assert before <= read_key_revisions(monitor)
 
 
-def _well(level: HealthLevel, members: int) -> bool:
+def _is_healthy_with_three_members(level: HealthLevel, members: int) -> bool:
     return level is HealthLevel.HEALTHY and members == 3

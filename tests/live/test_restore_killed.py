@@ -21,45 +21,59 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.live.watched import Watched, watched
-from tests.support.labs.restore import Typing, backed_up, keys, on_etcd, planned
-from tests.waiting import GIVE_UP
+from tests.support.labs.restore_runs import (
+    PhraseTypingRun,
+    plan_lab_restore,
+    read_wanted_keys,
+    run_lab_etcdctl,
+    take_lab_backup,
+)
+from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = [pytest.mark.live, pytest.mark.drill]
 
 ROOT = Path(__file__).parents[2]
-LIVES = 90  # more than there are kill points
-LONG = {"prove": 0.2, "fresh": 1.0, "safe": 0.2, "restore": 2.0, "redeploy etcd": 4.0, "take": 1.0}
+MAX_KILLS = 90  # more than there are kill points
+MID_STEP_KILL_DELAYS = {
+    "prove": 0.2,
+    "fresh": 1.0,
+    "safe": 0.2,
+    "restore": 2.0,
+    "redeploy etcd": 4.0,
+    "take": 1.0,
+}
 """The steps that are killed a second time while they run, with the delay in seconds."""
-FROZEN = 60.0
+FREEZE_SECONDS = 60.0
 
 
 @pytest.fixture
-def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watched]:
+def monitor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabMonitor]:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    with Lab(keys=200, pace=0.2) as lab, watched(lab, tmp_path / "watch") as watch:
-        yield watch
+    with Lab(keys=200, pace=0.2) as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
+        yield monitor
 
 
-class Victim:
-    """A restore whose process is killed at each step in ``mortal``. ``killed`` lists where, in order."""
+class KilledRestore:
+    """A restore whose process is killed at each step in ``kill_steps``. ``kill_points`` lists where, in
+    order."""
 
-    def __init__(self, watch: Watched, state: Path, made: Procedure, mortal: set[str]) -> None:
-        self.watch, self.state, self.id, self.mortal = watch, state, made.id, mortal
+    def __init__(self, monitor: LabMonitor, state: Path, plan: Procedure, kill_steps: set[str]) -> None:
+        self.monitor, self.state, self.id, self.kill_steps = monitor, state, plan.id, kill_steps
         self.journal = Journal(state / "journal")
-        record, _ = self.journal.open_run(made, time.time())
+        record, _ = self.journal.open_run(plan, time.time())
         record.close()
-        self.killed: list[tuple[str, str]] = []
-        self.ending, self.sentence, self.said = "", "", ""
+        self.kill_points: list[tuple[str, str]] = []
+        self.ending, self.final_message, self.last_step_message = "", "", ""
 
-    def life(self) -> bool:
+    def run_until_killed(self) -> bool:
         """Run a process until it is killed or ends. Return whether it was killed."""
         child = subprocess.Popen(
             [
                 *(sys.executable, "-m", "tests.live.restore_process"),
-                *(str(self.watch.lab.config), str(self.state), self.id),
+                *(str(self.monitor.lab.config), str(self.state), self.id),
             ],
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -70,21 +84,25 @@ class Victim:
         assert child.stdout is not None and child.stderr is not None
         try:
             for line in child.stdout:
-                told = json.loads(line)
-                if "ending" in told:
-                    self.ending, self.sentence = told["ending"], told["message"]
+                event = json.loads(line)
+                if "ending" in event:
+                    self.ending, self.final_message = event["ending"], event["message"]
                     continue
-                at = (told["step"], told["state"])
-                self.said = f"{told['step']}: {told['message']}"
-                middle = (told["step"], "in the middle")
-                if at[0] not in self.mortal:
+                kill_point = (event["step"], event["state"])
+                self.last_step_message = f"{event['step']}: {event['message']}"
+                middle = (event["step"], "in the middle")
+                if kill_point[0] not in self.kill_steps:
                     continue
-                if at[0] not in {step for step, _ in self.killed}:
-                    return self._kill(child, at)
-                if at[1] == "running" and at[0] in LONG and middle not in self.killed:
-                    time.sleep(LONG[at[0]])
+                if kill_point[0] not in {step for step, _ in self.kill_points}:
+                    return self._kill(child, kill_point)
+                if (
+                    kill_point[1] == "running"
+                    and kill_point[0] in MID_STEP_KILL_DELAYS
+                    and middle not in self.kill_points
+                ):
+                    time.sleep(MID_STEP_KILL_DELAYS[kill_point[0]])
                     return self._kill(child, middle)
-            assert child.wait(GIVE_UP) == 0, child.stderr.read()
+            assert child.wait(WAIT_TIMEOUT) == 0, child.stderr.read()
             return False
         finally:
             if child.poll() is None:
@@ -93,10 +111,10 @@ class Victim:
             child.stdout.close()
             child.stderr.close()
 
-    def _kill(self, child: subprocess.Popen[str], at: tuple[str, str]) -> bool:
+    def _kill(self, child: subprocess.Popen[str], kill_point: tuple[str, str]) -> bool:
         os.kill(child.pid, signal.SIGKILL)
-        assert child.wait(GIVE_UP) == -signal.SIGKILL
-        self.killed.append(at)
+        assert child.wait(WAIT_TIMEOUT) == -signal.SIGKILL
+        self.kill_points.append(kill_point)
         return True
 
     @property
@@ -104,7 +122,7 @@ class Victim:
         return self.journal.read_run(self.id)
 
 
-def nothing_twice(run: RunRecord) -> None:
+def assert_nothing_ran_twice(run: RunRecord) -> None:
     """Check that each job started once and each move finished once."""
     jobs = [e.step for e in run.entries if e.kind == "started"]
     assert len(jobs) == len(set(jobs)) and {"safe", "restore"} <= set(jobs), jobs
@@ -112,105 +130,110 @@ def nothing_twice(run: RunRecord) -> None:
     assert len(moved) == len(set(moved)), moved
 
 
-def the_backup_again(cluster: Watched, before: set[str]) -> None:
-    cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
-    assert keys(cluster) == before
-    cluster.healthy()  # the last SSH outage may not be over yet
-    layout = cluster.cluster.get_layout("masternode1")
+def assert_backup_restored(monitor: LabMonitor, before: set[str]) -> None:
+    monitor.wait_until(
+        lambda observed: observed.health.level is HealthLevel.HEALTHY and len(observed.health.members) == 3
+    )
+    assert read_wanted_keys(monitor) == before
+    monitor.wait_until_healthy()  # the last SSH outage may not be over yet
+    layout = monitor.cluster.get_layout("masternode1")
     lock = (*layout.sudo, "test", "-e", f"{layout.resolve(layout.jobs)}/lock")
-    assert not cluster.cluster.runner("masternode1").run(lock, timeout=GIVE_UP).ok
+    assert not monitor.cluster.runner("masternode1").run(lock, timeout=WAIT_TIMEOUT).ok
 
 
-def prepared(cluster: Watched, state: Path) -> set[str]:
-    cluster.healthy()
-    on_etcd(cluster, "put", "/wanted/before", "1")
-    backed_up(cluster, state)
-    before = keys(cluster)
-    on_etcd(cluster, "put", "/wanted/after", "2")
+def back_up_and_add_key(monitor: LabMonitor, state: Path) -> set[str]:
+    monitor.wait_until_healthy()
+    run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
+    take_lab_backup(monitor, state)
+    before = read_wanted_keys(monitor)
+    run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
     return before
 
 
 @pytest.mark.parametrize("part", ["before the script", "from the script on"])
-def test_killed_at_every_step_and_in_the_middle_of_the_long_ones(
-    cluster: Watched, tmp_path: Path, part: str
+def test_restore_killed_at_and_during_every_step_completes_without_repeats(
+    monitor: LabMonitor, tmp_path: Path, part: str
 ) -> None:
-    before = prepared(cluster, tmp_path)
-    made = planned(cluster)
-    steps = [step.key for step in made.steps]
+    before = back_up_and_add_key(monitor, tmp_path)
+    plan = plan_lab_restore(monitor)
+    steps = [step.key for step in plan.steps]
     script = steps.index("restore")
-    mortal = set(steps[:script] if part == "before the script" else steps[script:])
-    victim = Victim(cluster, tmp_path, made, mortal)
-    lives = 0
-    while victim.life():
-        lives += 1
-        assert lives < LIVES, victim.killed[-10:]
-        assert victim.run.is_resumable, (victim.killed[-1], victim.run.last_message)
-    assert victim.ending == Ending.DONE.value, (
-        victim.ending,
-        victim.sentence,
-        victim.said,
-        victim.killed[-3:],
+    kill_steps = set(steps[:script] if part == "before the script" else steps[script:])
+    killed_restore = KilledRestore(monitor, tmp_path, plan, kill_steps)
+    kills = 0
+    while killed_restore.run_until_killed():
+        kills += 1
+        assert kills < MAX_KILLS, killed_restore.kill_points[-10:]
+        assert killed_restore.run.is_resumable, (
+            killed_restore.kill_points[-1],
+            killed_restore.run.last_message,
+        )
+    assert killed_restore.ending == Ending.DONE.value, (
+        killed_restore.ending,
+        killed_restore.final_message,
+        killed_restore.last_step_message,
+        killed_restore.kill_points[-3:],
     )
-    assert {step for step, _ in victim.killed} == mortal
-    middle = {step for step, when in victim.killed if when == "in the middle"}
-    assert middle >= ({"restore", "redeploy etcd"} & mortal or {"safe"})
-    nothing_twice(victim.run)
-    the_backup_again(cluster, before)
+    assert {step for step, _ in killed_restore.kill_points} == kill_steps
+    middle = {step for step, when in killed_restore.kill_points if when == "in the middle"}
+    assert middle >= ({"restore", "redeploy etcd"} & kill_steps or {"safe"})
+    assert_nothing_ran_twice(killed_restore.run)
+    assert_backup_restored(monitor, before)
 
 
-class Hurting(Typing):
+class SshDroppingRun(PhraseTypingRun):
     """A run that drops SSH at the start of every step that runs or verifies something."""
 
     def __init__(
-        self, watch: Watched, made: Procedure, journal: Journal, hurt: Callable[[str], None]
+        self, monitor: LabMonitor, plan: Procedure, journal: Journal, drop_ssh: Callable[[str], None]
     ) -> None:
-        super().__init__(watch, made, journal)
-        self.hurt, self.hurt_at = hurt, set[str]()
+        super().__init__(monitor, plan, journal)
+        self.drop_ssh, self.disrupted_steps = drop_ssh, set[str]()
 
     def _emit(self, event: Event) -> None:
         if (
             isinstance(event, StepChanged)
             and event.state in (StepState.RUNNING, StepState.VERIFYING)
-            and event.step not in self.hurt_at
+            and event.step not in self.disrupted_steps
         ):
-            self.hurt_at.add(event.step)
-            self.hurt(event.step)
-        if isinstance(event, StepChanged) and event.state is StepState.FAILED and len(self.stuck) < 60:
+            self.disrupted_steps.add(event.step)
+            self.drop_ssh(event.step)
+        if isinstance(event, StepChanged) and event.state is StepState.FAILED and len(self.failures) < 60:
             # SSH is back after a few seconds, so a user would retry.
             choice = next((c for c in (UserChoice.RETRY, UserChoice.WAIT) if c in event.choices), None)
             if choice is not None:
                 self.events.append(event)
-                self.stuck.append(f"{event.step}: {event.message}")
+                self.failures.append(f"{event.step}: {event.message}")
                 time.sleep(1)
                 self.engine.answer(UserAnswer(choice, "", event.step))
                 return
         super()._emit(event)
 
 
-def test_ssh_dropped_at_every_step_and_frozen_for_a_minute_under_the_script(
-    cluster: Watched, tmp_path: Path
+def test_restore_completes_when_ssh_drops_at_every_step_and_freezes_during_the_script(
+    monitor: LabMonitor, tmp_path: Path
 ) -> None:
-    before = prepared(cluster, tmp_path)
-    made = planned(cluster)
-    recovery = made.decision.recovery.host
-    mending: list[threading.Thread] = []
+    before = back_up_and_add_key(monitor, tmp_path)
+    plan = plan_lab_restore(monitor)
+    recovery = plan.decision.recovery.host
+    timers: list[threading.Thread] = []
 
-    def hurt(step: str) -> None:
-        host = made.get_step(step).host or recovery
+    def drop_ssh(step: str) -> None:
+        host = plan.get_step(step).host or recovery
         if step == "restore":
-            cluster.lab.run_action("freeze-ssh", recovery)
-            later = threading.Timer(FROZEN, lambda: cluster.lab.run_action("thaw-ssh", recovery))
+            monitor.lab.run_action("freeze-ssh", recovery)
+            timer = threading.Timer(FREEZE_SECONDS, lambda: monitor.lab.run_action("thaw-ssh", recovery))
         else:
-            cluster.lab.run_action("stop-ssh", host)
-            later = threading.Timer(2.0, lambda: cluster.lab.run_action("start-ssh", host))
-        later.start()
-        mending.append(later)
+            monitor.lab.run_action("stop-ssh", host)
+            timer = threading.Timer(2.0, lambda: monitor.lab.run_action("start-ssh", host))
+        timer.start()
+        timers.append(timer)
 
-    run = Hurting(cluster, made, Journal(tmp_path / "journal"), hurt)
+    run = SshDroppingRun(monitor, plan, Journal(tmp_path / "journal"), drop_ssh)
     finished = run.run()
-    for thread in mending:
+    for thread in timers:
         thread.join()
-    assert finished.ending is Ending.DONE, (finished.message, run.stuck[-3:])
-    assert {"fresh", "safe", "restore", "etcd", "members", "redeploy etcd"} <= run.hurt_at
-    nothing_twice(Journal(tmp_path / "journal").read_run(made.id))
-    the_backup_again(cluster, before)
+    assert finished.ending is Ending.DONE, (finished.message, run.failures[-3:])
+    assert {"fresh", "safe", "restore", "etcd", "members", "redeploy etcd"} <= run.disrupted_steps
+    assert_nothing_ran_twice(Journal(tmp_path / "journal").read_run(plan.id))
+    assert_backup_restored(monitor, before)

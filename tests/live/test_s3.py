@@ -37,14 +37,14 @@ from etcdtui.local_files import BLOCK_BYTES, TransferProgress
 from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull, UploadItem, upload_and_verify
 from etcdtui.stores.download import download_from_store
 from etcdtui.stores.s3 import PART_BYTES, S3Store
-from tests.live.storing import free_port, make_certificate
+from tests.live.store_servers import find_free_port, make_certificate
 
-MISSING = not all(map(importlib.util.find_spec, ("boto3", "moto", "flask")))
+LACKS_S3_LIBRARIES = not all(map(importlib.util.find_spec, ("boto3", "moto", "flask")))
 pytestmark = [
     pytest.mark.live,
     pytest.mark.long,
-    pytest.mark.skipif(MISSING, reason="boto3, moto or flask is not installed"),
-    pytest.mark.usefixtures("one_boto"),
+    pytest.mark.skipif(LACKS_S3_LIBRARIES, reason="boto3, moto or flask is not installed"),
+    pytest.mark.usefixtures("shared_boto_loader"),
 ]
 
 SMALL = os.urandom(BLOCK_BYTES + 7)
@@ -52,12 +52,12 @@ LARGE = os.urandom(2 * PART_BYTES + 4321)
 S3 = "http://s3.amazonaws.com/doc/2006-03-01/"
 
 
-def digest(data: bytes) -> str:
+def compute_sha256(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
 
 
 @pytest.fixture(autouse=True)
-def surroundings(monkeypatch, tmp_path_factory):
+def aws_environment(monkeypatch, tmp_path_factory):
     """Set dummy credentials for boto, and hide this machine's AWS and proxy settings."""
     for name in list(os.environ):
         if name.startswith("AWS_") or name.lower() in ("http_proxy", "https_proxy", "no_proxy"):
@@ -71,7 +71,7 @@ def surroundings(monkeypatch, tmp_path_factory):
     monkeypatch.setattr("botocore.retries.standard.ExponentialBackoff.delay_amount", lambda *_: 0.0)
 
 
-class Between:
+class FaultInjector:
     """A WSGI app in front of moto that records requests, and answers by itself where ``faults`` applies."""
 
     def __init__(self):
@@ -84,8 +84,8 @@ class Between:
     def __call__(self, environ, start_response):
         query, method = environ.get("QUERY_STRING", ""), environ["REQUEST_METHOD"]
         self.requests.append((method, query, dict(environ)))
-        if said := self.faults.get(method):
-            status, code = said
+        if fault := self.faults.get(method):
+            status, code = fault
             body = f"<Error><Code>{code}</Code><Message>no more</Message></Error>"
             if not code:
                 body = "<html><p>not here</p></html>"
@@ -99,11 +99,11 @@ class Between:
         if "claim" in self.faults and method == "HEAD":
             claim = str(self.faults["claim"])
 
-            def claimed(status, headers, *rest):
-                kept = [(name, value) for name, value in headers if "checksum" not in name.lower()]
-                return start_response(status, [*kept, ("x-amz-checksum-sha256", claim)], *rest)
+            def start_with_claimed_digest(status, headers, *rest):
+                other_headers = [(name, value) for name, value in headers if "checksum" not in name.lower()]
+                return start_response(status, [*other_headers, ("x-amz-checksum-sha256", claim)], *rest)
 
-            return self.app(environ, claimed)
+            return self.app(environ, start_with_claimed_digest)
         if "unconditional" in self.faults and environ.get("HTTP_IF_NONE_MATCH"):
             environ["wsgi.input"].read(int(environ.get("CONTENT_LENGTH") or 0))
             start_response("501 Not Implemented", [])
@@ -112,18 +112,20 @@ class Between:
 
 
 @contextlib.contextmanager
-def served(context=None):
+def serve_moto(context=None):
     from werkzeug import serving
 
-    class Prompt(serving.WSGIRequestHandler):
+    class NoDelayHandler(serving.WSGIRequestHandler):
         disable_nagle_algorithm = True
 
-    between = Between()
-    server = serving.make_server("127.0.0.1", 0, between, True, request_handler=Prompt, ssl_context=context)
+    injector = FaultInjector()
+    server = serving.make_server(
+        "127.0.0.1", 0, injector, True, request_handler=NoDelayHandler, ssl_context=context
+    )
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.02})
     thread.start()
     try:
-        yield between, f"{'https' if context else 'http'}://127.0.0.1:{server.port}"
+        yield injector, f"{'https' if context else 'http'}://127.0.0.1:{server.port}"
     finally:
         server.shutdown()
         server.server_close()
@@ -133,28 +135,28 @@ def served(context=None):
 @pytest.fixture(scope="module")
 def server():
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
-    with served() as running:
+    with serve_moto() as running:
         yield running
 
 
 @pytest.fixture
 def moto(server):
-    between, url = server
-    between.faults.clear()
-    between.requests.clear()
+    injector, url = server
+    injector.faults.clear()
+    injector.requests.clear()
     import boto3
 
     fields = {"aws_access_key_id": "a", "aws_secret_access_key": "b", "region_name": "us-east-1"}
     client = boto3.client("s3", endpoint_url=url, **fields)
     client.create_bucket(Bucket="etcd")
-    while kept := client.list_objects_v2(Bucket="etcd").get("Contents"):
-        client.delete_objects(Bucket="etcd", Delete={"Objects": [{"Key": each["Key"]} for each in kept]})
-    between.requests.clear()
-    yield between, url, client
+    while objects := client.list_objects_v2(Bucket="etcd").get("Contents"):
+        client.delete_objects(Bucket="etcd", Delete={"Objects": [{"Key": item["Key"]} for item in objects]})
+    injector.requests.clear()
+    yield injector, url, client
     client.close()
 
 
-def at(url, **changes):
+def make_store(url, **changes):
     fields = {
         "bucket": "etcd",
         "prefix": "prod",
@@ -169,48 +171,48 @@ def at(url, **changes):
 def small(tmp_path):
     path = tmp_path / "small"
     path.write_bytes(SMALL)
-    return UploadItem(path, "a/small", digest(SMALL))
+    return UploadItem(path, "a/small", compute_sha256(SMALL))
 
 
 @pytest.fixture
 def large(tmp_path):
     path = tmp_path / "large"
     path.write_bytes(LARGE)
-    return UploadItem(path, "a/large", digest(LARGE))
+    return UploadItem(path, "a/large", compute_sha256(LARGE))
 
 
 # --- uploads and downloads --------------------------------------------------------------------------------
 
 
-def test_a_small_file_goes_in_one_request_and_the_store_tells_its_digest(moto, small):
-    between, url, client = moto
-    store, told = at(url), []
-    (done,) = upload_and_verify(store, [small], told.append)
-    assert (done.sha256, done.verified_by) == (small.sha256, "the store's SHA-256")
+def test_small_file_is_uploaded_once_and_verified_by_the_digest_of_the_store(moto, small):
+    injector, url, client = moto
+    store, reports = make_store(url), []
+    (result,) = upload_and_verify(store, [small], reports.append)
+    assert (result.sha256, result.verified_by) == (small.sha256, "the store's SHA-256")
     assert client.get_object(Bucket="etcd", Key="prod/a/small")["Body"].read() == SMALL
-    assert isinstance(told[-1], TransferProgress) and told[-1].done == len(SMALL)
-    found = store.stat("a/small")
-    assert found and (found.size, found.digest) == (len(SMALL), small.sha256)
-    assert abs((found.modified or 0) - time.time()) < 60
-    between.requests.clear()
+    assert isinstance(reports[-1], TransferProgress) and reports[-1].done == len(SMALL)
+    info = store.stat("a/small")
+    assert info and (info.size, info.digest) == (len(SMALL), small.sha256)
+    assert abs((info.modified or 0) - time.time()) < 60
+    injector.requests.clear()
     assert upload_and_verify(store, [small])[0].sha256 == small.sha256
-    assert {method for method, *_ in between.requests} == {"HEAD"}  # nothing is sent again
+    assert {method for method, *_ in injector.requests} == {"HEAD"}  # nothing is sent again
     store.delete("a/small")
     store.delete("a/small")
     assert store.stat("a/small") is None and store.list() == []
 
 
-def test_a_large_file_goes_in_parts_and_is_read_back(moto, large):
-    between, url, client = moto
-    store, told = at(url), []
-    assert upload_and_verify(store, [large], told.append)[0].verified_by == "read back"
-    parts = [asked for asked in between.requests if "partNumber" in asked[1]]
-    assert len(parts) == 3 and all(int(asked[2]["CONTENT_LENGTH"]) <= PART_BYTES for asked in parts)
+def test_large_file_is_uploaded_in_parts_and_verified_by_reading_back(moto, large):
+    injector, url, client = moto
+    store, reports = make_store(url), []
+    assert upload_and_verify(store, [large], reports.append)[0].verified_by == "read back"
+    parts = [request for request in injector.requests if "partNumber" in request[1]]
+    assert len(parts) == 3 and all(int(request[2]["CONTENT_LENGTH"]) <= PART_BYTES for request in parts)
     assert client.get_object(Bucket="etcd", Key="prod/a/large")["Body"].read() == LARGE
-    sent = [moved.done for moved in told if moved.name == "a/large"]
+    sent = [report.done for report in reports if report.name == "a/large"]
     assert sent == sorted(sent) and sent[-1] == len(LARGE)
     with store.open_object("a/large") as blocks:
-        assert digest(b"".join(blocks)) == large.sha256
+        assert compute_sha256(b"".join(blocks)) == large.sha256
     with (
         pytest.raises(NotFound, match=r"nothing cannot be read from minio.*NoSuchKey"),
         store.open_object("nothing"),
@@ -218,40 +220,42 @@ def test_a_large_file_goes_in_parts_and_is_read_back(moto, large):
         pass
 
 
-def test_what_is_fetched_goes_on_in_the_middle(moto, large, tmp_path):
-    between, url, _ = moto
-    upload_and_verify(at(url), [large])
+def test_download_resumes_with_a_range_request(moto, large, tmp_path):
+    injector, url, _ = moto
+    upload_and_verify(make_store(url), [large])
     (tmp_path / "here.part").write_bytes(LARGE[: BLOCK_BYTES + 9])
-    between.requests.clear()
-    made = download_from_store(at(url), "a/large", tmp_path / "here", size=len(LARGE), sha256=digest(LARGE))
-    assert made.sha256 == digest(LARGE) and (tmp_path / "here").read_bytes() == LARGE
-    assert [asked[2].get("HTTP_RANGE") for asked in between.requests][-1] == f"bytes={BLOCK_BYTES + 9}-"
+    injector.requests.clear()
+    downloaded = download_from_store(
+        make_store(url), "a/large", tmp_path / "here", size=len(LARGE), sha256=compute_sha256(LARGE)
+    )
+    assert downloaded.sha256 == compute_sha256(LARGE) and (tmp_path / "here").read_bytes() == LARGE
+    assert [request[2].get("HTTP_RANGE") for request in injector.requests][-1] == f"bytes={BLOCK_BYTES + 9}-"
 
 
-def test_an_empty_file(moto, tmp_path):
+def test_empty_file_can_be_uploaded(moto, tmp_path):
     (tmp_path / "empty").write_bytes(b"")
-    upload_and_verify(at(moto[1]), [UploadItem(tmp_path / "empty", "empty", digest(b""))])
-    assert at(moto[1]).stat("empty").size == 0
+    upload_and_verify(make_store(moto[1]), [UploadItem(tmp_path / "empty", "empty", compute_sha256(b""))])
+    assert make_store(moto[1]).stat("empty").size == 0
 
 
-def test_the_list_is_of_the_prefix_alone_and_complete(moto, monkeypatch):
-    between, url, client = moto
+def test_listing_covers_all_pages_and_only_the_prefix(moto, monkeypatch):
+    injector, url, client = moto
     monkeypatch.setenv("MOTO_S3_DEFAULT_MAX_KEYS", "7")
     keys = [f"prod/x/{i:04}" for i in range(20)] + ["test/y", "prod/odd name", "prod2", "prod/xy/z"]
     for key in keys:
         client.put_object(Bucket="etcd", Key=key, Body=b"12")
-    between.requests.clear()
-    listed = at(url).list("x")
-    assert len(between.requests) > 2  # in pages
+    injector.requests.clear()
+    listed = make_store(url).list("x")
+    assert len(injector.requests) > 2  # in pages
     assert [(s.name, s.size) for s in listed] == [(f"x/{i:04}", 2) for i in range(20)]
-    assert at(url).list() == [*listed, at(url).stat("xy/z")]
-    assert at(url, prefix="").stat("test/y") is not None
+    assert make_store(url).list() == [*listed, make_store(url).stat("xy/z")]
+    assert make_store(url, prefix="").stat("test/y") is not None
 
 
 @pytest.mark.parametrize("file", ["small", "large"])
-def test_nothing_is_overwritten(moto, file, request, monkeypatch):
+def test_upload_never_overwrites_a_different_object(moto, file, request, monkeypatch):
     item, (_, url, client) = request.getfixturevalue(file), moto
-    store = at(url)
+    store = make_store(url)
     client.put_object(Bucket="etcd", Key=f"prod/{item.name}", Body=b"mine")
     with pytest.raises(
         NotAllowed, match=f"minio already has a different object called {item.name}; it was not overwritten"
@@ -260,8 +264,8 @@ def test_nothing_is_overwritten(moto, file, request, monkeypatch):
     with pytest.raises(NotAllowed, match="not overwritten"):
         store.put(item.path, item.name, item.sha256)
     # The object appears between the check and the upload, so the server itself refuses.
-    stat, asked = store.stat, []
-    monkeypatch.setattr(store, "stat", lambda name: stat(name) if asked else asked.append(name))
+    stat, stat_calls = store.stat, []
+    monkeypatch.setattr(store, "stat", lambda name: stat(name) if stat_calls else stat_calls.append(name))
     with pytest.raises(NotAllowed, match="not overwritten"):
         store.put(item.path, item.name, item.sha256)
     assert client.get_object(Bucket="etcd", Key=f"prod/{item.name}")["Body"].read() == b"mine"
@@ -269,28 +273,28 @@ def test_nothing_is_overwritten(moto, file, request, monkeypatch):
 
 
 @pytest.mark.parametrize("file", ["small", "large"])
-def test_the_same_content_is_already_there(moto, file, request):
-    item, (between, url, _) = request.getfixturevalue(file), moto
-    store = at(url)
+def test_upload_is_skipped_when_the_same_content_exists(moto, file, request):
+    item, (injector, url, _) = request.getfixturevalue(file), moto
+    store = make_store(url)
     store.put(item.path, item.name, item.sha256)
-    between.requests.clear()
+    injector.requests.clear()
     store.put(item.path, item.name, item.sha256)
-    assert "PUT" not in {method for method, *_ in between.requests}
+    assert "PUT" not in {method for method, *_ in injector.requests}
 
 
 @pytest.mark.parametrize("file", ["small", "large"])
-def test_a_server_that_knows_no_conditions(moto, file, request):
-    item, (between, url, _) = request.getfixturevalue(file), moto
-    between.faults["unconditional"] = True
-    assert upload_and_verify(at(url), [item])[0].sha256 == item.sha256
+def test_upload_works_on_a_server_without_conditional_writes(moto, file, request):
+    item, (injector, url, _) = request.getfixturevalue(file), moto
+    injector.faults["unconditional"] = True
+    assert upload_and_verify(make_store(url), [item])[0].sha256 == item.sha256
 
 
 @pytest.mark.parametrize("file", ["small", "large"])
-def test_a_cancel_leaves_nothing(moto, file, request):
+def test_cancelled_upload_leaves_no_object_or_parts(moto, file, request):
     item, (_, url, client) = request.getfixturevalue(file), moto
     stop = threading.Event()
     with pytest.raises(Cancelled, match=f"The upload of {item.name} to minio was stopped"):
-        at(url).put(item.path, item.name, item.sha256, lambda _: stop.set(), stop)
+        make_store(url).put(item.path, item.name, item.sha256, lambda _: stop.set(), stop)
     assert "Contents" not in client.list_objects_v2(Bucket="etcd")
     assert "Uploads" not in client.list_multipart_uploads(Bucket="etcd")
 
@@ -298,31 +302,31 @@ def test_a_cancel_leaves_nothing(moto, file, request):
 # --- stores that return wrong data or fail ----------------------------------------------------------------
 
 
-def test_a_store_that_keeps_something_else(moto, large):
-    between, url, client = moto
-    between.faults["lie"] = True
+def test_object_that_reads_back_differently_is_rejected_and_deleted(moto, large):
+    injector, url, client = moto
+    injector.faults["lie"] = True
     with pytest.raises(DigestMismatch, match=r"a/large is not the same in minio.*read back"):
-        upload_and_verify(at(url), [large])
+        upload_and_verify(make_store(url), [large])
     assert "Contents" not in client.list_objects_v2(Bucket="etcd")
 
 
-def test_a_store_that_tells_another_digest(moto, small):
-    between, url, client = moto
-    between.faults["claim"] = base64.b64encode(bytes(32)).decode()
+def test_object_with_a_wrong_reported_digest_is_rejected_and_deleted(moto, small):
+    injector, url, client = moto
+    injector.faults["claim"] = base64.b64encode(bytes(32)).decode()
     with pytest.raises(DigestMismatch, match=r"is 0000000000000000… there .*the store's SHA-256"):
-        upload_and_verify(at(url), [small])
+        upload_and_verify(make_store(url), [small])
     assert "Contents" not in client.list_objects_v2(Bucket="etcd")
 
 
 @pytest.mark.parametrize("claim", ["nonsense", "AAAA", base64.b64encode(bytes(32)).decode() + "-3"])
-def test_a_digest_that_is_none_of_the_whole_is_not_believed(moto, small, claim):
-    between, url, _ = moto
-    between.faults["claim"] = claim
-    assert upload_and_verify(at(url), [small])[0].verified_by == "read back"
+def test_malformed_or_multipart_digest_falls_back_to_reading_back(moto, small, claim):
+    injector, url, _ = moto
+    injector.faults["claim"] = claim
+    assert upload_and_verify(make_store(url), [small])[0].verified_by == "read back"
 
 
 @pytest.mark.parametrize(
-    ("status", "code", "kind", "says"),
+    ("status", "code", "kind", "message"),
     [
         (403, "AccessDenied", Forbidden, "answers 403 (AccessDenied: no more)"),
         (403, "InvalidAccessKeyId", AuthFailed, "access key is unknown"),
@@ -345,20 +349,20 @@ def test_a_digest_that_is_none_of_the_whole_is_not_believed(moto, small, claim):
         (502, "", StoreFault, "or it is not S3"),
     ],
 )
-def test_what_s3_refuses(moto, small, status, code, kind, says):
-    between, url, _ = moto
-    between.faults["PUT"] = (status, code)
+def test_s3_error_response_maps_to_an_error_type_and_hint(moto, small, status, code, kind, message):
+    injector, url, _ = moto
+    injector.faults["PUT"] = (status, code)
     with pytest.raises(kind) as refused:
-        at(url).put(small.path, small.name, small.sha256)
-    assert says in str(refused.value) and "<html>" not in str(refused.value)
+        make_store(url).put(small.path, small.name, small.sha256)
+    assert message in str(refused.value) and "<html>" not in str(refused.value)
     assert str(refused.value).startswith("a/small cannot be uploaded to minio: ")
     assert small.path.read_bytes() == SMALL
 
 
-def test_the_region_that_s3_names_is_passed_on():
+def test_region_error_suggests_the_region_that_s3_reports():
     from etcdtui.stores.s3_errors import make_client_error
 
-    said = make_client_error(
+    error = make_client_error(
         "minio",
         "x cannot be uploaded",
         {
@@ -370,156 +374,158 @@ def test_the_region_that_s3_names_is_passed_on():
             "ResponseMetadata": {"HTTPStatusCode": 400},
         },
     )
-    assert "Set region = 'eu'." in str(said) and "\x1b" not in str(said)
+    assert "Set region = 'eu'." in str(error) and "\x1b" not in str(error)
     head = {"Error": {"Code": "301"}, "ResponseMetadata": {"HTTPStatusCode": 301}}
     head["ResponseMetadata"]["HTTPHeaders"] = {"x-amz-bucket-region": "us-west-2"}
     assert make_client_error("minio", "x", head).hint == "Set region = 'us-west-2'."
 
 
-def test_a_part_that_is_refused_ends_the_upload(moto, large):
-    between, url, client = moto
-    between.faults["PUT"] = (403, "QuotaExceeded")
+def test_rejected_part_aborts_the_multipart_upload(moto, large):
+    injector, url, client = moto
+    injector.faults["PUT"] = (403, "QuotaExceeded")
     with pytest.raises(StoreFull, match="QuotaExceeded"):
-        at(url).put(large.path, large.name, large.sha256)
+        make_store(url).put(large.path, large.name, large.sha256)
     assert "Uploads" not in client.list_multipart_uploads(Bucket="etcd")
 
 
-def test_another_bucket_and_no_right_to_look(moto, small):
-    between, url, _ = moto
+def test_missing_bucket_and_missing_list_permission_are_explained(moto, small):
+    injector, url, _ = moto
     with pytest.raises(NotFound, match=r"NoSuchBucket.*etcdtui does not create buckets"):
-        at(url, bucket="nothing").put(small.path, small.name, small.sha256)
+        make_store(url, bucket="nothing").put(small.path, small.name, small.sha256)
     with pytest.raises(NotFound, match="The backups in minio cannot be listed: minio answers 404"):
-        at(url, bucket="nothing").list()
-    between.faults["HEAD"] = (403, "AccessDenied")
+        make_store(url, bucket="nothing").list()
+    injector.faults["HEAD"] = (403, "AccessDenied")
     with pytest.raises(Forbidden, match="Without s3:ListBucket, S3 answers 403"):
-        at(url).stat("x")
+        make_store(url).stat("x")
 
 
-def test_what_is_no_s3_is_not_taken_for_an_empty_bucket(moto):
-    between, url, _ = moto
-    between.faults["GET"] = (200, "")
+def test_html_response_is_not_mistaken_for_an_empty_bucket(moto):
+    injector, url, _ = moto
+    injector.faults["GET"] = (200, "")
     with pytest.raises(UnexpectedOutput, match="does not respond like S3"):
-        at(url).list()
+        make_store(url).list()
 
 
 # --- credentials, TLS and the network ---------------------------------------------------------------------
 
 
-def test_credentials_are_found_as_boto_finds_them(moto, monkeypatch, tmp_path):
-    between, url, _ = moto
+def test_credentials_come_from_the_environment_or_a_boto_profile(moto, monkeypatch, tmp_path):
+    injector, url, _ = moto
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
     monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
     with pytest.raises(AuthFailed, match="no credentials were found for minio"):
-        at(url).list()
+        make_store(url).list()
     with pytest.raises(ConfigError, match="backups"):
-        at(url, profile="backups").list()
+        make_store(url, profile="backups").list()
     (tmp_path / "shared").write_text("[backups]\naws_access_key_id = FROMFILE\naws_secret_access_key = y\n")
     monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(tmp_path / "shared"))
-    at(url, profile="backups", region="eu-central-1").list()
-    assert "FROMFILE" in between.requests[-1][2]["HTTP_AUTHORIZATION"]
-    assert "eu-central-1" in between.requests[-1][2]["HTTP_AUTHORIZATION"]
+    make_store(url, profile="backups", region="eu-central-1").list()
+    assert "FROMFILE" in injector.requests[-1][2]["HTTP_AUTHORIZATION"]
+    assert "eu-central-1" in injector.requests[-1][2]["HTTP_AUTHORIZATION"]
 
 
-def test_tls_with_an_authority_of_its_own(small, large, tmp_path):
+def test_tls_requires_the_configured_ca_and_a_matching_host_name(small, large, tmp_path):
     make_certificate(tmp_path)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "crt", tmp_path / "key")
-    with served(context) as (_, url):
-        store = at(url, plain=False, ca=str(tmp_path / "crt"))
+    with serve_moto(context) as (_, url):
+        store = make_store(url, plain=False, ca=str(tmp_path / "crt"))
         store._client.create_bucket(Bucket="etcd")
-        assert [done.sha256 for done in upload_and_verify(store, [small, large])] == [
+        assert [result.sha256 for result in upload_and_verify(store, [small, large])] == [
             small.sha256,
             large.sha256,
         ]
         with pytest.raises(TlsFailed, match=r"certificate of 127\.0\.0\.1 was rejected: self-signed"):
-            at(url).stat("x")
+            make_store(url).stat("x")
         with pytest.raises(TlsFailed, match=r"localhost"):
-            at(url.replace("127.0.0.1", "localhost"), ca=str(tmp_path / "crt")).stat("x")
+            make_store(url.replace("127.0.0.1", "localhost"), ca=str(tmp_path / "crt")).stat("x")
         with pytest.raises((ConnectionDropped, UnexpectedOutput)):
-            at(url.replace("https", "http")).stat("x")
+            make_store(url.replace("https", "http")).stat("x")
 
 
-def test_nobody_there():
+def test_closed_port_and_unknown_host_name_raise_specific_errors():
     with pytest.raises(ConnectionRefused, match=r"connection to 127\.0\.0\.1 failed: Connection refused"):
-        at(f"http://127.0.0.1:{free_port()}").stat("x")
+        make_store(f"http://127.0.0.1:{find_free_port()}").stat("x")
     with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid does not resolve"):
-        at("http://no-such-host.invalid").stat("x")
+        make_store("http://no-such-host.invalid").stat("x")
 
 
-class Failing:
+class FailingProxy:
     """A proxy to moto that fails a connection after ``limit`` bytes, up to ``times`` times."""
 
     def __init__(self, url: str, how: str, limit: int, times: int = 99) -> None:
         self.to, self.how, self.limit, self.times = urlsplit(url), how, limit, times
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
-        self.ended = threading.Event()
+        self.closed = threading.Event()
         self.threads = [threading.Thread(target=self.accept)]
         self.threads[0].start()
 
     def accept(self) -> None:
-        while not self.ended.is_set():
+        while not self.closed.is_set():
             if select.select([self.listener], [], [], 0.02)[0]:
                 near, _ = self.listener.accept()
                 self.threads.append(threading.Thread(target=self.carry, args=(near,)))
                 self.threads[-1].start()
 
-    def carry(self, near: socket.socket) -> None:
-        with near, socket.create_connection((self.to.hostname, self.to.port)) as far:
-            let, pairs = 0, {near: far, far: near}
-            while not self.ended.is_set():
+    def carry(self, client: socket.socket) -> None:
+        with client, socket.create_connection((self.to.hostname, self.to.port)) as upstream:
+            sent_bytes, pairs = 0, {client: upstream, upstream: client}
+            while not self.closed.is_set():
                 for ready in select.select(list(pairs), [], [], 0.02)[0]:
                     with contextlib.suppress(OSError):
                         if block := ready.recv(65536):
                             pairs[ready].sendall(block)
-                            let += len(block) if ready is near else 0
+                            sent_bytes += len(block) if ready is client else 0
                             continue
                     return
-                if let > self.limit and self.times > 0:
+                if sent_bytes > self.limit and self.times > 0:
                     self.times -= 1
                     if self.how == "stall":
-                        self.ended.wait()
+                        self.closed.wait()
                     return
 
     def close(self) -> None:
-        self.ended.set()
+        self.closed.set()
         for thread in self.threads:
             thread.join()
         self.listener.close()
 
 
 @pytest.fixture
-def failing(moto):
-    made: list[Failing] = []
+def make_failing_proxy(moto):
+    proxies: list[FailingProxy] = []
 
     def make(how: str, limit: int, times: int = 99) -> str:
-        made.append(Failing(moto[1], how, limit, times))
-        return made[-1].url
+        proxies.append(FailingProxy(moto[1], how, limit, times))
+        return proxies[-1].url
 
     yield make
-    for each in made:
-        each.close()
+    for proxy in proxies:
+        proxy.close()
 
 
-def test_a_store_that_closes_early(failing, large):
+def test_upload_fails_when_the_store_closes_the_connection_early(make_failing_proxy, large):
     with pytest.raises(ConnectionDropped, match="closed the connection early"):
-        at(failing("close", BLOCK_BYTES)).put(large.path, large.name, large.sha256)
+        make_store(make_failing_proxy("close", BLOCK_BYTES)).put(large.path, large.name, large.sha256)
 
 
-def test_a_store_that_stalls(failing, large):
+def test_upload_times_out_when_the_store_stalls(make_failing_proxy, large):
     with pytest.raises(TimedOut, match=r"127\.0\.0\.1 (does not answer|stopped accepting data)"):
-        at(failing("stall", 3 * BLOCK_BYTES), stall_timeout=0.4).put(large.path, large.name, large.sha256)
+        make_store(make_failing_proxy("stall", 3 * BLOCK_BYTES), stall_timeout=0.4).put(
+            large.path, large.name, large.sha256
+        )
 
 
-def test_a_part_that_fails_once_is_sent_again(moto, failing, large):
-    told: list[TransferProgress] = []
-    store = at(failing("close", 3 * BLOCK_BYTES, times=1))
-    store.put(large.path, large.name, large.sha256, told.append)
-    assert upload_and_verify(at(moto[1]), [large])[0].sha256 == large.sha256
-    assert max(moved.done for moved in told) == len(LARGE)
+def test_part_that_fails_once_is_sent_again(moto, make_failing_proxy, large):
+    reports: list[TransferProgress] = []
+    store = make_store(make_failing_proxy("close", 3 * BLOCK_BYTES, times=1))
+    store.put(large.path, large.name, large.sha256, reports.append)
+    assert upload_and_verify(make_store(moto[1]), [large])[0].sha256 == large.sha256
+    assert max(report.done for report in reports) == len(LARGE)
 
 
-def test_memory_stays_bounded(moto, tmp_path):
+def test_upload_memory_does_not_grow_with_the_file_size(moto, tmp_path):
     """The upload runs in a separate process, so that the server's memory does not count."""
     code = """
 import resource, sys
@@ -535,7 +541,7 @@ print(peaks[1] - peaks[0])
     for name, times in (("one", 2), ("eight", 16)):
         with (tmp_path / name).open("wb") as file:
             file.truncate(times * PART_BYTES)
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", code, moto[1], tmp_path], check=True, capture_output=True, text=True
     )
-    assert int(done.stdout) < 3 * PART_BYTES / 1024
+    assert int(result.stdout) < 3 * PART_BYTES / 1024

@@ -20,10 +20,10 @@ from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserA
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState, UserChoice
-from tests.live.lab_client import LabClient, debug_pods
+from tests.live.lab_client import LabClient, list_debug_pod_namespaces
+from tests.live.lab_monitor import LabMonitor
 from tests.live.labs import Lab
-from tests.live.watched import Watched
-from tests.waiting import GIVE_UP, until
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
 
@@ -35,22 +35,22 @@ def lab() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def watch(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watched]:
+def monitor(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabMonitor]:
     for name in ("XDG_DATA_HOME", "XDG_STATE_HOME"):
         monkeypatch.setenv(name, str(tmp_path))
-    found = clusters.make_config_from_kubeconfig(str(lab.directory / "kubeconfig"), None).get_cluster(None)
-    cluster = Cluster(found, get_state_directory())
+    config = clusters.make_config_from_kubeconfig(str(lab.directory / "kubeconfig"), None).get_cluster(None)
+    cluster = Cluster(config, get_state_directory())
     cluster.start()
-    watch = Watched(lab, cluster, get_state_directory())
+    monitor = LabMonitor(lab, cluster, get_state_directory())
     try:
-        watch.healthy()
-        yield watch
+        monitor.wait_until_healthy()
+        yield monitor
     finally:
         cluster.close()
-        until(lambda: debug_pods(lab) == [])
+        poll_until(lambda: list_debug_pod_namespaces(lab) == [])
 
 
-def backed_up(watch: Watched, made: Procedure, operations: Operations) -> Finished:
+def run_backup(monitor: LabMonitor, plan: Procedure, operations: Operations) -> Finished:
     """Run the plan to its end; what fails is skipped."""
     events: list[Event] = []
 
@@ -58,82 +58,89 @@ def backed_up(watch: Watched, made: Procedure, operations: Operations) -> Finish
         events.append(event)
         if isinstance(event, StepChanged) and event.choices:
             choice = UserChoice.PROCEED if UserChoice.PROCEED in event.choices else UserChoice.SKIP
-            until(lambda: handles)
+            poll_until(lambda: handles)
             handles[0].answer(UserAnswer(choice, "it fails", event.step))
 
-    handles = [operations.run(made, on_progress)]
-    until(lambda: any(isinstance(event, Finished) for event in events))
-    handles[0].wait(GIVE_UP)
+    handles = [operations.run(plan, on_progress)]
+    poll_until(lambda: any(isinstance(event, Finished) for event in events))
+    handles[0].wait(WAIT_TIMEOUT)
     return next(event for event in events if isinstance(event, Finished))
 
 
-def on_hosts(lab: Lab) -> dict[str, set[Path]]:
+def list_files_by_node(lab: Lab) -> dict[str, set[Path]]:
     """Files of backups and jobs on each node, below its root."""
-    found = {}
-    for node in LabClient(lab).nodes():
+    files = {}
+    for node in LabClient(lab).list_nodes():
         root = LabClient(lab).root(node)
-        places = (root / "home/core/backup", root / "var/tmp/etcdtui")
-        found[node] = {path for place in places for path in place.rglob("*") if path.is_file()}
-    return found
+        directories = (root / "home/core/backup", root / "var/tmp/etcdtui")
+        files[node] = {path for directory in directories for path in directory.rglob("*") if path.is_file()}
+    return files
 
 
-def digests(files: set[Path]) -> dict[str, str]:
+def compute_digests(files: set[Path]) -> dict[str, str]:
     return {path.name: hashlib.sha256(path.read_bytes()).hexdigest() for path in files}
 
 
-def test_three_copies_and_nothing_else_stays_on_the_cluster(watch: Watched) -> None:
-    before, operations = on_hosts(watch.lab), Operations(watch.cluster, watch.state)
-    made = operations.plan(BackupRequest())
-    first, second = made.decision.host, made.decision.second
-    assert [step.key for step in made.steps if step.key.startswith("open ")] == [
+def test_backup_makes_three_identical_copies_and_leaves_nothing_else_on_the_nodes(
+    monitor: LabMonitor,
+) -> None:
+    before, operations = list_files_by_node(monitor.lab), Operations(monitor.cluster, monitor.state)
+    plan = operations.plan(BackupRequest())
+    first, second = plan.decision.host, plan.decision.second
+    assert [step.key for step in plan.steps if step.key.startswith("open ")] == [
         f"open {first}",
         f"open {second}",
     ]
-    finished = backed_up(watch, made, operations)
+    finished = run_backup(monitor, plan, operations)
     assert finished.ending is Ending.DONE and "here: 3 copies." in finished.message, finished.message
-    new = {node: files - before[node] for node, files in on_hosts(watch.lab).items()}
+    new = {node: files - before[node] for node, files in list_files_by_node(monitor.lab).items()}
     assert {node for node, files in new.items() if files} == {first, second}
-    here = set(watch.cluster.config.backups.directory.glob("*/s*"))
-    assert digests(new[first]) == digests(new[second]) == digests(here) and len(here) == 3
-    until(lambda: debug_pods(watch.lab) == [])
-    view = watch.cluster.refresh_backup_listings(GIVE_UP)
-    known = next(other for other in view.known_backups if other.copies[0].file_set.stamp in min(here).name)
-    assert set(known.location_labels) == {first, second, "here"} and all(
-        copy.is_verified for copy in known.copies
+    local_files = set(monitor.cluster.config.backups.directory.glob("*/s*"))
+    assert (
+        compute_digests(new[first]) == compute_digests(new[second]) == compute_digests(local_files)
+        and len(local_files) == 3
+    )
+    poll_until(lambda: list_debug_pod_namespaces(monitor.lab) == [])
+    view = monitor.cluster.refresh_backup_listings(WAIT_TIMEOUT)
+    backup = next(
+        other for other in view.known_backups if other.copies[0].file_set.stamp in min(local_files).name
+    )
+    assert set(backup.location_labels) == {first, second, "here"} and all(
+        copy.is_verified for copy in backup.copies
     )
 
 
-def test_a_second_node_whose_disk_fills_up_spoils_nothing(watch: Watched) -> None:
-    operations = Operations(watch.cluster, watch.state)
-    made = operations.plan(BackupRequest())
-    second = made.decision.second
-    before = on_hosts(watch.lab)[second]
-    watch.lab.run_action("fill-disk", second)
+def test_backup_succeeds_with_two_copies_when_the_second_node_is_full(monitor: LabMonitor) -> None:
+    operations = Operations(monitor.cluster, monitor.state)
+    plan = operations.plan(BackupRequest())
+    second = plan.decision.second
+    before = list_files_by_node(monitor.lab)[second]
+    monitor.lab.run_action("fill-disk", second)
     try:
-        finished = backed_up(watch, made, operations)
+        finished = run_backup(monitor, plan, operations)
         assert finished.ending is Ending.DONE
         assert f"and here: 2 copies. There is no copy on {second}. Skipped: it fails." in finished.message
-        assert on_hosts(watch.lab)[second] == before
+        assert list_files_by_node(monitor.lab)[second] == before
     finally:
-        watch.lab.run_action("free-disk", second)
+        monitor.lab.run_action("free-disk", second)
 
 
-def test_killed_while_it_copies_to_the_second_node_it_goes_on(watch: Watched) -> None:
-    where = ("--kubeconfig", str(watch.lab.directory / "kubeconfig"), "--yes", "--json")
+def test_backup_killed_while_copying_to_the_second_node_is_resumed(monitor: LabMonitor) -> None:
+    common_args = ("--kubeconfig", str(monitor.lab.directory / "kubeconfig"), "--yes", "--json")
 
-    def started(*words: str) -> subprocess.Popen[str]:
-        argv = [sys.executable, "-m", "etcdtui", *words, *where]
+    def start_etcdtui(*args: str) -> subprocess.Popen[str]:
+        argv = [sys.executable, "-m", "etcdtui", *args, *common_args]
         return subprocess.Popen(argv, env=dict(os.environ), stdout=subprocess.PIPE, text=True)
 
-    def copies(line: str) -> bool:
-        told = json.loads(line)
-        return (told.get("step"), told.get("state")) == ("second node", StepState.RUNNING.value)
+    def is_copy_started(line: str) -> bool:
+        output = json.loads(line)
+        return (output.get("step"), output.get("state")) == ("second node", StepState.RUNNING.value)
 
-    with started("backup", "--second-node") as process:
+    with start_etcdtui("backup", "--second-node") as process:
         assert process.stdout is not None
-        until(lambda: copies(process.stdout.readline()))  # type: ignore[union-attr]
+        poll_until(lambda: is_copy_started(process.stdout.readline()))  # type: ignore[union-attr]
         process.kill()
-    with started("resume") as process:
-        told, _ = process.communicate(timeout=GIVE_UP)
-    assert process.returncode == 0, told
-    assert "here: 3 copies." in json.loads(told.splitlines()[-1])["sentence"]
+    with start_etcdtui("resume") as process:
+        output, _ = process.communicate(timeout=WAIT_TIMEOUT)
+    assert process.returncode == 0, output
+    assert "here: 3 copies." in json.loads(output.splitlines()[-1])["sentence"]

@@ -22,47 +22,47 @@ from etcdtui.errors import TimedOut, Unreachable
 from etcdtui.remote.ssh import command_channel, ssh_runner
 from etcdtui.remote.ssh.command_channel import SshCommand
 from etcdtui.remote.ssh.pool import ConnectionPool
-from tests.live.reach_sshd import SSHD, Sshd, connected, stopping, together
-from tests.waiting import GIVE_UP, soon, until
+from tests.live.ssh_servers import SSHD, Sshd, is_connected, run_in_threads, stop_on_exit
+from tests.support.waiting import WAIT_TIMEOUT, assert_does_not_hang, poll_until
 
 pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]
 
 
 @pytest.fixture
 def server(tmp_path):
-    with stopping(Sshd(tmp_path / "server")) as server:
+    with stop_on_exit(Sshd(tmp_path / "server")) as server:
         yield server
 
 
 @pytest.fixture
 def runner(server):
     runner = server.runner()
-    assert runner.run(("true",), timeout=GIVE_UP).ok
+    assert runner.run(("true",), timeout=WAIT_TIMEOUT).ok
     yield runner
     runner.close()
 
 
-def test_a_connection_that_ends_before_a_command_is_asked_for(server, runner, monkeypatch):
+def test_connection_lost_just_before_the_exec_request_fails_promptly(server, runner, monkeypatch):
     """paramiko clears its event after it saw the channel open, and would wait for an answer forever."""
     pending = paramiko.Channel._event_pending
 
     def late(channel):
         server.signal(signal.SIGKILL, *server.sessions())
-        until(lambda: channel.closed)
+        poll_until(lambda: channel.closed)
         pending(channel)
 
     monkeypatch.setattr(paramiko.Channel, "_event_pending", late)
     errors = []
 
-    def ask():
+    def run_command():
         with pytest.raises(Unreachable, match="broke while a command was running") as caught:
-            runner.run(("true",), timeout=GIVE_UP)
+            runner.run(("true",), timeout=WAIT_TIMEOUT)
         errors.append(caught.value)
 
-    thread = threading.Thread(target=ask, daemon=True)
-    with soon():
+    thread = threading.Thread(target=run_command, daemon=True)
+    with assert_does_not_hang():
         thread.start()
-        thread.join(GIVE_UP)
+        thread.join(WAIT_TIMEOUT)
     assert errors
 
 
@@ -74,9 +74,11 @@ def test_a_connection_that_ends_before_a_command_is_asked_for(server, runner, mo
     ],
     ids=["before its end", "between its exit code and its last output"],
 )
-def test_a_command_that_is_cut_short_has_no_result(server, runner, monkeypatch, message, argv):
+def test_command_cut_short_raises_instead_of_returning_partial_output(
+    server, runner, monkeypatch, message, argv
+):
     """paramiko ends the channels of a dead connection before it calls the connection inactive."""
-    handle, unlink, told = (
+    handle, unlink, has_raised = (
         paramiko.Transport._channel_handler_table[message],
         paramiko.Channel._unlink,
         threading.Event(),
@@ -89,13 +91,13 @@ def test_a_command_that_is_cut_short_has_no_result(server, runner, monkeypatch, 
     def slowly(channel):
         unlink(channel)
         if threading.current_thread() is channel.transport:
-            told.wait(GIVE_UP)
+            has_raised.wait(WAIT_TIMEOUT)
 
     monkeypatch.setitem(paramiko.Transport._channel_handler_table, message, cut)
     monkeypatch.setattr(paramiko.Channel, "_unlink", slowly)
     with pytest.raises(Unreachable, match="broke while a command was running"):
-        runner.run(argv, timeout=GIVE_UP)
-    told.set()
+        runner.run(argv, timeout=WAIT_TIMEOUT)
+    has_raised.set()
 
 
 @pytest.mark.parametrize(
@@ -106,7 +108,9 @@ def test_a_command_that_is_cut_short_has_no_result(server, runner, monkeypatch, 
     ],
     ids=["read", "sent"],
 )
-def test_a_connection_that_breaks_while_much_is_moved(runner, monkeypatch, message, argv, stdin):
+def test_connection_lost_during_a_large_transfer_raises_unreachable(
+    runner, monkeypatch, message, argv, stdin
+):
     """paramiko raises a bare EOFError then."""
     send = paramiko.Transport._send_user_message
 
@@ -118,88 +122,90 @@ def test_a_connection_that_breaks_while_much_is_moved(runner, monkeypatch, messa
 
     monkeypatch.setattr(paramiko.Transport, "_send_user_message", breaks)
     with pytest.raises(Unreachable, match="broke while a command was running"):
-        runner.run(argv, timeout=GIVE_UP, stdin=stdin)
+        runner.run(argv, timeout=WAIT_TIMEOUT, stdin=stdin)
 
 
-def test_two_refusals_at_once_do_not_end_the_connection(tmp_path, monkeypatch):
+def test_two_simultaneous_session_refusals_do_not_end_the_connection(tmp_path, monkeypatch):
     """paramiko keeps the reason of the last one only, and gives it to the first thread that asks."""
-    get, refused, asked = paramiko.Transport.get_exception, threading.Barrier(2), []
+    get, refused, callers = paramiko.Transport.get_exception, threading.Barrier(2), []
 
-    def together_only(transport):
-        if len(asked) < 2:
-            asked.append(transport)
-            refused.wait(GIVE_UP)
+    def get_exception_in_lockstep(transport):
+        if len(callers) < 2:
+            callers.append(transport)
+            refused.wait(WAIT_TIMEOUT)
         return get(transport)
 
-    with stopping(Sshd(tmp_path / "server", "MaxSessions 1")) as server:
+    with stop_on_exit(Sshd(tmp_path / "server", "MaxSessions 1")) as server:
         runner = server.runner()
-        held = runner.stream(("cat",), timeout=GIVE_UP)
-        monkeypatch.setattr(paramiko.Transport, "get_exception", together_only)
-        ended = []
-        together(2, lambda _: ended.append(runner.run(("true",), timeout=GIVE_UP).ok))
-        assert ended == [True, True]
-        held.send(b"still here", GIVE_UP)
-        assert held.receive(GIVE_UP) == b"still here"
+        held = runner.stream(("cat",), timeout=WAIT_TIMEOUT)
+        monkeypatch.setattr(paramiko.Transport, "get_exception", get_exception_in_lockstep)
+        results = []
+        run_in_threads(2, lambda _: results.append(runner.run(("true",), timeout=WAIT_TIMEOUT).ok))
+        assert results == [True, True]
+        held.send(b"still here", WAIT_TIMEOUT)
+        assert held.receive(WAIT_TIMEOUT) == b"still here"
         runner.close()
 
 
-def test_a_login_that_took_all_the_time_is_not_thrown_away(server, runner, monkeypatch):
+def test_connection_is_kept_when_its_login_used_up_the_timeout(server, runner, monkeypatch):
     acquire = ConnectionPool.acquire
 
-    def late(pool, deadline, **more):
-        link = acquire(pool, deadline, **more)
-        handle = link.transport._handler_table[MSG_CHANNEL_OPEN_SUCCESS]
+    def late(pool, deadline, **options):
+        connection = acquire(pool, deadline, **options)
+        handle = connection.transport._handler_table[MSG_CHANNEL_OPEN_SUCCESS]
 
         def slowly(message):
             time.sleep(0.3)  # paramiko itself waits 0.1 s
             handle(message)
 
-        monkeypatch.setitem(link.transport._handler_table, MSG_CHANNEL_OPEN_SUCCESS, slowly)
-        until(lambda: time.monotonic() > deadline)
-        return link
+        monkeypatch.setitem(connection.transport._handler_table, MSG_CHANNEL_OPEN_SUCCESS, slowly)
+        poll_until(lambda: time.monotonic() > deadline)
+        return connection
 
-    monkeypatch.setattr(command_channel, "MIN_SESSION_TIMEOUT", GIVE_UP)
+    monkeypatch.setattr(command_channel, "MIN_SESSION_TIMEOUT", WAIT_TIMEOUT)
     monkeypatch.setattr(ConnectionPool, "acquire", late)
     with suppress(TimedOut):
         runner.run(("true",), timeout=0.01)
-    assert connected(runner)
+    assert is_connected(runner)
     assert server.logins() == 1
 
 
-def test_an_answer_that_waited_for_this_process_counts(runner, monkeypatch):
+def test_result_that_arrived_while_the_process_was_suspended_is_accepted(runner, monkeypatch):
     """After Ctrl-Z the deadline is over, and the answer is still to be read."""
     read, start, turn = paramiko.packet.Packetizer.read_message, SshCommand.start, threading.Event()
     turn.set()
 
     def when_it_is_its_turn(packetizer):
         message = read(packetizer)
-        turn.wait(GIVE_UP)
+        turn.wait(WAIT_TIMEOUT)
         return message
 
-    def then_stopped(*words, **more):
-        run = start(*words, **more)
+    def then_stopped(*args, **options):
+        run = start(*args, **options)
         turn.clear()
         threading.Timer(1.1, turn.set).start()
         return run
 
     monkeypatch.setattr(paramiko.packet.Packetizer, "read_message", when_it_is_its_turn)
     monkeypatch.setattr(SshCommand, "start", then_stopped)
-    monkeypatch.setattr(ssh_runner, "EXIT_GRACE_SECONDS", GIVE_UP)
+    monkeypatch.setattr(ssh_runner, "EXIT_GRACE_SECONDS", WAIT_TIMEOUT)
     assert runner.run(("sh", "-c", "sleep 0.2; echo done"), timeout=1.0).stdout_text() == "done\n"
 
 
-def test_keys_that_the_host_renews_stop_nothing(tmp_path):
+def test_rekeying_by_the_server_does_not_disturb_running_commands(tmp_path):
     """Hardened hosts rekey every hour. No input may be sent meanwhile, and nothing may block on it."""
     data = bytes(range(256)) * 2000
-    with stopping(Sshd(tmp_path / "server", "RekeyLimit 256K")) as server:
+    with stop_on_exit(Sshd(tmp_path / "server", "RekeyLimit 256K")) as server:
         runner = server.runner()
-        came = []
+        results = []
 
         def work(_):
-            came.extend(runner.run(("cat",), timeout=GIVE_UP, stdin=data).stdout == data for _ in range(3))
+            results.extend(
+                runner.run(("cat",), timeout=WAIT_TIMEOUT, stdin=data).stdout == data for _ in range(3)
+            )
 
-        with soon():
-            together(4, work)
-        assert came == [True] * 12
+        with assert_does_not_hang():
+            run_in_threads(4, work)
+        assert results == [True] * 12
         assert server.logins() == 1
         runner.close()

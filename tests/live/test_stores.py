@@ -27,12 +27,12 @@ from etcdtui.errors import (
 from etcdtui.local_files import BLOCK_BYTES, TransferProgress
 from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull, UploadItem, upload_and_verify
 from etcdtui.stores.nexus import NexusStore
-from tests.live.storing import LOGIN, NGINX, free_port, make_certificate, nexus_serving, nginx_serving
+from tests.live.store_servers import LOGIN, NGINX, find_free_port, make_certificate, serve_nexus, serve_nginx
 
 pytestmark = pytest.mark.live
 
 DATA = os.urandom(5 * BLOCK_BYTES + 3)
-SUM = hashlib.sha256(DATA).hexdigest()
+SHA256 = hashlib.sha256(DATA).hexdigest()
 
 
 @pytest.fixture(autouse=True)
@@ -42,7 +42,7 @@ def no_proxy(monkeypatch):
 
 
 @pytest.fixture
-def local(tmp_path):
+def local_file(tmp_path):
     path = tmp_path / "snapshot.db"
     path.write_bytes(DATA)
     return path
@@ -60,24 +60,24 @@ def certificate(tmp_path_factory):
 def nginx(tmp_path_factory, certificate):
     if not NGINX:
         pytest.skip("no nginx on this machine: apt-get install nginx-light")
-    with nginx_serving(tmp_path_factory.mktemp("nginx"), certificate) as serving:
+    with serve_nginx(tmp_path_factory.mktemp("nginx"), certificate) as serving:
         yield serving
 
 
-def at(server, certificate, **changes):
+def make_store(server, certificate, **changes):
     fields = {"login": LOGIN, "ca": str(certificate / "crt"), "stall_timeout": 2.0} | changes
     return NexusStore("nexus", fields.pop("url", server), **fields)
 
 
-def test_nginx_takes_and_gives_back(nginx, certificate, local):
-    folder, url = nginx
-    store, told = at(url, certificate, prefix="prod/2026"), []
-    done = upload_and_verify(store, [UploadItem(local, "snapshot.db", SUM)], told.append)
-    assert (done[0].sha256, done[0].verified_by) == (SUM, "read back")
-    assert (folder / "data/repository/etcd/prod/2026/snapshot.db").read_bytes() == DATA
-    assert isinstance(told[0], TransferProgress) and told[-1].done == len(DATA)
-    found = store.stat("snapshot.db")
-    assert found and found.size == len(DATA) and abs((found.modified or 0) - time.time()) < 60
+def test_nginx_store_uploads_reads_back_and_deletes_an_object(nginx, certificate, local_file):
+    directory, url = nginx
+    store, reports = make_store(url, certificate, prefix="prod/2026"), []
+    result = upload_and_verify(store, [UploadItem(local_file, "snapshot.db", SHA256)], reports.append)
+    assert (result[0].sha256, result[0].verified_by) == (SHA256, "read back")
+    assert (directory / "data/repository/etcd/prod/2026/snapshot.db").read_bytes() == DATA
+    assert isinstance(reports[0], TransferProgress) and reports[-1].done == len(DATA)
+    info = store.stat("snapshot.db")
+    assert info and info.size == len(DATA) and abs((info.modified or 0) - time.time()) < 60
     with pytest.raises(StoreFault, match="does not respond like Nexus"):
         store.list()
     store.delete("snapshot.db")
@@ -88,66 +88,68 @@ def test_nginx_takes_and_gives_back(nginx, certificate, local):
         store.open_object("snapshot.db"),
     ):
         pass
-    log = (folder / "access.log").read_text() + (folder / "error.log").read_text()
+    log = (directory / "access.log").read_text() + (directory / "error.log").read_text()
     assert LOGIN[1] not in log
 
 
-def test_nginx_keeps_another_file(nginx, certificate, local):
-    folder, url = nginx
-    (folder / "data/repository/etcd/mine").write_bytes(b"mine")
+def test_upload_to_nginx_never_overwrites_a_different_file(nginx, certificate, local_file):
+    directory, url = nginx
+    (directory / "data/repository/etcd/mine").write_bytes(b"mine")
     with pytest.raises(
         NotAllowed, match="already has a different object called mine; it was not overwritten"
     ):
-        upload_and_verify(at(url, certificate), [UploadItem(local, "mine", SUM)])
-    assert (folder / "data/repository/etcd/mine").read_bytes() == b"mine"
+        upload_and_verify(make_store(url, certificate), [UploadItem(local_file, "mine", SHA256)])
+    assert (directory / "data/repository/etcd/mine").read_bytes() == b"mine"
 
 
-def test_nginx_takes_nothing_so_large(nginx, certificate, local):
-    local.write_bytes(DATA * 2)
+def test_upload_beyond_the_size_limit_of_nginx_raises_store_full(nginx, certificate, local_file):
+    local_file.write_bytes(DATA * 2)
     with pytest.raises(StoreFull, match="answers 413") as large:
-        at(nginx[1], certificate).put(local, "large", "")
+        make_store(nginx[1], certificate).put(local_file, "large", "")
     assert "object is too large" in large.value.hint and not large.value.retryable
 
 
-def test_a_wrong_password_a_closed_door_and_no_repository(nginx, certificate, local):
+def test_wrong_password_forbidden_path_and_missing_repository_raise_specific_errors(
+    nginx, certificate, local_file
+):
     for login in (None, ("backup", "wrong")):
         with pytest.raises(AuthFailed, match="answers 401"):
-            at(nginx[1], certificate, login=login).put(local, "x", SUM)
+            make_store(nginx[1], certificate, login=login).put(local_file, "x", SHA256)
     with pytest.raises(Forbidden, match="answers 403"):
-        at(nginx[1].replace("/etcd/", "/closed/"), certificate).put(local, "x", SUM)
+        make_store(nginx[1].replace("/etcd/", "/closed/"), certificate).put(local_file, "x", SHA256)
     with pytest.raises(NotFound, match="answers 404"):
-        at(nginx[1].replace("/repository/etcd", "/nothing"), certificate).put(local, "x", SUM)
+        make_store(nginx[1].replace("/repository/etcd", "/nothing"), certificate).put(local_file, "x", SHA256)
 
 
-def test_a_cancel_leaves_nothing_at_nginx(nginx, certificate, local):
+def test_cancelled_upload_leaves_nothing_on_nginx(nginx, certificate, local_file):
     stop = threading.Event()
     with pytest.raises(Cancelled, match="The upload of x to nexus was stopped"):
-        at(nginx[1], certificate).put(local, "x", SUM, lambda m: stop.set(), stop)
-    assert at(nginx[1], certificate).stat("x") is None
+        make_store(nginx[1], certificate).put(local_file, "x", SHA256, lambda m: stop.set(), stop)
+    assert make_store(nginx[1], certificate).stat("x") is None
 
 
-def test_certificates_that_do_not_fit(nginx, certificate, tmp_path):
+def test_untrusted_certificate_wrong_host_name_and_unreadable_ca_are_rejected(nginx, certificate, tmp_path):
     with pytest.raises(TlsFailed, match=r"certificate of 127\.0\.0\.1 was rejected: self-signed certificate"):
-        at(nginx[1], certificate, ca=None).stat("x")
+        make_store(nginx[1], certificate, ca=None).stat("x")
     with pytest.raises(TlsFailed, match=r"Hostname mismatch|hostname"):
-        at(nginx[1].replace("127.0.0.1", "localhost"), certificate).stat("x")
+        make_store(nginx[1].replace("127.0.0.1", "localhost"), certificate).stat("x")
     with pytest.raises(ConfigError, match=r"CA file .* cannot be read"):
-        at(nginx[1], certificate, ca=str(tmp_path / "none"))
+        make_store(nginx[1], certificate, ca=str(tmp_path / "none"))
 
 
-def test_nobody_there(certificate):
+def test_closed_port_and_unknown_host_name_raise_specific_errors(certificate):
     with pytest.raises(ConnectionRefused, match="Connection refused"):
-        at(f"https://127.0.0.1:{free_port()}/repository/x", certificate).stat("x")
+        make_store(f"https://127.0.0.1:{find_free_port()}/repository/x", certificate).stat("x")
     with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid does not resolve"):
-        at("https://no-such-host.invalid/repository/x", certificate).stat("x")
+        make_store("https://no-such-host.invalid/repository/x", certificate).stat("x")
 
 
-def test_a_proxy_of_the_environment(nginx, certificate, monkeypatch):
-    monkeypatch.setenv("https_proxy", f"http://user:word@127.0.0.1:{free_port()}")
+def test_https_proxy_and_no_proxy_variables_are_honored(nginx, certificate, monkeypatch):
+    monkeypatch.setenv("https_proxy", f"http://user:word@127.0.0.1:{find_free_port()}")
     with pytest.raises(Unreachable, match="the proxy connection failed: Connection refused"):
-        at(nginx[1], certificate).stat("x")
+        make_store(nginx[1], certificate).stat("x")
     monkeypatch.setenv("no_proxy", "127.0.0.1")
-    assert at(nginx[1], certificate).stat("x") is None
+    assert make_store(nginx[1], certificate).stat("x") is None
 
 
 # --- Nexus ------------------------------------------------------------------------------------------------
@@ -155,27 +157,30 @@ def test_a_proxy_of_the_environment(nginx, certificate, monkeypatch):
 
 @pytest.fixture
 def nexus(certificate):
-    with nexus_serving(certificate) as (url, handler):
+    with serve_nexus(certificate) as (url, handler):
         handler.size = len(DATA)
-        yield at(url, certificate, prefix="prod"), handler
+        yield make_store(url, certificate, prefix="prod"), handler
 
 
-def test_nexus_tells_the_digest(nexus, local):
+def test_upload_to_nexus_is_verified_by_the_digest_of_the_store(nexus, local_file):
     store, handler = nexus
-    done = upload_and_verify(store, [UploadItem(local, "a/x.db", SUM)])
-    assert done[0].verified_by == "the store's SHA-256"
+    result = upload_and_verify(store, [UploadItem(local_file, "a/x.db", SHA256)])
+    assert result[0].verified_by == "the store's SHA-256"
     assert handler.objects == {"prod/a/x.db": DATA}
 
 
-def test_a_search_that_is_late_is_waited_for_or_done_without(nexus, local):
+def test_verification_waits_for_a_slow_nexus_search_then_reads_back(nexus, local_file):
     store, handler = nexus
     handler.faults["late"] = 2
-    assert upload_and_verify(store, [UploadItem(local, "x", SUM)])[0].verified_by == "the store's SHA-256"
+    assert (
+        upload_and_verify(store, [UploadItem(local_file, "x", SHA256)])[0].verified_by
+        == "the store's SHA-256"
+    )
     handler.faults["late"] = 99
-    assert upload_and_verify(store, [UploadItem(local, "y", SUM)])[0].verified_by == "read back"
+    assert upload_and_verify(store, [UploadItem(local_file, "y", SHA256)])[0].verified_by == "read back"
 
 
-def test_nexus_lists_by_pages(nexus, local):
+def test_nexus_listing_covers_all_pages_and_only_the_prefix(nexus, local_file):
     store, handler = nexus
     handler.objects |= {f"prod/b{i}": b"x" * i for i in range(5)} | {"test/x": b"", "prod/odd name": b""}
     assert [(s.name, s.size) for s in store.list()] == [(f"b{i}", i) for i in range(5)]
@@ -186,16 +191,16 @@ def test_nexus_lists_by_pages(nexus, local):
     assert "prod/b1" not in handler.objects
 
 
-def test_a_store_that_lies_is_found_out(nexus, local):
+def test_object_that_nexus_stores_differently_is_rejected_and_deleted(nexus, local_file):
     store, handler = nexus
     handler.faults["lie"] = True
     with pytest.raises(DigestMismatch, match="is not the same in nexus"):
-        upload_and_verify(store, [UploadItem(local, "x", SUM)])
+        upload_and_verify(store, [UploadItem(local_file, "x", SHA256)])
     assert handler.objects == {}
 
 
 @pytest.mark.parametrize(
-    ("status", "reason", "kind", "says"),
+    ("status", "reason", "kind", "message"),
     [
         (
             400,
@@ -215,23 +220,25 @@ def test_a_store_that_lies_is_found_out(nexus, local):
         (302, "", ConfigError, "answers 302"),
     ],
 )
-def test_what_nexus_refuses(nexus, local, status, reason, kind, says):
+def test_nexus_error_response_maps_to_an_error_type_and_message(
+    nexus, local_file, status, reason, kind, message
+):
     store, handler = nexus
     handler.faults |= {"status": status, "reason": reason}
-    with pytest.raises(kind, match=says) as refused:
-        store.put(local, "x", SUM)
+    with pytest.raises(kind, match=message) as refused:
+        store.put(local_file, "x", SHA256)
     assert "<html>" not in str(refused.value)
-    assert local.read_bytes() == DATA
+    assert local_file.read_bytes() == DATA
 
 
-def test_a_store_that_stalls_and_one_that_closes_early(nexus, local):
+def test_upload_fails_when_the_store_closes_early_or_stalls(nexus, local_file):
     store, handler = nexus
     handler.faults["close"] = True
     with pytest.raises(ConnectionDropped, match="closed the connection early"):
-        store.put(local, "x", SUM)
+        store.put(local_file, "x", SHA256)
     del handler.faults["close"]
     handler.faults["stall"] = True
     with pytest.raises(TimedOut, match=r"127\.0\.0\.1 (does not answer|stopped accepting data)"):
-        store.put(local, "x", SUM)
+        store.put(local_file, "x", SHA256)
     with contextlib.suppress(KeyError):
         del handler.objects["prod/x"]

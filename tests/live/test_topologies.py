@@ -8,36 +8,39 @@ from pathlib import Path
 import pytest
 
 from tests.live.labs import Lab
-from tests.support.labs.topologies import said
-from tests.waiting import until
+from tests.support.labs.command_line import run_etcdtui
+from tests.support.waiting import poll_until
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
 
 
 @pytest.mark.parametrize(
-    ("topology", "voters", "word"),
+    ("topology", "voters", "message"),
     [
         ("SingleReplica", 1, "the only member"),
         ("DualReplica", 2, "pacemaker"),
         ("HighlyAvailableArbiter", 3, "2 of 3 members healthy"),
     ],
 )
-def test_what_is_said_of_a_control_plane(topology: str, voters: int, word: str, tmp_path: Path) -> None:
+def test_status_and_maintenance_advice_fit_the_topology(
+    topology: str, voters: int, message: str, tmp_path: Path
+) -> None:
     with Lab(keys=100, topology=topology) as lab:
         config = ("--config", str(lab.config))
-        told = until(
+        status = poll_until(
             lambda: (
-                (one := json.loads(said(tmp_path, "status", "--json", *config).stdout))["exit_code"] == 0
-                and one
+                (output := json.loads(run_etcdtui(tmp_path, "status", "--json", *config).stdout))["exit_code"]
+                == 0
+                and output
             )
         )
-        assert told["voters"] == voters
-        answer = said(tmp_path, "maintenance", "masternode1", *config).stdout
-        assert word in answer and "The API has no node" not in answer
+        assert status["voters"] == voters
+        answer = run_etcdtui(tmp_path, "maintenance", "masternode1", *config).stdout
+        assert message in answer and "The API has no node" not in answer
 
 
-def test_a_hosted_control_plane(tmp_path: Path) -> None:
+def test_status_of_a_hosted_control_plane_reports_that_etcd_is_elsewhere(tmp_path: Path) -> None:
     with Lab(keys=0, topology="External") as lab:
-        told = said(tmp_path, "status", "--kubeconfig", str(lab.directory / "kubeconfig"))
-        assert told.returncode == 3
-        assert "etcd does not run in this cluster" in told.stdout
+        result = run_etcdtui(tmp_path, "status", "--kubeconfig", str(lab.directory / "kubeconfig"))
+        assert result.returncode == 3
+        assert "etcd does not run in this cluster" in result.stdout

@@ -14,9 +14,9 @@ import pytest
 from etcdtui.model.cluster.health import HealthLevel, MemberState
 from etcdtui.procedures.backup.host_selection import require_backup_possible
 from tests.live.lab_client import LabClient
+from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.live.watched import Watched, watched
-from tests.support.labs.topologies import said
+from tests.support.labs.command_line import run_etcdtui
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
 
@@ -31,23 +31,25 @@ def lab() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def cluster(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watched]:
+def monitor(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabMonitor]:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with watched(lab, tmp_path) as watch:
-        yield watch
+    with monitor_lab(lab, tmp_path) as monitor:
+        yield monitor
 
 
-def test_a_backup_in_the_documented_folder_is_found(lab: Lab, cluster: Watched) -> None:
+def test_backup_in_the_documented_directory_is_found(lab: Lab, monitor: LabMonitor) -> None:
     """The shells print a greeting before every command. The regular poll notices the new files."""
-    folder = lab.directory / "nodes" / HOST / "home/core/assets/backup"
-    assert not cluster.look().view.known_backups
-    done = LabClient(lab).tried(HOST, f"sudo cluster-backup.sh {folder}")
-    assert done.returncode == 0, done.stderr
-    seen = cluster.until(lambda seen: bool(seen.view.known_backups))
-    assert seen.view.known_backups[0].copies[0].file_set.directory == str(folder)
+    directory = lab.directory / "nodes" / HOST / "home/core/assets/backup"
+    assert not monitor.observe().view.known_backups
+    result = LabClient(lab).try_ssh(HOST, f"sudo cluster-backup.sh {directory}")
+    assert result.returncode == 0, result.stderr
+    observed = monitor.wait_until(lambda observed: bool(observed.view.known_backups))
+    assert observed.view.known_backups[0].copies[0].file_set.directory == str(directory)
 
 
-def test_an_alarm_forbids_no_backup(lab: Lab, cluster: Watched, tmp_path: Path) -> None:
+def test_backup_is_allowed_while_the_nospace_alarm_is_raised(
+    lab: Lab, monitor: LabMonitor, tmp_path: Path
+) -> None:
     client = LabClient(lab)
     member = int(client.member_id(HOST), 16)
     keys = lab.directory / "nodes" / HOST / "etc/kubernetes/static-pod-resources/etcd-certs"
@@ -56,22 +58,22 @@ def test_an_alarm_forbids_no_backup(lab: Lab, cluster: Watched, tmp_path: Path) 
     url = re.search(r'ETCDCTL_ENDPOINTS="([^,"]+)', (keys / "configmaps/etcd-scripts/etcd.env").read_text())
     assert url is not None
     ca = keys / "configmaps/etcd-all-bundles/server-ca-bundle.crt"
-    asked = (
+    command = (
         f"curl -s --cacert {ca} --cert {peer}.crt --key {peer}.key {url[1]}/v3/maintenance/alarm -d '{body}'"
     )
-    client.ssh(HOST, f"sudo {asked}")
+    client.ssh(HOST, f"sudo {command}")
     try:
-        seen = cluster.until(lambda seen: seen.member(HOST).state is MemberState.ALARM)
-        assert seen.health.level is HealthLevel.DEGRADED
-        require_backup_possible(seen.view)
-        done = said(tmp_path, "backup", "--yes", "--config", str(lab.config))
-        assert done.returncode == 0, done.stdout + done.stderr
+        observed = monitor.wait_until(lambda observed: observed.member(HOST).state is MemberState.ALARM)
+        assert observed.health.level is HealthLevel.DEGRADED
+        require_backup_possible(observed.view)
+        result = run_etcdtui(tmp_path, "backup", "--yes", "--config", str(lab.config))
+        assert result.returncode == 0, result.stdout + result.stderr
     finally:
         client.etcdctl(HOST, "alarm disarm")
 
 
-def test_hosts_found_by_name_whose_addresses_ssh_config_knows(lab: Lab, tmp_path: Path) -> None:
-    state = LabClient(lab).state()["nodes"]
+def test_discovered_hosts_use_the_ssh_config_entries_for_their_addresses(lab: Lab, tmp_path: Path) -> None:
+    state = LabClient(lab).read_status()["nodes"]
     (tmp_path / "ssh_config").write_text(
         f"Host bastion\n  HostName 127.0.0.1\n  Port {state['masternode2']['ssh_port']}\n"
         f"Host 127.0.*\n  ProxyJump %r@bastion\n  Port {state[HOST]['ssh_port']}\n"
@@ -83,6 +85,8 @@ def test_hosts_found_by_name_whose_addresses_ssh_config_knows(lab: Lab, tmp_path
         f'[clusters.prod.ssh]\nconfig = "{tmp_path}/ssh_config"\n'
         f'[clusters.prod.layout]\nroot = "{lab.directory}/nodes/{HOST}"\n'
     )
-    began = time.monotonic()
-    told = json.loads(said(tmp_path, "status", "--json", "--config", str(tmp_path / "clusters.toml")).stdout)
-    assert told["exit_code"] == 0 and told["source"] == "etcd", (told, time.monotonic() - began)
+    start_time = time.monotonic()
+    status = json.loads(
+        run_etcdtui(tmp_path, "status", "--json", "--config", str(tmp_path / "clusters.toml")).stdout
+    )
+    assert status["exit_code"] == 0 and status["source"] == "etcd", (status, time.monotonic() - start_time)

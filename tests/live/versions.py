@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from tests.data.record import found_binaries
+from tests.data.record import find_etcd_binaries
 
-FOUND = found_binaries()
+ETCD_DIRECTORIES = find_etcd_binaries()
 VERSIONS = [
-    pytest.param(version, id=version, marks=() if version == list(FOUND)[-1] else pytest.mark.drill)
-    for version in FOUND
+    pytest.param(
+        version, id=version, marks=() if version == list(ETCD_DIRECTORIES)[-1] else pytest.mark.drill
+    )
+    for version in ETCD_DIRECTORIES
 ]

@@ -10,9 +10,9 @@ from etcdtui.lab.hosts.certificates import CertificateAuthority, generate_ssh_ke
 from tests.rig import etcd_operator, nodes, openshift
 from tests.rig.control_plane import Kubectl, write_kubeconfig, write_pki
 from tests.rig.layout import API, BALANCER, FILES, NODES, PLAN, UP
-from tests.waiting import until
+from tests.support.waiting import poll_until
 
-START = 600  # seconds for each stage
+STAGE_TIMEOUT = 600  # seconds for each stage
 
 
 def write_logins(key, host_key):
@@ -33,12 +33,12 @@ def write_logins(key, host_key):
 
 def start_rig():
     os.umask(0o022)
-    authority, (key, authorized), (host_key, known) = (
+    authority, (key, authorized), (host_key, public_host_key) = (
         CertificateAuthority("rig"),
         generate_ssh_key("user"),
         generate_ssh_key("node"),
     )
-    write_logins(key, known)
+    write_logins(key, public_host_key)
     write_kubeconfig(PLAN.kubeconfig, API, authority, "system:admin", "system:masters")
     write_pki(UP / "pki", authority, ("localhost", BALANCER, *(node.address for node in NODES)))
     nodes.make_network()
@@ -48,28 +48,30 @@ def start_rig():
         nodes.install_system(node, host_key, authorized)
         nodes.install_etcd(node, authority)
         nodes.install_kubernetes(node, authority)
-        nodes.start(node.name, FILES / "boot.sh", node.name, node.root)
-    wait_for("the nodes", lambda: len(openshift.ask(f"{API}/api/v1/nodes").get("items", ())) == len(NODES))
+        nodes.start_daemon(node.name, FILES / "boot.sh", node.name, node.root)
+    wait_for(
+        "the nodes", lambda: len(openshift.try_request(f"{API}/api/v1/nodes").get("items", ())) == len(NODES)
+    )
     kubectl = Kubectl(PLAN.kubeconfig)
     kubectl("label", "nodes", "--all", "node-role.kubernetes.io/master=")
-    openshift.install(kubectl)
+    openshift.install_objects(kubectl)
     wait_for("etcd's pods", openshift.are_pods_ready)
-    etcd_operator.start(authority)
+    etcd_operator.start_operator(authority)
 
 
-def wait_for(what, is_there):
+def wait_for(description, is_ready):
     def read_logs():
-        return f"No sign of {what}. " + "".join(log.read_text() for log in UP.glob("*.log"))
+        return f"No sign of {description}. " + "".join(log.read_text() for log in UP.glob("*.log"))
 
-    print(f"Waiting for {what}.", flush=True)
-    until(is_there, read_logs, seconds=START, pause=1)
+    print(f"Waiting for {description}.", flush=True)
+    poll_until(is_ready, read_logs, timeout=STAGE_TIMEOUT, interval=1)
 
 
 if os.getppid() != 1 or "ETCDTUI_RIG_GROUP" not in os.environ:
     sys.exit("The rig needs namespaces of its own. Run: tests/rig/run")
-began = time.monotonic()
+start_time = time.monotonic()
 start_rig()
-print(f"The rig is up after {time.monotonic() - began:.0f} s.", flush=True)
+print(f"The rig is up after {time.monotonic() - start_time:.0f} s.", flush=True)
 if sys.argv[1:] == ["up"]:
     print("Ctrl-C ends it. In another terminal: tests/rig/run enter", flush=True)
     threading.Event().wait()

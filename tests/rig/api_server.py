@@ -6,18 +6,18 @@ from contextlib import ExitStack, contextmanager
 from etcdtui.lab.hosts.certificates import CertificateAuthority
 from etcdtui.lab.paths import LOOPBACK, find_free_ports
 from tests.rig.control_plane import Kubectl, list_api_options, write_kubeconfig, write_pki
-from tests.rig.driving import wait
+from tests.rig.driving import wait_until
 from tests.rig.layout import ETCD, KUBERNETES
 
 
 @contextmanager
-def start_api_server(folder, *options, quota=2**30):
+def start_api_server(directory, *options, quota=2**30):
     """Start the server, and yield its kubectl and the URL of its etcd."""
     authority = CertificateAuthority("api")
     client, peer, port = find_free_ports(3)
     etcd = f"http://{LOOPBACK}:{client}"
-    write_pki(folder, authority, (LOOPBACK,))
-    kubectl = Kubectl(folder / "kubeconfig")
+    write_pki(directory, authority, (LOOPBACK,))
+    kubectl = Kubectl(directory / "kubeconfig")
     write_kubeconfig(kubectl.kubeconfig, f"https://{LOOPBACK}:{port}", authority, "admin", "system:masters")
     urls = (
         f"--listen-client-urls={etcd}",
@@ -26,10 +26,10 @@ def start_api_server(folder, *options, quota=2**30):
     )
     address = (f"--bind-address={LOOPBACK}", f"--advertise-address={LOOPBACK}", f"--secure-port={port}")
     with ExitStack() as stack:
-        for words in (
+        for args in (
             (ETCD / "etcd", *urls, f"--quota-backend-bytes={quota}"),
-            (KUBERNETES / "bin/kube-apiserver", *list_api_options(folder, etcd), *address, *options),
+            (KUBERNETES / "bin/kube-apiserver", *list_api_options(directory, etcd), *address, *options),
         ):
-            stack.callback(stack.enter_context(subprocess.Popen(words, cwd=folder)).kill)
-        wait(lambda: kubectl("get", "--raw=/readyz", check=False))
+            stack.callback(stack.enter_context(subprocess.Popen(args, cwd=directory)).kill)
+        wait_until(lambda: kubectl("get", "--raw=/readyz", check=False))
         yield kubectl, etcd

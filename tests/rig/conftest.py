@@ -2,7 +2,7 @@ import os
 
 import pytest
 
-from tests.rig.driving import is_healthy, wait
+from tests.rig.driving import is_healthy, wait_until
 
 
 @pytest.fixture
@@ -12,4 +12,4 @@ def rig(tmp_path, monkeypatch):
         pytest.fail("These tests need the rig. Run: tests/rig/run", pytrace=False)
     for name in ("HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
         monkeypatch.setenv(name, str(tmp_path))
-    wait(is_healthy)
+    wait_until(is_healthy)

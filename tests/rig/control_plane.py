@@ -8,7 +8,7 @@ import yaml
 
 from etcdtui.lab.hosts.certificates import write_private_file
 from tests.rig.layout import KUBERNETES
-from tests.waiting import GIVE_UP
+from tests.support.waiting import WAIT_TIMEOUT
 
 ADMISSION = """\
 apiVersion: apiserver.config.k8s.io/v1
@@ -38,12 +38,12 @@ def write_kubeconfig(path, server, authority, user, group=""):
     write_private_file(path, json.dumps(document).encode())
 
 
-def write_pki(folder, authority, addresses):
+def write_pki(directory, authority, addresses):
     """One key serves, signs tokens, and logs in to etcd and the kubelets."""
     pair = authority.issue("kube-apiserver", addresses, organization="system:masters")
-    pair.write(folder / "api.crt", folder / "api.key")
-    (folder / "ca.crt").write_bytes(authority.pem)
-    (folder / "admission.yaml").write_text(ADMISSION)
+    pair.write(directory / "api.crt", directory / "api.key")
+    (directory / "ca.crt").write_bytes(authority.pem)
+    (directory / "admission.yaml").write_text(ADMISSION)
 
 
 def list_api_options(pki, etcd):
@@ -60,26 +60,26 @@ def list_api_options(pki, etcd):
     """.split()
 
 
-def run(*words, stdin=None, check=True):
+def run_command(*args, stdin=None, check=True):
     """Standard output of a command; without ``check``, None if it fails."""
-    done = subprocess.run(words, input=stdin or "", capture_output=True, text=True, timeout=3 * GIVE_UP)
-    assert done.returncode == 0 or not check, f"{words}: {done.stdout}{done.stderr}"
-    return None if done.returncode else done.stdout
+    result = subprocess.run(args, input=stdin or "", capture_output=True, text=True, timeout=3 * WAIT_TIMEOUT)
+    assert result.returncode == 0 or not check, f"{args}: {result.stdout}{result.stderr}"
+    return None if result.returncode else result.stdout
 
 
 class Kubectl:
     def __init__(self, kubeconfig):
         self.kubeconfig = kubeconfig
 
-    def __call__(self, *words, **options):
+    def __call__(self, *args, **options):
         own = (f"--kubeconfig={self.kubeconfig}", f"--cache-dir={self.kubeconfig.parent}/cache")
-        return run(KUBERNETES / "bin/kubectl", *own, "--request-timeout=30s", *words, **options)
+        return run_command(KUBERNETES / "bin/kubectl", *own, "--request-timeout=30s", *args, **options)
 
     def apply(self, *objects):
         self("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=yaml.safe_dump_all(objects))
 
-    def get(self, *words):
-        return json.loads(self("get", "-o", "json", *words))
+    def get(self, *args):
+        return json.loads(self("get", "-o", "json", *args))
 
     def log_in(self, namespace, account, path):
         """Write a kubeconfig with the permissions of a service account."""

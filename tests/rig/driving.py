@@ -8,69 +8,79 @@ from contextlib import contextmanager
 
 from etcdtui.config import clusters
 from etcdtui.monitoring import Cluster
-from tests.live.watched import Watched
+from tests.live.lab_monitor import LabMonitor
 from tests.rig import etcd_operator, openshift
-from tests.rig.control_plane import Kubectl, run
+from tests.rig.control_plane import Kubectl, run_command
 from tests.rig.layout import ETCD, NODES, PLAN, UP
-from tests.waiting import until
+from tests.support.waiting import poll_until
 
-LONGEST = 900  # seconds for a procedure, or for the nodes to recover
+PROCEDURE_TIMEOUT = 900  # seconds for a procedure, or for the nodes to recover
 CONFIG = UP / "config/etcdtui/clusters.toml"
-WAYS = ("api", "ssh")
+TRANSPORTS = ("api", "ssh")
 FIND_ETCD = "pgrep -f '^etcd .*--peer-cert-file'"  # the member's process, not that of another pod
 
 kubectl = Kubectl(PLAN.kubeconfig)
 
 
-def list_words(way, *words):
-    """Build the command line. ``way`` is a configured cluster, or None if ``words`` select it."""
-    return [sys.executable, "-m", "etcdtui", *words, *(("--config", CONFIG, "--cluster", way) if way else ())]
+def build_argv(transport, *args):
+    """Build the command line. ``transport`` is a configured cluster, or None if ``args`` select it."""
+    return [
+        sys.executable,
+        "-m",
+        "etcdtui",
+        *args,
+        *(("--config", CONFIG, "--cluster", transport) if transport else ()),
+    ]
 
 
-def etcdtui(way, *words, code=0):
-    done = subprocess.run(list_words(way, *words), capture_output=True, text=True, timeout=LONGEST)
-    print(f"$ etcdtui {words} by {way}: {done.returncode}\n{done.stdout}{done.stderr}")
-    assert code in (None, done.returncode)
-    return done.stdout
+def run_etcdtui(transport, *args, code=0):
+    result = subprocess.run(
+        build_argv(transport, *args), capture_output=True, text=True, timeout=PROCEDURE_TIMEOUT
+    )
+    print(f"$ etcdtui {args} by {transport}: {result.returncode}\n{result.stdout}{result.stderr}")
+    assert code in (None, result.returncode)
+    return result.stdout
 
 
 @contextmanager
-def watch_rig(way, state) -> Iterator[Watched]:
-    cluster = Cluster(clusters.load_config(CONFIG).get_cluster(way), state)
+def monitor_rig(transport, state) -> Iterator[LabMonitor]:
+    cluster = Cluster(clusters.load_config(CONFIG).get_cluster(transport), state)
     cluster.start()
     try:
-        watch = Watched(None, cluster, state)
-        watch.healthy()
-        yield watch
+        monitor = LabMonitor(None, cluster, state)
+        monitor.wait_until_healthy()
+        yield monitor
     finally:
         cluster.delete_debug_pods()
         cluster.close()
 
 
-def kill_at(step, way, *words):
-    with subprocess.Popen(list_words(way, *words, "--json"), stdout=subprocess.PIPE, text=True) as process:
+def kill_at(step, transport, *args):
+    with subprocess.Popen(
+        build_argv(transport, *args, "--json"), stdout=subprocess.PIPE, text=True
+    ) as process:
         events = map(json.loads, process.stdout)
         reached = any((event.get("step"), event.get("state")) == (step, "running") for event in events)
         process.kill()
     assert reached
 
 
-def sudo(node, script, **options):
-    return run(UP / "bin/rig-ssh", node.name, "sudo sh -e", stdin=script, **options)
+def run_as_root(node, script, **options):
+    return run_command(UP / "bin/rig-ssh", node.name, "sudo sh -e", stdin=script, **options)
 
 
-def etcdctl(*words, **options):
+def run_etcdctl(*args, **options):
     tls = (f"--cacert={UP}/pki/ca.crt", f"--cert={UP}/pki/api.crt", f"--key={UP}/pki/api.key")
-    where = f"--endpoints={PLAN.client_urls}"
-    return run(ETCD / "etcdctl", *tls, where, "--command-timeout=60s", *words, **options)
+    endpoints = f"--endpoints={PLAN.client_urls}"
+    return run_command(ETCD / "etcdctl", *tls, endpoints, "--command-timeout=60s", *args, **options)
 
 
 def read_statuses():
-    return [endpoint["Status"] for endpoint in json.loads(etcdctl("endpoint", "status", "-w", "json"))]
+    return [endpoint["Status"] for endpoint in json.loads(run_etcdctl("endpoint", "status", "-w", "json"))]
 
 
 def read_member_ids():
-    rows = (line.split(", ") for line in etcdctl("member", "list").splitlines())
+    rows = (line.split(", ") for line in run_etcdctl("member", "list").splitlines())
     return {row[2]: row[0] for row in rows}
 
 
@@ -78,8 +88,8 @@ def list_debug_pods():
     return kubectl.get("pods", "-A", "-l", "app.kubernetes.io/managed-by=etcdtui")["items"]
 
 
-def wait(is_true):
-    return until(is_true, seconds=LONGEST / 3, pause=1)
+def wait_until(is_true):
+    return poll_until(is_true, timeout=PROCEDURE_TIMEOUT / 3, interval=1)
 
 
 def is_healthy():

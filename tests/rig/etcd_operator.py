@@ -17,11 +17,11 @@ from etcdtui.lab.operators.secrets import CertificateSecrets
 from etcdtui.lab.timing import LabDelays
 from tests.rig.layout import API, NODES, PLAN
 from tests.rig.nodes import REVISION, write_etcd_pod
-from tests.rig.openshift import RESOURCE, ask, request
-from tests.waiting import until
+from tests.rig.openshift import RESOURCE, request_json, try_request
+from tests.support.waiting import poll_until
 
 STEP_INTERVAL_SECONDS = 1.0
-PACE = replace(LabDelays(), install=1.0, settle=3.0, report=3.0, renew=3.0, sign=0.5)
+DELAYS = replace(LabDelays(), install=1.0, settle=3.0, report=3.0, renew=3.0, sign=0.5)
 CLUSTER_OPERATORS = "clusteroperators"
 COLLECTIONS = {
     CLUSTER_OPERATORS: "/apis/config.openshift.io/v1/clusteroperators",
@@ -33,7 +33,7 @@ COLLECTIONS = {
 
 
 def list_items(path):
-    listing = request(f"{API}{path}")
+    listing = request_json(f"{API}{path}")
     if listing is None:  # an API server that is starting
         raise OSError(f"{path} is not served")
     return listing["items"]
@@ -41,20 +41,22 @@ def list_items(path):
 
 class ApiObjects:
     def find(self, resource, name):
-        return request(f"{API}{COLLECTIONS[resource]}/{name}")
+        return request_json(f"{API}{COLLECTIONS[resource]}/{name}")
 
     def list_names(self, resource):
         return tuple(item["metadata"]["name"] for item in list_items(COLLECTIONS[resource]))
 
     def create(self, resource, document):
-        return request(f"{API}{COLLECTIONS[resource]}", document)
+        return request_json(f"{API}{COLLECTIONS[resource]}", document)
 
     def update(self, resource, name, transform):
         before = self.find(resource, name)
         if before is None:
             raise make_not_found_error(resource, name)
         after = transform(before)
-        return before if after == before else request(f"{API}{COLLECTIONS[resource]}/{name}", after, "PUT")
+        return (
+            before if after == before else request_json(f"{API}{COLLECTIONS[resource]}/{name}", after, "PUT")
+        )
 
 
 class EtcdPods:
@@ -114,7 +116,7 @@ class EtcdPods:
         write_etcd_pod(node, revision, founding=False)
 
 
-def start(authority):
+def start_operator(authority):
     """Take over the running cluster, and operate it until the rig ends."""
     objects, monitor = ApiObjects(), LabMemberMonitor()
     keyring = CertificateSecrets(objects, authority)
@@ -123,27 +125,27 @@ def start(authority):
     keyring.update_all_certs(NODES)
     for node in NODES:
         monitor.watch(node)
-    until(lambda: all(monitor.is_healthy(node.name) for node in NODES))
+    poll_until(lambda: all(monitor.is_healthy(node.name) for node in NODES))
     operator = EtcdOperator(
-        objects, monitor, EtcdPods(keyring, ReadinessProbe(monitor)), keyring, PLAN.release, PACE
+        objects, monitor, EtcdPods(keyring, ReadinessProbe(monitor)), keyring, PLAN.release, DELAYS
     )
     operator.write_initial_status(REVISION)
-    threading.Thread(target=operate, args=(operator, objects), daemon=True).start()
+    threading.Thread(target=run_operator_loop, args=(operator, objects), daemon=True).start()
 
 
-def operate(operator, objects):
+def run_operator_loop(operator, objects):
     summarized = None
     while True:
         operator.step()
-        reported = ask(RESOURCE).get("status", {}).get("conditions", summarized)
+        reported = try_request(RESOURCE).get("status", {}).get("conditions", summarized)
         if reported != summarized:
             with suppress(LabApiError, OSError):
-                objects.update(CLUSTER_OPERATORS, "etcd", partial(summarize, reported))
+                objects.update(CLUSTER_OPERATORS, "etcd", partial(merge_summary, reported))
                 summarized = reported
         time.sleep(STEP_INTERVAL_SECONDS)
 
 
-def summarize(reported, cluster_operator):
+def merge_summary(reported, cluster_operator):
     merged = conditions.merge_reports(
         cluster_operator["status"]["conditions"], conditions.summarize_conditions(reported)
     )
@@ -152,10 +154,12 @@ def summarize(reported, cluster_operator):
 
 def is_settled():
     """Whether the operator reports three members, no rollout and no fault."""
-    resource = ask(RESOURCE)
+    resource = try_request(RESOURCE)
     if "nodeStatuses" not in resource.get("status", {}):
         return False
-    summary = ask(f"{API}{COLLECTIONS[CLUSTER_OPERATORS]}/etcd").get("status", {}).get("conditions", ())
+    summary = (
+        try_request(f"{API}{COLLECTIONS[CLUSTER_OPERATORS]}/etcd").get("status", {}).get("conditions", ())
+    )
     true_types = {
         condition["type"]: condition["message"] for condition in summary if condition["status"] == "True"
     }

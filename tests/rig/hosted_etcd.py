@@ -3,7 +3,7 @@
 from contextlib import contextmanager
 
 from tests.rig import openshift
-from tests.rig.driving import kubectl, sudo, wait
+from tests.rig.driving import kubectl, run_as_root, wait_until
 from tests.rig.layout import IMAGE
 
 NAMESPACE, POD = "hosted", "etcd-0"
@@ -17,7 +17,7 @@ COMMAND = [
 
 def list_containers(node):
     label = f"io.kubernetes.pod.namespace={NAMESPACE}"
-    return sudo(node, f"crictl ps -q --label {label}").split()
+    return run_as_root(node, f"crictl ps -q --label {label}").split()
 
 
 def create_pod(node):
@@ -39,8 +39,8 @@ def create_pod(node):
 def delete_pod():
     """Returns once its container has ended: OpenShift's restore scripts would wait for it."""
     pod = ("pod", "-n", NAMESPACE, POD, "--ignore-not-found")
-    wait(lambda: kubectl("delete", *pod, "--wait=false", check=False) is not None)
-    wait(lambda: kubectl("get", *pod, check=False) == "")
+    wait_until(lambda: kubectl("delete", *pod, "--wait=false", check=False) is not None)
+    wait_until(lambda: kubectl("get", *pod, check=False) == "")
 
 
 @contextmanager
@@ -48,7 +48,7 @@ def run_hosted_etcd(node):
     """Its container is newer than the member's, so crictl lists it first. Fails if it ends meanwhile."""
     create_pod(node)
     try:
-        started = wait(lambda: list_containers(node))
+        started = wait_until(lambda: list_containers(node))
         yield
         assert list_containers(node) == started
     finally:

@@ -12,7 +12,7 @@ import yaml
 from etcdtui.lab import host_files, paths
 from etcdtui.lab.hosts import manifests
 from etcdtui.lab.hosts.certificates import write_private_file
-from tests.rig.control_plane import list_api_options, run, write_kubeconfig
+from tests.rig.control_plane import list_api_options, run_command, write_kubeconfig
 from tests.rig.layout import (
     API,
     BALANCER,
@@ -42,66 +42,72 @@ IDLE = ["/bin/sh", "-c", "trap exit TERM; sleep infinity & wait"]
 
 def make_network():
     """A bridge without a route to anywhere else, and a load balancer before the API servers."""
-    run("mount", "-t", "tmpfs", "run", "/run")
+    run_command("mount", "-t", "tmpfs", "run", "/run")
     lines = ["link set lo up", "link add rig up type bridge", f"address add {BALANCER}/24 dev rig"]
-    run("ip", "-batch", "-", stdin="\n".join(lines))
+    run_command("ip", "-batch", "-", stdin="\n".join(lines))
     for node in NODES:
-        run("ip", "netns", "add", node.name)
-        run(*f"ip link add {node.name} up master rig type veth peer name eth0 netns {node.name}".split())
+        run_command("ip", "netns", "add", node.name)
+        run_command(
+            *f"ip link add {node.name} up master rig type veth peer name eth0 netns {node.name}".split()
+        )
         lines = ["link set lo up", "link set eth0 up", f"address add {node.address}/24 dev eth0"]
-        run("ip", "-n", node.name, "-batch", "-", stdin="\n".join(lines))
+        run_command("ip", "-n", node.name, "-batch", "-", stdin="\n".join(lines))
     lines = ["global", "maxconn 500", "listen api", f"bind {BALANCER}:6443", "option httpchk GET /readyz"]
     lines += ["timeout connect 10s", "timeout client 60s", "timeout server 60s"]
     lines += [
         f"server {node.name} {node.address}:6443 check check-ssl verify none inter 5s" for node in NODES
     ]
     (DEBIAN / "etc/haproxy/haproxy.cfg").write_text("\n".join(lines) + "\n")
-    start("haproxy", "chroot", DEBIAN, "/usr/sbin/haproxy", "-f", "/etc/haproxy/haproxy.cfg")
+    start_daemon("haproxy", "chroot", DEBIAN, "/usr/sbin/haproxy", "-f", "/etc/haproxy/haproxy.cfg")
 
 
-def start(name, *words):
+def start_daemon(name, *args):
     with (UP / f"{name}.log").open("w") as log:
-        subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
 
 
 def make_image():
     """The one image of all pods: a small Debian with etcd."""
-    folder = UP / "image"
-    folder.mkdir()
-    shutil.copy(BUILD / "rig/image.tar", folder / "debian")
-    with tarfile.open(folder / "etcd", "w") as layer:
+    directory = UP / "image"
+    directory.mkdir()
+    shutil.copy(BUILD / "rig/image.tar", directory / "debian")
+    with tarfile.open(directory / "etcd", "w") as layer:
         layer.add(ETCD, "usr/bin")
         shell = tarfile.TarInfo("usr/bin/sh")
         shell.type, shell.linkname = tarfile.SYMTYPE, "bash"
         layer.addfile(shell)
     layers = ["debian", "etcd"]
-    digests = [f"sha256:{hashlib.sha256((folder / name).read_bytes()).hexdigest()}" for name in layers]
+    digests = [f"sha256:{hashlib.sha256((directory / name).read_bytes()).hexdigest()}" for name in layers]
     config = {
         "os": "linux",
-        "architecture": run("dpkg", "--print-architecture").strip(),
+        "architecture": run_command("dpkg", "--print-architecture").strip(),
         "config": {"Cmd": IDLE, "Env": ["PATH=/usr/local/bin:/usr/sbin:/usr/bin"]},
         "rootfs": {"type": "layers", "diff_ids": digests},
     }
-    (folder / "config").write_text(json.dumps(config))
-    (folder / "manifest.json").write_text(
+    (directory / "config").write_text(json.dumps(config))
+    (directory / "manifest.json").write_text(
         json.dumps([{"Config": "config", "RepoTags": [IMAGE], "Layers": layers}])
     )
-    run("tar", "-C", folder, "-cf", folder / "image.tar", "manifest.json", "config", *layers)
+    run_command("tar", "-C", directory, "-cf", directory / "image.tar", "manifest.json", "config", *layers)
 
 
 def mount_root(node):
     upper, work, var = (node.root.parent / name for name in ("upper", "work", "var"))
-    for folder in (node.root, upper, work):
-        folder.mkdir(parents=True)
-    run("mount", "-t", "overlay", "root", f"-olowerdir={DEBIAN},upperdir={upper},workdir={work}", node.root)
+    for directory in (node.root, upper, work):
+        directory.mkdir(parents=True)
+    run_command(
+        "mount", "-t", "overlay", "root", f"-olowerdir={DEBIAN},upperdir={upper},workdir={work}", node.root
+    )
     # The overlays of containers cannot lie on another one.
-    run("cp", "-a", DEBIAN / "var", var)
-    run("mount", "--bind", var, node.local_path("/var"))
-    for folder in (KUBERNETES, ETCD, MONITORING, UP / "image"):
-        run("mount", "--bind", "--mkdir", "-o", "ro", folder, node.local_path(f"/opt/{folder.name}"))
+    run_command("cp", "-a", DEBIAN / "var", var)
+    run_command("mount", "--bind", var, node.local_path("/var"))
+    for directory in (KUBERNETES, ETCD, MONITORING, UP / "image"):
+        run_command(
+            "mount", "--bind", "--mkdir", "-o", "ro", directory, node.local_path(f"/opt/{directory.name}")
+        )
 
 
-def write(node, path, text):
+def write_node_file(node, path, text):
     values = {"ROOT": "", "IMAGE": "/opt/etcd", "ETCD_IMAGE": IMAGE, "CLIENT_PORT": str(node.client_port)}
     values |= {"NODE": node.name, "SHELL_NAME": node.shell_name, "ADDRESS": node.address}
     for key, value in values.items():
@@ -115,32 +121,36 @@ def write(node, path, text):
 
 def install_system(node, host_key, authorized):
     for path, text in yaml.safe_load((FILES / "node.yaml").read_text()).items():
-        write(node, path, text)
+        write_node_file(node, path, text)
     for unit in (*(f"systemd-{name}.service" for name in MASKED), "timers.target"):
         node.local_path(f"/etc/systemd/system/{unit}").symlink_to("/dev/null")
-    run("ln", "-sf", "bash", node.local_path("/usr/bin/sh"))
+    run_command("ln", "-sf", "bash", node.local_path("/usr/bin/sh"))
     node.local_path("/home").rmdir()
     node.local_path("/var/home").mkdir()
     node.local_path("/home").symlink_to("var/home")
     for user in ("core", "second", "unprivileged"):
-        run("chroot", node.root, "/usr/sbin/useradd", "-m", "-K", "HOME_MODE=0700", "-s", "/bin/bash", user)
+        run_command(
+            "chroot", node.root, "/usr/sbin/useradd", "-m", "-K", "HOME_MODE=0700", "-s", "/bin/bash", user
+        )
     write_private_file(node.local_path("/etc/ssh/host_key"), host_key)
-    write(node, "/etc/ssh/authorized_keys", authorized)
-    write(node, "/opt/crictl/__main__.py", (FILES / "containerd_crictl.py").read_text())
-    write(node, "/opt/crictl/crictl.py", (Path(host_files.__file__).parent / "files/crictl.py").read_text())
+    write_node_file(node, "/etc/ssh/authorized_keys", authorized)
+    write_node_file(node, "/opt/crictl/__main__.py", (FILES / "containerd_crictl.py").read_text())
+    write_node_file(
+        node, "/opt/crictl/crictl.py", (Path(host_files.__file__).parent / "files/crictl.py").read_text()
+    )
 
 
 def install_etcd(node, authority):
-    write(node, paths.QUOTA_MARKER, str(QUOTA))
+    write_node_file(node, paths.QUOTA_MARKER, str(QUOTA))
     write_private_file(node.ca_file, authority.pem, 0o644)
     for kind in paths.CERTIFICATE_KINDS:
         host_files.issue_etcd_certificate(node, authority, kind).write(*node.get_certificate_paths(kind))
-    write(
+    write_node_file(
         node,
         f"{paths.SCRIPTS_DIR}/etcd.env",
         manifests.format_etcd_env(PLAN, node).replace(str(node.root), ""),
     )
-    write(
+    write_node_file(
         node,
         f"{paths.SCRIPTS_DIR}/etcd-common-tools",
         host_files.load_release_script(PLAN.release, "etcd-common-tools"),
@@ -149,7 +159,7 @@ def install_etcd(node, authority):
         script = host_files.load_release_script(PLAN.release, source).replace(
             '"${LAB_SUDO-}" != "yes"', '"${EUID}" != 0'
         )
-        write(node, f"{paths.BIN_DIR}/{name}", script)
+        write_node_file(node, f"{paths.BIN_DIR}/{name}", script)
     write_etcd_pod(node, REVISION, founding=True)
 
 
@@ -167,8 +177,10 @@ def adapt_pod(pod):
 
 def write_etcd_pod(node, revision, *, founding):
     for name, pod in manifests.build_restore_pods(PLAN, node, revision).items():
-        for folder in (f"{paths.RESOURCES_DIR}/etcd-pod-{revision}", paths.HOST_CERTIFICATES_DIR):
-            write(node, f"{folder}/configmaps/restore-etcd-pod/{name}.yaml", yaml.safe_dump(adapt_pod(pod)))
+        for directory in (f"{paths.RESOURCES_DIR}/etcd-pod-{revision}", paths.HOST_CERTIFICATES_DIR):
+            write_node_file(
+                node, f"{directory}/configmaps/restore-etcd-pod/{name}.yaml", yaml.safe_dump(adapt_pod(pod))
+            )
     pod = adapt_pod(manifests.build_etcd_pod(PLAN, node, revision, new_cluster=founding))
     command = next(c["command"] for c in pod["spec"]["containers"] if c["name"] == "etcd")
     command[-1] = RESTARTS + command[-1]
@@ -176,11 +188,11 @@ def write_etcd_pod(node, revision, *, founding):
 
 
 def write_pod(node, name, pod):
-    for folder in (
+    for directory in (
         f"{paths.RESOURCES_DIR}/{name}-{pod['metadata']['labels']['revision']}",
         paths.MANIFESTS_DIR,
     ):
-        write(node, f"{folder}/{name}.yaml", yaml.safe_dump(pod))
+        write_node_file(node, f"{directory}/{name}.yaml", yaml.safe_dump(pod))
 
 
 def install_kubernetes(node, authority):

@@ -19,7 +19,7 @@ GROUPS = {
     "Infrastructure": "config.openshift.io",
 }
 RESOURCE = f"{API}/apis/operator.openshift.io/v1/etcds/cluster"
-BORN = format_timestamp(time.time() - 30 * 86400)  # a backup of a new cluster asks a question
+INSTALL_TIME = format_timestamp(time.time() - 30 * 86400)  # a backup of a new cluster asks a question
 
 
 def make_object(version, kind, name, metadata=None, **fields):
@@ -43,7 +43,7 @@ def define_kind(kind):
     return make_object("apiextensions.k8s.io/v1", "CustomResourceDefinition", f"{plural}.{group}", spec=spec)
 
 
-def install(kubectl):
+def install_objects(kubectl):
     def make(kind, name, spec=None, **status):
         return make_object(f"{GROUPS[kind]}/v1", kind, name, spec=spec or {}, status=status)
 
@@ -56,9 +56,9 @@ def install(kubectl):
     kubectl.apply(*map(make_namespace, namespaces), *map(define_kind, GROUPS))
     kubectl("wait", "--for=jsonpath={.status.conditions[1].status}=True", "--timeout=120s", "crd", "--all")
     release = {"version": PLAN.release.openshift_version}
-    history = [{**release, "state": "Completed", "completionTime": BORN}]
+    history = [{**release, "state": "Completed", "completionTime": INSTALL_TIME}]
     stable = [
-        build_condition(kind, kind == "Available", "AsExpected", "", BORN)
+        build_condition(kind, kind == "Available", "AsExpected", "", INSTALL_TIME)
         for kind in ("Available", "Progressing", "Degraded")
     ]
     kubectl.apply(
@@ -81,7 +81,7 @@ def make_opener():
     )
 
 
-def request(url, body=None, method=None):
+def request_json(url, body=None, method=None):
     """JSON from etcd or the API; None if there is no such object. Raises OSError."""
     data = None if body is None else json.dumps(body).encode()
     headers = {"Content-Type": "application/json"}
@@ -99,19 +99,19 @@ def request(url, body=None, method=None):
         raise OSError(error) from error
 
 
-def ask(url, body=None):
-    """Like ``request``, but return an empty dictionary on any failure."""
+def try_request(url, body=None):
+    """Like ``request_json``, but return an empty dictionary on any failure."""
     try:
-        return request(url, body) or {}
+        return request_json(url, body) or {}
     except OSError:
         return {}
 
 
 def is_serving(node):
-    return bool(ask(f"{node.client_url}/v3/kv/range", {"key": "AA=="}))
+    return bool(try_request(f"{node.client_url}/v3/kv/range", {"key": "AA=="}))
 
 
 def are_pods_ready():
-    pods = ask(f"{API}/api/v1/namespaces/openshift-etcd/pods?labelSelector=app=etcd").get("items", ())
+    pods = try_request(f"{API}/api/v1/namespaces/openshift-etcd/pods?labelSelector=app=etcd").get("items", ())
     ready = [c for pod in pods for c in pod["status"].get("containerStatuses", ()) if c["ready"]]
     return len(ready) == len(NODES) * len(PLAN.release.containers)

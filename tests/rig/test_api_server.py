@@ -15,10 +15,10 @@ from etcdtui.remote.kubernetes.pod_exec import ExecTarget
 from etcdtui.remote.kubernetes.pod_runner import PodRunner
 from tests.rig import openshift
 from tests.rig.api_server import start_api_server
-from tests.rig.control_plane import run
+from tests.rig.control_plane import run_command
 from tests.rig.layout import ETCD, PLAN
 from tests.rig.openshift import make_object
-from tests.waiting import GIVE_UP
+from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.rig
 
@@ -33,7 +33,7 @@ def server(tmp_path_factory):
         ExitStack() as stack,
     ):
         (kubelet,) = find_free_ports(1)
-        openshift.install(kubectl)
+        openshift.install_objects(kubectl)
         for namespace in ("default", "openshift-etcd"):
             kubectl("create", "serviceaccount", "-n", namespace, "default")
         api = ApiClient(str(kubectl.kubeconfig))
@@ -49,7 +49,7 @@ def server(tmp_path_factory):
         yield SimpleNamespace(api=api, kubectl=kubectl, etcd=etcd)
 
 
-def test_first_reading_of_the_platform_misses_nothing(server):
+def test_api_facts_are_collected_without_unreadable_parts(server):
     facts = collect_api_facts(server.api.get_list, server.api.get)
     assert (facts.version, facts.unreadable_parts) == (PLAN.release.openshift_version, ())
 
@@ -60,11 +60,15 @@ def test_list_of_several_pages_is_complete(server, monkeypatch):
     assert names == [item["metadata"]["name"] for item in server.kubectl.get("namespaces")["items"]]
 
 
-def test_secret_of_etcd_is_read_without_its_key(server):
+def test_etcd_secret_is_read_without_its_private_key(server):
     secret = make_object("v1", "Secret", "etcd-peer-m0", stringData={"tls.key": "private"})
     uid = server.api.create(SECRETS_PATH, secret)["metadata"]["uid"]
-    found = server.api.get(build_secret_path("etcd-peer-m0"))
-    assert found["metadata"]["uid"] == uid and found["metadata"]["creationTimestamp"] and "data" not in found
+    fetched = server.api.get(build_secret_path("etcd-peer-m0"))
+    assert (
+        fetched["metadata"]["uid"] == uid
+        and fetched["metadata"]["creationTimestamp"]
+        and "data" not in fetched
+    )
 
 
 def test_write_of_an_outdated_object_is_a_conflict(server):
@@ -76,7 +80,7 @@ def test_write_of_an_outdated_object_is_a_conflict(server):
         server.api.delete(f"{MAPS}/one", {"preconditions": {"uid": "another"}})
 
 
-def test_forbidden_read_names_the_right(server, tmp_path):
+def test_forbidden_read_names_the_missing_permission(server, tmp_path):
     api = ApiClient(str(server.kubectl.log_in("default", "default", tmp_path / "kubeconfig")))
     api.load()
     with pytest.raises(Forbidden) as refusal:
@@ -90,13 +94,13 @@ def test_forbidden_read_names_the_right(server, tmp_path):
 def test_command_that_cannot_start_raises_its_cause(server, method, pod, error):
     runner = PodRunner(ExecTarget("m0", "openshift-etcd", pod, "etcdctl"), lambda: server.api)
     with pytest.raises(error):
-        getattr(runner, method)(("true",), timeout=GIVE_UP)
+        getattr(runner, method)(("true",), timeout=WAIT_TIMEOUT)
 
 
 def test_debug_pod_under_nospace_fails_with_the_reason_of_etcd(server):
     """This test must run last, because the database stays full."""
     put = (ETCD / "etcdctl", f"--endpoints={server.etcd}", "put", "/filler")
-    assert not all(run(*put, stdin="x" * 2**20, check=False) for _ in range(100))
+    assert not all(run_command(*put, stdin="x" * 2**20, check=False) for _ in range(100))
     with pytest.raises(Unreachable, match="database space exceeded") as caught:
         DebugPod("m0", "m0", "/jobs", lambda: server.api).ensure_runner()
     assert isinstance(caught.value.__cause__, DatabaseFull)

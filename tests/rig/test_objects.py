@@ -11,10 +11,10 @@ from etcdtui.cli.main import main
 from etcdtui.openshift.objects.backup_objects import read_objects
 from etcdtui.openshift.objects.manifest import strip_server_fields
 from tests.rig.api_server import start_api_server
-from tests.rig.control_plane import run
-from tests.rig.driving import wait
+from tests.rig.control_plane import run_command
+from tests.rig.driving import wait_until
 from tests.rig.layout import ETCD
-from tests.support.objects import STAMP, make_config, write_resources
+from tests.support.objects import STAMP, make_encryption_config, write_resources_archive
 
 pytestmark = pytest.mark.rig
 
@@ -41,34 +41,34 @@ only_plain = pytest.mark.parametrize("server", ["plain"], indirect=True)
 @pytest.fixture(scope="module", params=["plain", "aescbc", "aesgcm"])
 def server(request, tmp_path_factory):
     """With a cipher, all kinds are encrypted."""
-    folder, backup = tmp_path_factory.mktemp("api"), tmp_path_factory.mktemp("backup")
+    directory, backup = tmp_path_factory.mktemp("api"), tmp_path_factory.mktemp("backup")
     # its lease changes constantly
     config, options = None, ["--feature-gates=APIServerIdentity=false"]
     if request.param != "plain":
-        config = make_config({(request.param, "7"): bytes(range(32))}, ["*.*"])
-        (folder / "encryption").write_bytes(config)
-        options += [f"--encryption-provider-config={folder}/encryption"]
-    with start_api_server(folder, *options) as (kubectl, etcd):
+        config = make_encryption_config({(request.param, "7"): bytes(range(32))}, ["*.*"])
+        (directory / "encryption").write_bytes(config)
+        options += [f"--encryption-provider-config={directory}/encryption"]
+    with start_api_server(directory, *options) as (kubectl, etcd):
         kubectl("apply", "-f", OBJECTS)
-        wait(lambda: kubectl("apply", "-f", "-", stdin=json.dumps(WIDGET), check=False))
+        wait_until(lambda: kubectl("apply", "-f", "-", stdin=json.dumps(WIDGET), check=False))
         snapshot = backup / f"snapshot_{STAMP}.db"
 
         def save():
-            run(ETCD / "etcdctl", f"--endpoints={etcd}", "snapshot", "save", snapshot)
+            run_command(ETCD / "etcdctl", f"--endpoints={etcd}", "snapshot", "save", snapshot)
 
         save()
-        resources = write_resources(backup, config)
+        resources = write_resources_archive(backup, config)
         yield SimpleNamespace(
             kubectl=kubectl, save=save, snapshot=snapshot, resources=resources, cipher=request.param
         )
 
 
-def index(objects):
+def index_objects(objects):
     return {(o["kind"], o["metadata"].get("namespace", ""), o["metadata"]["name"]): o for o in objects}
 
 
 def list_versions(objects):
-    return {name: each["metadata"]["resourceVersion"] for name, each in objects.items()}
+    return {name: item["metadata"]["resourceVersion"] for name, item in objects.items()}
 
 
 def list_differences(ours, theirs, path=""):
@@ -87,29 +87,29 @@ def test_every_stored_object_equals_what_the_api_server_prints(server):
 
     def read_both_at_one_revision():
         server.save()
-        served = index(server.kubectl.get(kinds, "-A", "--show-managed-fields")["items"])
+        served = index_objects(server.kubectl.get(kinds, "-A", "--show-managed-fields")["items"])
         stored = list(read_objects(server.snapshot, server.resources, lambda name: is_selected(name, "", "")))
         assert [
-            (each.key, each.problem, each.unknown_fields)
-            for each in stored
-            if each.problem or each.unknown_fields
+            (item.key, item.problem, item.unknown_fields)
+            for item in stored
+            if item.problem or item.unknown_fields
         ] == []
-        ours = index(each.body for each in stored)
+        ours = index_objects(item.body for item in stored)
         return list_versions(ours) == list_versions(served) and (ours, served)
 
-    ours, served = wait(read_both_at_one_revision)
+    ours, served = wait_until(read_both_at_one_revision)
     assert len({kind for kind, _, _ in served}) >= 45
     differences = {
-        (name[0], *each) for name, body in served.items() for each in list_differences(ours[name], body)
+        (name[0], *item) for name, body in served.items() for item in list_differences(ours[name], body)
     }
     assert differences == ADDED_ON_READING
 
 
-def test_verify_names_the_cipher_and_opens_the_values(server, capsys):
+def test_verify_names_the_cipher_and_decrypts_the_values(server, capsys):
     assert main(["verify", str(server.snapshot.parent), "--json"]) == 0
     checks = json.loads(capsys.readouterr().out)["files"][0]["checks"]
-    found = [(c["outcome"], c["details"][0].split()[0]) for c in checks if c["name"] == "encryption"]
-    assert found == ([] if server.cipher == "plain" else [("ok", server.cipher)])
+    outcomes = [(c["outcome"], c["details"][0].split()[0]) for c in checks if c["name"] == "encryption"]
+    assert outcomes == ([] if server.cipher == "plain" else [("ok", server.cipher)])
 
 
 @only_plain
@@ -123,15 +123,15 @@ def test_masked_secret_is_refused_by_the_api_server(server, capsys):
 
 @only_plain
 @pytest.mark.parametrize("output", ["yaml", "json"])
-def test_extracted_objects_are_created_as_they_were(server, output, tmp_path):
+def test_extracted_objects_can_be_applied_and_equal_the_originals(server, output, tmp_path):
     file, kubectl = tmp_path / "shop", server.kubectl
-    words = ["extract", str(server.snapshot), "-n", "shop", "-o", output, "--with-secrets", f"--file={file}"]
-    assert main(words) == 0
+    args = ["extract", str(server.snapshot), "-n", "shop", "-o", output, "--with-secrets", f"--file={file}"]
+    assert main(args) == 0
     kinds = ("configmaps,secrets,statefulsets,cronjobs,roles,widgets", "-n", "shop")
-    before = [strip_server_fields(each) for each in kubectl.get(*kinds)["items"]]
+    before = [strip_server_fields(item) for item in kubectl.get(*kinds)["items"]]
     kubectl("delete", *kinds, "--all", "--wait=false")
     kubectl("apply", "-f", file)
-    after = [strip_server_fields(each) for each in kubectl.get(*kinds)["items"]]
-    for each in (*before, *after):
-        del each["metadata"]["annotations"]  # only what apply notes
+    after = [strip_server_fields(item) for item in kubectl.get(*kinds)["items"]]
+    for item in (*before, *after):
+        del item["metadata"]["annotations"]  # only what apply notes
     assert after == before

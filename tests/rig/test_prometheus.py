@@ -18,7 +18,7 @@ from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.cluster import Cluster
 from etcdtui.openshift.prometheus import AVAILABLE_METRICS, NAMESPACE, PODS, SCRAPE_INTERVAL
 from tests.rig import nodes, openshift
-from tests.rig.driving import etcdctl, kubectl, read_statuses, wait
+from tests.rig.driving import kubectl, read_statuses, run_etcdctl, wait_until
 from tests.rig.layout import IMAGE, NODES, PLAN, QUOTA
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
@@ -26,9 +26,16 @@ pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 POD, NODE, ROOT = PODS[1], NODES[1], "/opt/monitoring"  # the first replica is missing
 NAMES = [node.name for node in NODES]
 # OpenShift's rule, with a limit that every disk exceeds.
-FLUSHES = 'histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd"}[5m])) > 0'
+FSYNC_ALERT_QUERY = (
+    'histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd"}[5m])) > 0'
+)
 RULES = [
-    {"alert": "etcdHighFsyncDurations", "expr": FLUSHES, "for": "2s", "labels": {"severity": "critical"}},
+    {
+        "alert": "etcdHighFsyncDurations",
+        "expr": FSYNC_ALERT_QUERY,
+        "for": "2s",
+        "labels": {"severity": "critical"},
+    },
     {"alert": "etcdNoLeader", "expr": "up", "for": "1d"},  # only pending
     {"alert": "Watchdog", "expr": "vector(1)"},
 ]
@@ -47,11 +54,11 @@ def start_prometheus():
             {"job_name": "etcd", "scheme": "https", "tls_config": tls, "static_configs": targets}
         ],
     }
-    nodes.write(NODE, "/etc/prometheus/settings.yaml", yaml.safe_dump(settings))
-    nodes.write(
+    nodes.write_node_file(NODE, "/etc/prometheus/settings.yaml", yaml.safe_dump(settings))
+    nodes.write_node_file(
         NODE, "/etc/prometheus/rules.yaml", yaml.safe_dump({"groups": [{"name": "etcd", "rules": RULES}]})
     )
-    folders = {
+    mounts = {
         "programs": (ROOT, ROOT),
         "settings": ("/etc/prometheus", "/settings"),
         "pki": (nodes.PKI, "/pki"),
@@ -66,7 +73,7 @@ def start_prometheus():
             {"name": "PATH", "value": f"/usr/bin:{ROOT}/usr/bin"},
             {"name": "LD_LIBRARY_PATH", "value": libraries},
         ],
-        "volumeMounts": [{"name": name, "mountPath": inside} for name, (_, inside) in folders.items()],
+        "volumeMounts": [{"name": name, "mountPath": inside} for name, (_, inside) in mounts.items()],
     }
     spec = {
         "nodeName": NODE.name,
@@ -74,7 +81,7 @@ def start_prometheus():
         "automountServiceAccountToken": False,
         "terminationGracePeriodSeconds": 1,
         "containers": [container],
-        "volumes": [{"name": name, "hostPath": {"path": path}} for name, (path, _) in folders.items()],
+        "volumes": [{"name": name, "hostPath": {"path": path}} for name, (path, _) in mounts.items()],
     }
     kubectl.apply(
         openshift.make_namespace(NAMESPACE),
@@ -97,7 +104,7 @@ def prometheus(rig):
     kubectl("delete", "pod", "-n", NAMESPACE, POD, "--wait=false")
 
 
-def query(expression):
+def query_prometheus(expression):
     """Query Prometheus without the program. The result is empty while Prometheus starts."""
     curl = ("curl", "-sfG", "http://localhost:9090/api/v1/query", "--data-urlencode", f"query={expression}")
     answer = kubectl("exec", "-n", NAMESPACE, POD, "--", *curl, check=False)
@@ -105,9 +112,9 @@ def query(expression):
 
 
 @contextmanager
-def watch(kubeconfig, folder):
+def monitor_with_prometheus(kubeconfig, directory):
     config = ClusterConfig("rig", discover=True, kubeconfig=str(kubeconfig), reach="api", read_only=True)
-    cluster = Cluster(config, folder)
+    cluster = Cluster(config, directory)
     cluster.start()
     cluster.start_prometheus_polling()
     try:
@@ -122,56 +129,63 @@ def move_leader():
     node, status = next(
         (n, s) for n, s in zip(NODES, statuses, strict=True) if s["header"]["member_id"] != s["leader"]
     )
-    etcdctl("move-leader", f"{status['header']['member_id']:x}")
+    run_etcdctl("move-leader", f"{status['header']['member_id']:x}")
     return node.name
 
 
-def read_whole(cluster, span, winner, moved):
+def wait_for_complete_history(cluster, span, winner, move_time):
     """Return the history of the span once it has every series and the election."""
 
     def read():
-        past = cluster.view().prometheus.get_history(span).value or MetricHistory()
-        is_marked = any(event.subject == winner and event.at >= moved for event in past.events)
-        if is_marked and set(past.series) == {
-            (figure, name) for figure in AVAILABLE_METRICS for name in NAMES
+        history = cluster.view().prometheus.get_history(span).value or MetricHistory()
+        is_marked = any(event.subject == winner and event.at >= move_time for event in history.events)
+        if is_marked and set(history.series) == {
+            (metric, name) for metric in AVAILABLE_METRICS for name in NAMES
         }:
-            return past
+            return history
         cluster.refresh()
         return None
 
     cluster.set_history_span(span)
-    return wait(read)
+    return wait_until(read)
 
 
-def test_prometheus_tells_what_happened_before_the_start(prometheus, tmp_path):
-    began = time.time()
+def test_prometheus_supplies_alerts_and_history_from_before_etcdtui_started(prometheus, tmp_path):
+    start_time = time.time()
     kubectl("create", "serviceaccount", "viewer")
-    rights = "--resource=pods,nodes,etcds,clusteroperators,clusterversions"
-    kubectl("create", "clusterrole", "viewer", "--verb=get,list", rights)
+    resources = "--resource=pods,nodes,etcds,clusteroperators,clusterversions"
+    kubectl("create", "clusterrole", "viewer", "--verb=get,list", resources)
     kubectl(
         "create", "clusterrolebinding", "viewer", "--clusterrole=viewer", "--serviceaccount=default:viewer"
     )
-    with watch(kubectl.log_in("default", "viewer", tmp_path / "kubeconfig"), tmp_path / "viewer") as cluster:
-        wait(
+    with monitor_with_prometheus(
+        kubectl.log_in("default", "viewer", tmp_path / "kubeconfig"), tmp_path / "viewer"
+    ) as cluster:
+        wait_until(
             lambda: (
                 (problem := cluster.view().prometheus.alerts.problem) and problem.fault is Fault.PERMISSION
             )
         )
 
-    wait(lambda: query(f"etcd_server_is_leader offset {SCRAPE_INTERVAL + 1}s == 1"))
-    moved, winner = time.time(), move_leader()
-    wait(lambda: len(query('ALERTS{alertname="etcdHighFsyncDurations",alertstate="firing"}')) == len(NODES))
-    with watch(PLAN.kubeconfig, tmp_path / "admin") as cluster:
+    wait_until(lambda: query_prometheus(f"etcd_server_is_leader offset {SCRAPE_INTERVAL + 1}s == 1"))
+    move_time, winner = time.time(), move_leader()
+    wait_until(
+        lambda: (
+            len(query_prometheus('ALERTS{alertname="etcdHighFsyncDurations",alertstate="firing"}'))
+            == len(NODES)
+        )
+    )
+    with monitor_with_prometheus(PLAN.kubeconfig, tmp_path / "admin") as cluster:
         for span in STEP_SECONDS_BY_SPAN:
-            past = read_whole(cluster, span, winner, moved)
+            history = wait_for_complete_history(cluster, span, winner, move_time)
             for name in NAMES:
-                assert 0 < past.series[GraphMetric.FSYNC, name].points[-1][1] < 10
-                assert 2**16 < past.series[GraphMetric.DATABASE, name].points[-1][1] < 2 * QUOTA
+                assert 0 < history.series[GraphMetric.FSYNC, name].points[-1][1] < 10
+                assert 2**16 < history.series[GraphMetric.DATABASE, name].points[-1][1] < 2 * QUOTA
         view = cluster.view()
         assert view.prometheus.get_history(HOUR).value.start_time < view.started
         (alert,) = view.prometheus.alerts.value
     assert (alert.name, alert.severity, list(alert.members)) == ("etcdHighFsyncDurations", "critical", NAMES)
-    assert began - SCRAPE_INTERVAL < alert.since < view.started
+    assert start_time - SCRAPE_INTERVAL < alert.since < view.started
     alone = replace(view, endpoints=())  # a slow disk of this machine would be the alert's cause
     assert FindingCode.ALERT_FIRING in [
         finding.code for finding in collect_findings(alone, assess_cluster_health(alone))

@@ -10,12 +10,20 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.unreachable_rules import STARTUP_PROBE_SECONDS
 from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, OPERATORS_PATH, PODS_PATH
 from tests.rig import openshift
-from tests.rig.driving import FIND_ETCD, WAYS, etcdtui, kubectl, list_debug_pods, sudo, wait
+from tests.rig.driving import (
+    FIND_ETCD,
+    TRANSPORTS,
+    kubectl,
+    list_debug_pods,
+    run_as_root,
+    run_etcdtui,
+    wait_until,
+)
 from tests.rig.hosted_etcd import run_hosted_etcd
 from tests.rig.layout import NODES, PLAN
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
-by_either_way = pytest.mark.parametrize("transport", WAYS)
+with_each_transport = pytest.mark.parametrize("transport", TRANSPORTS)
 
 NODE = NODES[1]
 FIX = ("fix", NODE.name, "--yes")
@@ -33,11 +41,11 @@ def is_api_steady():
     )
     urls = [f"https://{node.address}:6443{path}" for node in NODES for path in paths]
     with ThreadPoolExecutor(len(urls)) as pool:
-        return all(list(pool.map(openshift.ask, 3 * urls)))
+        return all(list(pool.map(openshift.try_request, 3 * urls)))
 
 
 def list_diagnosed_causes(transport):
-    output = etcdtui(transport, "diagnose", NODE.name, "--json", code=None)
+    output = run_etcdtui(transport, "diagnose", NODE.name, "--json", code=None)
     return [diagnosis["cause"] for diagnosis in json.loads(output)["diagnoses"]]
 
 
@@ -46,27 +54,27 @@ def assert_repaired():
     assert list_debug_pods() == []
 
 
-@by_either_way
-def test_fix_restarts_a_frozen_etcd_and_not_that_of_another_pod(transport):
-    frozen = sudo(NODE, FIND_ETCD)
+@with_each_transport
+def test_fix_restarts_a_frozen_member_and_spares_the_etcd_of_another_pod(transport):
+    frozen = run_as_root(NODE, FIND_ETCD)
     if transport == "api":  # the API cannot tell a silent new etcd from a starting one
-        wait(lambda: int(sudo(NODE, f"ps -o etimes= -p {frozen}")) > STARTUP_PROBE_SECONDS)
+        wait_until(lambda: int(run_as_root(NODE, f"ps -o etimes= -p {frozen}")) > STARTUP_PROBE_SECONDS)
     with run_hosted_etcd(NODE):
-        sudo(NODE, f"kill -STOP {frozen}")
+        run_as_root(NODE, f"kill -STOP {frozen}")
         # until the API servers give up on that member, a repair may need a second attempt
         if transport == "api":
-            wait(is_api_steady)
+            wait_until(is_api_steady)
         else:  # only the state of the member's own process shows this cause
-            wait(lambda: list_diagnosed_causes(transport) == [Cause.FROZEN.value])
-        etcdtui(transport, *FIX)
-    assert sudo(NODE, FIND_ETCD) != frozen
+            wait_until(lambda: list_diagnosed_causes(transport) == [Cause.FROZEN.value])
+        run_etcdtui(transport, *FIX)
+    assert run_as_root(NODE, FIND_ETCD) != frozen
     assert_repaired()
 
 
-@pytest.mark.parametrize("transport", [*WAYS, None], ids=[*WAYS, "kubeconfig alone"])
-def test_fix_puts_back_a_moved_manifest(transport):
-    sudo(NODE, f"mv {MANIFESTS_DIR}/etcd-pod.yaml /root")
-    wait(
+@pytest.mark.parametrize("transport", [*TRANSPORTS, None], ids=[*TRANSPORTS, "kubeconfig alone"])
+def test_fix_restores_a_moved_manifest(transport):
+    run_as_root(NODE, f"mv {MANIFESTS_DIR}/etcd-pod.yaml /root")
+    wait_until(
         lambda: (
             kubectl(
                 "get", "pod", "-n", "openshift-etcd", f"etcd-{NODE.name}", "--ignore-not-found", check=False
@@ -74,18 +82,18 @@ def test_fix_puts_back_a_moved_manifest(transport):
             == ""
         )
     )
-    etcdtui(transport, *FIX, *(() if transport else ("--kubeconfig", PLAN.kubeconfig)))
+    run_etcdtui(transport, *FIX, *(() if transport else ("--kubeconfig", PLAN.kubeconfig)))
     assert_repaired()
 
 
 @pytest.mark.parametrize("etcd", ["running", "ended"])
-def test_stopped_kubelet_is_named_by_the_api_and_started_over_ssh(etcd):
-    sudo(NODE, "systemctl stop kubelet")
+def test_stopped_kubelet_is_reported_through_the_api_and_started_over_ssh(etcd):
+    run_as_root(NODE, "systemctl stop kubelet")
     if etcd == "ended":
-        sudo(NODE, f"kill $({FIND_ETCD})")
-        wait(lambda: sudo(NODE, FIND_ETCD, check=False) is None)
-    assert "10250" in etcdtui("api", "status", "--json", code=None)
-    assert "sudo systemctl start kubelet" in etcdtui("api", *FIX, code=2)
-    etcdtui("ssh", *FIX)
-    sudo(NODE, "systemctl is-active kubelet")
+        run_as_root(NODE, f"kill $({FIND_ETCD})")
+        wait_until(lambda: run_as_root(NODE, FIND_ETCD, check=False) is None)
+    assert "10250" in run_etcdtui("api", "status", "--json", code=None)
+    assert "sudo systemctl start kubelet" in run_etcdtui("api", *FIX, code=2)
+    run_etcdtui("ssh", *FIX)
+    run_as_root(NODE, "systemctl is-active kubelet")
     assert_repaired()

@@ -5,8 +5,16 @@ import pytest
 from etcdtui.lab.paths import DATABASE_FILE
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.service import Operations
-from tests.live.guiding import replaced
-from tests.rig.driving import FIND_ETCD, WAYS, etcdtui, list_debug_pods, read_member_ids, sudo, watch_rig
+from tests.live.replacement_runs import replace_member
+from tests.rig.driving import (
+    FIND_ETCD,
+    TRANSPORTS,
+    list_debug_pods,
+    monitor_rig,
+    read_member_ids,
+    run_as_root,
+    run_etcdtui,
+)
 from tests.rig.hosted_etcd import NAMESPACE, POD, run_hosted_etcd
 from tests.rig.layout import NODES
 
@@ -15,22 +23,26 @@ pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 NODE = NODES[1]
 
 
-@pytest.mark.parametrize("way", WAYS)
-def test_member_with_damaged_data_is_removed_and_joins_with_a_new_id(way, tmp_path):
+@pytest.mark.parametrize("transport", TRANSPORTS)
+def test_member_with_damaged_data_is_removed_and_joins_with_a_new_id(transport, tmp_path):
     before = read_member_ids()
-    with run_hosted_etcd(NODE), watch_rig(way, tmp_path) as watch:
-        sudo(NODE, f"rm {DATABASE_FILE}; head -c 1M /dev/urandom >{DATABASE_FILE}; kill -KILL $({FIND_ETCD})")
-        watch.until(lambda seen: (pod := seen.member(NODE.name).pod) and pod.restarts > 1 and pod.waiting)
+    with run_hosted_etcd(NODE), monitor_rig(transport, tmp_path) as monitor:
+        run_as_root(
+            NODE, f"rm {DATABASE_FILE}; head -c 1M /dev/urandom >{DATABASE_FILE}; kill -KILL $({FIND_ETCD})"
+        )
+        monitor.wait_until(
+            lambda observed: (pod := observed.member(NODE.name).pod) and pod.restarts > 1 and pod.waiting
+        )
         # Unlike OpenShift's, this pod has no readiness probe.
-        replaced(watch, tmp_path, name=NODE.name, flickers=True)
+        replace_member(monitor, tmp_path, name=NODE.name, flickers=True)
     after = read_member_ids()
     assert [name for name in before if before[name] != after[name]] == [NODE.name]
     assert list_debug_pods() == []
 
 
 def test_restore_plan_warns_about_the_etcd_of_another_pod(tmp_path):
-    etcdtui("api", "backup")
-    with run_hosted_etcd(NODE), watch_rig("ssh", tmp_path) as watch:
-        operations = Operations(watch.cluster, tmp_path)
+    run_etcdtui("api", "backup")
+    with run_hosted_etcd(NODE), monitor_rig("ssh", tmp_path) as monitor:
+        operations = Operations(monitor.cluster, tmp_path)
         plan = operations.plan(RestoreRequest(operations.survey_for_restore()))
     assert f"the pod {NAMESPACE}/{POD} on {NODE.name}," in plan.warning

@@ -7,21 +7,21 @@ import sys
 
 import pytest
 
-from tests.rig.driving import WAYS, etcdtui, kubectl
+from tests.rig.driving import TRANSPORTS, kubectl, run_etcdtui
 from tests.rig.layout import PLAN
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 
 
-def assert_healthy(output, way):
+def assert_healthy(output, transport):
     status = json.loads(output)
     assert (status["source"], len(status["members"])) == ("etcd", 3)
-    assert {host["reach"] for host in status["hosts"]} - {None} == {way}
+    assert {host["reach"] for host in status["hosts"]} - {None} == {transport}
 
 
-@pytest.mark.parametrize("way", WAYS)
-def test_status_of_healthy_nodes_comes_from_etcd(way):
-    assert_healthy(etcdtui(way, "status", "--json"), way)
+@pytest.mark.parametrize("transport", TRANSPORTS)
+def test_status_of_healthy_nodes_comes_from_etcd(transport):
+    assert_healthy(run_etcdtui(transport, "status", "--json"), transport)
 
 
 @pytest.fixture
@@ -38,18 +38,18 @@ def busy_cores():
 def test_first_status_without_ssh_is_healthy_under_load(runs, busy_cores, tmp_path, monkeypatch):
     for number in range(runs):
         monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / str(number)))
-        assert_healthy(etcdtui(None, "status", "--json", "--kubeconfig", PLAN.kubeconfig), "api")
+        assert_healthy(run_etcdtui(None, "status", "--json", "--kubeconfig", PLAN.kubeconfig), "api")
 
 
 @pytest.mark.parametrize(
-    ("resources", "named"),
+    ("resources", "expected"),
     [("pods", "cluster-reader"), ("pods,nodes,etcds,clusteroperators,clusterversions", "pods/exec")],
 )
-def test_commands_without_a_right_name_it(resources, named, tmp_path):
+def test_commands_name_the_permission_that_is_missing(resources, expected, tmp_path):
     name = f"reader-{os.urandom(3).hex()}"
     kubectl("create", "serviceaccount", name)
     kubectl("create", "clusterrole", name, "--verb=get,list", f"--resource={resources}")
     kubectl("create", "clusterrolebinding", name, f"--clusterrole={name}", f"--serviceaccount=default:{name}")
     login = kubectl.log_in("default", name, tmp_path / "kubeconfig")
     for command in ("status", "backup", "defrag"):
-        assert named in etcdtui(None, command, "--kubeconfig", login, code=None)
+        assert expected in run_etcdtui(None, command, "--kubeconfig", login, code=None)

@@ -59,9 +59,9 @@ def _widen_limits(patch: pytest.MonkeyPatch) -> None:
 def _find_uses_of_limits() -> list[tuple[object, str]]:
     """Each module that defines or imports a limit, with the limit's name."""
     # A module that was first imported during a test would keep the wider limit for all later tests.
-    for found in pkgutil.walk_packages(etcdtui.__path__, "etcdtui."):
-        if not found.name.startswith("etcdtui.lab."):
-            importlib.import_module(found.name)
+    for module_info in pkgutil.walk_packages(etcdtui.__path__, "etcdtui."):
+        if not module_info.name.startswith("etcdtui.lab."):
+            importlib.import_module(module_info.name)
     limits = {name: getattr(sys.modules[owner], name) for owner, names in LIMITS.items() for name in names}
     modules = [module for name, module in list(sys.modules.items()) if name.startswith("etcdtui.")]
     return [

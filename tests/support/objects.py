@@ -10,8 +10,8 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from etcdtui.etcd.snapshot.resources_archive import STATIC_PODS
-from tests.bench import made_snapshot
-from tests.snapshotfiles import resealed
+from tests.bench import synthetic_snapshot
+from tests.support.backups.snapshot_files import recompute_digest
 
 STAMP = "2026-11-23_020000"
 SECRET = {
@@ -38,7 +38,7 @@ ROUTE = {
 }
 
 
-def make_config(keys, resources=("secrets", "configmaps")):
+def make_encryption_config(keys, resources=("secrets", "configmaps")):
     """Return an EncryptionConfiguration.
 
     ``keys`` maps (cipher, name) to the secret. The first key is used for writing.
@@ -53,24 +53,24 @@ def make_config(keys, resources=("secrets", "configmaps")):
 
 
 def encrypt(key, value, cipher, name, secret):
-    start = bytes(range(16 if cipher == "aescbc" else 12))
+    iv = bytes(range(16 if cipher == "aescbc" else 12))
     if cipher == "aesgcm":
-        data = AESGCM(secret).encrypt(start, value, key.encode())
+        data = AESGCM(secret).encrypt(iv, value, key.encode())
     else:
         padding = 16 - len(value) % 16
         data = (
-            Cipher(algorithms.AES(secret), modes.CBC(start))
+            Cipher(algorithms.AES(secret), modes.CBC(iv))
             .encryptor()
             .update(value + bytes([padding] * padding))
         )
-    return f"k8s:enc:{cipher}:v1:{name}:".encode() + start + data
+    return f"k8s:enc:{cipher}:v1:{name}:".encode() + iv + data
 
 
-def write_resources(folder, config=None):
+def write_resources_archive(directory, config=None):
     files = {f"{pod}-pod-1/{pod}-pod.yaml": b"kind: Pod" for pod in STATIC_PODS}
     if config is not None:
         files["kube-apiserver-pod-1/secrets/encryption-config/encryption-config"] = config
-    path = folder / f"static_kuberesources_{STAMP}.tar.gz"
+    path = directory / f"static_kuberesources_{STAMP}.tar.gz"
     with gzip.open(path, "wb") as packed, tarfile.open(fileobj=packed, mode="w") as archive:
         for name, content in files.items():
             member = tarfile.TarInfo(f"static-pod-resources/{name}")
@@ -79,9 +79,9 @@ def write_resources(folder, config=None):
     return path
 
 
-def write_backup(folder, values, config=None):
+def write_backup(directory, values, config=None):
     """Write both files of a backup. ``values`` maps etcd keys to their values."""
-    snapshot = folder / f"snapshot_{STAMP}.db"
-    made_snapshot.write_values(snapshot, values)
-    snapshot.write_bytes(resealed(snapshot.read_bytes()))
-    return snapshot, write_resources(folder, config)
+    snapshot = directory / f"snapshot_{STAMP}.db"
+    synthetic_snapshot.write_values(snapshot, values)
+    snapshot.write_bytes(recompute_digest(snapshot.read_bytes()))
+    return snapshot, write_resources_archive(directory, config)

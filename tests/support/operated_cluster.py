@@ -27,17 +27,17 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift import api_objects, quorum_guard
 from etcdtui.openshift.operators import list_node_secret_names
 from etcdtui.procedures.engine.procedure import LocalWork
-from tests import views
+from tests.support.clusters import views
 
-REAL_PACE = LabDelays(install=30, settle=9, sign=20, report=50, renew=26, takeover=170)
+REAL_DELAYS = LabDelays(install=30, settle=9, sign=20, report=50, renew=26, takeover=170)
 START_SECONDS = 20  # until a new etcd container answers
 FIRST_REVISION = 7
 RESOURCES = {"etcds": ETCDS, "secrets": SECRETS, "configmaps": CONFIG_MAPS, "leases": LEASES}
-NAMES = views.NAMES
-ONE, TWO, THREE = NAMES
+NAMES = views.NODE_NAMES
+NODE_1, NODE_2, NODE_3 = NAMES
 
 
-class DatedStore(LabObjectStore):
+class TimestampingStore(LabObjectStore):
     def __init__(self, clock):
         super().__init__()
         self._clock = clock
@@ -50,27 +50,27 @@ class DatedStore(LabObjectStore):
 class OperatedCluster:
     """``events``: what the operator did, as ("install", node, revision), ("add", node), ("promote", node)."""
 
-    def __init__(self, release="newest", pace=REAL_PACE):
+    def __init__(self, release="newest", delays=REAL_DELAYS):
         self.time = views.NOW
         self.hosts = {
             name: paths.LabNode(name, Path("/nowhere"), 2379, 2380, 9978, 22, address=f"192.168.50.{number}")
             for number, name in enumerate(NAMES, 10)
         }
-        self.node_names, self.dead = list(NAMES), set()
+        self.node_names, self.down_nodes = list(NAMES), set()
         # revision (0 for a restore pod) and start time
         self.pods = {name: (FIRST_REVISION, 0.0) for name in NAMES}
         self.member_list = [self._make_member(name, 0xA1 + n) for n, name in enumerate(NAMES)]
         self.events, self.forbidden, self.api_is_up = [], set(), True
         self.other_operators = {}  # name -> "Progressing", or "Degraded" and not available
         self._next_id = 0xB1
-        self.store = DatedStore(self.now)
+        self.store = TimestampingStore(self.now)
         spec = {"observedConfig": {"controlPlane": {"replicas": 3}}}
         self.store.create(ETCDS, {"metadata": {"name": "cluster"}, "spec": spec})
         keyring = CertificateSecrets(self.store, CertificateAuthority("signer"))
         for node, kind in keyring.list_missing(list(self.hosts.values())):
             keyring.issue_secret(node, kind)
         keyring.update_all_certs(list(self.hosts.values()))
-        self.operator = EtcdOperator(self.store, self, self, keyring, LAB_RELEASES[release], pace, self.now)
+        self.operator = EtcdOperator(self.store, self, self, keyring, LAB_RELEASES[release], delays, self.now)
         self.operator.write_initial_status(FIRST_REVISION)
         self.advance(1)
 
@@ -132,36 +132,36 @@ class OperatedCluster:
         self.pods.pop(name, None)
 
     def rebuild(self, name):
-        self.dead.discard(name)
+        self.down_nodes.discard(name)
         self.node_names = sorted({*self.node_names, name})
 
     def delete_secrets(self, name):
         for secret in list_node_secret_names(name):
             self.store.delete(SECRETS, secret)
 
-    def turn_guard(self, *, off):
+    def set_quorum_guard(self, *, off):
         self.patch(
             api_objects.ETCD_PATH,
             quorum_guard.build_disable_patch() if off else quorum_guard.build_enable_patch(None),
         )
 
-    def restore(self, *, dead=()):
+    def restore(self, *, down_nodes=()):
         """Run a restore pod on the first node after an outage. The other nodes are stopped or down."""
-        self.dead |= set(dead)
-        self.pods = {name: pod for name, pod in self.pods.items() if name in dead} | {ONE: (0, 0.0)}
+        self.down_nodes |= set(down_nodes)
+        self.pods = {name: pod for name, pod in self.pods.items() if name in down_nodes} | {NODE_1: (0, 0.0)}
         self.member_list = []
         self.advance(120)
-        self.member_list = [self._make_member(ONE, 0xC1)]
+        self.member_list = [self._make_member(NODE_1, 0xC1)]
 
     @property
     def rollout(self):
         return parse_rollout_status(self.store.find(ETCDS, "cluster"))
 
-    def condition(self, kind):
-        found = self.store.find(ETCDS, "cluster")["status"]["conditions"]
-        return next((condition for condition in found if condition["type"] == kind), None)
+    def find_condition(self, kind):
+        reported = self.store.find(ETCDS, "cluster")["status"]["conditions"]
+        return next((condition for condition in reported if condition["type"] == kind), None)
 
-    def stays_calm(self):
+    def stays_stable(self):
         """Return whether the operator changes nothing more, and all three nodes run the latest revision."""
         before = (self.rollout, len(self.events))
         self.advance(900)
@@ -173,15 +173,21 @@ class OperatedCluster:
     def _make_member(self, name, number, *, learner=False):
         return LabMember(f"{number:x}", name, self.hosts[name].peer_url, learner)
 
-    def _runs(self, name):
-        return name in self.pods and name not in self.dead and self.time - self.pods[name][1] >= START_SECONDS
+    def _is_running(self, name):
+        return (
+            name in self.pods
+            and name not in self.down_nodes
+            and self.time - self.pods[name][1] >= START_SECONDS
+        )
 
     def list_members(self):
         voters = [member for member in self.member_list if not member.learner]
-        return tuple(self.member_list) if 2 * sum(self._runs(m.name) for m in voters) > len(voters) else ()
+        return (
+            tuple(self.member_list) if 2 * sum(self._is_running(m.name) for m in voters) > len(voters) else ()
+        )
 
     def is_member_healthy(self, member):
-        return not member.learner and self._runs(member.name) and bool(self.list_members())
+        return not member.learner and self._is_running(member.name) and bool(self.list_members())
 
     def post(self, name, path, body):
         if path.endswith("/add"):
@@ -201,14 +207,14 @@ class OperatedCluster:
                 self.hosts[name],
                 self.pods[name][0] if name in self.pods else None,
                 name in healthy,
-                awaits_member=self._runs(name),
-                not_ready_since=format_timestamp(views.NOW) if name in self.dead else "",
+                awaits_member=self._is_running(name),
+                not_ready_since=format_timestamp(views.NOW) if name in self.down_nodes else "",
             )
             for name in self.node_names
         )
 
     def start_installer(self, node):
-        return node.name not in self.dead
+        return node.name not in self.down_nodes
 
     def finish_installer(self, node, revision, all_nodes):
         self.pods[node.name] = (revision, self.time)
@@ -233,16 +239,16 @@ class OperatedCluster:
         self._require_api()
         *_, plural, name = path.split("/")
         readable = plural in RESOURCES and plural not in self.forbidden
-        found = self.store.find(RESOURCES[plural], name) if readable else None
-        if found is None:
+        document = self.store.find(RESOURCES[plural], name) if readable else None
+        if document is None:
             raise NotFound(f"The API has no {path}.")
         if plural == "leases":  # the operator writes the time of this machine
-            found["spec"]["renewTime"] = format_timestamp(
-                self._date_lease(found["metadata"]["resourceVersion"])
+            document["spec"]["renewTime"] = format_timestamp(
+                self._get_lease_time(document["metadata"]["resourceVersion"])
             )
-        return found
+        return document
 
-    def _date_lease(self, version):
+    def _get_lease_time(self, version):
         if getattr(self, "_lease", ("", 0))[0] != version:
             self._lease = (version, self.time)
         return self._lease[1]
@@ -263,13 +269,16 @@ class OperatedCluster:
         by_name = {"etcd": conditions.merge_reports([], summary)}
         for name, kind in self.other_operators.items():
             true_types = (kind,) if kind == "Degraded" else (kind, "Available")
-            by_name[name] = [{"type": one, "status": "True", "message": "rolling"} for one in true_types]
+            by_name[name] = [
+                {"type": true_type, "status": "True", "message": "rolling"} for true_type in true_types
+            ]
         return [
-            {"metadata": {"name": name}, "status": {"conditions": found}} for name, found in by_name.items()
+            {"metadata": {"name": name}, "status": {"conditions": reported}}
+            for name, reported in by_name.items()
         ]
 
     def _describe_node(self, name):
-        ready = {"type": "Ready", "status": str(name not in self.dead)}
+        ready = {"type": "Ready", "status": str(name not in self.down_nodes)}
         labels = {"node-role.kubernetes.io/master": ""}
         return {"metadata": {"name": name, "labels": labels}, "status": {"conditions": [ready]}}
 
@@ -286,16 +295,18 @@ class OperatedCluster:
         leader_id = next((int(m.id, 16) for m in self.member_list if self.is_member_healthy(m)), 0)
         for member in self.member_list:
             number, member_id = NAMES.index(member.name) + 1, int(member.id, 16)
-            members.append(views.member(number, id=member_id, learner=member.learner))
-            status = views.status(number, member_id=member_id, leader_id=leader_id)
-            up = views.endpoint(number, member_id=member_id, status=Reading(status, views.NOW))
+            members.append(views.make_member(number, id=member_id, learner=member.learner))
+            status = views.make_member_status(number, member_id=member_id, leader_id=leader_id)
+            up = views.make_endpoint(number, member_id=member_id, status=Reading(status, views.NOW))
             endpoints.append(
-                up if self.is_member_healthy(member) else replace(views.gone(number), member_id=member_id)
+                up
+                if self.is_member_healthy(member)
+                else replace(views.make_down_endpoint(number), member_id=member_id)
             )
         try:
             api = Reading(api_objects.collect_api_facts(self.get_list, self.get), views.NOW)
         except Unreachable:
             api = Reading()
         listing = Reading(MemberList(0xC1, tuple(members), leader_id), views.NOW)
-        hosts = tuple(replace(views.host(n), facts=Reading()) for n in (1, 2, 3))
-        return views.healthy(members=listing, endpoints=tuple(endpoints), api=api, hosts=hosts)
+        hosts = tuple(replace(views.make_host_view(n), facts=Reading()) for n in (1, 2, 3))
+        return views.make_healthy_view(members=listing, endpoints=tuple(endpoints), api=api, hosts=hosts)

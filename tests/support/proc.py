@@ -9,7 +9,7 @@ import os
 from pathlib import Path
 
 
-def read_process(pid: int, name: str) -> bytes:
+def read_proc_file(pid: int, name: str) -> bytes:
     """Return the contents of /proc/PID/NAME, or nothing if the process has exited."""
     try:
         return Path(f"/proc/{pid}/{name}").read_bytes()
@@ -17,11 +17,11 @@ def read_process(pid: int, name: str) -> bytes:
         return b""
 
 
-def read_processes(name: str) -> dict[int, bytes]:
+def read_proc_files(name: str) -> dict[int, bytes]:
     pids = (int(entry) for entry in os.listdir("/proc") if entry.isdigit())
-    return {pid: content for pid in pids if (content := read_process(pid, name))}
+    return {pid: content for pid in pids if (content := read_proc_file(pid, name))}
 
 
-def has_ended(pid: int) -> bool:
+def has_exited(pid: int) -> bool:
     """Return whether the process has exited. A zombie counts as exited."""
-    return read_process(pid, "stat").rpartition(b")")[2].split()[:1] in ([], [b"Z"])
+    return read_proc_file(pid, "stat").rpartition(b")")[2].split()[:1] in ([], [b"Z"])

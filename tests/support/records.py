@@ -12,7 +12,7 @@ from etcdtui.procedures.registry import rebuild_procedure
 RELEASED = Path(__file__).parents[1] / "data" / "released"
 
 
-def store(decision):
+def serialize_decision(decision):
     """Return a decision as the parameters of a journal header."""
     return json.loads(json.dumps(msgspec.to_builtins(decision)))
 
@@ -20,22 +20,27 @@ def store(decision):
 def make_record(
     kind, parameters, entries=(), *, run_id="restore-1", title="Restore prod", steps=(), schema=2
 ):
-    who, path = OperatorProcess("kim", "laptop", 1), Path("/nowhere")
+    process, path = OperatorProcess("kim", "laptop", 1), Path("/nowhere")
     return RunRecord(
-        run_id, kind, "prod", title, parameters, steps, 1.0, who, "1", tuple(entries), path, 0, schema
+        run_id, kind, "prod", title, parameters, steps, 1.0, process, "1", tuple(entries), path, 0, schema
     )
 
 
-def record_plan(made, entries=()):
-    header = made.make_header()
+def record_plan(plan, entries=()):
+    header = plan.make_header()
     return make_record(
-        made.kind, store(header.parameters), entries, run_id=made.id, title=made.title, steps=header.steps
+        plan.kind,
+        serialize_decision(header.parameters),
+        entries,
+        run_id=plan.id,
+        title=plan.title,
+        steps=header.steps,
     )
 
 
-def rebuild_from_record(made, *, without=()):
+def rebuild_from_record(plan, *, without=()):
     """Return the plan as rebuilt from the journal. ``without`` lists fields that an older version lacked."""
-    run = record_plan(made)
+    run = record_plan(plan)
     for name in without:
         del run.parameters[name]
     return rebuild_procedure(run)

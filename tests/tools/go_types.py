@@ -12,11 +12,11 @@ from pathlib import Path
 
 KINDS = {1: "bool", 2: "int", 5: "int", 6: "int", 8: "byte", 10: "int", 11: "int"}
 KINDS |= {21: "map", 22: "pointer", 23: "slice", 24: "string", 25: "struct"}
-EXTRA = {"map": 64, "pointer": 8, "slice": 8, "struct": 32}  # bytes between a type and its methods
+EXTRA_BYTES = {"map": 64, "pointer": 8, "slice": 8, "struct": 32}  # bytes between a type and its methods
 RELA, RELATIVE = 4, 8
 
 
-class Program:
+class GoProgram:
     def __init__(self, path: Path) -> None:
         file = path.read_bytes()
         start, size, count, names = struct.unpack_from("<Q10xHHH", file, 0x28)
@@ -24,9 +24,9 @@ class Program:
         self.memory = bytearray(max(address + length for _, _, _, address, _, length in headers))
         self.sections, relocations = {}, b""
         for name, kind, _, address, offset, length in headers:
-            at = headers[names][4] + name
+            position = headers[names][4] + name
             content = file[offset : offset + length].ljust(length, b"\0")
-            self.sections[file[at : file.index(0, at)].decode()] = (address, length)
+            self.sections[file[position : file.index(0, position)].decode()] = (address, length)
             if address:
                 self.memory[address : address + length] = content
             if kind == RELA:
@@ -45,24 +45,24 @@ class Program:
 
     def read_name(self, address: int) -> tuple[str, str]:
         """A name and its tag."""
-        texts, at = [], address + 1
+        texts, position = [], address + 1
         for _ in range(2 if self.memory[address] & 2 else 1):
-            length, at = self.memory[at], at + 1
+            length, position = self.memory[position], position + 1
             if length > 127:
-                length, at = length - 128 + 128 * self.memory[at], at + 1
-            texts.append(self.memory[at : at + length].decode())
-            at += length
+                length, position = length - 128 + 128 * self.memory[position], position + 1
+            texts.append(self.memory[position : position + length].decode())
+            position += length
         return texts[0], "".join(texts[1:])
 
     def list_types(self) -> Iterator[GoType]:
         """Return the types that the program has a pointer to."""
         linked = (GoType(self, self.base + offset) for offset in self.links)
-        return (each.element for each in linked if each.kind == "pointer")
+        return (go_type.element for go_type in linked if go_type.kind == "pointer")
 
 
 @dataclass(frozen=True)
 class GoType:
-    program: Program
+    program: GoProgram
     address: int
 
     def _read(self, form: str, offset: int) -> int:
@@ -81,7 +81,7 @@ class GoType:
 
     @property
     def _uncommon(self) -> int:
-        return 48 + EXTRA.get(self.kind, 0) if self._read("B", 20) & 1 else 0
+        return 48 + EXTRA_BYTES.get(self.kind, 0) if self._read("B", 20) & 1 else 0
 
     @property
     def package(self) -> str:
@@ -95,14 +95,14 @@ class GoType:
     def methods(self) -> set[str]:
         """The methods of the pointer type, which include those of the value."""
         pointer = GoType(self.program, self.program.base + self._read("i", 44))
-        if not (self._read("i", 44) and (at := pointer._uncommon)):
+        if not (self._read("i", 44) and (position := pointer._uncommon)):
             return set()
-        first = at + pointer._read("I", at + 8)
-        return {pointer._read_text(first + 16 * n) for n in range(pointer._read("H", at + 4))}
+        first = position + pointer._read("I", position + 8)
+        return {pointer._read_text(first + 16 * n) for n in range(pointer._read("H", position + 4))}
 
     def list_fields(self) -> Iterator[tuple[str, str, GoType]]:
         """Yield the name, tag and type of each field."""
         first = self._read("Q", 56)
-        for at in range(first, first + 24 * self._read("Q", 64), 24):
-            name, tag = self.program.read_name(self.program.read("Q", at))
-            yield name, tag, GoType(self.program, self.program.read("Q", at + 8))
+        for position in range(first, first + 24 * self._read("Q", 64), 24):
+            name, tag = self.program.read_name(self.program.read("Q", position))
+            yield name, tag, GoType(self.program, self.program.read("Q", position + 8))

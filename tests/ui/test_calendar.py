@@ -14,11 +14,11 @@ from etcdtui.ui.backups.calendar import (
     render_calendar_line,
 )
 from etcdtui.ui.rendering.styled_text import to_plain_text
-from tests.ui import fakes
+from tests.support.ui import fakes
 
 
-def test_a_day_without_a_backup_and_days_with_one_on_the_cluster_only() -> None:
-    view = fakes.healthy()
+def test_calendar_marks_days_with_and_without_a_backup() -> None:
+    view = fakes.make_healthy_view()
     days = rate_backups_by_day(view.known_backups, view.now)
     assert (
         len(days) == CALENDAR_DAYS
@@ -27,8 +27,8 @@ def test_a_day_without_a_backup_and_days_with_one_on_the_cluster_only() -> None:
     )
 
 
-def test_the_best_of_a_day_counts() -> None:
-    view = fakes.healthy()
+def test_calendar_shows_the_best_backup_of_each_day() -> None:
+    view = fakes.make_healthy_view()
     newest = view.known_backups[0]
 
     class Safe(Backup):
@@ -39,8 +39,8 @@ def test_the_best_of_a_day_counts() -> None:
     assert rate_backups_by_day((replace(newest, dirty=True),), view.now)[-1] == OTHER_BACKUP_SYMBOL
 
 
-def test_it_fits_at_80_columns() -> None:
-    view = fakes.healthy()
+def test_calendar_line_fits_the_given_width() -> None:
+    view = fakes.make_healthy_view()
     for width in (76, 90, 120):
         assert (
             len(to_plain_text(render_calendar_line(rate_backups_by_day(view.known_backups, view.now), width)))
@@ -48,8 +48,8 @@ def test_it_fits_at_80_columns() -> None:
         )
 
 
-def test_a_backup_of_another_cluster_is_none() -> None:
-    view = fakes.healthy()
+def test_calendar_ignores_a_backup_of_another_cluster() -> None:
+    view = fakes.make_healthy_view()
     other = view.known_backups[0]
     days = rate_backups_by_day(view.known_backups, view.now, lambda backup: backup is not other)
     assert days[-1] == NO_BACKUP_SYMBOL and days[-2] == OTHER_BACKUP_SYMBOL

@@ -6,8 +6,8 @@ import pytest
 
 from etcdtui.errors import ConfigError
 from etcdtui.ui.ports import MenuEntry
-from tests.ui import fakes
-from tests.ui.driving import driven
+from tests.support.ui import fakes
+from tests.support.ui.driver import drive_app
 
 
 class FakeContexts:
@@ -21,40 +21,44 @@ class FakeContexts:
             raise ConfigError("There is no such cluster.")
 
 
-async def test_list_begins_on_the_open_cluster_and_enter_switches(monkeypatch: pytest.MonkeyPatch) -> None:
-    async with driven() as it:
-        left: list[str | None] = []
+async def test_context_list_starts_on_the_current_cluster_and_enter_switches(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with drive_app() as driver:
+        exits: list[str | None] = []
         # Pilot may wait in vain for an app that a thread ends meanwhile.
-        monkeypatch.setattr(it.app, "exit", lambda: left.append(it.app.next_context))
-        it.app.contexts = FakeContexts()
-        await it.press("colon", *"ctx", "enter")
-        await it.until(lambda: "▸ ● prod" in it.text and "[b]file" in it.text and "It is broken." in it.text)
-        await it.press("k", "enter")
-        await it.until(lambda: left == ["test"])
+        monkeypatch.setattr(driver.app, "exit", lambda: exits.append(driver.app.next_context))
+        driver.app.contexts = FakeContexts()
+        await driver.press("colon", *"ctx", "enter")
+        await driver.wait_until(
+            lambda: "▸ ● prod" in driver.text and "[b]file" in driver.text and "It is broken." in driver.text
+        )
+        await driver.press("k", "enter")
+        await driver.wait_until(lambda: exits == ["test"])
 
 
-async def test_cluster_that_cannot_be_opened_leaves_the_user_here() -> None:
-    async with driven() as it:
-        it.app.contexts = FakeContexts()
-        await it.press("colon", *"ctx other", "enter")
-        await it.until(lambda: it.screen_name == "ErrorScreen")
-        assert it.app.next_context is None and it.app.return_code is None
+async def test_switch_to_an_unknown_cluster_shows_an_error_and_stays() -> None:
+    async with drive_app() as driver:
+        driver.app.contexts = FakeContexts()
+        await driver.press("colon", *"ctx other", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        assert driver.app.next_context is None and driver.app.return_code is None
 
 
 async def test_switch_is_refused_while_a_procedure_runs() -> None:
-    async with driven() as it:
-        it.app.contexts = FakeContexts()
-        await it.press("b")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        await it.press("enter")
-        await it.emit(fakes.at_work())
-        await it.press("escape", "colon", *"ctx test", "enter")
-        await it.until(lambda: it.screen_name == "ErrorScreen")
-        assert "Cannot switch" in it.text and it.app.next_context is None
+    async with drive_app() as driver:
+        driver.app.contexts = FakeContexts()
+        await driver.press("b")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.press("enter")
+        await driver.emit(fakes.make_running_events())
+        await driver.press("escape", "colon", *"ctx test", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        assert "Cannot switch" in driver.text and driver.app.next_context is None
 
 
-async def test_switch_that_is_ready_after_quitting_opens_nothing() -> None:
-    async with driven() as it:
-        it.app.exit()
-        it.app._exit_to_switch("test")
-        assert it.app.next_context is None
+async def test_switch_is_ignored_after_the_user_has_quit() -> None:
+    async with drive_app() as driver:
+        driver.app.exit()
+        driver.app._exit_to_switch("test")
+        assert driver.app.next_context is None

@@ -12,7 +12,7 @@ GIB = 1024**3
 
 
 @pytest.mark.parametrize(
-    ("used", "role", "words"),
+    ("used", "role", "label"),
     [
         (0, Role.ADVICE, "0% of 8.0G"),
         (92 << 20, Role.ADVICE, "1% of 8.0G"),
@@ -20,13 +20,13 @@ GIB = 1024**3
         (9 * GIB, Role.BAD, "112% of 8.0G"),
     ],
 )
-def test_the_share_of_the_quota(used: int, role: Role, words: str) -> None:
+def test_quota_bar_shows_the_used_percentage_at_a_fixed_width(used: int, role: Role, label: str) -> None:
     line = render_quota_bar(used, 8 * GIB)
-    assert line[0][1] is role and to_plain_text(line).endswith(words)
+    assert line[0][1] is role and to_plain_text(line).endswith(label)
     assert len(line[0][0]) + len(line[1][0]) == CHART_WIDTH
 
 
-def test_the_history_grows_from_left_to_right() -> None:
+def test_size_history_runs_from_left_to_right_and_shows_the_growth_rate() -> None:
     points = tuple((day * SECONDS_PER_DAY, (day + 1) * 100 << 20) for day in range(8))
     line = render_size_history(DatabaseGrowth(points, 8 * GIB))
     bars = line[0][0]

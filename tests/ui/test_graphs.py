@@ -29,127 +29,129 @@ from etcdtui.ui.graphs.grid import SPAN_SECONDS, GraphOptions, render_graphs
 from etcdtui.ui.rendering.ascii import to_ascii
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.screen_state import ScreenState
-from tests.ui import fakes
-from tests.ui.driving import driven
-from tests.ui.frames import assert_frame
+from tests.support.ui import fakes
+from tests.support.ui.driver import drive_app
+from tests.support.ui.frames import assert_frame
 
-USUAL = dict(zip(GraphMetric, (0.002, 0.004, 0.007, 0.003, 40.0, 2.0**30), strict=True))
+TYPICAL_VALUES = dict(zip(GraphMetric, (0.002, 0.004, 0.007, 0.003, 40.0, 2.0**30), strict=True))
 
 
 def make_view() -> ClusterView:
     """masternode3 gets slow, is silent from 40 to 20 seconds ago, and masternode2 is elected."""
-    view, history = fakes.healthy(), MetricHistory()
+    view, history = fakes.make_healthy_view(), MetricHistory()
     for ago in range(100, -1, -2):
         for number in (1, 2, 3):
-            for figure, usual in USUAL.items():
-                value = usual * number * (30 if number == 3 and ago < 60 and usual < 1 else 1)
-                if number == 3 and 20 <= ago <= 40 and figure is GraphMetric.READ:
+            for metric, typical in TYPICAL_VALUES.items():
+                value = typical * number * (30 if number == 3 and ago < 60 and typical < 1 else 1)
+                if number == 3 and 20 <= ago <= 40 and metric is GraphMetric.READ:
                     value = FAILED_READ
-                history = history.add_sample(figure, f"masternode{number}", view.now - ago, value)
+                history = history.add_sample(metric, f"masternode{number}", view.now - ago, value)
     return replace(view, history=history.add_events([TimelineEvent(view.now - 38, True, "masternode2")]))
 
 
-def add_past(view: ClusterView, *spans: float, name: str = "etcdHighFsyncDurations") -> ClusterView:
+def add_prometheus_history(
+    view: ClusterView, *spans: float, name: str = "etcdHighFsyncDurations"
+) -> ClusterView:
     """From Prometheus: the disk of masternode3 got slow 40 minutes ago, and masternode1 was elected."""
-    read = {}
+    readings = {}
     for span in spans:
         series = {}
         for number in (1, 2, 3):
-            for figure in tuple(GraphMetric)[1:]:
-                slow = 50 if number == 3 and figure is GraphMetric.FSYNC else 1
+            for metric in tuple(GraphMetric)[1:]:
+                slow = 50 if number == 3 and metric is GraphMetric.FSYNC else 1
                 points = tuple(
-                    (view.now - ago, USUAL[figure] * number * (slow if ago < 2400 else 1))
+                    (view.now - ago, TYPICAL_VALUES[metric] * number * (slow if ago < 2400 else 1))
                     for ago in range(int(span), -1, -STEP_SECONDS_BY_SPAN[span])
                 )
-                series[figure, f"masternode{number}"] = Series(STEP_SECONDS_BY_SPAN[span], points)
-        read[span] = Reading(
+                series[metric, f"masternode{number}"] = Series(STEP_SECONDS_BY_SPAN[span], points)
+        readings[span] = Reading(
             MetricHistory(series, (TimelineEvent(view.now - 1800, True, "masternode1"),)), view.now
         )
     alerts = (FiringAlert(view.now - 2340, name, "warning", ("masternode3",)),)
-    return replace(view, prometheus=PrometheusData(Reading(alerts, view.now), read))
+    return replace(view, prometheus=PrometheusData(Reading(alerts, view.now), readings))
 
 
-def draw(view: ClusterView, choice: GraphOptions, width: int = 76, height: int = 19) -> list[str]:
+def draw_graphs(view: ClusterView, options: GraphOptions, width: int = 76, height: int = 19) -> list[str]:
     return [
         to_plain_text(line).rstrip()
-        for line in render_graphs(ScreenState(view, assess_cluster_health(view)), choice, width, height)
+        for line in render_graphs(ScreenState(view, assess_cluster_health(view)), options, width, height)
     ]
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])
 async def test_graphs_match_their_frames(size: tuple[int, int]) -> None:
-    async with driven(make_view(), size) as it:
+    async with drive_app(make_view(), size) as driver:
         if size == (160, 50):
-            assert_frame(it.app, "graphs-first-screen-160x50")
-        await it.press("5")
-        assert_frame(it.app, f"graphs-{size[0]}x{size[1]}")
+            assert_frame(driver.app, "graphs-first-screen-160x50")
+        await driver.press("5")
+        assert_frame(driver.app, f"graphs-{size[0]}x{size[1]}")
 
 
-async def test_lines_are_digits_without_colour(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_graph_lines_are_drawn_with_digits_when_colour_is_off(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NO_COLOR", "1")
-    async with driven(make_view()) as it:
-        await it.press("5")
-        assert all(sign * 5 in it.text for sign in "123×") and "?" not in to_ascii(
-            it.app.dashboard.graphs.text
+    async with drive_app(make_view()) as driver:
+        await driver.press("5")
+        assert all(symbol * 5 in driver.text for symbol in "123×") and "?" not in to_ascii(
+            driver.app.dashboard.graphs.text
         )
-        assert_frame(it.app, "graphs-no-color-80x24")
+        assert_frame(driver.app, "graphs-no-color-80x24")
 
 
-async def test_arrows_reach_every_figure_and_t_every_span() -> None:
-    async with driven(make_view()) as it:
-        await it.press("2", "f")
+async def test_arrow_keys_cycle_through_metrics_and_t_through_time_spans() -> None:
+    async with drive_app(make_view()) as driver:
+        await driver.press("2", "f")
         for title in METRIC_TITLES.values():
-            assert title in it.text
-            await it.press("right")
-        await it.press("left")
-        assert METRIC_TITLES[GraphMetric.DATABASE] in it.text
+            assert title in driver.text
+            await driver.press("right")
+        await driver.press("left")
+        assert METRIC_TITLES[GraphMetric.DATABASE] in driver.text
         for span in ("10 min", "1 h", "2 min"):
-            await it.press("t")
-            assert f"(last {span})" in it.text
+            await driver.press("t")
+            assert f"(last {span})" in driver.text
 
 
 @pytest.mark.parametrize(
     ("keys", "pane"), [("5 escape", "members"), ("5 3", "backups"), ("2 f f", "latency")]
 )
 async def test_leaving_the_graphs_brings_the_panes_back(keys: str, pane: str) -> None:
-    async with driven(make_view()) as it:
-        await it.press(*keys.split())
-        assert it.app.focused.id == pane and it.app.dashboard.members.display
-        assert not it.app.dashboard.graphs.display
+    async with drive_app(make_view()) as driver:
+        await driver.press(*keys.split())
+        assert driver.app.focused.id == pane and driver.app.dashboard.members.display
+        assert not driver.app.dashboard.graphs.display
 
 
-async def test_started_procedure_is_marked() -> None:
-    async with driven(make_view()) as it:
-        await it.press("b")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert len(it.app.read_current_state().view.history.events) == 1  # a plan adds no event
-        await it.press("enter")
-        assert it.app.read_current_state().view.history.events[-1] == TimelineEvent(
-            fakes.NOW, False, fakes.backup_plan().title
+async def test_started_procedure_is_added_to_the_timeline() -> None:
+    async with drive_app(make_view()) as driver:
+        await driver.press("b")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert len(driver.app.read_current_state().view.history.events) == 1  # a plan adds no event
+        await driver.press("enter")
+        assert driver.app.read_current_state().view.history.events[-1] == TimelineEvent(
+            fakes.NOW, False, fakes.make_backup_plan().title
         )
 
 
-def test_one_peak_survives_in_an_hour_and_a_gap_stays_empty() -> None:
-    view, history = fakes.healthy(), MetricHistory()
+def test_hour_graph_keeps_a_single_peak_and_leaves_gaps_empty() -> None:
+    view, history = fakes.make_healthy_view(), MetricHistory()
     for ago in (*range(3000, 2000, -2), *range(1000, 0, -2)):
         history = history.add_sample(
             GraphMetric.READ, "masternode1", view.now - ago, 1.0 if ago == 500 else 0.001
         )
-    lines = draw(
+    lines = draw_graphs(
         replace(view, history=history), GraphOptions(GraphMetric.READ, SPAN_SECONDS[-1], colour=False)
     )
     top, bottom = (next(line[7:-1] for line in lines if line.startswith(f"{n:5}┤")) for n in (1000, 1))
     assert top.strip() == "1" and " " * 15 in bottom.strip()
 
 
-def test_outdated_value_is_not_shown_as_the_last() -> None:
+def test_outdated_value_is_not_shown_as_the_current_value() -> None:
     view = make_view()
-    lines = draw(
+    lines = draw_graphs(
         replace(view, now=view.now + 60), GraphOptions(GraphMetric.FSYNC, SPAN_SECONDS[0], colour=True)
     )
     assert lines[1].endswith("1:–  2:–  3:–")
-    lines = draw(
-        replace(fakes.one_down(), history=view.history),
+    lines = draw_graphs(
+        replace(fakes.make_member_down_view(), history=view.history),
         GraphOptions(GraphMetric.FSYNC, SPAN_SECONDS[0], colour=True),
     )
     assert lines[1].endswith("1:4  2:8  3:–")
@@ -158,53 +160,53 @@ def test_outdated_value_is_not_shown_as_the_last() -> None:
 @pytest.mark.parametrize("size", [(1, 1), (20, 5), (36, 9), (76, 19), (116, 30), (300, 90)])
 @pytest.mark.parametrize("value", [0.0, 1e-9, 1e12, FAILED_READ])
 def test_graphs_fit_any_size_with_any_value(size: tuple[int, int], value: float) -> None:
-    view, history = fakes.nasty(), MetricHistory()
-    for figure in GraphMetric:
-        told = 1.0 if value == FAILED_READ and figure is not GraphMetric.READ else value
-        history = history.add_sample(figure, "former\x1b[31m", view.now, told)
-    for figure in (GraphMetric.READ, GraphMetric.REQUESTS, GraphMetric.DATABASE):
-        lines = draw(
-            replace(view, history=history), GraphOptions(figure, SPAN_SECONDS[0], colour=True), *size
+    view, history = fakes.make_hostile_view(), MetricHistory()
+    for metric in GraphMetric:
+        sample = 1.0 if value == FAILED_READ and metric is not GraphMetric.READ else value
+        history = history.add_sample(metric, "former\x1b[31m", view.now, sample)
+    for metric in (GraphMetric.READ, GraphMetric.REQUESTS, GraphMetric.DATABASE):
+        lines = draw_graphs(
+            replace(view, history=history), GraphOptions(metric, SPAN_SECONDS[0], colour=True), *size
         )
         assert "\x1b" not in "".join(lines)
         assert size[0] < 30 or (len(lines) <= size[1] and max(map(len, lines)) <= size[0])
 
 
-def test_graphs_give_way_to_urgent_findings() -> None:
-    shown = [
+def test_graphs_are_hidden_when_urgent_findings_need_the_space() -> None:
+    layouts = [
         arrange_panes(160, 48, member_lines=3, latency_lines=6, selected=4, urgent_lines=lines).visible_panes
         for lines in (4, 30)
     ]
-    assert [GRAPHS in panes for panes in shown] == [True, False]
+    assert [GRAPHS in panes for panes in layouts] == [True, False]
 
 
-def test_first_screen_has_no_graphs_of_many_members() -> None:
-    shown = [
+def test_dashboard_hides_the_graphs_with_more_than_five_members() -> None:
+    layouts = [
         arrange_panes(160, 60, member_lines=n, latency_lines=n + 2, selected=4, member_count=n).visible_panes
         for n in (5, 6)
     ]
-    assert [GRAPHS in panes for panes in shown] == [True, False]
+    assert [GRAPHS in panes for panes in layouts] == [True, False]
 
 
-async def test_graphs_open_with_the_hour_from_prometheus_and_t_asks_for_more() -> None:
-    async with driven(add_past(make_view(), HOUR)) as it:
-        await it.press("5")
-        assert_frame(it.app, "graphs-prometheus-80x24")
-        await it.press("t", "t")
-        assert it.cluster.calls[-2:] == ["history 21600", "history 86400"]
-        waiting = it.text
-        await it.look(add_past(make_view(), HOUR, 24 * HOUR))
-        assert "(last 24 h)" in it.text and "Querying" in waiting and "Querying" not in it.text
-        await it.press("t")
-        assert "(last 2 min)" in it.text
+async def test_graphs_open_with_an_hour_from_prometheus_and_t_loads_longer_spans() -> None:
+    async with drive_app(add_prometheus_history(make_view(), HOUR)) as driver:
+        await driver.press("5")
+        assert_frame(driver.app, "graphs-prometheus-80x24")
+        await driver.press("t", "t")
+        assert driver.cluster.calls[-2:] == ["history 21600", "history 86400"]
+        waiting = driver.text
+        await driver.show_view(add_prometheus_history(make_view(), HOUR, 24 * HOUR))
+        assert "(last 24 h)" in driver.text and "Querying" in waiting and "Querying" not in driver.text
+        await driver.press("t")
+        assert "(last 2 min)" in driver.text
 
 
-def test_silent_prometheus_takes_one_line_and_its_alerts_go() -> None:
-    view = add_past(make_view())
+def test_prometheus_error_takes_a_single_line_and_hides_its_alerts() -> None:
+    view = add_prometheus_history(make_view())
     failed = view.prometheus.alerts.with_problem(
         Problem(Fault.UNEXPECTED_RESPONSE, "Why.\x1b[31m " * 30), view.now
     )
-    lines = draw(
+    lines = draw_graphs(
         replace(view, prometheus=PrometheusData(failed)),
         GraphOptions(GraphMetric.FSYNC, SPAN_SECONDS[0], colour=True),
     )
@@ -214,28 +216,28 @@ def test_silent_prometheus_takes_one_line_and_its_alerts_go() -> None:
 
 @pytest.mark.parametrize("size", [(36, 9), (36, 11), (76, 19), (156, 46)])
 @pytest.mark.parametrize("span", [120, *STEP_SECONDS_BY_SPAN])
-def test_figures_from_prometheus_alone_fit(size: tuple[int, int], span: float) -> None:
-    view = add_past(fakes.healthy(), *STEP_SECONDS_BY_SPAN, name="etcd\x1b[31m" * 50)
-    lines = draw(view, GraphOptions(GraphMetric.FSYNC, span, colour=False), *size)
+def test_graphs_with_only_prometheus_data_fit_any_size(size: tuple[int, int], span: float) -> None:
+    view = add_prometheus_history(fakes.make_healthy_view(), *STEP_SECONDS_BY_SPAN, name="etcd\x1b[31m" * 50)
+    lines = draw_graphs(view, GraphOptions(GraphMetric.FSYNC, span, colour=False), *size)
     assert len(lines) <= size[1] and max(map(len, lines)) <= size[0]
     assert ("333" in "".join(lines) or size[0] < 76) and "\x1b" not in "".join(lines)
 
 
-async def test_first_screen_shows_the_hour_only_while_an_alert_fires() -> None:
-    view = add_past(make_view(), HOUR)
+async def test_dashboard_graphs_span_an_hour_only_while_an_alert_fires() -> None:
+    view = add_prometheus_history(make_view(), HOUR)
     quiet = replace(view, prometheus=replace(view.prometheus, alerts=Reading((), view.now)))
-    async with driven(view, (160, 50)) as it:
-        assert "(last 1 h)" in it.text
-        await it.look(quiet)
-        assert "(last 2 min)" in it.text
-        await it.press("5")
-        assert "(last 1 h)" in it.text
+    async with drive_app(view, (160, 50)) as driver:
+        assert "(last 1 h)" in driver.text
+        await driver.show_view(quiet)
+        assert "(last 2 min)" in driver.text
+        await driver.press("5")
+        assert "(last 1 h)" in driver.text
 
 
-async def test_prometheus_is_read_only_while_the_graphs_are_shown() -> None:
-    async with driven() as it:
-        assert "history 3600" not in it.cluster.calls
-        await it.press("5")
-        await it.until(lambda: it.cluster.calls[-1] == "history 3600")
-        await it.press("escape")
-        await it.until(lambda: it.cluster.calls[-1] == "history 0")
+async def test_prometheus_is_queried_only_while_the_graphs_are_shown() -> None:
+    async with drive_app() as driver:
+        assert "history 3600" not in driver.cluster.calls
+        await driver.press("5")
+        await driver.wait_until(lambda: driver.cluster.calls[-1] == "history 3600")
+        await driver.press("escape")
+        await driver.wait_until(lambda: driver.cluster.calls[-1] == "history 0")

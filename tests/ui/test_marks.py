@@ -18,16 +18,16 @@ from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.ui.members.marks import Mark, MarkedMembers, render_mark_verdicts
 from etcdtui.ui.rendering.styled_text import to_plain_text
-from tests.ui import fakes
-from tests.ui.driving import Driven, driven
-from tests.ui.frames import assert_frame
-from tests.views import NOW, endpoint, gone, member
+from tests.support.clusters.views import NOW, make_down_endpoint, make_endpoint, make_member
+from tests.support.ui import fakes
+from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.frames import assert_frame
 
 pytestmark = pytest.mark.long
 
-THIRD = 0xA3
-SAFE = "Safe to remove masternode3: quorum holds."
-DAMAGED = MemberProbeResult(
+THIRD_MEMBER_ID = 0xA3
+SAFE_MESSAGE = "Safe to remove masternode3: quorum holds."
+DAMAGED_PROBE = MemberProbeResult(
     duration=0.1,
     own_host=HostInspection(
         "masternode3",
@@ -44,8 +44,8 @@ DAMAGED = MemberProbeResult(
         ),
     ),
 )
-STOPPED = replace(
-    DAMAGED,
+STOPPED_PROBE = replace(
+    DAMAGED_PROBE,
     own_host=HostInspection(
         "masternode3",
         has_manifest=True,
@@ -56,221 +56,227 @@ STOPPED = replace(
 
 
 @pytest.fixture(autouse=True)
-def damaged(monkeypatch: pytest.MonkeyPatch) -> None:
+def damaged_member(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make every probe report damaged data, which only a replacement can fix."""
-    monkeypatch.setattr(fakes.FakeCluster, "probe_member", lambda self, member_id, on_progress: DAMAGED)
+    monkeypatch.setattr(fakes.FakeCluster, "probe_member", lambda self, member_id, on_progress: DAMAGED_PROBE)
 
 
-def one_down() -> ClusterView:
+def make_reported_down_view() -> ClusterView:
     """Return a view with one member down, which the operator reports too."""
-    view = fakes.one_down()
+    view = fakes.make_member_down_view()
     assert view.api.value is not None
-    told = OperatorMemberReport(2, 3, "2 of 3 members are available, masternode3 is unhealthy", view.now - 20)
-    return replace(view, api=replace(view.api, value=replace(view.api.value, member_report=told)))
+    report = OperatorMemberReport(
+        2, 3, "2 of 3 members are available, masternode3 is unhealthy", view.now - 20
+    )
+    return replace(view, api=replace(view.api, value=replace(view.api.value, member_report=report)))
 
 
-def marked(view: ClusterView, *ids: int) -> MarkedMembers:
+def mark_members(view: ClusterView, *ids: int) -> MarkedMembers:
     marks = MarkedMembers()
-    for one in ids:
-        marks.toggle(one, next(m.label for m in view.members.value.members if m.id == one))  # type: ignore[union-attr]
+    for member_id in ids:
+        marks.toggle(member_id, next(m.label for m in view.members.value.members if m.id == member_id))  # type: ignore[union-attr]
     return marks
 
 
-def without(view: ClusterView, *ids: int) -> ClusterView:
-    told = view.members.value
-    assert told is not None
-    left = tuple(m for m in told.members if m.id not in ids)
+def without_members(view: ClusterView, *ids: int) -> ClusterView:
+    member_list = view.members.value
+    assert member_list is not None
+    remaining = tuple(m for m in member_list.members if m.id not in ids)
     return replace(
         view,
-        members=Reading(MemberList(told.cluster_id, left, left[0].id), view.now),
+        members=Reading(MemberList(member_list.cluster_id, remaining, remaining[0].id), view.now),
         endpoints=tuple(e for e in view.endpoints if e.member_id not in ids),
     )
 
 
-async def mark_the_third(it: Driven, key: str = "x") -> None:
-    await it.press("G", key)
+async def mark_third_member(driver: AppDriver, key: str = "x") -> None:
+    await driver.press("G", key)
 
 
 @pytest.mark.parametrize("key", ["x", "space"])
-async def test_the_same_key_marks_and_unmarks(key: str) -> None:
-    async with driven(one_down()) as it:
-        await mark_the_third(it, key)
-        assert "▸x masternode3" in it.text
-        await it.until(lambda: SAFE in it.text)
-        await it.press("escape", "escape")
-        assert SAFE in it.text, "escape does not remove a mark"
-        await it.press(key)
-        assert SAFE not in it.text
-        assert it.procedures.asked == [], "a mark plans nothing"
+async def test_same_key_marks_and_unmarks_a_member(key: str) -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await mark_third_member(driver, key)
+        assert "▸x masternode3" in driver.text
+        await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
+        await driver.press("escape", "escape")
+        assert SAFE_MESSAGE in driver.text, "escape does not remove a mark"
+        await driver.press(key)
+        assert SAFE_MESSAGE not in driver.text
+        assert driver.procedures.requests == [], "a mark plans nothing"
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])
-async def test_mark_and_verdict_at_every_size(size: tuple[int, int]) -> None:
-    async with driven(one_down(), size) as it:
-        await mark_the_third(it)
-        await it.until(lambda: SAFE in it.text)
-        assert_frame(it.app, f"marked-{size[0]}x{size[1]}")
+async def test_marked_member_and_its_verdict_match_their_frame(size: tuple[int, int]) -> None:
+    async with drive_app(make_reported_down_view(), size) as driver:
+        await mark_third_member(driver)
+        await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
+        assert_frame(driver.app, f"marked-{size[0]}x{size[1]}")
 
 
-async def test_a_member_that_only_stopped_is_better_started(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(fakes.FakeCluster, "probe_member", lambda self, member_id, on_progress: STOPPED)
-    down = one_down()
+async def test_restart_is_recommended_over_replacement_for_a_stopped_member(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(fakes.FakeCluster, "probe_member", lambda self, member_id, on_progress: STOPPED_PROBE)
+    down = make_reported_down_view()
     assert down.api.value is not None
     pods = tuple(replace(pod, waiting="", restarts=0) for pod in down.api.value.pods)
-    async with driven(replace(down, api=replace(down.api, value=replace(down.api.value, pods=pods)))) as it:
-        await mark_the_third(it)
-        await it.until(lambda: "▲ Not recommended: etcd on masternode3 stopped" in it.text)
-        said = " ".join(it.text.replace("│", " ").split())
-        assert "F on masternode3 to restart the kubelet" in said and "X to plan replacement anyway" in said
-        assert SAFE not in said
+    async with drive_app(
+        replace(down, api=replace(down.api, value=replace(down.api.value, pods=pods)))
+    ) as driver:
+        await mark_third_member(driver)
+        await driver.wait_until(lambda: "▲ Not recommended: etcd on masternode3 stopped" in driver.text)
+        text = " ".join(driver.text.replace("│", " ").split())
+        assert "F on masternode3 to restart the kubelet" in text and "X to plan replacement anyway" in text
+        assert SAFE_MESSAGE not in text
 
 
-async def test_the_plan_says_first_what_speaks_against_it() -> None:
-    warned = replace(fakes.backup_plan(), warning="masternode3 only stopped.")
-    async with driven(one_down(), procedures=fakes.FakeProcedures(warned)) as it:
-        await mark_the_third(it)
-        await it.press("X")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        first = it.text.splitlines()[1]
+async def test_plan_shows_its_warning_on_the_first_line() -> None:
+    warned = replace(fakes.make_backup_plan(), warning="masternode3 only stopped.")
+    async with drive_app(make_reported_down_view(), procedures=fakes.FakeProcedures(warned)) as driver:
+        await mark_third_member(driver)
+        await driver.press("X")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        first = driver.text.splitlines()[1]
         assert "▲ NOT RECOMMENDED: masternode3 only stopped." in first
-        assert "Back up anyway…" in it.text
+        assert "Back up anyway…" in driver.text
 
 
-async def test_a_refusal_is_read_in_full() -> None:
-    async with driven(one_down()) as it:
-        await it.press("g", "x")
-        words = " ".join(it.text.replace("│", " ").split())
-        assert "✗ Cannot remove masternode1: quorum would be lost (masternode3 is down)." in words
-        assert_frame(it.app, "marked-refused-80x24")
+async def test_refusal_to_remove_a_member_is_shown_in_full() -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await driver.press("g", "x")
+        text = " ".join(driver.text.replace("│", " ").split())
+        assert "✗ Cannot remove masternode1: quorum would be lost (masternode3 is down)." in text
+        assert_frame(driver.app, "marked-refused-80x24")
 
 
-async def test_the_verdict_is_live() -> None:
-    async with driven(one_down()) as it:
-        await mark_the_third(it)
-        await it.until(lambda: SAFE in it.text)
-        await it.look(fakes.silenced(one_down(), 1))
-        assert "for a quorum" in it.text
-        assert SAFE not in it.text
+async def test_verdict_changes_when_another_member_fails() -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await mark_third_member(driver)
+        await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
+        await driver.show_view(fakes.with_unresponsive_member(make_reported_down_view(), 1))
+        assert "for a quorum" in driver.text
+        assert SAFE_MESSAGE not in driver.text
 
 
-async def test_a_held_picture_grows_too_old_to_allow_anything() -> None:
-    async with driven(one_down()) as it:
-        await mark_the_third(it)
-        await it.press("p")
-        it.time[0] += 20
-        it.app.update_state()
-        await it.settle()
-        assert "old; press r to refresh" in " ".join(it.text.split())
+async def test_paused_view_becomes_too_old_to_allow_a_removal() -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await mark_third_member(driver)
+        await driver.press("p")
+        driver.time[0] += 20
+        driver.app.update_state()
+        await driver.settle()
+        assert "old; press r to refresh" in " ".join(driver.text.split())
 
 
-async def test_a_mark_goes_with_its_member_and_that_is_said() -> None:
-    async with driven(one_down()) as it:
-        await mark_the_third(it)
-        await it.look(without(one_down(), THIRD))
-        assert "masternode3 is no longer a member" in it.text
-        await it.look(one_down())
-        assert it.app.state is not None
-        assert it.app.state.marks == (), "it does not come back with the member"
+async def test_mark_is_dropped_with_a_notice_when_its_member_is_removed() -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await mark_third_member(driver)
+        await driver.show_view(without_members(make_reported_down_view(), THIRD_MEMBER_ID))
+        assert "masternode3 is no longer a member" in driver.text
+        await driver.show_view(make_reported_down_view())
+        assert driver.app.state is not None
+        assert driver.app.state.marks == (), "it does not come back with the member"
 
 
-async def test_who_is_only_supposed_is_not_marked() -> None:
-    view = fakes.one_down()
+async def test_member_cannot_be_marked_before_the_member_list_is_known() -> None:
+    view = fakes.make_member_down_view()
     assert view.members.value is not None
-    supposed = tuple(replace(m, listed=False) for m in view.members.value.members)
-    told = replace(view.members.value, members=supposed)
-    async with driven(replace(view, members=Reading(told, view.now))) as it:
-        await it.press("g", "x")
-        assert "The member list is not known yet." in it.text
-        assert it.app.state is not None and it.app.state.marks == ()
+    unlisted = tuple(replace(m, listed=False) for m in view.members.value.members)
+    member_list = replace(view.members.value, members=unlisted)
+    async with drive_app(replace(view, members=Reading(member_list, view.now))) as driver:
+        await driver.press("g", "x")
+        assert "The member list is not known yet." in driver.text
+        assert driver.app.state is not None and driver.app.state.marks == ()
 
 
-async def test_a_list_that_is_not_known_takes_no_mark_away() -> None:
-    async with driven(one_down()) as it:
-        await mark_the_third(it)
-        await it.look(replace(one_down(), members=Reading()))
-        await it.look(one_down())
-        await it.until(lambda: SAFE in it.text)
+async def test_marks_survive_a_temporarily_unknown_member_list() -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await mark_third_member(driver)
+        await driver.show_view(replace(make_reported_down_view(), members=Reading()))
+        await driver.show_view(make_reported_down_view())
+        await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
 
 
-async def test_several_are_marked_and_one_goes_first() -> None:
-    async with driven(one_down()) as it:
-        await it.press("g", "x")  # healthy, so it must stay while the third is down
-        await mark_the_third(it)
-        await it.until(lambda: "Waiting: " in it.text and SAFE in it.text)
-        assert_frame(it.app, "marked-two-80x24")
-        await it.press("X")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert it.procedures.asked == [ReplaceRequest(0xA3, (0xA3, 0xA1))]
-        said = it.app.controller.run.procedure.reasons[-1]  # type: ignore[union-attr]
-        assert said == "One at a time: masternode1 waits until masternode3 is replaced."
+async def test_failed_member_is_replaced_first_when_several_are_marked() -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await driver.press("g", "x")  # healthy, so it must stay while the third is down
+        await mark_third_member(driver)
+        await driver.wait_until(lambda: "Waiting: " in driver.text and SAFE_MESSAGE in driver.text)
+        assert_frame(driver.app, "marked-two-80x24")
+        await driver.press("X")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3, 0xA1))]
+        text = driver.app.controller.run.procedure.reasons[-1]  # type: ignore[union-attr]
+        assert text == "One at a time: masternode1 waits until masternode3 is replaced."
 
 
-async def test_the_plan_from_the_page_of_a_member_is_about_that_member() -> None:
-    async with driven(one_down()) as it:
-        await mark_the_third(it)
-        await it.press("g", "enter")
-        assert it.screen_name == "MemberScreen"
-        await it.press("X")
-        await it.until(lambda: it.procedures.asked)
-        assert it.procedures.asked == [ReplaceRequest(0xA1, (0xA1, 0xA3))]
+async def test_replace_key_on_a_member_page_targets_that_member() -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await mark_third_member(driver)
+        await driver.press("g", "enter")
+        assert driver.screen_name == "MemberScreen"
+        await driver.press("X")
+        await driver.wait_until(lambda: driver.procedures.requests)
+        assert driver.procedures.requests == [ReplaceRequest(0xA1, (0xA1, 0xA3))]
 
 
-async def test_a_member_at_whose_address_another_etcd_answers() -> None:
-    told = replace(fakes.status(THIRD), cluster_id=0xBAD, member_id=0xBAD)
-    view = fakes.with_endpoint(fakes.healthy(), 2, status=Reading(told, fakes.NOW - 0.4))
-    async with driven(view) as it:
-        assert "✗ other cluster" in it.text
-        await it.press("G", "x")
-        said = " ".join(it.text.replace("│", " ").split())
-        assert "Cannot remove masternode3: masternode3 is not at its address" in said
-        await it.press("enter")
-        await it.until(lambda: "Stop it before clients write to it" in it.text)
-        assert "(press X)" not in it.text
+async def test_replacement_is_not_offered_when_another_etcd_has_the_members_address() -> None:
+    foreign_status = replace(fakes.make_status(THIRD_MEMBER_ID), cluster_id=0xBAD, member_id=0xBAD)
+    view = fakes.with_endpoint(fakes.make_healthy_view(), 2, status=Reading(foreign_status, fakes.NOW - 0.4))
+    async with drive_app(view) as driver:
+        assert "✗ other cluster" in driver.text
+        await driver.press("G", "x")
+        text = " ".join(driver.text.replace("│", " ").split())
+        assert "Cannot remove masternode3: masternode3 is not at its address" in text
+        await driver.press("enter")
+        await driver.wait_until(lambda: "Stop it before clients write to it" in driver.text)
+        assert "(press X)" not in driver.text
 
 
-async def test_the_guide_by_its_command() -> None:
-    async with driven(one_down()) as it:
-        await it.press("colon", *"mark masternode3", "enter")
-        await it.until(lambda: SAFE in it.text)
-        await it.press("colon", *"replace", "enter")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert it.procedures.asked == [ReplaceRequest(0xA3, (0xA3,))]
+async def test_mark_and_replace_commands_plan_a_replacement() -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await driver.press("colon", *"mark masternode3", "enter")
+        await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
+        await driver.press("colon", *"replace", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))]
 
 
-async def test_nobody_is_replaced_who_is_not_marked() -> None:
-    async with driven(one_down()) as it:
-        await it.press("X")
-        assert "No member is marked." in it.text
-        assert "Press x on the failed member" in it.text
-        assert it.procedures.asked == []
+async def test_replacement_is_refused_when_no_member_is_marked() -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await driver.press("X")
+        assert "No member is marked." in driver.text
+        assert "Press x on the failed member" in driver.text
+        assert driver.procedures.requests == []
 
 
-async def test_what_the_guide_refuses_is_told() -> None:
+async def test_refusal_from_the_planner_is_shown() -> None:
     procedures = fakes.FakeProcedures(refusal=NotAllowed("masternode3 answers after all.", "Examine it."))
-    async with driven(one_down(), procedures=procedures) as it:
-        await mark_the_third(it)
-        await it.press("X")
-        await it.until(lambda: it.screen_name == "ErrorScreen")
-        assert "masternode3 answers after all." in it.text
+    async with drive_app(make_reported_down_view(), procedures=procedures) as driver:
+        await mark_third_member(driver)
+        await driver.press("X")
+        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        assert "masternode3 answers after all." in driver.text
 
 
-async def test_an_unknown_name_is_refused() -> None:
-    async with driven() as it:
-        await it.press("colon", *"mark [/red]", "enter")
-        assert "No member is called '[/red]'" in it.text
-        assert "masternode1, masternode2, masternode3" in " ".join(it.text.split())
+async def test_marking_an_unknown_name_is_refused_and_lists_the_members() -> None:
+    async with drive_app() as driver:
+        await driver.press("colon", *"mark [/red]", "enter")
+        assert "No member is called '[/red]'" in driver.text
+        assert "masternode1, masternode2, masternode3" in " ".join(driver.text.split())
 
 
-async def test_all_verdicts_in_full() -> None:
-    async with driven(one_down()) as it:
-        await it.press("colon", *"marks", "enter")
-        assert "No member is marked." in it.text
-        await it.press("escape", "g", "x", "colon", *"marks", "enter")
-        assert "✗ refused  masternode1" in it.text
+async def test_marks_command_lists_the_verdicts() -> None:
+    async with drive_app(make_reported_down_view()) as driver:
+        await driver.press("colon", *"marks", "enter")
+        assert "No member is marked." in driver.text
+        await driver.press("escape", "g", "x", "colon", *"marks", "enter")
+        assert "✗ refused  masternode1" in driver.text
 
 
 @pytest.mark.parametrize(
-    ("key", "words"),
+    ("key", "text"),
     [
         ("x", "mark a member for replacement"),
         ("space", "mark a member for replacement"),
@@ -279,20 +285,20 @@ async def test_all_verdicts_in_full() -> None:
         ("b", "back up the cluster"),
     ],
 )
-async def test_read_only_by_key(key: str, words: str) -> None:
-    cluster = fakes.FakeCluster(one_down(), read_only=True)
-    async with driven(cluster=cluster) as it:
-        assert "x Mark" not in it.text
-        await it.press("G", key)
-        assert "prod is open read-only." in it.text
-        assert all(word in it.text for word in ("Disabled:", *words.split()))
-        assert it.screen_name == "DashboardScreen"
-        assert "Press X" not in it.text
-        assert it.procedures.asked == []
+async def test_read_only_mode_refuses_write_keys(key: str, text: str) -> None:
+    cluster = fakes.FakeCluster(make_reported_down_view(), read_only=True)
+    async with drive_app(cluster=cluster) as driver:
+        assert "x Mark" not in driver.text
+        await driver.press("G", key)
+        assert "prod is open read-only." in driver.text
+        assert all(word in driver.text for word in ("Disabled:", *text.split()))
+        assert driver.screen_name == "DashboardScreen"
+        assert "Press X" not in driver.text
+        assert driver.procedures.requests == []
 
 
 @pytest.mark.parametrize(
-    ("line", "words"),
+    ("line", "text"),
     [
         ("mark masternode3", "mark a member for replacement"),
         ("replace", "replace the marked member"),
@@ -301,151 +307,159 @@ async def test_read_only_by_key(key: str, words: str) -> None:
         ("resume", "resume or abandon an interrupted run"),
     ],
 )
-async def test_read_only_by_command(line: str, words: str) -> None:
-    cluster = fakes.FakeCluster(one_down(), read_only=True)
-    async with driven(cluster=cluster) as it:
-        await it.press("colon", *line, "enter")
-        assert it.screen_name == "ErrorScreen"
-        assert "prod is open read-only." in it.text
-        assert all(word in it.text for word in ("Disabled:", *words.split()))
-        assert it.procedures.asked == []
+async def test_read_only_mode_refuses_write_commands(line: str, text: str) -> None:
+    cluster = fakes.FakeCluster(make_reported_down_view(), read_only=True)
+    async with drive_app(cluster=cluster) as driver:
+        await driver.press("colon", *line, "enter")
+        assert driver.screen_name == "ErrorScreen"
+        assert "prod is open read-only." in driver.text
+        assert all(word in driver.text for word in ("Disabled:", *text.split()))
+        assert driver.procedures.requests == []
 
 
-async def test_read_only_by_palette() -> None:
-    cluster = fakes.FakeCluster(one_down(), read_only=True)
-    async with driven(cluster=cluster) as it:
-        for words in ("mark a member", "replace the marked", "make this member"):
-            await it.press("ctrl+p")
-            it.app.post_message(events.Paste(words))
-            await it.until(lambda: words in it.text)  # noqa: B023
-            await it.until(lambda: not any(search.is_running for search in it.app.workers))
-            assert "for replacement" not in it.text
-            assert "shows the plan" not in it.text
-            await it.press("escape", "escape")
+async def test_read_only_mode_hides_write_commands_from_the_palette() -> None:
+    cluster = fakes.FakeCluster(make_reported_down_view(), read_only=True)
+    async with drive_app(cluster=cluster) as driver:
+        for text in ("mark a member", "replace the marked", "make this member"):
+            await driver.press("ctrl+p")
+            driver.app.post_message(events.Paste(text))
+            await driver.wait_until(lambda: text in driver.text)  # noqa: B023
+            await driver.wait_until(lambda: not any(search.is_running for search in driver.app.workers))
+            assert "for replacement" not in driver.text
+            assert "shows the plan" not in driver.text
+            await driver.press("escape", "escape")
 
 
-async def test_the_leadership_of_the_row_or_the_name() -> None:
-    async with driven() as it:
-        await it.press("j", "L")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert it.procedures.asked == [LeadershipRequest(0xA2)]
-    async with driven() as it:
-        await it.press("colon", *"lead masternode3", "enter")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert it.procedures.asked == [LeadershipRequest(0xA3)]
+async def test_leadership_moves_to_the_selected_or_named_member() -> None:
+    async with drive_app() as driver:
+        await driver.press("j", "L")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert driver.procedures.requests == [LeadershipRequest(0xA2)]
+    async with drive_app() as driver:
+        await driver.press("colon", *"lead masternode3", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert driver.procedures.requests == [LeadershipRequest(0xA3)]
 
 
-async def test_certificate_requests_by_name() -> None:
-    async with driven() as it:
-        await it.press("colon", *"requests", "enter")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert it.procedures.asked == [CsrRequest()]
+async def test_requests_command_plans_the_approval_of_csrs() -> None:
+    async with drive_app() as driver:
+        await driver.press("colon", *"requests", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert driver.procedures.requests == [CsrRequest()]
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])
-async def test_nasty_names_are_text(size: tuple[int, int]) -> None:
-    async with driven(fakes.nasty(), size) as it:
-        for _ in fakes.NASTY:
-            await it.press("x", "j")
-        assert "\x1b" not in it.text
-        assert "\u202e" not in it.text
-        assert "refused" in it.text
-        await it.press("colon", *"marks", "enter")
-        assert "[/red]" in it.text
+async def test_hostile_member_names_are_shown_as_plain_text(size: tuple[int, int]) -> None:
+    async with drive_app(fakes.make_hostile_view(), size) as driver:
+        for _ in fakes.HOSTILE_TEXTS:
+            await driver.press("x", "j")
+        assert "\x1b" not in driver.text
+        assert "\u202e" not in driver.text
+        assert "refused" in driver.text
+        await driver.press("colon", *"marks", "enter")
+        assert "[/red]" in driver.text
 
 
-async def test_nine_marks_at_80x24_hide_no_decision() -> None:
+async def test_verdicts_of_nine_marked_members_fit_80x24() -> None:
     names = [f"master-{n}.ocp4.example.com" for n in range(9)]
-    async with driven(fakes.healthy(names)) as it:
+    async with drive_app(fakes.make_healthy_view(names)) as driver:
         for _ in names:
-            await it.press("x", "j")
-        told = [line for line in it.text.splitlines() if "is healthy: nothing to replace." in line]
-        assert len(told) == 9
-        await it.press("G")
-        assert "▸x master-8" in it.text, "the cursor's row is in sight above the verdicts"
+            await driver.press("x", "j")
+        verdict_lines = [
+            line for line in driver.text.splitlines() if "is healthy: nothing to replace." in line
+        ]
+        assert len(verdict_lines) == 9
+        await driver.press("G")
+        assert "▸x master-8" in driver.text, "the cursor's row is in sight above the verdicts"
 
 
-async def test_little_room_cuts_no_verdict_and_hides_no_cursor() -> None:
-    async with driven(fakes.no_quorum()) as it:
-        await it.press("g", "j", "x", "j", "x")
-        assert "▸x masternode3" in it.text
-        pane = [line.strip("│▃▅▆▇▂▁█ ") for line in it.text.splitlines() if line.startswith("│  ")]
-        told = " ".join(" ".join(pane).split())
-        assert "Cannot remove masternode2: the cluster has no quorum" in told
+async def test_crowded_pane_shows_the_whole_verdict_and_the_cursor() -> None:
+    async with drive_app(fakes.make_no_quorum_view()) as driver:
+        await driver.press("g", "j", "x", "j", "x")
+        assert "▸x masternode3" in driver.text
+        pane = [line.strip("│▃▅▆▇▂▁█ ") for line in driver.text.splitlines() if line.startswith("│  ")]
+        text = " ".join(" ".join(pane).split())
+        assert "Cannot remove masternode2: the cluster has no quorum" in text
 
 
-def test_the_first_that_may_go_comes_first() -> None:
-    view = one_down()
+def test_removable_member_is_listed_first() -> None:
+    view = make_reported_down_view()
 
     def order(*ids: int) -> list[int]:
-        return [mark.member_id for mark in marked(view, *ids).judge_all(view, view.now)]
+        return [mark.member_id for mark in mark_members(view, *ids).judge_all(view, view.now)]
 
     assert order(0xA1, 0xA3, 0xA2) == [0xA3, 0xA1, 0xA2]
     assert order(0xA1, 0xA2) == [0xA1, 0xA2], "if none is removable, the order of marking stays"
 
 
-def test_a_marked_member_is_examined_once_at_a_time() -> None:
+def test_marked_member_is_not_probed_while_a_probe_is_running() -> None:
     """Otherwise the older probe could finish last, and its result would stay."""
-    view = one_down()
-    marks = marked(view, THIRD)
-    assert marks.claim_due_probes(marks.judge_all(view, view.now), 100.0) == [THIRD]
-    marks.record_probe(THIRD, DAMAGED)
-    judged = marks.judge_all(view, view.now)
-    assert marks.claim_due_probes(judged, 120.0) == [THIRD]
-    assert marks.claim_due_probes(judged, 140.0) == []
-    marks.toggle(THIRD, "masternode3")
-    marks.toggle(THIRD, "masternode3")
-    marks.record_probe(THIRD, STOPPED)
-    assert marks.claim_due_probes(marks.judge_all(view, view.now), 141.0) == [THIRD]
+    view = make_reported_down_view()
+    marks = mark_members(view, THIRD_MEMBER_ID)
+    assert marks.claim_due_probes(marks.judge_all(view, view.now), 100.0) == [THIRD_MEMBER_ID]
+    marks.record_probe(THIRD_MEMBER_ID, DAMAGED_PROBE)
+    verdicts = marks.judge_all(view, view.now)
+    assert marks.claim_due_probes(verdicts, 120.0) == [THIRD_MEMBER_ID]
+    assert marks.claim_due_probes(verdicts, 140.0) == []
+    marks.toggle(THIRD_MEMBER_ID, "masternode3")
+    marks.toggle(THIRD_MEMBER_ID, "masternode3")
+    marks.record_probe(THIRD_MEMBER_ID, STOPPED_PROBE)
+    assert marks.claim_due_probes(marks.judge_all(view, view.now), 141.0) == [THIRD_MEMBER_ID]
 
 
-def test_where_nobody_may_go_each_is_refused_for_its_own_reason() -> None:
-    view = fakes.no_quorum()
-    judged = marked(view, 0xA1, 0xA2).judge_all(view, view.now)
-    assert [mark.verdict_label for mark in judged] == ["refused", "refused"]
-    assert all("no quorum" in mark.judgement.message for mark in judged), "none waits for another"
+def test_all_marked_members_are_refused_without_quorum() -> None:
+    view = fakes.make_no_quorum_view()
+    verdicts = mark_members(view, 0xA1, 0xA2).judge_all(view, view.now)
+    assert [mark.verdict_label for mark in verdicts] == ["refused", "refused"]
+    assert all("no quorum" in mark.judgement.message for mark in verdicts), "none waits for another"
 
 
-def test_nobody_is_asked_to_mark_whom_he_has_marked_already() -> None:
-    five = [member(number) for number in range(1, 6)]
-    down = one_down()
+def test_verdict_does_not_ask_to_mark_a_member_that_is_already_marked() -> None:
+    five = [make_member(number) for number in range(1, 6)]
+    down = make_reported_down_view()
     assert down.api.value is not None
     view = replace(
         down,
         now=NOW,
         api=Reading(replace(down.api.value, member_report=None), NOW - 3),
         members=Reading(MemberList(0xC1, tuple(five), 0xA1), NOW - 1),
-        endpoints=(endpoint(1), endpoint(2), endpoint(3), gone(4), gone(5)),
+        endpoints=(
+            make_endpoint(1),
+            make_endpoint(2),
+            make_endpoint(3),
+            make_down_endpoint(4),
+            make_down_endpoint(5),
+        ),
     )
 
-    def judged(*ids: int) -> tuple[Mark, ...]:
-        marks = marked(view, *ids)
-        marks.record_probe(0xA4, DAMAGED)
+    def judge(*ids: int) -> tuple[Mark, ...]:
+        marks = mark_members(view, *ids)
+        marks.record_probe(0xA4, DAMAGED_PROBE)
         return marks.judge_all(view, view.now)
 
-    (alone,) = judged(0xA4)
+    (alone,) = judge(0xA4)
     assert "Also mark masternode5" in alone.judgement.message
-    first, second = judged(0xA4, 0xA5)
+    first, second = judge(0xA4, 0xA5)
     assert "mark masternode5" not in first.judgement.message
     assert "masternode5 is removed right after it" in first.judgement.message
     assert second.verdict_label == "waits"
 
 
 @pytest.mark.parametrize("width", [20, 40, 76, 200])
-@pytest.mark.parametrize("most", [1, 2, 4, 9])
-def test_what_decides_is_never_cut(width: int, most: int) -> None:
-    view = one_down()
-    marks = marked(view, 0xA3)
-    marks.record_probe(0xA3, DAMAGED)
-    lines = render_mark_verdicts(marks.judge_all(view, view.now), width, most)
-    assert 0 < len(lines) <= most
-    shown = " ".join(" ".join(to_plain_text(line) for line in lines).split())
-    assert "allowed" in shown or "Safe to remove masternode3" in shown
+@pytest.mark.parametrize("max_lines", [1, 2, 4, 9])
+def test_verdict_stays_readable_at_any_size(width: int, max_lines: int) -> None:
+    view = make_reported_down_view()
+    marks = mark_members(view, 0xA3)
+    marks.record_probe(0xA3, DAMAGED_PROBE)
+    lines = render_mark_verdicts(marks.judge_all(view, view.now), width, max_lines)
+    assert 0 < len(lines) <= max_lines
+    text = " ".join(" ".join(to_plain_text(line) for line in lines).split())
+    assert "allowed" in text or "Safe to remove masternode3" in text
     assert all(len(to_plain_text(line)) <= width for line in lines)
 
 
-def test_verdicts_without_room_are_named_and_say_where_the_reasons_are() -> None:
-    view = fakes.no_quorum()
-    judged = marked(view, 0xA2, 0xA3).judge_all(view, view.now)
-    (line,) = render_mark_verdicts(judged, 76, 1)
+def test_verdicts_without_space_list_the_members_and_point_to_the_marks_command() -> None:
+    view = fakes.make_no_quorum_view()
+    verdicts = mark_members(view, 0xA2, 0xA3).judge_all(view, view.now)
+    (line,) = render_mark_verdicts(verdicts, 76, 1)
     assert "refused: masternode2, masternode3  see :marks" in to_plain_text(line)

@@ -15,55 +15,63 @@ from etcdtui.manual.pages import find_page
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.ui import keys as bindings
 from etcdtui.ui.commands import COMMANDS
-from tests.ui import fakes
-from tests.ui.driving import driven
+from tests.support.ui import fakes
+from tests.support.ui.driver import drive_app
 
-MODEL = Path(__file__).parents[2] / "etcdtui" / "model"
-KEY = re.compile(r"(?:^|\(|: |\b[Pp]ress )([A-Za-z?]|[Ee]nter)(?:: |\)| on | to | for |[.,]|$)")
-COMMAND = re.compile(r"(?<![\w/]):([a-z]{3,})")
-REFUSED = {key for cmd in COMMANDS if cmd.changes_cluster for key in (f":{cmd.name}", *cmd.key.split(","))}
-REFUSED -= {"", "space"}
+MODEL_DIRECTORY = Path(__file__).parents[2] / "etcdtui" / "model"
+KEY_PATTERN = re.compile(r"(?:^|\(|: |\b[Pp]ress )([A-Za-z?]|[Ee]nter)(?:: |\)| on | to | for |[.,]|$)")
+COMMAND_PATTERN = re.compile(r"(?<![\w/]):([a-z]{3,})")
+WRITE_KEYS = {key for cmd in COMMANDS if cmd.changes_cluster for key in (f":{cmd.name}", *cmd.key.split(","))}
+WRITE_KEYS -= {"", "space"}
 
 
-def sentences() -> Iterator[str]:
-    for file in MODEL.rglob("*.py"):
+def iter_model_texts() -> Iterator[str]:
+    for file in MODEL_DIRECTORY.rglob("*.py"):
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
             if isinstance(node, ast.Constant) and isinstance(node.value, str) and " " in node.value:
                 yield node.value
 
 
 def test_keys_and_commands_in_findings_and_advice_exist() -> None:
-    shown = [*bindings.DASHBOARD, *bindings.MEMBERS, *bindings.BACKUPS]
-    keys = {key for one in shown for key in bindings.format_keys(one).split()} | {"enter"}
-    texts = [*sentences(), *(f"({key.key})" for key in ReadKey)]
-    named = {key.replace("Enter", "enter") for text in texts for key in KEY.findall(text)}
-    typed = {command for text in texts for command in COMMAND.findall(text)}
+    all_bindings = [*bindings.DASHBOARD, *bindings.MEMBERS, *bindings.BACKUPS]
+    keys = {key for binding in all_bindings for key in bindings.format_keys(binding).split()} | {"enter"}
+    texts = [*iter_model_texts(), *(f"({key.key})" for key in ReadKey)]
+    named = {key.replace("Enter", "enter") for text in texts for key in KEY_PATTERN.findall(text)}
+    typed = {command for text in texts for command in COMMAND_PATTERN.findall(text)}
     assert {"m", "enter"} <= named <= keys
     assert {"hashes"} <= typed <= {command.name for command in COMMANDS}
-    assert not (named | {f":{command}" for command in typed}) & REFUSED, (
+    assert not (named | {f":{command}" for command in typed}) & WRITE_KEYS, (
         "write keys must go through WriteKey, which knows about read-only mode"
     )
 
 
 @pytest.mark.parametrize("key", WriteKey)
-def test_a_write_key_is_one_that_read_only_mode_refuses(key: WriteKey) -> None:
+def test_every_write_key_is_refused_in_read_only_mode(key: WriteKey) -> None:
     # :guard also opens in read-only mode, and explains there that it cannot change anything.
-    assert key.key in REFUSED | {":guard"}
-    assert DASHBOARD_HINTS.format_write_key(key, True) not in REFUSED and find_page(key.page)
+    assert key.key in WRITE_KEYS | {":guard"}
+    assert DASHBOARD_HINTS.format_write_key(key, True) not in WRITE_KEYS and find_page(key.page)
 
 
 @pytest.mark.parametrize(
-    "situation", [fakes.healthy, fakes.one_down, fakes.no_quorum, fakes.slow, fakes.only_api, fakes.old_news]
+    "situation",
+    [
+        fakes.make_healthy_view,
+        fakes.make_member_down_view,
+        fakes.make_no_quorum_view,
+        fakes.make_slow_disk_view,
+        fakes.make_api_only_view,
+        fakes.make_stale_view,
+    ],
 )
-async def test_in_read_only_mode_no_page_names_a_key_that_is_refused(
+async def test_no_page_suggests_a_write_key_in_read_only_mode(
     situation: Callable[[], ClusterView],
 ) -> None:
-    letters = "".join(key for key in REFUSED if len(key) == 1)
+    letters = "".join(key for key in WRITE_KEYS if len(key) == 1)
     advised = re.compile(
         rf"(?:→ |: |\(|  |[Pp]ress )([{letters}])(?:: | on | to | for |\)|\.)|(:[a-z]{{3,}})"
     )
     cluster = fakes.FakeCluster(situation(), read_only=True)
-    async with driven(cluster=cluster, size=(120, 60)) as it:
+    async with drive_app(cluster=cluster, size=(120, 60)) as driver:
         for keys in (
             (),
             ("enter",),
@@ -71,10 +79,11 @@ async def test_in_read_only_mode_no_page_names_a_key_that_is_refused(
             ("escape", "colon", *"marks", "enter"),
             ("escape", "question_mark"),
         ):
-            await it.press(*keys)
-            named = {key or command for key, command in advised.findall(it.text)}
-            assert not named & REFUSED, it.text
-        assert "READ-ONLY  start without --read-only" in it.text
+            await driver.press(*keys)
+            named = {key or command for key, command in advised.findall(driver.text)}
+            assert not named & WRITE_KEYS, driver.text
+        assert "READ-ONLY  start without --read-only" in driver.text
         assert (
-            "Back up the cluster" not in it.text and "Check whether this node can be rebooted now" in it.text
+            "Back up the cluster" not in driver.text
+            and "Check whether this node can be rebooted now" in driver.text
         )

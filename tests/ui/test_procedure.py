@@ -13,231 +13,231 @@ from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, 
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.ui.widgets.item_list import ItemList
-from tests.ui import fakes
-from tests.ui.driving import Driven, driven
+from tests.support.ui import fakes
+from tests.support.ui.driver import AppDriver, drive_app
 
 pytestmark = pytest.mark.long
 
 
-async def opened(it: Driven) -> None:
-    await it.press("b")
-    await it.until(lambda: it.screen_name == "ProcedureScreen")
+async def open_plan(driver: AppDriver) -> None:
+    await driver.press("b")
+    await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
 
 
-async def at_the_gate(it: Driven) -> None:
-    await opened(it)
-    await it.press("enter")
-    await it.emit(fakes.to_the_gate())
-    it.time[0] += 2
+async def run_to_gate(driver: AppDriver) -> None:
+    await open_plan(driver)
+    await driver.press("enter")
+    await driver.emit(fakes.make_events_until_gate())
+    driver.time[0] += 2
 
 
-def answers(it: Driven) -> list[UserAnswer]:
-    assert it.procedures.handle is not None
-    return it.procedures.handle.answers
+def get_answers(driver: AppDriver) -> list[UserAnswer]:
+    assert driver.procedures.handle is not None
+    return driver.procedures.handle.answers
 
 
-async def test_the_plan_is_shown_and_nothing_runs() -> None:
-    async with driven(size=(120, 36)) as it:
-        await opened(it)
-        assert "masternode2 (follower)" in it.text and "nothing has run" in it.text
-        await it.press("j", "d")
-        assert it.screen_name == "StepDetailsScreen"
-        assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in it.text
-        assert "saves the snapshot and the static pod resources" in it.text
-        await it.press("escape", "escape")
-        assert it.screen_name == "DashboardScreen"
-        assert not it.procedures.ran
+async def test_plan_is_shown_without_running_anything() -> None:
+    async with drive_app(size=(120, 36)) as driver:
+        await open_plan(driver)
+        assert "masternode2 (follower)" in driver.text and "nothing has run" in driver.text
+        await driver.press("j", "d")
+        assert driver.screen_name == "StepDetailsScreen"
+        assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in driver.text
+        assert "saves the snapshot and the static pod resources" in driver.text
+        await driver.press("escape", "escape")
+        assert driver.screen_name == "DashboardScreen"
+        assert not driver.procedures.started
 
 
-async def test_enter_starts_once() -> None:
-    async with driven() as it:
-        await opened(it)
-        await it.press("enter", "enter", "enter")
-        await it.until(lambda: it.procedures.ran)
-        assert len(it.procedures.ran) == 1
+async def test_repeated_enter_starts_the_procedure_only_once() -> None:
+    async with drive_app() as driver:
+        await open_plan(driver)
+        await driver.press("enter", "enter", "enter")
+        await driver.wait_until(lambda: driver.procedures.started)
+        assert len(driver.procedures.started) == 1
 
 
-async def test_a_confirmation_is_not_passed_by_the_same_keystroke() -> None:
-    async with driven() as it:
-        await opened(it)
-        await it.press("enter")
-        await it.emit(fakes.to_the_gate())
-        await it.press("enter")
-        assert answers(it) == []
-        it.time[0] += 1
-        await it.press("enter")
-        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "", "take")]
-        await it.press("enter")
-        assert len(answers(it)) == 1, "one answer for one question"
+async def test_gate_ignores_an_enter_that_comes_too_early() -> None:
+    async with drive_app() as driver:
+        await open_plan(driver)
+        await driver.press("enter")
+        await driver.emit(fakes.make_events_until_gate())
+        await driver.press("enter")
+        assert get_answers(driver) == []
+        driver.time[0] += 1
+        await driver.press("enter")
+        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "", "take")]
+        await driver.press("enter")
+        assert len(get_answers(driver)) == 1, "one answer for one question"
 
 
-async def test_a_wrong_phrase_is_never_sent() -> None:
-    async with driven(procedures=fakes.FakeProcedures(fakes.backup_plan(phrase=True))) as it:
-        await at_the_gate(it)
-        await it.press("enter")
-        await it.press(*"Prod", "enter")
-        assert answers(it) == []
-        assert "That does not match. Type “prod”." in it.text
+async def test_wrong_phrase_is_never_sent_to_the_engine() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+        await run_to_gate(driver)
+        await driver.press("enter")
+        await driver.press(*"Prod", "enter")
+        assert get_answers(driver) == []
+        assert "That does not match. Type “prod”." in driver.text
         # The wrong phrase stays visible until the next key replaces it.
-        assert it.app.screen.query_one("#typed").value == "Prod"  # type: ignore[attr-defined]
-        await it.press(*"prod", "enter")
-        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
+        assert driver.app.screen.query_one("#typed").value == "Prod"  # type: ignore[attr-defined]
+        await driver.press(*"prod", "enter")
+        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
-async def test_what_is_to_be_typed_is_told_where_the_question_is_too_long_for_its_lines() -> None:
-    async with driven(procedures=fakes.FakeProcedures(fakes.backup_plan(phrase=True))) as it:
-        await opened(it)
-        await it.press("enter")
-        long = "A sentence that goes on and on. " * 15 + "Type prod to remove it."
-        asked = StepChanged("take", StepState.WAITING, long, (UserChoice.PROCEED, UserChoice.STOP))
-        await it.emit([*fakes.to_the_gate()[:-1], asked])
-        assert it.app.screen.query_one("#typed").placeholder == "type prod here"  # type: ignore[attr-defined]
+async def test_placeholder_names_the_phrase_when_the_prompt_is_too_long() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+        await open_plan(driver)
+        await driver.press("enter")
+        long_text = "A sentence that goes on and on. " * 15 + "Type prod to remove it."
+        waiting = StepChanged("take", StepState.WAITING, long_text, (UserChoice.PROCEED, UserChoice.STOP))
+        await driver.emit([*fakes.make_events_until_gate()[:-1], waiting])
+        assert driver.app.screen.query_one("#typed").placeholder == "type prod here"  # type: ignore[attr-defined]
 
 
-async def test_how_long_a_question_waits_is_counted_on() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        it.time[0] += 93
-        it.app.screen.show_run()  # type: ignore[attr-defined]
-        await it.settle()
-        assert re.search(r"waiting for you +1 min", it.text), it.text
+async def test_waiting_time_at_a_gate_keeps_counting() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        driver.time[0] += 93
+        driver.app.screen.show_run()  # type: ignore[attr-defined]
+        await driver.settle()
+        assert re.search(r"waiting for you +1 min", driver.text), driver.text
 
 
-async def test_a_name_that_is_typed_fast_is_not_dropped() -> None:
-    async with driven(procedures=fakes.FakeProcedures(fakes.backup_plan(phrase=True))) as it:
-        await opened(it)
-        await it.press("enter")
-        await it.emit(fakes.to_the_gate())
-        await it.press(*"prod", "enter")
-        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
+async def test_phrase_typed_right_after_the_gate_appears_is_accepted() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+        await open_plan(driver)
+        await driver.press("enter")
+        await driver.emit(fakes.make_events_until_gate())
+        await driver.press(*"prod", "enter")
+        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
-def typed(it: Driven) -> str:
-    field = it.app.screen.query_one("#typed")
+def get_typed_text(driver: AppDriver) -> str:
+    field = driver.app.screen.query_one("#typed")
     return field.value if field.display else "no input field"  # type: ignore[attr-defined, no-any-return]
 
 
-def checked() -> list[Event]:
+def make_precheck_events() -> list[Event]:
     """Return the events of a step whose checks are still running before its gate."""
-    return [*fakes.to_the_gate()[:2], Progress("take", 1.0, None, "fresh data from every source")]
+    return [*fakes.make_events_until_gate()[:2], Progress("take", 1.0, None, "fresh data from every source")]
 
 
-async def test_letters_typed_while_the_checks_run_stay_and_confirm_nothing_before_they_have_ended() -> None:
-    async with driven(procedures=fakes.FakeProcedures(fakes.backup_plan(phrase=True))) as it:
-        await opened(it)
-        await it.press("enter")
-        await it.emit(checked())
-        assert "Checking. You can type prod now" in it.text
-        await it.press(*"prod")
-        await it.emit([Progress("take", 2.0, None, "the checks before this step")])
-        assert typed(it) == "prod"
-        await it.press("enter")
-        assert "still running: nothing has been confirmed" in it.text
-        await it.emit(fakes.to_the_gate()[2:])
-        assert typed(it) == "prod" and "still running" not in it.text
-        assert answers(it) == [], "the earlier enter does not confirm"
-        await it.press("enter")
-        assert answers(it) == [], "nor does an enter right after the checks"
-        assert "have just finished" in it.text
-        it.time[0] += 1
-        await it.press("enter")
-        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
+async def test_phrase_typed_during_the_checks_is_kept_but_confirms_only_afterwards() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+        await open_plan(driver)
+        await driver.press("enter")
+        await driver.emit(make_precheck_events())
+        assert "Checking. You can type prod now" in driver.text
+        await driver.press(*"prod")
+        await driver.emit([Progress("take", 2.0, None, "the checks before this step")])
+        assert get_typed_text(driver) == "prod"
+        await driver.press("enter")
+        assert "still running: nothing has been confirmed" in driver.text
+        await driver.emit(fakes.make_events_until_gate()[2:])
+        assert get_typed_text(driver) == "prod" and "still running" not in driver.text
+        assert get_answers(driver) == [], "the earlier enter does not confirm"
+        await driver.press("enter")
+        assert get_answers(driver) == [], "nor does an enter right after the checks"
+        assert "have just finished" in driver.text
+        driver.time[0] += 1
+        await driver.press("enter")
+        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
-async def test_what_was_typed_for_a_step_that_is_refused_is_not_there_when_it_asks_again() -> None:
-    async with driven(procedures=fakes.FakeProcedures(fakes.backup_plan(phrase=True))) as it:
-        await opened(it)
-        await it.press("enter")
-        await it.emit(checked())
-        await it.press(*"prod")
-        ways = (UserChoice.RETRY, UserChoice.STOP)
-        await it.emit([StepChanged("take", StepState.FAILED, "masternode3 is down.", ways)])
-        assert typed(it) == "no input field"
-        await it.emit(fakes.to_the_gate()[2:])
-        assert typed(it) == ""
+async def test_typed_phrase_is_cleared_when_the_checks_fail() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+        await open_plan(driver)
+        await driver.press("enter")
+        await driver.emit(make_precheck_events())
+        await driver.press(*"prod")
+        choices = (UserChoice.RETRY, UserChoice.STOP)
+        await driver.emit([StepChanged("take", StepState.FAILED, "masternode3 is down.", choices)])
+        assert get_typed_text(driver) == "no input field"
+        await driver.emit(fakes.make_events_until_gate()[2:])
+        assert get_typed_text(driver) == ""
 
 
-async def test_what_will_be_confirmed_is_told_while_the_checks_run_and_enter_says_that_they_do() -> None:
-    plan = fakes.backup_plan()
+async def test_prompt_is_shown_during_the_checks_but_cannot_be_answered_yet() -> None:
+    plan = fakes.make_backup_plan()
     take = plan.get_step("take")
     optional = replace(take, gate=replace(take.gate, optional=True, prompt="Take it now?"))
     steps = tuple(optional if step is take else step for step in plan.steps)
     for key in ("enter", "n"):
-        async with driven(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as it:
-            await opened(it)
-            await it.press("enter")
-            await it.emit(checked())
-            assert "Take it now? Checking first…" in " ".join(it.text.split())
-            await it.press(key)
-            assert "still running: nothing has been confirmed" in it.text
-            it.time[0] += 1
-            await it.emit(
+        async with drive_app(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as driver:
+            await open_plan(driver)
+            await driver.press("enter")
+            await driver.emit(make_precheck_events())
+            assert "Take it now? Checking first…" in " ".join(driver.text.split())
+            await driver.press(key)
+            assert "still running: nothing has been confirmed" in driver.text
+            driver.time[0] += 1
+            await driver.emit(
                 [
                     StepChanged(
                         "take", StepState.WAITING, "", (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
                     )
                 ]
             )
-            it.time[0] += 1
-            await it.press("r")
-            assert answers(it) == []
+            driver.time[0] += 1
+            await driver.press("r")
+            assert get_answers(driver) == []
 
 
-async def test_nothing_is_asked_ahead_where_the_question_depends_on_the_checks() -> None:
-    plan = fakes.backup_plan(phrase=True)
+async def test_no_early_input_is_offered_when_the_gate_depends_on_the_checks() -> None:
+    plan = fakes.make_backup_plan(phrase=True)
     take = plan.get_step("take")
-    asks = replace(take, make_gate=lambda context: take.gate)
-    steps = tuple(asks if step is take else step for step in plan.steps)
-    async with driven(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as it:
-        await opened(it)
-        await it.press("enter")
-        await it.emit(checked())
-        assert typed(it) == "no input field" and "c Stop the backup" in it.text
+    dynamic = replace(take, make_gate=lambda context: take.gate)
+    steps = tuple(dynamic if step is take else step for step in plan.steps)
+    async with drive_app(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as driver:
+        await open_plan(driver)
+        await driver.press("enter")
+        await driver.emit(make_precheck_events())
+        assert get_typed_text(driver) == "no input field" and "c Stop the backup" in driver.text
 
 
 async def test_step_with_a_warning_has_no_check_mark() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.emit([StepChanged("take", StepState.DONE, "1 refused.", warning="1 refused.")])
-        (line,) = [line for line in it.text.splitlines() if "▲  2" in line]
-        assert "warning" in line and "✓  1" in it.text
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.emit([StepChanged("take", StepState.DONE, "1 refused.", warning="1 refused.")])
+        (line,) = [line for line in driver.text.splitlines() if "▲  2" in line]
+        assert "warning" in line and "✓  1" in driver.text
 
 
-async def test_what_is_done_and_has_left_something_is_not_shown_as_whole() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.emit([Finished(Ending.DONE, "prod is restored.", "2 nodes are missing")])
-        assert "▲ done, 2 nodes are missing" in it.text and "✓ done" not in it.text
-        gate = it.app.screen.query_one("#banner")
+async def test_run_that_finishes_with_a_warning_is_not_shown_as_a_full_success() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.emit([Finished(Ending.DONE, "prod is restored.", "2 nodes are missing")])
+        assert "▲ done, 2 nodes are missing" in driver.text and "✓ done" not in driver.text
+        gate = driver.app.screen.query_one("#banner")
         assert gate.has_class("-waiting") and not gate.has_class("-done")
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.press("escape")
-        await it.emit([Finished(Ending.DONE, "prod is restored.", "2 nodes are missing")])
-        (line,) = [line for line in it.text.splitlines() if "prod is restored." in line]
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.press("escape")
+        await driver.emit([Finished(Ending.DONE, "prod is restored.", "2 nodes are missing")])
+        (line,) = [line for line in driver.text.splitlines() if "prod is restored." in line]
         assert "▲" in line and "✓" not in line
 
 
-async def test_a_space_that_nobody_sees_makes_no_phrase_wrong() -> None:
-    async with driven(procedures=fakes.FakeProcedures(fakes.backup_plan(phrase=True))) as it:
-        await at_the_gate(it)
-        await it.press("space", *"prod", "space", "enter")
-        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
+async def test_spaces_around_the_phrase_are_ignored() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+        await run_to_gate(driver)
+        await driver.press("space", *"prod", "space", "enter")
+        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
-async def test_the_step_that_asks_stays_in_sight_where_its_question_takes_lines_from_the_list() -> None:
-    plan = fakes.backup_plan(phrase=True)
-    more = tuple(Step(f"more {n}", f"Step {n}", "Why.") for n in range(20))
-    plan = replace(plan, steps=(*more, *plan.steps))
-    async with driven(size=(80, 24), procedures=fakes.FakeProcedures(plan)) as it:
-        await opened(it)
-        await it.press("enter")
-        steps = it.app.screen.query_one(ItemList)
+async def test_waiting_step_stays_visible_when_its_prompt_shrinks_the_list() -> None:
+    plan = fakes.make_backup_plan(phrase=True)
+    extra_steps = tuple(Step(f"more {n}", f"Step {n}", "Why.") for n in range(20))
+    plan = replace(plan, steps=(*extra_steps, *plan.steps))
+    async with drive_app(size=(80, 24), procedures=fakes.FakeProcedures(plan)) as driver:
+        await open_plan(driver)
+        await driver.press("enter")
+        steps = driver.app.screen.query_one(ItemList)
         before = steps.size.height
         steps.move_cursor_to(steps.items[-1].key)
-        await it.press()
-        await it.emit(fakes.to_the_gate())
-        await it.press()
+        await driver.press()
+        await driver.emit(fakes.make_events_until_gate())
+        await driver.press()
         assert steps.size.height < before
         rows = [
             row
@@ -248,343 +248,357 @@ async def test_the_step_that_asks_stays_in_sight_where_its_question_takes_lines_
         assert top <= rows[0] and rows[-1] < top + steps.size.height
 
 
-async def test_a_phrase_may_hold_every_letter() -> None:
-    async with driven(procedures=fakes.FakeProcedures(fakes.backup_plan(phrase=True))) as it:
-        await at_the_gate(it)
-        await it.press(*"crwxsqyjk")
-        assert it.app.screen.query_one("#typed").value == "crwxsqyjk"  # type: ignore[attr-defined]
-        assert it.screen_name == "ProcedureScreen"
-        assert answers(it) == []
+async def test_shortcut_letters_are_plain_text_while_typing_a_phrase() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+        await run_to_gate(driver)
+        await driver.press(*"crwxsqyjk")
+        assert driver.app.screen.query_one("#typed").value == "crwxsqyjk"  # type: ignore[attr-defined]
+        assert driver.screen_name == "ProcedureScreen"
+        assert get_answers(driver) == []
 
 
-async def stuck(it: Driven) -> None:
-    await at_the_gate(it)
-    await it.emit([fakes.done()[0], *fakes.stuck()])
-    it.time[0] += 2
+async def run_to_failure(driver: AppDriver) -> None:
+    await run_to_gate(driver)
+    await driver.emit([fakes.make_success_events()[0], *fakes.make_failure_events()])
+    driver.time[0] += 2
 
 
-async def test_a_step_before_which_it_was_stopped_is_not_shown_at_work() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.press("s")
-        assert answers(it) == [UserAnswer(UserChoice.STOP, "", "take")]
-        await it.emit([Finished(Ending.STOPPED, "Stopped before “Take the backup”.")])
-        assert "not run" in it.text and "●" not in it.text
+async def test_step_is_shown_as_not_run_after_stopping_at_its_gate() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.press("s")
+        assert get_answers(driver) == [UserAnswer(UserChoice.STOP, "", "take")]
+        await driver.emit([Finished(Ending.STOPPED, "Stopped before “Take the backup”.")])
+        assert "not run" in driver.text and "●" not in driver.text
 
 
-async def test_retry_wait_and_stop() -> None:
+async def test_retry_wait_and_stop_keys_answer_a_failed_step() -> None:
     for key, choice in (("r", UserChoice.RETRY), ("w", UserChoice.WAIT), ("s", UserChoice.STOP)):
-        async with driven() as it:
-            await stuck(it)
-            await it.press(key)
-            assert answers(it) == [UserAnswer(choice, "", "verify")]
+        async with drive_app() as driver:
+            await run_to_failure(driver)
+            await driver.press(key)
+            assert get_answers(driver) == [UserAnswer(choice, "", "verify")]
 
 
-async def test_a_failed_step_that_is_tried_again_is_not_shown_as_failed() -> None:
-    async with driven() as it:
-        await stuck(it)
-        assert "✗  3" in it.text
-        await it.press("r")
-        assert "●  3" in it.text and "failed" not in it.text
+async def test_retried_step_is_no_longer_shown_as_failed() -> None:
+    async with drive_app() as driver:
+        await run_to_failure(driver)
+        assert "✗  3" in driver.text
+        await driver.press("r")
+        assert "●  3" in driver.text and "failed" not in driver.text
 
 
-async def test_the_dashboard_tells_what_runs_after_an_answer() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.press("enter", "escape")
-        assert "checking" in it.text and "waiting for you" not in it.text
+async def test_dashboard_stops_showing_waiting_after_the_gate_is_answered() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.press("enter", "escape")
+        assert "checking" in driver.text and "waiting for you" not in driver.text
 
 
-async def test_nobody_is_told_to_wait_for_his_own_procedure() -> None:
+async def test_lock_finding_is_hidden_for_the_users_own_procedure() -> None:
     """Its lock is on the hosts, but the procedure may be waiting for this very user."""
-    async with driven() as it:
-        run = fakes.backup_plan().id
-        it.app.collect_findings = lambda view, health: (
+    async with drive_app() as driver:
+        run = fakes.make_backup_plan().id
+        driver.app.collect_findings = lambda view, health: (
             Finding(FindingCode.LOCK_HELD, f"lock-{run}", Severity.ADVICE, "Running: it."),
         )
-        await it.look(fakes.healthy())
-        assert "Running: it." in it.text
-        await at_the_gate(it)
-        await it.press("escape")
-        await it.look(fakes.healthy())
-        assert "Running: it." not in it.text and "waiting for you" in it.text
+        await driver.show_view(fakes.make_healthy_view())
+        assert "Running: it." in driver.text
+        await run_to_gate(driver)
+        await driver.press("escape")
+        await driver.show_view(fakes.make_healthy_view())
+        assert "Running: it." not in driver.text and "waiting for you" in driver.text
 
 
-async def test_in_read_only_mode_the_dashboard_names_a_key_that_shows_what_runs() -> None:
-    async with driven(cluster=fakes.FakeCluster(fakes.healthy(), read_only=True)) as it:
-        await it.press("m")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        await it.press("enter")
-        await it.emit(fakes.to_the_gate())
-        await it.press("escape")
-        assert "(m to view)" in it.text
-        await it.look(fakes.one_down())  # the node that was taken down
-        await it.press("G", "m")
-        assert it.screen_name == "ProcedureScreen"
+async def test_dashboard_names_the_key_of_a_running_check_in_read_only_mode() -> None:
+    async with drive_app(cluster=fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)) as driver:
+        await driver.press("m")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.press("enter")
+        await driver.emit(fakes.make_events_until_gate())
+        await driver.press("escape")
+        assert "(m to view)" in driver.text
+        await driver.show_view(fakes.make_member_down_view())  # the node that was taken down
+        await driver.press("G", "m")
+        assert driver.screen_name == "ProcedureScreen"
 
 
-async def test_skipping_needs_a_reason() -> None:
-    async with driven() as it:
-        await stuck(it)
-        await it.press("x", "enter")
-        assert answers(it) == []
-        assert "A reason is required" in it.text
-        await it.press("escape", "x", *"seen by eye", "enter")
-        assert answers(it) == [UserAnswer(UserChoice.SKIP, "seen by eye", "verify")]
+async def test_skipping_a_step_requires_a_reason() -> None:
+    async with drive_app() as driver:
+        await run_to_failure(driver)
+        await driver.press("x", "enter")
+        assert get_answers(driver) == []
+        assert "A reason is required" in driver.text
+        await driver.press("escape", "x", *"seen by eye", "enter")
+        assert get_answers(driver) == [UserAnswer(UserChoice.SKIP, "seen by eye", "verify")]
 
 
-async def test_breaking_the_lock_of_another_needs_a_reason() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        said = "john@desk began “Replace m2” on prod 9 min ago; last sign of life 6 min ago."
-        ways = (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
-        await it.emit([StepChanged("take", StepState.FAILED, said, ways)])
-        it.time[0] += 2
-        assert "last sign of life 6 min ago" in it.text and "Break the lock" in it.text
-        await it.press("b", "enter")
-        assert "Why are you breaking this lock?" in it.text
-        assert answers(it) == []
-        await it.press(*"his laptop died", "enter")
-        assert answers(it) == [UserAnswer(UserChoice.BREAK_LOCK, "his laptop died", "take")]
+async def test_breaking_another_users_lock_requires_a_reason() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        message = "john@desk began “Replace m2” on prod 9 min ago; last sign of life 6 min ago."
+        choices = (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
+        await driver.emit([StepChanged("take", StepState.FAILED, message, choices)])
+        driver.time[0] += 2
+        assert "last sign of life 6 min ago" in driver.text and "Break the lock" in driver.text
+        await driver.press("b", "enter")
+        assert "Why are you breaking this lock?" in driver.text
+        assert get_answers(driver) == []
+        await driver.press(*"his laptop died", "enter")
+        assert get_answers(driver) == [UserAnswer(UserChoice.BREAK_LOCK, "his laptop died", "take")]
 
 
 async def test_choices_that_are_not_offered_do_nothing() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.emit(fakes.at_work())
-        await it.press("r", "w", "x", "s", "enter")
-        assert answers(it) == []
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.emit(fakes.make_running_events())
+        await driver.press("r", "w", "x", "s", "enter")
+        assert get_answers(driver) == []
 
 
-async def test_cancelling_asks_with_the_steps_sentence() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.emit(fakes.at_work())
-        await it.press("c")
-        assert it.screen_name == "QuestionScreen"
-        assert "Stops the script on masternode2" in it.text
-        await it.press("enter")
-        assert it.screen_name == "ProcedureScreen"
-        assert it.procedures.handle is not None
-        assert not it.procedures.handle.cancelled, "the default answer keeps it running"
-        await it.press("c", "c")
-        assert it.procedures.handle.cancelled
-        assert "stopping" in it.text
+async def test_cancelling_asks_for_confirmation_and_shows_the_cancel_note() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.emit(fakes.make_running_events())
+        await driver.press("c")
+        assert driver.screen_name == "QuestionScreen"
+        assert "Stops the script on masternode2" in driver.text
+        await driver.press("enter")
+        assert driver.screen_name == "ProcedureScreen"
+        assert driver.procedures.handle is not None
+        assert not driver.procedures.handle.cancelled, "the default answer keeps it running"
+        await driver.press("c", "c")
+        assert driver.procedures.handle.cancelled
+        assert "stopping" in driver.text
 
 
-async def test_a_command_that_has_ended_is_no_more_called_written_in_part() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.emit(fakes.at_work())
-        assert "40M of about 92M" in it.text
-        await it.emit([StepChanged("take", StepState.VERIFYING)])
-        assert "40M of about 92M" not in it.text, it.text
+async def test_byte_progress_disappears_once_the_step_is_verifying() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.emit(fakes.make_running_events())
+        assert "40M of about 92M" in driver.text
+        await driver.emit([StepChanged("take", StepState.VERIFYING)])
+        assert "40M of about 92M" not in driver.text, driver.text
 
 
-async def test_it_goes_on_while_its_screen_is_closed() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.emit(fakes.at_work())
-        await it.press("escape")
-        assert it.screen_name == "DashboardScreen"
-        assert "running  12 s  40M" in it.text
-        await it.press("b")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert "43 %" in it.text
-        assert len(it.procedures.ran) == 1
-        await it.press("escape")
-        await it.emit(fakes.done())
-        assert "Backup 2026-11-23_070000 is on masternode2" in it.text
-        assert "refresh" in it.cluster.calls
-        await it.press("b")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert "✓ done" in it.text
-        await it.press("escape")
-        assert "2026-11-23_070000" not in it.text
+async def test_procedure_keeps_running_while_its_screen_is_closed() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.emit(fakes.make_running_events())
+        await driver.press("escape")
+        assert driver.screen_name == "DashboardScreen"
+        assert "running  12 s  40M" in driver.text
+        await driver.press("b")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert "43 %" in driver.text
+        assert len(driver.procedures.started) == 1
+        await driver.press("escape")
+        await driver.emit(fakes.make_success_events())
+        assert "Backup 2026-11-23_070000 is on masternode2" in driver.text
+        assert "refresh" in driver.cluster.calls
+        await driver.press("b")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert "✓ done" in driver.text
+        await driver.press("escape")
+        assert "2026-11-23_070000" not in driver.text
 
 
-async def test_a_long_result_on_the_dashboard_keeps_the_key_that_shows_it() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.press("escape")
-        await it.emit([Finished(Ending.DONE, "A result that is longer than the line of the dashboard. " * 3)])
-        (line,) = [line for line in it.text.splitlines() if "A result that" in line]
+async def test_long_result_on_the_dashboard_is_truncated_before_its_key_hint() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.press("escape")
+        await driver.emit(
+            [Finished(Ending.DONE, "A result that is longer than the line of the dashboard. " * 3)]
+        )
+        (line,) = [line for line in driver.text.splitlines() if "A result that" in line]
         assert line.endswith("…  (b to view)")
 
 
-async def test_leaving_while_it_runs_asks() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.press("escape", "q")
-        assert it.screen_name == "QuestionScreen"
-        await it.press("enter")
-        assert it.app.is_running
-        await it.press("ctrl+q", "l")
-        await it.until(lambda: not it.app.is_running or it.app._exit)
+async def test_quitting_during_a_procedure_asks_for_confirmation() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.press("escape", "q")
+        assert driver.screen_name == "QuestionScreen"
+        await driver.press("enter")
+        assert driver.app.is_running
+        await driver.press("ctrl+q", "l")
+        await driver.wait_until(lambda: not driver.app.is_running or driver.app._exit)
 
 
-async def test_looking_at_another_step() -> None:
-    async with driven() as it:
-        await stuck(it)
-        await it.press("k", "k")
-        await it.emit([StepChanged("verify", StepState.RUNNING, "Looking again.")])
-        await it.press("d")
-        assert "A backup of a cluster without a leader" in it.text, "the user's choice stays"
+async def test_selected_step_stays_selected_when_another_step_changes() -> None:
+    async with drive_app() as driver:
+        await run_to_failure(driver)
+        await driver.press("k", "k")
+        await driver.emit([StepChanged("verify", StepState.RUNNING, "Looking again.")])
+        await driver.press("d")
+        assert "A backup of a cluster without a leader" in driver.text, "the user's choice stays"
 
 
-async def test_a_failed_end_stays_to_be_read() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        await it.emit([Finished(Ending.FAILED, "The script ended with exit code 1 [/red].")])
-        assert "exit code 1 [/red]" in it.text
-        await it.press("c", "s", "enter")
-        assert it.screen_name == "ProcedureScreen"
+async def test_screen_of_a_failed_run_stays_open() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.emit([Finished(Ending.FAILED, "The script ended with exit code 1 [/red].")])
+        assert "exit code 1 [/red]" in driver.text
+        await driver.press("c", "s", "enter")
+        assert driver.screen_name == "ProcedureScreen"
 
 
-async def test_an_interrupted_run_is_asked_about() -> None:
-    procedures = fakes.FakeProcedures(earlier=[fakes.FakeInterrupted()])
-    async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "QuestionScreen")
-        assert "interrupted 14 min ago at step 2 of 3" in it.text
-        assert "Current state:" in it.text
-        await it.press("r")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert not procedures.ran, "resuming shows the plan first"
-        assert "othing has" not in it.text, "some steps have already run"
-        assert "Completed steps are kept" in it.text
+async def test_interrupted_run_prompts_at_startup_and_resuming_shows_the_plan() -> None:
+    procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
+    async with drive_app(procedures=procedures) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert "interrupted 14 min ago at step 2 of 3" in driver.text
+        assert "Current state:" in driver.text
+        await driver.press("r")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert not procedures.started, "resuming shows the plan first"
+        assert "othing has" not in driver.text, "some steps have already run"
+        assert "Completed steps are kept" in driver.text
 
 
-async def test_what_was_done_before_it_was_interrupted_is_shown_as_done_before_it_goes_on() -> None:
+async def test_resumed_plan_shows_completed_steps_as_done_before_it_continues() -> None:
     done = [
         StepChanged("check", StepState.DONE, "All members are healthy."),
         StepChanged("take", StepState.DONE, "Taken."),
     ]
-    plan = fakes.backup_plan(phrase=True)  # the phrase belongs to a completed step
-    procedures = fakes.FakeProcedures(plan, earlier=[fakes.FakeInterrupted()], past=done)
-    async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "QuestionScreen")
-        await it.press("r")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert "✓  1" in it.text and "✓  2" in it.text and "✓  3" not in it.text
-        assert not procedures.ran, "and it still waits for enter"
-        assert "You type" not in it.text
+    plan = fakes.make_backup_plan(phrase=True)  # the phrase belongs to a completed step
+    procedures = fakes.FakeProcedures(
+        plan, interrupted_runs=[fakes.FakeInterruptedRun()], completed_steps=done
+    )
+    async with drive_app(procedures=procedures) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.press("r")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert "✓  1" in driver.text and "✓  2" in driver.text and "✓  3" not in driver.text
+        assert not procedures.started, "and it still waits for enter"
+        assert "You type" not in driver.text
 
 
-async def test_what_was_known_when_it_was_interrupted_is_not_called_true_now() -> None:
-    earlier = fakes.FakeInterrupted(
+async def test_recorded_state_of_an_interrupted_run_is_not_presented_as_current() -> None:
+    interrupted = fakes.FakeInterruptedRun(
         current_state="The last thing known: etcd has no quorum.", state_from_record=True
     )
-    async with driven(procedures=fakes.FakeProcedures(earlier=[earlier])) as it:
-        await it.until(lambda: it.screen_name == "QuestionScreen")
-        assert "The last thing known: etcd has no quorum." in it.text and "Current state" not in it.text
+    async with drive_app(procedures=fakes.FakeProcedures(interrupted_runs=[interrupted])) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert (
+            "The last thing known: etcd has no quorum." in driver.text and "Current state" not in driver.text
+        )
 
 
-async def test_an_interrupted_run_can_be_left_alone() -> None:
-    async with driven(procedures=fakes.FakeProcedures(earlier=[fakes.FakeInterrupted()])) as it:
-        await it.until(lambda: it.screen_name == "QuestionScreen")
-        await it.press("escape")
-        assert it.screen_name == "DashboardScreen"
+async def test_escape_dismisses_the_prompt_about_an_interrupted_run() -> None:
+    async with drive_app(
+        procedures=fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
+    ) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.press("escape")
+        assert driver.screen_name == "DashboardScreen"
 
 
-async def test_abandoning_needs_a_reason() -> None:
-    procedures = fakes.FakeProcedures(earlier=[fakes.FakeInterrupted()])
-    async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "QuestionScreen")
-        await it.press("a")
-        await it.press("enter")
-        assert it.screen_name == "ReasonScreen" and "A reason is required" in it.text
-        await it.press("escape")
-        assert it.screen_name == "QuestionScreen", "the question returns"
-        await it.press("a", *"done by hand", "enter")
-        await it.until(lambda: procedures.abandoned)
+async def test_abandoning_an_interrupted_run_requires_a_reason() -> None:
+    procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
+    async with drive_app(procedures=procedures) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.press("a")
+        await driver.press("enter")
+        assert driver.screen_name == "ReasonScreen" and "A reason is required" in driver.text
+        await driver.press("escape")
+        assert driver.screen_name == "QuestionScreen", "the question returns"
+        await driver.press("a", *"done by hand", "enter")
+        await driver.wait_until(lambda: procedures.abandoned)
         assert procedures.abandoned[0][1] == "done by hand"
     assert procedures.closed
 
 
-async def test_after_an_answer_the_step_no_longer_waits_for_you() -> None:
+async def test_step_stops_showing_waiting_as_soon_as_it_is_answered() -> None:
     """The checks that follow the answer may take seconds."""
-    async with driven() as it:
-        await at_the_gate(it)
-        assert "waiting for you" in it.text and "⏸ Take the backup" in it.text
-        await it.press("enter")
-        await it.emit([Progress("take", 5.0, None, "fresh data from every source")])
-        assert "waiting for you" not in it.text and "⏸" not in it.text
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        assert "waiting for you" in driver.text and "⏸ Take the backup" in driver.text
+        await driver.press("enter")
+        await driver.emit([Progress("take", 5.0, None, "fresh data from every source")])
+        assert "waiting for you" not in driver.text and "⏸" not in driver.text
 
 
-async def test_the_step_at_work_stays_in_sight() -> None:
+async def test_running_step_stays_visible_in_a_long_plan() -> None:
     """Steps above it take more lines once they are done, and the lines below the list come and go."""
-    many = [Step(f"s{n}", f"Step of a longer name, number {n}", "Why.") for n in range(30)]
-    plan = replace(fakes.backup_plan(), steps=tuple(many))
-    async with driven(procedures=fakes.FakeProcedures(plan)) as it:
-        await opened(it)
-        await it.press("enter")
+    steps = [Step(f"s{n}", f"Step of a longer name, number {n}", "Why.") for n in range(30)]
+    plan = replace(fakes.make_backup_plan(), steps=tuple(steps))
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
+        await open_plan(driver)
+        await driver.press("enter")
         for n in range(24):
-            await it.emit([StepChanged(f"s{n}", StepState.RUNNING)])
-            it.time[0] += 3
-            await it.emit(
+            await driver.emit([StepChanged(f"s{n}", StepState.RUNNING)])
+            driver.time[0] += 3
+            await driver.emit(
                 [Progress(f"s{n}", 3.0, None, "confirmation that it worked; last seen: " + "word " * 20)]
             )
-            assert f"● {n + 1:>2}  Step" in it.text, it.text
-            await it.emit([StepChanged(f"s{n}", StepState.DONE, "Done.")])
+            assert f"● {n + 1:>2}  Step" in driver.text, driver.text
+            await driver.emit([StepChanged(f"s{n}", StepState.DONE, "Done.")])
 
 
-async def test_an_end_that_is_too_long_for_its_lines_stands_in_full_on_the_page_of_its_step() -> None:
-    async with driven() as it:
-        await at_the_gate(it)
-        why = "masternode2 does not answer on its port, and that is said at some length here. " * 30
-        await it.emit([Finished(Ending.STOPPED, f"{why}Its lock stays on the hosts.")])
-        assert "press d for the rest" in it.text
-        await it.press("d")
-        it.app.screen.body.scroll_to(y=20, animate=False)  # type: ignore[attr-defined]
-        await it.settle()
-        assert "Its lock stays on the hosts." in " ".join(it.text.split())
+async def test_truncated_final_message_is_shown_in_full_in_the_step_details() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        message = "masternode2 does not answer on its port, and that is said at some length here. " * 30
+        await driver.emit([Finished(Ending.STOPPED, f"{message}Its lock stays on the hosts.")])
+        assert "press d for the rest" in driver.text
+        await driver.press("d")
+        driver.app.screen.body.scroll_to(y=20, animate=False)  # type: ignore[attr-defined]
+        await driver.settle()
+        assert "Its lock stays on the hosts." in " ".join(driver.text.split())
 
 
-async def test_what_is_to_be_typed_is_never_cut_off() -> None:
-    plan = fakes.backup_plan(phrase=True)
-    async with driven(procedures=fakes.FakeProcedures(plan)) as it:
-        await at_the_gate(it)
-        long = (
+async def test_phrase_prompt_is_not_cut_off_by_a_long_question() -> None:
+    plan = fakes.make_backup_plan(phrase=True)
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
+        await run_to_gate(driver)
+        long_text = (
             "Removing masternode4 would leave 3 of 4 voters well, quorum 3 (now 3 of 5, quorum 3): allowed. "
             "One at a time: masternode5 only after it. It cannot be undone: masternode4 comes back only as "
             "a new member. You can stop here."
         )
-        await it.emit([StepChanged("take", StepState.WAITING, long, (UserChoice.PROCEED, UserChoice.STOP))])
-        assert "You can stop here." in it.text and "Type prod and press Enter" in it.text
+        await driver.emit(
+            [StepChanged("take", StepState.WAITING, long_text, (UserChoice.PROCEED, UserChoice.STOP))]
+        )
+        assert "You can stop here." in driver.text and "Type prod and press Enter" in driver.text
 
 
-async def test_a_failure_that_can_be_gone_on_with_says_so_and_a_lone_enter_is_enough() -> None:
-    async with driven(procedures=fakes.FakeProcedures(fakes.backup_plan(phrase=True)), size=(80, 24)) as it:
-        await opened(it)
-        await it.press("enter")
-        said = (
+async def test_continuing_after_a_recoverable_failure_needs_no_phrase() -> None:
+    async with drive_app(
+        procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True)), size=(80, 24)
+    ) as driver:
+        await open_plan(driver)
+        await driver.press("enter")
+        message = (
             "The restored etcd was started on masternode1, though the script failed. Go on: etcd is checked "
             "next, then missing manifests are put back. Or stop here, and :undo puts everything back. "
             "cluster-restore.sh on masternode1 ended with exit code 1."
         )
-        await it.emit([StepChanged("take", StepState.FAILED, said, (UserChoice.PROCEED, UserChoice.STOP))])
-        it.time[0] += 2
-        assert "is checked next" in it.text and "Retry" not in it.text
-        await it.press("enter")
-        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "", "take")]
+        await driver.emit(
+            [StepChanged("take", StepState.FAILED, message, (UserChoice.PROCEED, UserChoice.STOP))]
+        )
+        driver.time[0] += 2
+        assert "is checked next" in driver.text and "Retry" not in driver.text
+        await driver.press("enter")
+        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "", "take")]
 
 
-async def test_the_command_of_a_step_is_copied() -> None:
-    async with driven() as it:
-        await opened(it)
-        await it.press("j", "y")
-        assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in it.app.clipboard
+async def test_y_copies_the_command_of_the_selected_step() -> None:
+    async with drive_app() as driver:
+        await open_plan(driver)
+        await driver.press("j", "y")
+        assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in driver.app.clipboard
 
 
-async def test_what_stopping_does_is_read_to_its_end() -> None:
-    plan = fakes.backup_plan()
-    long = "To undo it: sudo mv " + "/etc/kubernetes/a-long-name " * 6 + "/the-end"
-    plan = replace(plan, steps=tuple(replace(step, cancel_note=long) for step in plan.steps))
-    async with driven(procedures=fakes.FakeProcedures(plan)) as it:
-        await at_the_gate(it)
-        await it.emit(fakes.at_work())
-        await it.press("c")
-        assert "To undo it" in it.text and "/the-end" in it.text
+async def test_long_cancel_note_is_shown_in_full() -> None:
+    plan = fakes.make_backup_plan()
+    long_text = "To undo it: sudo mv " + "/etc/kubernetes/a-long-name " * 6 + "/the-end"
+    plan = replace(plan, steps=tuple(replace(step, cancel_note=long_text) for step in plan.steps))
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
+        await run_to_gate(driver)
+        await driver.emit(fakes.make_running_events())
+        await driver.press("c")
+        assert "To undo it" in driver.text and "/the-end" in driver.text
 
 
 OPERATOR_REPORT = (
@@ -632,11 +646,11 @@ ALL_CHOICES = (UserChoice.WAIT, UserChoice.RETRY, UserChoice.SKIP, UserChoice.ST
     ],
     ids=["local work", "goal", "overdue", "failed", "next steps"],
 )
-async def test_long_text_of_a_step_is_readable_whole_at_80x24(events: list[Event], texts: list[str]) -> None:
-    async with driven(size=(80, 24)) as it:
-        await opened(it)
-        await it.press("enter")
-        await it.emit(events)
-        shown = " ".join(it.text.split())
-        assert all(text in shown for text in texts), it.text
-        assert "esc Back" in it.text.splitlines()[-1]
+async def test_long_step_text_is_shown_in_full_at_80x24(events: list[Event], texts: list[str]) -> None:
+    async with drive_app(size=(80, 24)) as driver:
+        await open_plan(driver)
+        await driver.press("enter")
+        await driver.emit(events)
+        screen_text = " ".join(driver.text.split())
+        assert all(text in screen_text for text in texts), driver.text
+        assert "esc Back" in driver.text.splitlines()[-1]

@@ -22,419 +22,469 @@ from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
-from tests import views
-from tests.support.restore import quorum as test_restore_quorum
-from tests.support.restore.plan import looked, placed, stamp_of, survivors
-from tests.ui import fakes
-from tests.ui.driving import Driven, driven
-from tests.ui.frames import assert_frame
-from tests.ui.shelf import ShelfCluster, shelves
-from tests.waiting import soon
+from tests.support.clusters import views
+from tests.support.restore import quorum_builders
+from tests.support.restore.builders import format_stamp, make_backup_copy, make_restore_survey, make_survivors
+from tests.support.ui import fakes
+from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.fake_backups import FakeClusterWithKeys, make_view_with_backups
+from tests.support.ui.frames import assert_frame
+from tests.support.waiting import assert_does_not_hang
 
 pytestmark = pytest.mark.long
 
 SIZES = [(80, 24), (120, 36)]
 
 
-def no_quorum() -> Survey:
+def make_no_quorum_survey() -> Survey:
     """One node responds, one is stopped and one is unreachable. There are backups of every kind."""
-    return looked(
-        placed(),
-        placed(ago=90000, revision=300),
-        placed(ago=60, manifest=False),
-        placed(Location(LocationKind.STORE, "nexus"), ago=200000, revision=200),
-        found=_found(),
+    return make_restore_survey(
+        make_backup_copy(),
+        make_backup_copy(ago=90000, revision=300),
+        make_backup_copy(ago=60, manifest=False),
+        make_backup_copy(Location(LocationKind.STORE, "nexus"), ago=200000, revision=200),
+        surviving=_make_survivors(),
         reports={3: "masternode3 does not answer: no route to host."},
     )
 
 
-def _found() -> tuple[Survivor, ...]:
-    one, two, _ = survivors(900, 850, 1, running=frozenset({1}))
-    return one, two, Survivor("masternode3", "masternode3", error="masternode3 does not answer.")
+def _make_survivors() -> tuple[Survivor, ...]:
+    first, second, _ = make_survivors(900, 850, 1, running=frozenset({1}))
+    return first, second, Survivor("masternode3", "masternode3", error="masternode3 does not answer.")
 
 
-def healthy() -> Survey:
-    return looked(placed(), view=views.healthy(), found=survivors(900, 900, 900))
+def make_healthy_survey() -> Survey:
+    return make_restore_survey(
+        make_backup_copy(), view=views.make_healthy_view(), surviving=make_survivors(900, 900, 900)
+    )
 
 
-def unproven() -> Survey:
-    return looked(placed(manifest=False), view=views.healthy(), found=survivors(900, 900, 900))
+def make_unverified_survey() -> Survey:
+    return make_restore_survey(
+        make_backup_copy(manifest=False),
+        view=views.make_healthy_view(),
+        surviving=make_survivors(900, 900, 900),
+    )
 
 
-SITUATIONS = {"no-quorum": no_quorum, "healthy": healthy, "refused": unproven}
+SITUATIONS = {
+    "no-quorum": make_no_quorum_survey,
+    "healthy": make_healthy_survey,
+    "refused": make_unverified_survey,
+}
 
 
-async def advised(it: Driven) -> None:
-    await it.press("R")
-    await it.until(lambda: "you lose" in it.text or "No backup" in it.text)
+async def open_advice(driver: AppDriver) -> None:
+    await driver.press("R")
+    await driver.wait_until(lambda: "you lose" in driver.text or "No backup" in driver.text)
 
 
-async def planned(it: Driven) -> None:
+async def open_plan(driver: AppDriver) -> None:
     """Go to the plan by accepting every proposal."""
-    await advised(it)
-    await it.press("enter", "enter", "enter")
-    await it.until(lambda: it.screen_name != "RestoreHostScreen")
+    await open_advice(driver)
+    await driver.press("enter", "enter", "enter")
+    await driver.wait_until(lambda: driver.screen_name != "RestoreHostScreen")
 
 
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("situation", SITUATIONS)
-async def test_pages(situation: str, size: tuple[int, int]) -> None:
-    room = f"{size[0]}x{size[1]}"
-    procedures = fakes.FakeProcedures(found=SITUATIONS[situation]())
-    async with driven(size=size, procedures=procedures) as it:
-        await advised(it)
-        assert_frame(it.app, f"restore-advice-{situation}-{room}")
-        await it.press("enter")
-        assert_frame(it.app, f"restore-backup-{situation}-{room}")
-        await it.press("enter")
+async def test_restore_pages_match_their_frames(situation: str, size: tuple[int, int]) -> None:
+    dimensions = f"{size[0]}x{size[1]}"
+    procedures = fakes.FakeProcedures(survey_result=SITUATIONS[situation]())
+    async with drive_app(size=size, procedures=procedures) as driver:
+        await open_advice(driver)
+        assert_frame(driver.app, f"restore-advice-{situation}-{dimensions}")
+        await driver.press("enter")
+        assert_frame(driver.app, f"restore-backup-{situation}-{dimensions}")
+        await driver.press("enter")
         if situation == "refused":
-            assert it.screen_name == "RestoreBackupScreen"
-            assert "This backup cannot be chosen" in it.text and "was never verified" in it.text
+            assert driver.screen_name == "RestoreBackupScreen"
+            assert "This backup cannot be chosen" in driver.text and "was never verified" in driver.text
             return
-        assert_frame(it.app, f"restore-host-{situation}-{room}")
-        await it.press("enter")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert_frame(it.app, f"restore-plan-{situation}-{room}")
+        assert_frame(driver.app, f"restore-host-{situation}-{dimensions}")
+        await driver.press("enter")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert_frame(driver.app, f"restore-plan-{situation}-{dimensions}")
 
 
-async def test_a_wide_screen_shows_beside_the_list_what_is_known_of_the_backup() -> None:
-    async with driven(size=(160, 50), procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await advised(it)
-        await it.press("enter")
-        assert_frame(it.app, "restore-backup-no-quorum-160x50")
-        assert "behind: revision 800, live 900" in it.text and "✓ all             So." in it.text
-        await it.press("j", "j")
-        assert "behind: revision 300, live 900" in it.text, "it follows the cursor"
+async def test_wide_screen_shows_details_of_the_selected_backup_next_to_the_list() -> None:
+    async with drive_app(
+        size=(160, 50), procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())
+    ) as driver:
+        await open_advice(driver)
+        await driver.press("enter")
+        assert_frame(driver.app, "restore-backup-no-quorum-160x50")
+        assert "behind: revision 800, live 900" in driver.text and "✓ all             So." in driver.text
+        await driver.press("j", "j")
+        assert "behind: revision 300, live 900" in driver.text, "it follows the cursor"
 
 
-async def test_while_it_looks_it_says_how_far_it_is_and_can_be_left() -> None:
+async def test_survey_shows_its_progress_and_can_be_left() -> None:
     hang = threading.Event()
-    seen = [
+    progress = [
         SurveyProgress("", "The backups of all places are listed.", finished=True),
         SurveyProgress("masternode1", "Its data is at revision 900."),
         SurveyProgress(
             "masternode2", "masternode2 does not answer: no route to host.", finished=True, failed=True
         ),
     ]
-    procedures = fakes.FakeProcedures(found=no_quorum(), seen=seen, hang=hang)
-    async with driven(procedures=procedures) as it:
-        await it.press("R")
-        await it.until(lambda: "revision 900" in it.text)
-        assert_frame(it.app, "restore-looking-80x24")
-        await it.press("enter", "r", "y")
-        assert it.screen_name == "RestoreAdviceScreen" and len(procedures.asked) == 1, (
+    procedures = fakes.FakeProcedures(
+        survey_result=make_no_quorum_survey(), survey_progress=progress, hang=hang
+    )
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("R")
+        await driver.wait_until(lambda: "revision 900" in driver.text)
+        assert_frame(driver.app, "restore-looking-80x24")
+        await driver.press("enter", "r", "y")
+        assert driver.screen_name == "RestoreAdviceScreen" and len(procedures.requests) == 1, (
             "there is no result to continue with"
         )
-        await it.press("escape")
-        assert it.screen_name == "DashboardScreen"
+        await driver.press("escape")
+        assert driver.screen_name == "DashboardScreen"
         hang.set()
-        await it.settle()
-        assert it.screen_name == "DashboardScreen", "what comes in later is dropped"
+        await driver.settle()
+        assert driver.screen_name == "DashboardScreen", "what comes in later is dropped"
 
 
-async def test_no_key_waits_while_it_looks() -> None:
+async def test_keys_work_while_the_survey_hangs() -> None:
     hang = threading.Event()
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum(), hang=hang)) as it:
-        with soon():
-            await it.press("R", "question_mark")
-            assert it.screen_name == "HelpScreen"
-            await it.press("escape", "escape")
-        assert it.screen_name == "DashboardScreen"
+    async with drive_app(
+        procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey(), hang=hang)
+    ) as driver:
+        with assert_does_not_hang():
+            await driver.press("R", "question_mark")
+            assert driver.screen_name == "HelpScreen"
+            await driver.press("escape", "escape")
+        assert driver.screen_name == "DashboardScreen"
         hang.set()
 
 
-async def test_it_looks_again_by_r() -> None:
-    procedures = fakes.FakeProcedures(found=no_quorum())
-    async with driven(procedures=procedures) as it:
-        await advised(it)
-        it.time[0] += 120
-        await it.until(lambda: True)
-        procedures.found = healthy()
-        await it.press("r")
-        await it.until(lambda: "etcd is healthy" in it.text)
-        assert procedures.asked.count("load restore options") == 2
+async def test_r_repeats_the_survey() -> None:
+    procedures = fakes.FakeProcedures(survey_result=make_no_quorum_survey())
+    async with drive_app(procedures=procedures) as driver:
+        await open_advice(driver)
+        driver.time[0] += 120
+        await driver.wait_until(lambda: True)
+        procedures.survey_result = make_healthy_survey()
+        await driver.press("r")
+        await driver.wait_until(lambda: "etcd is healthy" in driver.text)
+        assert procedures.requests.count("load restore options") == 2
 
 
-async def test_a_look_that_fails_is_told_in_place_and_can_be_tried_again() -> None:
-    procedures = fakes.FakeProcedures(found=Unreachable("No host answers.", "Look at the network."))
-    async with driven(procedures=procedures) as it:
-        await it.press("R")
-        await it.until(lambda: "No host answers." in it.text)
-        assert "Look at the network." in it.text and it.screen_name == "RestoreAdviceScreen"
-        procedures.found = no_quorum()
-        await it.press("r")
-        await it.until(lambda: "you lose" in it.text or "No backup" in it.text)
+async def test_failed_survey_shows_its_error_on_the_page_and_can_be_retried() -> None:
+    procedures = fakes.FakeProcedures(survey_result=Unreachable("No host answers.", "Look at the network."))
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("R")
+        await driver.wait_until(lambda: "No host answers." in driver.text)
+        assert "Look at the network." in driver.text and driver.screen_name == "RestoreAdviceScreen"
+        procedures.survey_result = make_no_quorum_survey()
+        await driver.press("r")
+        await driver.wait_until(lambda: "you lose" in driver.text or "No backup" in driver.text)
 
 
-async def test_the_answer_comes_first_then_what_to_do_instead_then_what_a_backup_loses() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=healthy())) as it:
-        await advised(it)
-        said = " ".join(it.text.split())
-        answer = said.index("NO. etcd is healthy. A restore would lose 100 revisions")
-        assert answer < said.index("c If something was deleted") < said.index("you lose")
+async def test_advice_shows_the_verdict_then_alternatives_then_the_data_loss() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_healthy_survey())) as driver:
+        await open_advice(driver)
+        text = " ".join(driver.text.split())
+        answer = text.index("NO. etcd is healthy. A restore would lose 100 revisions")
+        assert answer < text.index("c If something was deleted") < text.index("you lose")
 
 
-async def test_the_advice_for_a_healthy_cluster_leads_to_what_was_deleted(tmp_path: Path) -> None:
-    cluster = ShelfCluster(shelves(tmp_path))
-    async with driven(cluster=cluster, procedures=fakes.FakeProcedures(found=healthy())) as it:
-        await advised(it)
-        await it.press("c")
-        await it.until(lambda: it.screen_name == "CompareScreen" and "r Recover…" in it.text)
+async def test_advice_for_a_healthy_cluster_offers_to_recover_deleted_objects(tmp_path: Path) -> None:
+    cluster = FakeClusterWithKeys(make_view_with_backups(tmp_path))
+    async with drive_app(
+        cluster=cluster, procedures=fakes.FakeProcedures(survey_result=make_healthy_survey())
+    ) as driver:
+        await open_advice(driver)
+        await driver.press("c")
+        await driver.wait_until(lambda: driver.screen_name == "CompareScreen" and "r Recover…" in driver.text)
 
 
-async def test_the_whole_advice_is_copied() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await advised(it)
-        await it.press("y")
-        assert "Member data, newest first\n  masternode1 is responding: revision" in it.app.clipboard
-        assert "backup " in it.app.clipboard.splitlines()[-1].lower()
+async def test_y_copies_the_whole_advice() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+        await open_advice(driver)
+        await driver.press("y")
+        assert "Member data, newest first\n  masternode1 is responding: revision" in driver.app.clipboard
+        assert "backup " in driver.app.clipboard.splitlines()[-1].lower()
 
 
-async def test_what_else_would_do_is_opened_by_its_key() -> None:
-    one_down = views.with_endpoints(views.endpoint(1), views.endpoint(2), views.gone(3))
-    procedures = fakes.FakeProcedures(found=looked(placed(), view=one_down, found=survivors(900, 900, 900)))
-    async with driven(procedures=procedures) as it:
-        await advised(it)
-        assert "X Repair or replace masternode3 It is down." in " ".join(it.text.split())
-        await it.press("X")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert procedures.asked[-1] == ReplaceRequest(0xA3, (0xA3,))
-        await it.press("escape")
-        assert it.screen_name == "RestoreAdviceScreen"
+async def test_advice_offers_replacement_when_only_a_single_member_is_down() -> None:
+    member_down_view = views.make_view_with_endpoints(
+        views.make_endpoint(1), views.make_endpoint(2), views.make_down_endpoint(3)
+    )
+    procedures = fakes.FakeProcedures(
+        survey_result=make_restore_survey(
+            make_backup_copy(), view=member_down_view, surviving=make_survivors(900, 900, 900)
+        )
+    )
+    async with drive_app(procedures=procedures) as driver:
+        await open_advice(driver)
+        assert "X Repair or replace masternode3 It is down." in " ".join(driver.text.split())
+        await driver.press("X")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert procedures.requests[-1] == ReplaceRequest(0xA3, (0xA3,))
+        await driver.press("escape")
+        assert driver.screen_name == "RestoreAdviceScreen"
 
 
-async def test_a_stopped_member_whose_data_is_there_is_looked_at() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await advised(it)
-        assert "X" not in it.text.splitlines()[-1] and "s Start…" in it.text
-        await it.press("s")
-        assert it.screen_name == "MemberScreen"
-        assert it.cluster.calls[-1].startswith("probe ")
+async def test_advice_offers_to_diagnose_a_stopped_member_that_has_its_data() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+        await open_advice(driver)
+        assert "X" not in driver.text.splitlines()[-1] and "s Start…" in driver.text
+        await driver.press("s")
+        assert driver.screen_name == "MemberScreen"
+        assert driver.cluster.calls[-1].startswith("probe ")
 
 
-async def test_a_quorum_restore_is_planned_by_its_key_where_the_host_has_the_script() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await advised(it)
-        assert "Q Quorum" not in it.text.splitlines()[-1], "no host has quorum-restore.sh"
-        await it.press("Q")
-        assert it.screen_name == "RestoreAdviceScreen"
-        it.procedures.found = test_restore_quorum.seen(900, 950, 900)
-        await it.press("r")
-        await it.until(lambda: "Q Quorum" in it.text.splitlines()[-1])
-        await it.press("Q")
-        await it.until(lambda: "nothing: masternode2 has the newest data" in " ".join(it.text.split()))
-        assert it.screen_name == "ProcedureScreen"
-        assert it.procedures.ran == [] and isinstance(it.procedures.asked[-1], QuorumRequest)
+async def test_quorum_restore_is_offered_only_if_a_host_has_the_script() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+        await open_advice(driver)
+        assert "Q Quorum" not in driver.text.splitlines()[-1], "no host has quorum-restore.sh"
+        await driver.press("Q")
+        assert driver.screen_name == "RestoreAdviceScreen"
+        driver.procedures.survey_result = quorum_builders.make_quorum_survey(900, 950, 900)
+        await driver.press("r")
+        await driver.wait_until(lambda: "Q Quorum" in driver.text.splitlines()[-1])
+        await driver.press("Q")
+        await driver.wait_until(
+            lambda: "nothing: masternode2 has the newest data" in " ".join(driver.text.split())
+        )
+        assert driver.screen_name == "ProcedureScreen"
+        assert driver.procedures.started == [] and isinstance(driver.procedures.requests[-1], QuorumRequest)
 
 
-async def test_every_backup_says_why_not_and_the_newest_proven_one_is_proposed() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum()), size=(120, 36)) as it:
-        await advised(it)
-        await it.press("enter")
-        table = it.app.screen.query_one("#offers")
+async def test_newest_verified_backup_is_proposed_and_the_others_show_why_not() -> None:
+    async with drive_app(
+        procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey()), size=(120, 36)
+    ) as driver:
+        await open_advice(driver)
+        await driver.press("enter")
+        table = driver.app.screen.query_one("#offers")
         assert table.current.proposed  # type: ignore[attr-defined]
-        assert "lacks 100 revisions" in it.text and "“lose 100 revisions”" in it.text
-        for key, words in (
+        assert "lacks 100 revisions" in driver.text and "“lose 100 revisions”" in driver.text
+        for key, expected in (
             ("k", "was never verified"),
             ("G", "is only in nexus"),
             ("k", "“lose 600 revisions”"),
         ):
-            await it.press(key)
-            assert words in " ".join(it.text.split()), key
+            await driver.press(key)
+            assert expected in " ".join(driver.text.split()), key
 
 
-async def test_a_refused_backup_is_not_chosen_and_another_one_can_be() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await advised(it)
-        await it.press("enter", "k", "enter")
-        assert it.screen_name == "RestoreBackupScreen" and "This backup cannot be chosen" in it.text
-        await it.press("j", "enter")
-        assert it.screen_name == "RestoreHostScreen"
+async def test_refused_backup_cannot_be_selected_but_another_can() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+        await open_advice(driver)
+        await driver.press("enter", "k", "enter")
+        assert driver.screen_name == "RestoreBackupScreen" and "This backup cannot be chosen" in driver.text
+        await driver.press("j", "enter")
+        assert driver.screen_name == "RestoreHostScreen"
 
 
-async def test_without_any_backup_there_is_nothing_to_choose() -> None:
-    seen = looked()
-    bare = tuple(
+async def test_restore_cannot_proceed_without_any_backup() -> None:
+    survey = make_restore_survey()
+    empty_hosts = tuple(
         replace(host, facts=Reading(replace(host.facts.value, backups=()), views.NOW))
-        for host in seen.view.hosts
+        for host in survey.view.hosts
         if host.facts.value is not None
     )
-    found = Survey(replace(seen.view, hosts=bare), seen.survivors, seen.reports)
-    async with driven(procedures=fakes.FakeProcedures(found=found)) as it:
-        await advised(it)
-        assert "No backup was found." in it.text
-        await it.press("enter", "enter")
-        assert it.screen_name == "RestoreBackupScreen" and "Nothing can be restored" in it.text
+    empty_survey = Survey(replace(survey.view, hosts=empty_hosts), survey.survivors, survey.reports)
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=empty_survey)) as driver:
+        await open_advice(driver)
+        assert "No backup was found." in driver.text
+        await driver.press("enter", "enter")
+        assert driver.screen_name == "RestoreBackupScreen" and "Nothing can be restored" in driver.text
 
 
-async def test_a_backup_is_compared_with_the_cluster_and_its_details_are_a_key_away() -> None:
-    cluster = ShelfCluster(fakes.healthy())
-    async with driven(cluster=cluster, procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await advised(it)
-        await it.press("enter", "d")
-        await it.until(lambda: it.screen_name == "BackupScreen")
-        await it.press("escape", "c")
-        await it.until(lambda: it.screen_name == "CompareScreen" and "→ prod as it is now" in it.text)
-        await it.press("escape")
-        assert it.screen_name == "RestoreBackupScreen"
-        await it.press("G", "c")
-        await it.until(lambda: it.screen_name == "ErrorScreen")
-        assert "is not on this machine" in " ".join(it.text.replace("│", " ").split())
+async def test_backup_list_opens_details_and_compares_with_the_cluster() -> None:
+    cluster = FakeClusterWithKeys(fakes.make_healthy_view())
+    async with drive_app(
+        cluster=cluster, procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())
+    ) as driver:
+        await open_advice(driver)
+        await driver.press("enter", "d")
+        await driver.wait_until(lambda: driver.screen_name == "BackupScreen")
+        await driver.press("escape", "c")
+        await driver.wait_until(
+            lambda: driver.screen_name == "CompareScreen" and "→ prod as it is now" in driver.text
+        )
+        await driver.press("escape")
+        assert driver.screen_name == "RestoreBackupScreen"
+        await driver.press("G", "c")
+        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        assert "is not on this machine" in " ".join(driver.text.replace("│", " ").split())
 
 
-async def test_a_host_that_cannot_take_it_is_not_chosen() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await advised(it)
-        await it.press("enter", "enter", "G", "enter")
-        assert it.screen_name == "RestoreHostScreen"
-        assert "masternode3: It cannot be checked" in " ".join(it.text.split())
-        await it.press("escape", "enter", "G", "e")
-        assert "masternode3: It cannot be checked" in " ".join(it.text.split()), "its plan is not written"
-        await it.press("g", "j", "enter")
-        await it.until(lambda: isinstance(it.procedures.asked[-1], RestoreRequest))
-        request = it.procedures.asked[-1]
+async def test_unreachable_host_cannot_be_selected_for_the_restore() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+        await open_advice(driver)
+        await driver.press("enter", "enter", "G", "enter")
+        assert driver.screen_name == "RestoreHostScreen"
+        assert "masternode3: It cannot be checked" in " ".join(driver.text.split())
+        await driver.press("escape", "enter", "G", "e")
+        assert "masternode3: It cannot be checked" in " ".join(driver.text.split()), "its plan is not written"
+        await driver.press("g", "j", "enter")
+        await driver.wait_until(lambda: isinstance(driver.procedures.requests[-1], RestoreRequest))
+        request = driver.procedures.requests[-1]
         assert isinstance(request, RestoreRequest)
-        assert (request.backup, request.host) == (stamp_of(views.NOW - 7200), "masternode2")
+        assert (request.backup, request.host) == (format_stamp(views.NOW - 7200), "masternode2")
 
 
-async def test_a_refused_plan_is_told_and_one_can_choose_otherwise() -> None:
+async def test_refused_plan_shows_the_reason_and_returns_to_the_host_list() -> None:
     refusal = NotAllowed(
         "masternode4 is in the member list, and no host is known for it.", "Name every host."
     )
-    procedures = fakes.FakeProcedures(found=no_quorum(), refusal=refusal)
-    async with driven(procedures=procedures) as it:
-        await planned(it)
-        said = " ".join(it.text.split())
-        assert "masternode4 is in the member list" in said and "Name every host." in said
+    procedures = fakes.FakeProcedures(survey_result=make_no_quorum_survey(), refusal=refusal)
+    async with drive_app(procedures=procedures) as driver:
+        await open_plan(driver)
+        text = " ".join(driver.text.split())
+        assert "masternode4 is in the member list" in text and "Name every host." in text
         procedures.refusal = None
-        await it.press("escape")
-        assert it.screen_name == "RestoreHostScreen"
-        await it.press("enter")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
+        await driver.press("escape")
+        assert driver.screen_name == "RestoreHostScreen"
+        await driver.press("enter")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
 
 
-async def test_escape_goes_one_step_back_and_changes_nothing() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await planned(it)
+async def test_escape_goes_back_page_by_page_and_runs_nothing() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+        await open_plan(driver)
         for name in ("RestoreHostScreen", "RestoreBackupScreen", "RestoreAdviceScreen", "DashboardScreen"):
-            await it.press("escape")
-            assert it.screen_name == name
-        assert it.procedures.ran == []
+            await driver.press("escape")
+            assert driver.screen_name == name
+        assert driver.procedures.started == []
 
 
-async def test_the_plan_says_what_is_lost_and_what_has_to_be_typed() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum()), size=(120, 36)) as it:
-        await planned(it)
-        said = " ".join(it.text.split())
-        assert "Lost 100 revisions: everything written since" in said
-        assert "You type “lose 100 revisions”" in said and "NOT RECOMMENDED" in said
+async def test_plan_shows_the_data_loss_and_the_confirmation_phrase() -> None:
+    async with drive_app(
+        procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey()), size=(120, 36)
+    ) as driver:
+        await open_plan(driver)
+        text = " ".join(driver.text.split())
+        assert "Lost 100 revisions: everything written since" in text
+        assert "You type “lose 100 revisions”" in text and "NOT RECOMMENDED" in text
 
 
-async def test_the_plan_is_written_for_its_owners_eyes_alone(tmp_path: Path) -> None:
-    procedures = fakes.FakeProcedures(found=no_quorum(), folder=tmp_path)
-    async with driven(procedures=procedures) as it:
-        await advised(it)
-        await it.press("enter", "enter", "e")
-        await it.until(lambda: "Written to" in it.text)
+async def test_exported_plan_is_readable_only_by_its_owner(tmp_path: Path) -> None:
+    procedures = fakes.FakeProcedures(survey_result=make_no_quorum_survey(), report_directory=tmp_path)
+    async with drive_app(procedures=procedures) as driver:
+        await open_advice(driver)
+        await driver.press("enter", "enter", "e")
+        await driver.wait_until(lambda: "Written to" in driver.text)
         (path,) = list(tmp_path.iterdir())  # noqa: ASYNC240
         assert path.suffix == ".txt" and stat.S_IMODE(path.stat().st_mode) == 0o600
         text = path.read_text()
         command = "$ sudo -n env ETCD_ETCDCTL_RESTORE_ENABLE_BUMP=true /usr/local/bin/cluster-restore.sh"
         assert "  1. Check hosts and scripts" in text and f"{command} /home/core/backup/restore-" in text
-        procedures.folder = None
-        await it.press("e")
-        await it.until(lambda: "cannot be written" in it.text)
+        procedures.report_directory = None
+        await driver.press("e")
+        await driver.wait_until(lambda: "cannot be written" in driver.text)
 
 
-async def test_enter_goes_to_the_procedure_and_from_there_the_pages_are_left_behind() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await planned(it)
-        assert it.procedures.ran == [], "the plan comes first"
-        await it.press("escape")
-        assert it.screen_name == "RestoreHostScreen"
-        await it.press("enter")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        await it.press("enter")
-        await it.until(lambda: it.procedures.ran)
-        assert it.procedures.ran[0].kind == "restore"
-        await it.press("escape")
-        await it.until(lambda: it.screen_name == "DashboardScreen")
-        await it.press("R")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
+async def test_starting_the_restore_closes_the_selection_pages() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+        await open_plan(driver)
+        assert driver.procedures.started == [], "the plan comes first"
+        await driver.press("escape")
+        assert driver.screen_name == "RestoreHostScreen"
+        await driver.press("enter")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.press("enter")
+        await driver.wait_until(lambda: driver.procedures.started)
+        assert driver.procedures.started[0].kind == "restore"
+        await driver.press("escape")
+        await driver.wait_until(lambda: driver.screen_name == "DashboardScreen")
+        await driver.press("R")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
 
 
-async def test_a_plan_that_rests_on_an_old_look_is_not_gone_on_with() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await advised(it)
-        await it.press("enter", "enter")
-        it.time[0] += 700
-        await it.press("enter")
-        assert it.screen_name == "RestoreHostScreen"
-        assert "were checked 11 min ago" in " ".join(it.text.split())
+async def test_outdated_survey_cannot_be_used_for_a_plan() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+        await open_advice(driver)
+        await driver.press("enter", "enter")
+        driver.time[0] += 700
+        await driver.press("enter")
+        assert driver.screen_name == "RestoreHostScreen"
+        assert "were checked 11 min ago" in " ".join(driver.text.split())
 
 
-async def test_an_unfinished_restore_is_said_first() -> None:
-    begun = "“Restore prod” was started and is not finished."
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum(), begun=begun)) as it:
-        await advised(it)
-        said = " ".join(it.text.split())
-        assert said.index(begun) < said.index("NO. ")
-        assert ":undo to revert it." in said
+async def test_unfinished_restore_is_mentioned_before_the_verdict() -> None:
+    notice = "“Restore prod” was started and is not finished."
+    async with drive_app(
+        procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey(), unfinished_restore=notice)
+    ) as driver:
+        await open_advice(driver)
+        text = " ".join(driver.text.split())
+        assert text.index(notice) < text.index("NO. ")
+        assert ":undo to revert it." in text
 
 
-async def test_it_is_gone_in_read_only_mode() -> None:
-    cluster = fakes.FakeCluster(fakes.healthy(), read_only=True)
-    async with driven(cluster=cluster, procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        assert "READ-ONLY" in it.text and "Restore" not in it.text.splitlines()[-1]
-        await it.press("R")
-        assert it.screen_name == "DashboardScreen" and "read-only" in it.text
+async def test_restore_and_undo_are_unavailable_in_read_only_mode() -> None:
+    cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
+    async with drive_app(
+        cluster=cluster, procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())
+    ) as driver:
+        assert "READ-ONLY" in driver.text and "Restore" not in driver.text.splitlines()[-1]
+        await driver.press("R")
+        assert driver.screen_name == "DashboardScreen" and "read-only" in driver.text
         for command in ("restore", "putback"):
-            await it.press("colon", *command, "enter")
-            assert it.screen_name == "ErrorScreen"
-            await it.press("escape")
-        assert it.procedures.asked == []
+            await driver.press("colon", *command, "enter")
+            assert driver.screen_name == "ErrorScreen"
+            await driver.press("escape")
+        assert driver.procedures.requests == []
 
 
-async def test_the_command_opens_the_same_page() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await it.press("colon", *"restore", "enter")
-        await it.until(lambda: it.screen_name == "RestoreAdviceScreen")
+async def test_restore_command_opens_the_advice_page() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+        await driver.press("colon", *"restore", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "RestoreAdviceScreen")
 
 
-async def test_the_command_leads_back_to_the_open_page() -> None:
-    async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
-        await advised(it)
-        page = it.app.screen
-        await it.press("enter", "colon", *"restore", "enter")
-        await it.until(lambda: it.app.screen is page)
-        assert it.procedures.asked == ["load restore options"]
+async def test_restore_command_returns_to_an_open_advice_page_without_a_new_survey() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+        await open_advice(driver)
+        page = driver.app.screen
+        await driver.press("enter", "colon", *"restore", "enter")
+        await driver.wait_until(lambda: driver.app.screen is page)
+        assert driver.procedures.requests == ["load restore options"]
 
 
-async def test_foreign_text_is_text_on_every_page() -> None:
-    bad = "[/red]\x1b[2J" + "x" * 200
-    base = no_quorum()
+async def test_hostile_text_is_shown_as_plain_text_on_every_restore_page() -> None:
+    hostile = "[/red]\x1b[2J" + "x" * 200
+    base = make_no_quorum_survey()
     view = replace(
         base.view,
-        name=bad,
-        hosts=tuple(replace(h, name=f"{bad}{n}", node=bad) for n, h in enumerate(base.view.hosts)),
+        name=hostile,
+        hosts=tuple(replace(h, name=f"{hostile}{n}", node=hostile) for n, h in enumerate(base.view.hosts)),
     )
-    found = tuple(
-        Survivor(f"{bad}{n}", f"{bad}{n}", n == 1, DataPosition(1000, 900 - n, 7), views.NOW - 30, error=bad)
+    members = tuple(
+        Survivor(
+            f"{hostile}{n}",
+            f"{hostile}{n}",
+            n == 1,
+            DataPosition(1000, 900 - n, 7),
+            views.NOW - 30,
+            error=hostile,
+        )
         for n in range(3)
     )
-    reports = {f"{bad}{n}": one for n, one in enumerate(base.reports.values())}
-    nasty = Survey(view, (*found, Survivor(bad, "nowhere", error=bad)), reports)
+    reports = {f"{hostile}{n}": report for n, report in enumerate(base.reports.values())}
+    hostile_survey = Survey(view, (*members, Survivor(hostile, "nowhere", error=hostile)), reports)
     procedures = fakes.FakeProcedures(
-        found=nasty, seen=[SurveyProgress(bad, bad), SurveyProgress(f"{bad}1", bad, failed=True)], begun=bad
+        survey_result=hostile_survey,
+        survey_progress=[
+            SurveyProgress(hostile, hostile),
+            SurveyProgress(f"{hostile}1", hostile, failed=True),
+        ],
+        unfinished_restore=hostile,
     )
-    async with driven(procedures=procedures) as it:
-        await advised(it)
-        pages = [it.text]
+    async with drive_app(procedures=procedures) as driver:
+        await open_advice(driver)
+        pages = [driver.text]
         for key in ("enter", "enter", "enter"):
-            await it.press(key)
-            pages.append(it.text)
-        await it.press("G")
-        pages.append(it.text)
+            await driver.press(key)
+            pages.append(driver.text)
+        await driver.press("G")
+        pages.append(driver.text)
         for page in pages:
             assert "\x1b" not in page
             assert all(len(line) <= 80 for line in page.splitlines())
@@ -444,7 +494,7 @@ async def test_foreign_text_is_text_on_every_page() -> None:
 # undoing a restore
 
 
-def run(folder: Path, *, ending: str = "", abandoned: bool = False) -> RunRecord:
+def make_restore_record(directory: Path, *, ending: str = "", abandoned: bool = False) -> RunRecord:
     from etcdtui.procedures.journal.reader import JournalEntry
 
     entries = []
@@ -454,84 +504,101 @@ def run(folder: Path, *, ending: str = "", abandoned: bool = False) -> RunRecord
         )
     if abandoned:
         entries.append(JournalEntry("restore-1", views.NOW, "abandoned", "", {"reason": "Wrong one."}))
-    who = OperatorProcess("kim", "elsewhere", 1, "")
+    operator = OperatorProcess("kim", "elsewhere", 1, "")
     return RunRecord(
-        *("restore-1", "restore", "prod", "Restore prod", {}, (), views.NOW - 60, who, "1", tuple(entries)),
-        folder / "restore-1.jsonl",
+        *(
+            "restore-1",
+            "restore",
+            "prod",
+            "Restore prod",
+            {},
+            (),
+            views.NOW - 60,
+            operator,
+            "1",
+            tuple(entries),
+        ),
+        directory / "restore-1.jsonl",
     )
 
 
-async def test_the_way_back_is_planned_by_command(tmp_path: Path) -> None:
-    procedures = fakes.FakeProcedures(put_back=run(tmp_path, ending="done"))
-    async with driven(procedures=procedures) as it:
-        await it.press("colon", *"putback", "enter")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert procedures.asked[-1] == UndoRequest("restore-1") and procedures.ran == []
+async def test_undo_command_plans_the_undo_of_the_last_restore(tmp_path: Path) -> None:
+    procedures = fakes.FakeProcedures(restore_to_undo=make_restore_record(tmp_path, ending="done"))
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("colon", *"putback", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert procedures.requests[-1] == UndoRequest("restore-1") and procedures.started == []
 
 
-async def test_an_unfinished_restore_is_put_back_only_after_it_was_said_that_it_is_abandoned(
+async def test_undoing_an_unfinished_restore_asks_to_abandon_it_first(
     tmp_path: Path,
 ) -> None:
-    changed = ["What it changed, and how that is put back:", "  masternode1", "    The data was moved."]
-    procedures = fakes.FakeProcedures(put_back=run(tmp_path, ending="stopped"), changed=changed)
-    async with driven(procedures=procedures) as it:
-        await it.press("colon", *"putback", "enter")
-        await it.until(lambda: it.screen_name == "QuestionScreen")
-        assert "you must abandon it" in it.text and "The data was moved." in it.text
-        await it.press("l")
-        assert procedures.asked == ["find restore to undo"]
-        await it.press("colon", *"putback", "enter")
-        await it.until(lambda: it.screen_name == "QuestionScreen")
-        it.time[0] += 2
-        await it.press("p")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert procedures.asked[-1] == UndoRequest("restore-1", abandon=True)
+    changes = ["What it changed, and how that is put back:", "  masternode1", "    The data was moved."]
+    procedures = fakes.FakeProcedures(
+        restore_to_undo=make_restore_record(tmp_path, ending="stopped"), changes=changes
+    )
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("colon", *"putback", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert "you must abandon it" in driver.text and "The data was moved." in driver.text
+        await driver.press("l")
+        assert procedures.requests == ["find restore to undo"]
+        await driver.press("colon", *"putback", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        driver.time[0] += 2
+        await driver.press("p")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert procedures.requests[-1] == UndoRequest("restore-1", abandon=True)
 
 
-async def test_without_a_restore_there_is_nothing_to_be_put_back() -> None:
-    async with driven() as it:
-        await it.press("colon", *"putback", "enter")
-        await it.until(lambda: "There is nothing to undo" in " ".join(it.text.split()))
+async def test_undo_command_reports_that_there_is_no_restore_to_undo() -> None:
+    async with drive_app() as driver:
+        await driver.press("colon", *"putback", "enter")
+        await driver.wait_until(lambda: "There is nothing to undo" in " ".join(driver.text.split()))
 
 
-async def test_the_journal_offers_it_on_a_restore_alone(tmp_path: Path) -> None:
-    restored = run(tmp_path, ending="done")
+async def test_journal_offers_undo_only_for_a_restore(tmp_path: Path) -> None:
+    restored = make_restore_record(tmp_path, ending="done")
     other = replace(restored, id="backup-1", kind="backup", title="Back up prod")
-    procedures = fakes.FakeProcedures(journal=[other, restored], put_back=restored)
-    async with driven(procedures=procedures) as it:
-        await it.press("J")
-        await it.until(lambda: "Restore prod" in it.text)
-        assert "Undo" not in it.text.splitlines()[-1]
-        await it.press("j")
-        assert "B Undo" in it.text.splitlines()[-1]
-        await it.press("B")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert procedures.asked == ["find restore to undo restore-1", UndoRequest("restore-1")]
+    procedures = fakes.FakeProcedures(journal=[other, restored], restore_to_undo=restored)
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("J")
+        await driver.wait_until(lambda: "Restore prod" in driver.text)
+        assert "Undo" not in driver.text.splitlines()[-1]
+        await driver.press("j")
+        assert "B Undo" in driver.text.splitlines()[-1]
+        await driver.press("B")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert procedures.requests == ["find restore to undo restore-1", UndoRequest("restore-1")]
 
 
-async def test_an_interrupted_restore_can_be_put_back_from_its_question(tmp_path: Path) -> None:
-    earlier = fakes.FakeInterrupted("A restore was interrupted.", id="restore-1", can_undo=True)
-    procedures = fakes.FakeProcedures(earlier=[earlier], put_back=run(tmp_path, ending="stopped"))
-    async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "QuestionScreen")
-        assert "Undo…" in it.text
-        it.time[0] += 2
-        await it.press("p")
-        await it.until(lambda: "is not finished." in it.text)
-        assert procedures.asked == ["find restore to undo restore-1"]
+async def test_interrupted_restore_can_be_undone_from_its_prompt(tmp_path: Path) -> None:
+    interrupted = fakes.FakeInterruptedRun("A restore was interrupted.", id="restore-1", can_undo=True)
+    procedures = fakes.FakeProcedures(
+        interrupted_runs=[interrupted], restore_to_undo=make_restore_record(tmp_path, ending="stopped")
+    )
+    async with drive_app(procedures=procedures) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert "Undo…" in driver.text
+        driver.time[0] += 2
+        await driver.press("p")
+        await driver.wait_until(lambda: "is not finished." in driver.text)
+        assert procedures.requests == ["find restore to undo restore-1"]
 
 
-async def test_how_it_is_put_back_stands_on_the_screen_once_it_was_stopped() -> None:
-    changed = [
+async def test_stopped_run_shows_its_changes_and_the_commands_to_undo_them() -> None:
+    changes = [
         "What it changed, and how that is put back:",
         "  masternode1",
         "    The manifest of etcd was moved to /etc/kubernetes/x.",
         "      back: sudo -n mv -n -- /etc/kubernetes/x /etc/kubernetes/manifests/etcd-pod.yaml",
     ]
-    async with driven(procedures=fakes.FakeProcedures(changed=changed), size=(120, 36)) as it:
-        await it.press("b")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-        await it.press("enter")
-        await it.emit([*fakes.to_the_gate(), Finished(Ending.STOPPED, "Stopped before “Restore”.")])
-        await it.until(lambda: "What it changed" in it.text)
-        assert "back: sudo -n mv -n -- /etc/kubernetes/x" in " ".join(it.text.split())
+    async with drive_app(procedures=fakes.FakeProcedures(changes=changes), size=(120, 36)) as driver:
+        await driver.press("b")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.press("enter")
+        await driver.emit(
+            [*fakes.make_events_until_gate(), Finished(Ending.STOPPED, "Stopped before “Restore”.")]
+        )
+        await driver.wait_until(lambda: "What it changed" in driver.text)
+        assert "back: sudo -n mv -n -- /etc/kubernetes/x" in " ".join(driver.text.split())

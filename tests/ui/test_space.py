@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from etcdtui.errors import Unreachable
 from etcdtui.model.cluster.database_usage import KeyGroup, KeySize, SpaceUsage
-from tests.ui.driving import driven
+from tests.support.ui.driver import drive_app
 
 SPACE = SpaceUsage(
     9000, 8000, (KeyGroup("[b]reports", "blue", 3, 5000, 1000),), (KeySize("/a/\x1b[2Jb", 4000),)
 )
 
 
-async def test_space_shows_a_failure_and_measures_again_on_request() -> None:
-    async with driven() as it:
-        it.cluster.space = Unreachable("No member responds.")
-        await it.press("colon", *"space", "enter")
-        await it.until(lambda: "No member responds." in it.text)
-        it.cluster.space = SPACE
-        await it.press("r")
-        await it.until(lambda: "[b]reports in blue" in it.text)
-        assert "/a/\\x1b[2Jb" in it.text and "No member responds." not in it.text
-        assert it.cluster.calls.count("space") == 2
-        await it.press("escape")
-        assert it.screen_name == "DashboardScreen"
+async def test_space_screen_shows_an_error_and_r_measures_again() -> None:
+    async with drive_app() as driver:
+        driver.cluster.space = Unreachable("No member responds.")
+        await driver.press("colon", *"space", "enter")
+        await driver.wait_until(lambda: "No member responds." in driver.text)
+        driver.cluster.space = SPACE
+        await driver.press("r")
+        await driver.wait_until(lambda: "[b]reports in blue" in driver.text)
+        assert "/a/\\x1b[2Jb" in driver.text and "No member responds." not in driver.text
+        assert driver.cluster.calls.count("space") == 2
+        await driver.press("escape")
+        assert driver.screen_name == "DashboardScreen"

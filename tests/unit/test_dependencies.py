@@ -31,7 +31,7 @@ def list_imports(source):
     return {DISTRIBUTIONS.get(name, name) for name in foreign}
 
 
-def test_every_form_of_import_is_seen():
+def test_import_scanner_finds_every_form_of_import():
     source = "import a.b, os\nfrom yaml import c\ndef f():\n    importlib.import_module('d.e')"
     assert list_imports(source) == {"a", "pyyaml", "d"}
 
@@ -40,10 +40,10 @@ def test_lock_file_has_the_declared_dependencies():
     """If not, run ``uv lock``."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     lines = chain(project["dependencies"], *project["optional-dependencies"].values())
-    declared = {(canonicalize_name(one.name), one.specifier) for one in map(Requirement, lines)}
+    declared = {(canonicalize_name(entry.name), entry.specifier) for entry in map(Requirement, lines)}
     packages = tomllib.loads((ROOT / "uv.lock").read_text(encoding="utf-8"))["package"]
-    locked = next(one for one in packages if one["name"] == "etcdtui")["metadata"]["requires-dist"]
-    assert {(one["name"], SpecifierSet(one["specifier"])) for one in locked} == declared
+    locked = next(entry for entry in packages if entry["name"] == "etcdtui")["metadata"]["requires-dist"]
+    assert {(entry["name"], SpecifierSet(entry["specifier"])) for entry in locked} == declared
 
 
 def test_every_imported_package_is_declared_for_users():

@@ -19,8 +19,8 @@ from etcdtui.procedures.engine import locks
 from etcdtui.procedures.restore import survey, survey_data
 from etcdtui.remote.ssh import connection
 from etcdtui.remote.ssh.config import SshTarget
-from tests.views import healthy
-from tests.waiting import GIVE_UP
+from tests.support.clusters.views import make_healthy_view
+from tests.support.waiting import WAIT_TIMEOUT
 
 
 @pytest.fixture
@@ -34,14 +34,14 @@ def release():
 def make_defective_cluster():
     """Return a healthy cluster on which every request to a host raises KeyError."""
     defect = Mock(side_effect=KeyError("defect"))
-    return SimpleNamespace(view=healthy, runner=defect, get_layout=defect, probe_member=defect)
+    return SimpleNamespace(view=make_healthy_view, runner=defect, get_layout=defect, probe_member=defect)
 
 
 def test_calls_run_at_the_same_time_and_return_in_key_order():
     barrier = threading.Barrier(3)
 
     def double(number):
-        barrier.wait(GIVE_UP)
+        barrier.wait(WAIT_TIMEOUT)
         return 2 * number
 
     outcomes = call_for_each("doubling", double, [3, 1, 2])
@@ -67,7 +67,7 @@ def test_expected_error_is_a_failure_without_a_traceback(caplog):
     ids=lambda defect: type(defect).__name__,
 )
 def test_unexpected_exception_is_logged_and_reported_without_its_text(defect):
-    outcome = BackgroundCall("testing", Mock(side_effect=defect), GIVE_UP).wait()
+    outcome = BackgroundCall("testing", Mock(side_effect=defect), WAIT_TIMEOUT).wait()
     assert isinstance(outcome.error, InternalError) and outcome.error.defect is defect
     assert type(defect).__name__ in outcome.error.message and "secret" not in str(outcome.error)
 
@@ -82,7 +82,7 @@ def test_call_that_finishes_late_still_notifies_its_callback(release):
     call = BackgroundCall("testing", release.wait, 0, lambda outcome: notified.set())
     assert call.wait() == Timeout() and call.is_running
     release.set()
-    assert notified.wait(GIVE_UP)
+    assert notified.wait(WAIT_TIMEOUT)
 
 
 def test_callback_has_the_outcome_before_wait_returns():
@@ -94,7 +94,7 @@ def test_callback_has_the_outcome_before_wait_returns():
 
 @pytest.mark.logs_exception("KeyError")
 def test_defect_in_the_callback_is_logged_and_keeps_the_value():
-    assert BackgroundCall("testing", lambda: 7, GIVE_UP, Mock(side_effect=KeyError)).wait() == Value(7)
+    assert BackgroundCall("testing", lambda: 7, WAIT_TIMEOUT, Mock(side_effect=KeyError)).wait() == Value(7)
 
 
 @pytest.mark.logs_exception("KeyError")
@@ -122,7 +122,7 @@ def test_survey_with_a_defect_names_it_and_finishes_every_host():
 @pytest.mark.logs_exception("KeyError")
 def test_data_that_a_defect_kept_from_being_read_may_still_be_intact():
     cluster = make_defective_cluster()
-    cluster.view = lambda: healthy(endpoints=())
+    cluster.view = lambda: make_healthy_view(endpoints=())
     cluster.probe_member = Mock(side_effect=Unreachable("There is no host."))
     _, survivors = survey_data.find_survivors(cluster)
     assert len(survivors) == 3
@@ -147,7 +147,7 @@ def test_doctor_raises_the_defect_of_a_check_instead_of_reporting_no_answer():
 def test_resolver_that_fails_is_not_reported_as_a_timeout(monkeypatch, raised, expected):
     monkeypatch.setattr(socket, "getaddrinfo", Mock(side_effect=raised))
     with pytest.raises(expected):
-        connection._resolve_addresses(SshTarget("m1", "m1.invalid"), GIVE_UP)
+        connection._resolve_addresses(SshTarget("m1", "m1.invalid"), WAIT_TIMEOUT)
 
 
 def test_timeout_of_the_operating_system_is_no_answer_and_not_a_bug():

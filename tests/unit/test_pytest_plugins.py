@@ -70,7 +70,7 @@ import subprocess, sys
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.findings.all_rules import collect_findings
-from tests.views import endpoint, with_endpoints
+from tests.support.clusters.views import endpoint, with_endpoints
 
 def is_called_slow():
     slow = endpoint(3, serializable=LatencySeries((0.4,) * 10), diskless=LatencySeries((0.4,) * 10))
@@ -102,7 +102,7 @@ def test_unit(): assert ask_here_and_in_a_child() == (True, True)
 """
 
 
-def test_limits_of_slowness_are_wider_only_in_live_tests_of_other_subjects(pytester, run_pytest):
+def test_slowness_thresholds_are_relaxed_only_in_live_tests_not_about_slowness(pytester, run_pytest):
     pytester.makepyfile(slow_cluster=SLOW_CLUSTER, test_live=LIVE, test_unit=UNIT)
     assert run_pytest() == ({"test_wider", "test_slowness", "test_wider_again", "test_unit"}, set())
 
@@ -129,7 +129,7 @@ if EQUIPPED:
 """
 
 
-def test_second_run_omits_only_what_passed_in_the_first_and_is_not_live(pytester, run_pytest, monkeypatch):
+def test_second_run_omits_tests_that_passed_unless_they_are_live(pytester, run_pytest, monkeypatch):
     pytester.makepyfile(test_it=TWO_MACHINES)
     run_pytest("-pxdist.plugin", "-n1", "-m", "not long", "--record-passed=build/passed.json")
     recorded = json.loads((pytester.path / "build/passed.json").read_text())

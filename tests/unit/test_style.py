@@ -11,7 +11,7 @@ import pytest
 
 PACKAGE = Path(__file__).parents[2] / "etcdtui"
 
-STOP = re.compile(
+RETIRED_WORDS_PATTERN = re.compile(
     r"\b(?:(?:not )?well(?! as| known)|unwell|can lose (?:…|more)|debts?|owe[ds]?|owing|anew"
     r"|whole again|set aside|lies on|proven|thin(?:ned)? out|(?<!/)masters?(?!-)|mend(?:ed|s)?|mind"
     r"|the way back|goes on|outlives?|put into|bring off|brought off|dead|lives|ends the quorum|as of now)\b"
@@ -23,11 +23,11 @@ EXEMPT = (
     "lab",  # imitates the output of real systems
     "procedures/journal/migration.py",  # reads the messages of older versions
 )
-KEYS = {"guard off", "guard on", "prove anew", " goes on from "}
+STORED_KEYS = {"guard off", "guard on", "prove anew", " goes on from "}
 """Step keys and a typed phrase. They are not messages, and must match older records."""
 
 
-def texts(path: Path) -> Iterator[tuple[int, str]]:
+def list_strings(path: Path) -> Iterator[tuple[int, str]]:
     """Strings of several words, without docstrings; what an f-string fills in is left out."""
     tree = ast.parse(path.read_text(encoding="utf-8"))
     skipped: set[int] = set()
@@ -43,23 +43,23 @@ def texts(path: Path) -> Iterator[tuple[int, str]]:
             yield node.lineno, node.value
 
 
-def files() -> list[Path]:
+def list_source_files() -> list[Path]:
     exempt = [PACKAGE / name for name in EXEMPT]
     return [p for p in PACKAGE.rglob("*.py") if not any(p == f or f in p.parents for f in exempt)]
 
 
-def test_texts_use_the_terms_of_the_manual() -> None:
-    found = [
+def test_messages_contain_no_retired_terms() -> None:
+    violations = [
         f"{path.relative_to(PACKAGE)}:{line}: {match[0]!r} in {text[:90]!r}"
-        for path in files()
-        for line, text in texts(path)
-        if " " in text.strip() and text not in KEYS and (match := STOP.search(text))
+        for path in list_source_files()
+        for line, text in list_strings(path)
+        if " " in text.strip() and text not in STORED_KEYS and (match := RETIRED_WORDS_PATTERN.search(text))
     ]
-    assert not found, "\n".join(found)
+    assert not violations, "\n".join(violations)
 
 
 @pytest.mark.parametrize(
-    ("text", "stopped"),
+    ("text", "is_flagged"),
     [
         ("masternode3 is not well", True),
         ("masternode3 is healthy", False),
@@ -67,5 +67,5 @@ def test_texts_use_the_terms_of_the_manual() -> None:
         ("The guard is off", True),
     ],
 )
-def test_what_is_stopped(text: str, stopped: bool) -> None:
-    assert bool(STOP.search(text)) is stopped
+def test_pattern_flags_retired_terms_and_accepts_current_terms(text: str, is_flagged: bool) -> None:
+    assert bool(RETIRED_WORDS_PATTERN.search(text)) is is_flagged

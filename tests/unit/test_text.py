@@ -9,28 +9,28 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui import text
-from tests.recorded import NASTY
+from tests.support.recorded_output import HOSTILE_STRINGS
 
 
 @given(st.text(max_size=600))
-def test_cleaned_text_is_one_harmless_line(foreign: str) -> None:
-    shown = text.sanitize(foreign)
-    assert len(shown) <= 4 * text.MAX_TEXT_LENGTH
-    for character in shown:
+def test_sanitized_text_is_a_single_line_without_control_characters(foreign: str) -> None:
+    sanitized = text.sanitize(foreign)
+    assert len(sanitized) <= 4 * text.MAX_TEXT_LENGTH
+    for character in sanitized:
         assert (
             unicodedata.category(character) not in {"Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp"}
             or character == "\ufffd"
         )
-    assert not set(shown) & set("\u202e\u2066\u200f\ufeff\n\r\x1b")
+    assert not set(sanitized) & set("\u202e\u2066\u200f\ufeff\n\r\x1b")
 
 
-@pytest.mark.parametrize("foreign", NASTY)
-def test_nasty_text(foreign: str) -> None:
-    assert "\x1b" not in text.sanitize(foreign) and "\n" not in text.sanitize(foreign)
-    assert all("\r" not in line for line in text.sanitize_lines(foreign))
+@pytest.mark.parametrize("untrusted", HOSTILE_STRINGS)
+def test_hostile_text_loses_its_escapes_and_line_breaks(untrusted: str) -> None:
+    assert "\x1b" not in text.sanitize(untrusted) and "\n" not in text.sanitize(untrusted)
+    assert all("\r" not in line for line in text.sanitize_lines(untrusted))
 
 
-def test_what_it_says_stays_readable() -> None:
+def test_sanitizing_keeps_the_text_readable() -> None:
     assert text.sanitize("\x1b[31mred\x00") == "\\x1b[31mred\\x00"
     assert text.sanitize("a\nb\tc") == "a b c"
     assert text.sanitize("[bold]x[/]") == "[bold]x[/]"
@@ -39,17 +39,17 @@ def test_what_it_says_stays_readable() -> None:
     assert text.sanitize("master\u200bnode\u202e1") == "masternode1"
 
 
-def test_long_text_is_cut() -> None:
+def test_long_text_is_truncated_with_an_ellipsis() -> None:
     assert text.sanitize("x" * 500, 10) == "x" * 9 + "…"
     assert text.sanitize("x" * 10, 10) == "x" * 10
 
 
-def test_lines() -> None:
+def test_sanitize_lines_splits_at_carriage_returns_and_newlines() -> None:
     assert text.sanitize_lines("10%\r50%\r\ndone\n") == ["10%", "50%", "done", ""]
 
 
 @pytest.mark.parametrize(
-    ("count", "shown"),
+    ("count", "expected"),
     [
         (None, "–"),
         (0, "0B"),
@@ -61,19 +61,19 @@ def test_lines() -> None:
         (5000 * 1024**4, "4.9P"),
     ],
 )
-def test_sizes(count: float | None, shown: str) -> None:
-    assert text.format_size(count) == shown
+def test_sizes_are_formatted_with_binary_units(count: float | None, expected: str) -> None:
+    assert text.format_size(count) == expected
 
 
 @pytest.mark.parametrize(
-    ("seconds", "shown"), [(None, "–"), (0.0021, "2.1"), (0.0999, "99.9"), (0.812, "812"), (5.0, "5000")]
+    ("seconds", "expected"), [(None, "–"), (0.0021, "2.1"), (0.0999, "99.9"), (0.812, "812"), (5.0, "5000")]
 )
-def test_milliseconds(seconds: float | None, shown: str) -> None:
-    assert text.format_milliseconds(seconds) == shown
+def test_seconds_are_formatted_as_milliseconds(seconds: float | None, expected: str) -> None:
+    assert text.format_milliseconds(seconds) == expected
 
 
 @pytest.mark.parametrize(
-    ("seconds", "shown"),
+    ("seconds", "expected"),
     [
         (None, "never"),
         (-5, "0 s"),
@@ -86,11 +86,11 @@ def test_milliseconds(seconds: float | None, shown: str) -> None:
         (76 * 3600, "3 d 4 h"),
     ],
 )
-def test_ages(seconds: float | None, shown: str) -> None:
-    assert text.format_duration(seconds) == shown
+def test_durations_are_formatted_with_at_most_two_units(seconds: float | None, expected: str) -> None:
+    assert text.format_duration(seconds) == expected
 
 
-def test_words() -> None:
+def test_numbers_plurals_and_lists_are_formatted_in_english() -> None:
     assert text.format_number(18442107) == "18,442,107" and text.format_number(None) == "–"
     assert text.format_count(1, "voter") == "1 voter" and text.format_count(0, "voter") == "0 voters"
     assert text.format_count(2, "copy", "copies") == "2 copies"
@@ -99,12 +99,12 @@ def test_words() -> None:
 
 
 @given(st.floats(min_value=0, max_value=1e18))
-def test_sizes_are_short(count: float) -> None:
+def test_formatted_size_has_at_most_nine_characters(count: float) -> None:
     assert len(text.format_size(count)) <= 9
 
 
 @pytest.mark.parametrize(
-    ("error", "said"),
+    ("error", "expected"),
     [
         (FileNotFoundError(2, "No such file or directory", "/x"), "No such file or directory"),
         (EOFError(), "it hung up"),
@@ -112,6 +112,6 @@ def test_sizes_are_short(count: float) -> None:
         (OSError("no number"), "no number"),
     ],
 )
-def test_the_reason_of_an_error_is_fit_for_a_sentence(error: Exception, said: str) -> None:
-    assert " ".join(text.describe_exception(error, "it hung up").split()) == said
+def test_exception_is_described_in_a_short_phrase(error: Exception, expected: str) -> None:
+    assert " ".join(text.describe_exception(error, "it hung up").split()) == expected
     assert text.describe_exception(EOFError()) == "EOFError", "the description is never empty"

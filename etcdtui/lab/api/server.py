@@ -208,9 +208,10 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             self._send_body(HTTPStatus.OK, log.encode(), "text/plain")
         elif sample := samples.read_samples(path, self._require_quorum):
             self._send_json(HTTPStatus.OK, sample)
-        elif revision := self._find_revision_object(path):
+        elif revision_configmap := self._find_revision_object(path):
             self._send_json(
-                HTTPStatus.OK, {"kind": configmaps.KIND, "apiVersion": configmaps.VERSION, **revision}
+                HTTPStatus.OK,
+                {"kind": configmaps.KIND, "apiVersion": configmaps.VERSION, **revision_configmap},
             )
         elif configmap_query := configmaps.parse_configmap_path(path):
             self._serve_configmaps(configmap_query, query)

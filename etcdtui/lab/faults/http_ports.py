@@ -54,7 +54,12 @@ def rewrite_etcd_manifest(lab: LabSupervisor, host: LabHost) -> None:
     node = host.node
     manifest = yaml_file.parse_yaml(node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml").read_text())
     revision = int(manifest["metadata"]["labels"]["revision"])
-    pairs = lab.certificate_secrets.get_certificates(node)
+    certificates = lab.certificate_secrets.get_certificates(node)
     host_files.install_etcd(
-        lab.operator.get_layout(), node, lab.certificate_secrets.ca_bundle, pairs, revision, new_cluster=False
+        lab.operator.get_layout(),
+        node,
+        lab.certificate_secrets.ca_bundle,
+        certificates,
+        revision,
+        new_cluster=False,
     )

@@ -131,12 +131,14 @@ def restore_certs(lab: LabSupervisor, host: LabHost) -> str:
 
     etcd is not restarted if it already has the right certificates.
     """
-    pairs = lab.certificate_secrets.get_certificates(host.node)
+    certificates = lab.certificate_secrets.get_certificates(host.node)
     wrong_kinds = {
-        kind for kind, pair in pairs.items() if not pair.matches_files(*host.node.get_certificate_paths(kind))
+        kind
+        for kind, certificate in certificates.items()
+        if not certificate.matches_files(*host.node.get_certificate_paths(kind))
     }
     for kind in wrong_kinds:
-        pairs[kind].write(*host.node.get_certificate_paths(kind))
+        certificates[kind].write(*host.node.get_certificate_paths(kind))
     if wrong_kinds:
         host.kubelet.restart()
     return f"etcd on {host.node.name} is using a valid certificate."

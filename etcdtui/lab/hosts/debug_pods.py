@@ -181,14 +181,14 @@ def _build_pod_document(pod: LabDebugPod) -> Document:
     created_at = pod.document["metadata"]["creationTimestamp"]
     terminated = {"exitCode": pod.process.poll(), "startedAt": created_at, "finishedAt": format_now()}
     state = {"running": {"startedAt": created_at}} if pod.is_running else {"terminated": terminated}
-    container = spec["containers"][0]["name"]
+    container_name = spec["containers"][0]["name"]
     status: Document = {
         "phase": pod.phase,
         "hostIP": paths.LOOPBACK,
         "conditions": [build_condition("Ready", pod.is_running, "", "", created_at)],
         "containerStatuses": [
             {
-                "name": container,
+                "name": container_name,
                 "ready": pod.is_running,
                 "started": pod.is_running,
                 "restartCount": 0,

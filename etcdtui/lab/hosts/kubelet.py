@@ -363,7 +363,9 @@ class Kubelet:
         processes.stop_process_group(process, grace)
         self._record_exit(etcd, process, "")
 
-    def _record_exit(self, etcd: _EtcdContainer, process: subprocess.Popen[bytes], waiting: str) -> None:
+    def _record_exit(
+        self, etcd: _EtcdContainer, process: subprocess.Popen[bytes], waiting_reason: str
+    ) -> None:
         """Clean up after etcd's process, and mark its container as exited."""
         processes.signal_group(process.pid, signal.SIGKILL)
         self._reaper.unregister_process(process.pid)
@@ -380,7 +382,7 @@ class Kubelet:
                 pid=None,
                 finished_at=_format_time_ago(),
                 exit_code=exit_code,
-                waiting=waiting,
+                waiting=waiting_reason,
                 message=_read_last_lines(Path(self._states[key].log)),
             )
 

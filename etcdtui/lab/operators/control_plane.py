@@ -72,8 +72,8 @@ class ControlPlaneOperators:
         self._rollouts = {
             plural: SimulatedRollout(pods, pace, time.monotonic) for plural, pods in self._pods.items()
         }
-        self._checkpoints: dict[frozenset[str], Checkpoint] = {}
-        self._member_ids: frozenset[str] = frozenset()
+        self._checkpoint_by_member_ids: dict[frozenset[str], Checkpoint] = {}
+        self._last_member_ids: frozenset[str] = frozenset()
         self._had_outage = False
         self.progressing = False
 
@@ -105,7 +105,7 @@ class ControlPlaneOperators:
         """Step all four operators at regular intervals, until ``stopping`` is set."""
         while not stopping.wait(STEP_INTERVAL_SECONDS):
             member_ids = frozenset(member.id for member in self._monitor.list_members())
-            self._rewind_if_members_returned(member_ids)
+            self._rewind_objects_after_undone_restore(member_ids)
             self._etcd_pods.probe_containers()
             self._etcd.step(api_is_up=self._is_api_up())
             for plural in OTHER_OPERATOR_PODS:
@@ -130,7 +130,7 @@ class ControlPlaneOperators:
 
         self._store.update(qualify_operator_resource(plural), "cluster", update)
 
-    def _rewind_if_members_returned(self, member_ids: frozenset[str]) -> None:
+    def _rewind_objects_after_undone_restore(self, member_ids: frozenset[str]) -> None:
         """Roll the operators' API objects back when a snapshot restore is undone.
 
         A real cluster keeps these objects in etcd, so they return with the old data. The lab keeps them in
@@ -140,9 +140,9 @@ class ControlPlaneOperators:
             self._had_outage = True
             return
         # A restore changes the member IDs, and undoing it brings the earlier IDs back.
-        members_changed_during_outage = self._had_outage and member_ids != self._member_ids
-        if members_changed_during_outage and member_ids in self._checkpoints:
-            self._store.rewind(self._checkpoints[member_ids])
+        members_changed_during_outage = self._had_outage and member_ids != self._last_member_ids
+        if members_changed_during_outage and member_ids in self._checkpoint_by_member_ids:
+            self._store.rewind(self._checkpoint_by_member_ids[member_ids])
         self._had_outage = False
-        self._member_ids = member_ids
-        self._checkpoints[member_ids] = self._store.make_checkpoint(_CHECKPOINTED_RESOURCES)
+        self._last_member_ids = member_ids
+        self._checkpoint_by_member_ids[member_ids] = self._store.make_checkpoint(_CHECKPOINTED_RESOURCES)

@@ -22,21 +22,21 @@ _BOOTSTRAP_USER = "system:serviceaccount:openshift-machine-config-operator:node-
 
 def create_csr(store: LabObjectStore, node: str, signer: str) -> str:
     """Create a kubelet's request for a client or serving certificate, and return the request's name."""
-    serving = signer == SERVING_SIGNER
+    is_serving_csr = signer == SERVING_SIGNER
     name = "csr-" + "".join(secrets.choice("bcdfghjklmnpqrstvwxz2456789") for _ in range(5))
-    group = "system:nodes" if serving else "system:serviceaccounts"
+    group = "system:nodes" if is_serving_csr else "system:serviceaccounts"
     document: Document = {
         "metadata": {"name": name},
         "spec": {
-            "request": base64.b64encode(_build_request_pem(node, serving)).decode(),
+            "request": base64.b64encode(_build_request_pem(node, is_serving_csr)).decode(),
             "signerName": signer,
-            "usages": ["digital signature", "server auth" if serving else "client auth"],
-            "username": f"system:node:{node}" if serving else _BOOTSTRAP_USER,
+            "usages": ["digital signature", "server auth" if is_serving_csr else "client auth"],
+            "username": f"system:node:{node}" if is_serving_csr else _BOOTSTRAP_USER,
             "groups": [group, "system:authenticated"],
         },
         "status": {},
     }
-    if not serving:
+    if not is_serving_csr:
         document["metadata"]["generateName"] = "csr-"
     store.create(CSRS, document)
     return name

@@ -26,17 +26,18 @@ def explain_refusal(
     replicas = spec["observedConfig"]["controlPlane"]["replicas"]
     if "guard" not in release.features or is_overridden(spec) or replicas < MIN_HEALTHY_MEMBERS:
         return ""
-    healthy = sum(map(is_healthy, members))
-    if "guard-minimum" in release.features and healthy < MIN_HEALTHY_MEMBERS:
+    healthy_count = sum(map(is_healthy, members))
+    if "guard-minimum" in release.features and healthy_count < MIN_HEALTHY_MEMBERS:
         return (
-            f"CheckSafeToScaleCluster found {healthy} healthy member(s) out of the {MIN_HEALTHY_MEMBERS} "
+            f"CheckSafeToScaleCluster found {healthy_count} healthy member(s) out of the "
+            f"{MIN_HEALTHY_MEMBERS} "
             "required by the HAScalingStrategy"
         )
     quorum = len(members) // 2 + 1
     if len(members) <= quorum:
         state = f"etcd cluster has quorum of {quorum}"
-    elif healthy <= quorum:
-        state = f"etcd cluster has quorum of {quorum} and {healthy} healthy members"
+    elif healthy_count <= quorum:
+        state = f"etcd cluster has quorum of {quorum} and {healthy_count} healthy members"
     else:
         return ""
     details = " ".join(_describe_health(member, is_healthy(member)) for member in members)

@@ -51,11 +51,11 @@ class MemberScaler:
 
     def _send_member_request(self, members: Sequence[LabMember], verb: str, body: dict[str, object]) -> str:
         """Send a membership request through a healthy member. Return an error message, or an empty string."""
-        healthy = next(filter(self._etcd.is_member_healthy, members), None)
+        healthy_member = next(filter(self._etcd.is_member_healthy, members), None)
         try:
-            if healthy is None:
+            if healthy_member is None:
                 raise OSError("no member is healthy")
-            self._etcd.post(healthy.name, f"/v3/cluster/member/{verb}", body)
+            self._etcd.post(healthy_member.name, f"/v3/cluster/member/{verb}", body)
         except OSError as error:
             return f"could not {verb} member: {error}"
         finally:

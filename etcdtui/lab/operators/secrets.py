@@ -100,8 +100,8 @@ class CertificateSigner:
 
         After the last one, update ``etcd-all-certs``, which causes a new revision.
         """
-        collected_nodes, _ = self._certificate_secrets.summarize_all_certs()
-        nodes_changed = collected_nodes != sorted(node.name for node in nodes)
+        certified_nodes, _ = self._certificate_secrets.summarize_all_certs()
+        nodes_changed = certified_nodes != sorted(node.name for node in nodes)
         if not nodes_changed and not rollout_done:
             return
         missing = self._certificate_secrets.list_missing(nodes)

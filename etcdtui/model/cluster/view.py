@@ -299,14 +299,14 @@ def _merge_backup_locations(
             other_copies.append(listed_copy)
         else:  # without a manifest, its time stamp is read in the hosts' time zone
             other_copies.append(replace(listed_copy, file_set=replace(listed_copy.file_set, clock=clock)))
-    listed_copies = {
+    host_copies_by_key = {
         _make_backup_key(listed_copy.file_set): listed_copy
         for listed_copy in all_copies
         if listed_copy.location.is_host
     }
     host_copies = []
     for backup in host_backups.value:
-        copy = listed_copies.get(_make_backup_key(backup))
+        copy = host_copies_by_key.get(_make_backup_key(backup))
         if copy is not None and copy.file_set.files == backup.files:
             host_copies.append(replace(copy, file_set=backup))
         else:  # the files have changed since the manifest was read

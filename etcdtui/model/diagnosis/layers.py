@@ -267,17 +267,17 @@ def _check_disk(evidence: Evidence) -> _LayerResult:
     facts = evidence.row.host.facts.value if evidence.row.host else None
     probed_disk = own_host.disk if own_host else None
     disk = probed_disk or (facts.data_disk if facts else None)
-    parts = []
+    summary_parts = []
     is_bad = False
     if metrics is not None and metrics.fsync_p99 is not None:
         is_bad = evidence.row.is_current and has_slow_fsyncs(metrics) and not is_cpu_starved(evidence.row)
         fsync, commit = format_milliseconds(metrics.fsync_p99), format_milliseconds(metrics.commit_p99)
         prefix = "" if evidence.row.is_current else "last known "
-        parts.append(f"{prefix}fsync p99 {fsync} ms")
-        parts.append(f"commit {commit} ms")
+        summary_parts.append(f"{prefix}fsync p99 {fsync} ms")
+        summary_parts.append(f"commit {commit} ms")
     if disk is not None:
         is_bad = is_bad or disk.is_full
-        parts.append(f"{format_size(disk.free)} of {format_size(disk.total)} free")
+        summary_parts.append(f"{format_size(disk.free)} of {format_size(disk.total)} free")
     details = []
     if is_bad and metrics is not None:
         details.append(
@@ -297,9 +297,9 @@ def _check_disk(evidence: Evidence) -> _LayerResult:
     signature = evidence.find_signature("slow-flush", "slow-disk", "full")
     if signature is not None:
         details.append(f"its log: {signature.line}")
-    if not parts and not details:
+    if not summary_parts and not details:
         return _make_unchecked_result(evidence, _explain_missing_host_data(evidence, "no data"))
-    summary = "; ".join(parts) if parts else details[0]
+    summary = "; ".join(summary_parts) if summary_parts else details[0]
     return LayerStatus.BAD if is_bad else LayerStatus.OK, summary, details
 
 

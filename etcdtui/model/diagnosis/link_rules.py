@@ -39,7 +39,7 @@ def diagnose_slow_link(
         return None
     name = row.member.label
     peer_names = sorted(rows[end].member.label for end in own_slow_links)
-    worst = max(min(times) for times in own_slow_links.values())
+    worst_round_trip = max(min(times) for times in own_slow_links.values())
     reasons = [
         f"the fastest round trip to {rows[end].member.label} takes {format_milliseconds(min(times))} ms"
         for end, times in own_slow_links.items()
@@ -53,7 +53,7 @@ def diagnose_slow_link(
     # A member that is itself slow to respond may account for the whole delay.
     end_profiles = [profile.find_member(end) for end in (member_id, *own_slow_links)]
     ends_are_responsive = all(
-        end is not None and end.response_delay is not None and end.response_delay < worst / 2
+        end is not None and end.response_delay is not None and end.response_delay < worst_round_trip / 2
         for end in end_profiles
     )
     measured_both_directions = any(len(times) > 1 for times in own_slow_links.values())
@@ -64,7 +64,7 @@ def diagnose_slow_link(
         confidence = Confidence.UNSURE
     return Diagnosis(
         Cause.SLOW_NETWORK,
-        f"slow network {scope}: {format_milliseconds(worst)} ms",
+        f"slow network {scope}: {format_milliseconds(worst_round_trip)} ms",
         tuple(reasons),
         confidence,
         step,

@@ -294,20 +294,20 @@ def check_database_growth(view: ClusterView, health: ClusterHealth) -> Iterator[
     sizes = [(row.status.db_size, row) for row in health.members if row.status and row.is_current]
     if not sizes:
         return
-    largest, row = max(sizes, key=lambda entry: entry[0])
+    largest_size, row = max(sizes, key=lambda entry: entry[0])
     quota = row.quota
-    if not quota or largest >= quota:
+    if not quota or largest_size >= quota:
         return
-    daily_growth = estimate_growth(view, largest, quota)
-    rate = _measure_recent_growth(view, row, largest)
-    if rate * RAPID_GROWTH_HORIZON_SECONDS > quota - largest:
-        time_left = text.format_duration((quota - largest) / rate)
+    daily_growth = estimate_growth(view, largest_size, quota)
+    rate = _measure_recent_growth(view, row, largest_size)
+    if rate * RAPID_GROWTH_HORIZON_SECONDS > quota - largest_size:
+        time_left = text.format_duration((quota - largest_size) / rate)
         pace = f"{text.format_size(rate * 3600)} an hour and will hit its quota in {time_left}"
         basis = "its size over the last few hours"
     elif (
         daily_growth.days_left is not None
         and daily_growth.days_left < QUOTA_WARNING_DAYS
-        and largest / quota <= QUOTA_WARNING_FRACTION
+        and largest_size / quota <= QUOTA_WARNING_FRACTION
     ):
         pace = (
             f"{text.format_size(daily_growth.bytes_per_day)} a day and will hit its quota in "
@@ -321,7 +321,8 @@ def check_database_growth(view: ClusterView, health: ClusterHealth) -> Iterator[
         "growth",
         Severity.WARNING,
         f"The database is growing {pace}.",
-        f"{text.format_size(largest)} of {text.format_size(quota)} used. The forecast is based on {basis}.",
+        f"{text.format_size(largest_size)} of {text.format_size(quota)} used. "
+        f"The forecast is based on {basis}.",
         f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. At the quota, etcd rejects writes.",
         effect_of=("alarm-nospace", f"quota-{row.member.hex_id}"),
         alert=Alert.GROWTH,

@@ -20,7 +20,7 @@ from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.problems import make_problem
-from etcdtui.monitoring.trend_history import Points, TrendHistory
+from etcdtui.monitoring.trend_history import Samples, TrendHistory
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.etcd_pod import drop_host_only_facts, has_exec_prefix
 from etcdtui.openshift.host.host_clock import RequestTimes
@@ -149,7 +149,7 @@ class HostWatcher(Watcher):
         if facts.lock is not None and facts.lock.run:
             facts = replace(facts, lock=self._explain_lock(facts.lock))
         disk = facts.data_disk
-        history: Points = ()
+        history: Samples = ()
         if disk is not None and self._disk_usage is not None:
             history = self._disk_usage.add_sample(self._host.name, self.state.clock(), disk.total - disk.free)
 

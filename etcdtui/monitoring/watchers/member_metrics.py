@@ -15,7 +15,7 @@ from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.saved_inventory import SavedClusterState
-from etcdtui.monitoring.trend_history import Points
+from etcdtui.monitoring.trend_history import Samples
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
 SCRAPE_INTERVAL = 10.0  # seconds between two scrapes
@@ -104,7 +104,7 @@ class MemberMetrics:
             ),
         )
 
-    def _save_trends(self, metrics: DiskMetrics, now: float) -> tuple[Points, Points]:
+    def _save_trends(self, metrics: DiskMetrics, now: float) -> tuple[Samples, Samples]:
         """Save the leader changes and the database size, and return both histories across runs."""
         status = next(
             (endpoint.status.value for endpoint in self._state.view().endpoints if endpoint.url == self._url),

@@ -151,13 +151,19 @@ def _make_confirm_gate(decision: RepairDecision, prompt: str, action: str, *fact
 
 
 def _make_command_steps(
-    decision: RepairDecision, key: str, title: str, why: str, gate: Gate, change: str, *extra_checks: Check
+    decision: RepairDecision,
+    key: str,
+    title: str,
+    explanation: str,
+    gate: Gate,
+    change: str,
+    *extra_checks: Check,
 ) -> tuple[Step, ...]:
     """Return the single step that runs the repair command, with ``extra_checks`` added to its prechecks."""
     step = Step(
         key=key,
         title=title,
-        explanation=why,
+        explanation=explanation,
         action=HostCommand(decision.argv, timeout=60.0),
         host=decision.host,
         gate=gate,

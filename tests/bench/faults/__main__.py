@@ -30,15 +30,15 @@ from pathlib import Path
 from etcdtui.errors import EtcdTuiError
 from etcdtui.lab.members import MemberGateway
 from tests.bench.faults import clients
-from tests.bench.faults.cases import CASES, Case, Scene
+from tests.bench.faults.cases import CASES, Case, FaultTarget
 from tests.bench.faults.hosts import ControlPlane, run_control_plane
-from tests.bench.faults.verdict import LIMIT, mark
-from tests.bench.program import environment
-from tests.bench.report import load
+from tests.bench.faults.scoring import MAX_DIAGNOSIS_SECONDS, score_diagnoses
+from tests.bench.launch import make_environment
+from tests.bench.report import describe_load
 
-ACTS = 8.0  # from injecting the fault to the diagnosis
-RESTS = 5.0  # how long all members must respond quickly before the next fault
-_ROW = "{:1} {:26}{:13}{:20}{:20}{:10}{:>5}  {}"
+FAULT_SETTLE_SECONDS = 8.0  # from injecting the fault to the diagnosis
+HEALTHY_SECONDS = 5.0  # how long all members must respond quickly before the next fault
+_ROW_FORMAT = "{:1} {:26}{:13}{:20}{:20}{:10}{:>5}  {}"
 _SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
@@ -62,11 +62,11 @@ def main() -> int:
         clients.store_secrets(plane.hosts[0].node)
         with clients.run_ordinary_load(plane):
             if options.hold:
-                return _hold(plane, options.hold)
+                return _hold_fault(plane, options.hold)
             if options.quiet:
-                _await_health(plane)
-                return _watch(plane, options.quiet)
-            return _print_table(plane, cases, options.keep or Path(f"{plane.folder}-results"))
+                _wait_until_healthy(plane)
+                return _watch_for_warnings(plane, options.quiet)
+            return _print_table(plane, cases, options.keep or Path(f"{plane.directory}-results"))
     return 130
 
 
@@ -76,90 +76,106 @@ def _interrupt(*_: object) -> None:
     raise KeyboardInterrupt
 
 
-def _await_health(plane: ControlPlane, patience: float = 120.0) -> None:
-    began = troubled = time.monotonic()
+def _wait_until_healthy(plane: ControlPlane, timeout: float = 120.0) -> None:
+    started = last_error_at = time.monotonic()
     with ExitStack() as stack:
         gateways = [stack.enter_context(closing(MemberGateway(host.node, 0.5))) for host in plane.hosts]
-        while time.monotonic() - troubled < RESTS:
-            if troubled - began > patience:
-                raise TimeoutError(f"The cluster is not healthy after {patience:g} s.")
+        while time.monotonic() - last_error_at < HEALTHY_SECONDS:
+            if last_error_at - started > timeout:
+                raise TimeoutError(f"The cluster is not healthy after {timeout:g} s.")
             try:
                 for gateway in gateways:
                     gateway.post("/v3/kv/range", {"key": "AA=="})
             except OSError:
-                troubled = time.monotonic()
+                last_error_at = time.monotonic()
             time.sleep(0.5)
 
 
 @contextmanager
-def _make(plane: ControlPlane, case: Case) -> Iterator[tuple[str, list[str]]]:
+def _inject_fault(plane: ControlPlane, case: Case) -> Iterator[tuple[str, list[str]]]:
     """Inject the fault of ``case``. Yield the affected member and the expected culprits."""
-    _await_health(plane)
+    _wait_until_healthy(plane)
     leader = plane.find_leader()
     followers = [host for host in plane.hosts if host is not leader]
     host = leader if case.on_leader else followers[case.severe]
-    with ExitStack() as healing:
-        yield host.node.name, case.fault.make(Scene(plane, host, case.severe, healing))
+    with ExitStack() as cleanup:
+        yield host.node.name, case.fault.inject(FaultTarget(plane, host, case.severe, cleanup))
 
 
-def _build_command(plane: ControlPlane, *words: str) -> list[str]:
-    return [sys.executable, "-m", "etcdtui", *words, "--config", str(plane.lab.layout.config_file)]
+def _build_command(plane: ControlPlane, *args: str) -> list[str]:
+    return [sys.executable, "-m", "etcdtui", *args, "--config", str(plane.lab.layout.config_file)]
 
 
-def _hold(plane: ControlPlane, name: str) -> int:
+def _hold_fault(plane: ControlPlane, name: str) -> int:
     print(" ".join(_build_command(plane, "diagnose")))
     while True:
         with ExitStack() as stack:
             case = next((case for case in CASES if case.name == name), None)
-            held = f"{name} on {stack.enter_context(_make(plane, case))[0]}" if case else "no fault"
+            held = f"{name} on {stack.enter_context(_inject_fault(plane, case))[0]}" if case else "no fault"
             print(f"Holding {held}. Enter another case, or press Ctrl-C to stop.", flush=True)
             while not (name := sys.stdin.readline().strip()):
                 time.sleep(0.5)
 
 
-def _watch(plane: ControlPlane, minutes: float) -> int:
-    env = environment(plane.folder)
+def _watch_for_warnings(plane: ControlPlane, minutes: float) -> int:
+    env = make_environment(plane.directory)
     # Take a backup first, because a cluster without one gets a warning.
     subprocess.run(_build_command(plane, "backup", "--yes"), env=env, stdout=subprocess.DEVNULL)
-    words = [
+    args = [
         sys.executable,
         "-m",
-        "tests.bench.faults.quiet",
+        "tests.bench.faults.false_alarms",
         str(plane.lab.layout.config_file),
         str(minutes),
     ]
-    return subprocess.run(words, env=env).returncode
+    return subprocess.run(args, env=env).returncode
 
 
-def _print_table(plane: ControlPlane, cases: Sequence[Case], keep: Path) -> int:
-    keep.mkdir(parents=True, exist_ok=True)
-    env, command = environment(plane.folder), _build_command(plane, "diagnose", "--json")
+def _print_table(plane: ControlPlane, cases: Sequence[Case], output_directory: Path) -> int:
+    output_directory.mkdir(parents=True, exist_ok=True)
+    env, command = make_environment(plane.directory), _build_command(plane, "diagnose", "--json")
     subprocess.run(_build_command(plane, "status"), env=env, capture_output=True)  # compiles, as pip does
-    print(_ROW.format("", "case", "on", "expected", "diagnosed", "certainty", "s", "culprits"), flush=True)
-    right = wrong = 0
+    print(
+        _ROW_FORMAT.format("", "case", "on", "expected", "diagnosed", "certainty", "s", "culprits"),
+        flush=True,
+    )
+    correct_count = wrong_count = 0
     for case in cases:
-        with _make(plane, case) as (member, culprits):
-            time.sleep(ACTS)
-            began = time.monotonic()
-            done = subprocess.run(["timeout", "60", *command], env=env, capture_output=True, text=True)
-            seconds = time.monotonic() - began
-        (keep / f"{case.name}.json").write_text(done.stdout)
+        with _inject_fault(plane, case) as (member, culprits):
+            time.sleep(FAULT_SETTLE_SECONDS)
+            started = time.monotonic()
+            completed = subprocess.run(["timeout", "60", *command], env=env, capture_output=True, text=True)
+            seconds = time.monotonic() - started
+        (output_directory / f"{case.name}.json").write_text(completed.stdout)
         try:
-            diagnoses = json.loads(done.stdout)["diagnoses"]
+            diagnoses = json.loads(completed.stdout)["diagnoses"]
         except (ValueError, KeyError):
             diagnoses = []
-        verdict = mark(case.fault, member, culprits, diagnoses)
-        met, said = verdict.right and seconds <= LIMIT, verdict.said
-        right, wrong = right + met, wrong + bool(verdict.wrong_and_sure)
-        named = ", ".join(f"{culprit['kind']} {culprit['name']}" for culprit in said.get("culprits", ()))
-        row = (case.name, member, case.fault.cause, said.get("cause", "-"), said.get("certainty", "-"))
-        print(_ROW.format("✓" if met else "✗", *row, f"{seconds:.1f}", named or done.stderr[-200:].strip()))
-        for other in verdict.wrong_and_sure:
+        verdict = score_diagnoses(case.fault, member, culprits, diagnoses)
+        met, diagnosis = verdict.is_correct and seconds <= MAX_DIAGNOSIS_SECONDS, verdict.diagnosis
+        correct_count, wrong_count = correct_count + met, wrong_count + bool(verdict.confidently_wrong)
+        culprit_names = ", ".join(
+            f"{culprit['kind']} {culprit['name']}" for culprit in diagnosis.get("culprits", ())
+        )
+        row = (
+            case.name,
+            member,
+            case.fault.cause,
+            diagnosis.get("cause", "-"),
+            diagnosis.get("certainty", "-"),
+        )
+        print(
+            _ROW_FORMAT.format(
+                "✓" if met else "✗", *row, f"{seconds:.1f}", culprit_names or completed.stderr[-200:].strip()
+            )
+        )
+        for other in verdict.confidently_wrong:
             print(f"    confidently wrong: {other['member']} {other['cause']} ({other['certainty']})")
         sys.stdout.flush()
     print(
-        f"{right} of {len(cases)} correct within {LIMIT:g} s, {wrong} confidently wrong; "
-        f"{load()}; JSON in {keep}"
+        f"{correct_count} of {len(cases)} correct within {MAX_DIAGNOSIS_SECONDS:g} s, "
+        f"{wrong_count} confidently wrong; "
+        f"{describe_load()}; JSON in {output_directory}"
     )
     return 0
 

@@ -12,11 +12,11 @@ from pathlib import Path
 
 from etcdtui.child_processes import processes
 from tests.bench.faults import clients
-from tests.bench.faults.hosts import DISK, ControlPlane, Host
+from tests.bench.faults.hosts import DISK_MOUNT, ControlPlane, Host
 
 CPU_GROUPS = Path("/sys/fs/cgroup/cpu")
 NEIGHBOUR, HOG = "log-shipper", "image-builder"
-_WRITE = """import os, sys
+_WRITE_LOOP_SCRIPT = """import os, sys
 file, chunk = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT), b"x" * int(sys.argv[2])
 while True:
     os.pwrite(file, chunk, 0)
@@ -25,19 +25,21 @@ while True:
 
 
 @dataclass(frozen=True, slots=True)
-class Scene:
+class FaultTarget:
     plane: ControlPlane
     host: Host
     severe: bool
-    healing: ExitStack
+    cleanup: ExitStack
 
     @property
-    def far_ends(self) -> list[Host]:
+    def link_peers(self) -> list[Host]:
         """The hosts at the other end of a delayed link: all others if severe, else one (the leader if
         possible).
         """
         leader = self.plane.find_leader()
-        others = sorted((h for h in self.plane.hosts if h is not self.host), key=lambda h: h is not leader)
+        others = sorted(
+            (host for host in self.plane.hosts if host is not self.host), key=lambda host: host is not leader
+        )
         return others if self.severe else others[:1]
 
     def run_program(self, name: str, source: str, *arguments: object) -> int:
@@ -48,48 +50,50 @@ class Scene:
         process = self.host.start(
             [str(program), *map(str, arguments)], os.environ, program.with_suffix(".log")
         )
-        self.healing.callback(processes.stop_process_group, process, 0)
+        self.cleanup.callback(processes.stop_process_group, process, 0)
         return process.pid
 
 
-def delay_flushes(scene: Scene) -> list[str]:
-    scene.healing.callback(scene.host.delay_flushes, 0)
-    scene.host.delay_flushes(1.2 if scene.severe else 0.04)
+def delay_flushes(target: FaultTarget) -> list[str]:
+    target.cleanup.callback(target.host.delay_flushes, 0)
+    target.host.delay_flushes(1.2 if target.severe else 0.04)
     return []
 
 
-def start_neighbour(scene: Scene) -> list[str]:
+def start_noisy_neighbour(target: FaultTarget) -> list[str]:
     """The disk is as fast as ever, but etcd's writes queue behind those of another process."""
-    chunk = 80_000_000 if scene.severe else 4_000_000
-    scene.run_program(NEIGHBOUR, _WRITE, scene.host.node.local_path(f"{DISK}/buffer"), chunk)
+    chunk = 80_000_000 if target.severe else 4_000_000
+    target.run_program(
+        NEIGHBOUR, _WRITE_LOOP_SCRIPT, target.host.node.local_path(f"{DISK_MOUNT}/buffer"), chunk
+    )
     return [NEIGHBOUR]
 
 
-def start_hog(scene: Scene) -> list[str]:
+def start_cpu_hog(target: FaultTarget) -> list[str]:
     """Make etcd share one core with a process that has far more CPU shares."""
-    etcd = scene.plane.lab.fleet.get_host(scene.host.node.name).kubelet.pid
+    etcd = target.plane.lab.fleet.get_host(target.host.node.name).kubelet.pid
     assert etcd is not None
-    own = next(
-        line for line in Path("/proc/self/cgroup").read_text().split() if "cpu" in _name_controllers(line)
+    cgroup_line = next(
+        line for line in Path("/proc/self/cgroup").read_text().split() if "cpu" in _parse_controllers(line)
     )
-    parent = CPU_GROUPS / own.partition(":/")[2]
-    both = parent / f"etcdtui-faults-{os.getpid()}"
+    parent = CPU_GROUPS / cgroup_line.partition(":/")[2]
+    shared_group = parent / f"etcdtui-faults-{os.getpid()}"
     for group, shares in (
-        (both, 2048),
-        (both / "etcd", 100),
-        (both / "hog", 6000 if scene.severe else 1000),
+        (shared_group, 2048),
+        (shared_group / "etcd", 100),
+        (shared_group / "hog", 6000 if target.severe else 1000),
     ):
         group.mkdir()
-        scene.healing.callback(group.rmdir)
+        target.cleanup.callback(group.rmdir)
         (group / "cpu.shares").write_text(str(shares))
     cores = os.sched_getaffinity(0)
-    _confine(scene.run_program(HOG, "while True: pass"), both / "hog", {max(cores)})
-    scene.healing.callback(_confine, etcd, parent, cores)
-    _confine(etcd, both / "etcd", {max(cores)})
+    _confine(target.run_program(HOG, "while True: pass"), shared_group / "hog", {max(cores)})
+    target.cleanup.callback(_confine, etcd, parent, cores)
+    _confine(etcd, shared_group / "etcd", {max(cores)})
     return []
 
 
-def _name_controllers(line: str) -> list[str]:
+def _parse_controllers(line: str) -> list[str]:
     return line.split(":")[1].split(",")
 
 
@@ -100,28 +104,30 @@ def _confine(pid: int, group: Path, cores: set[int]) -> None:
             os.sched_setaffinity(int(thread), cores)
 
 
-def delay_link(scene: Scene) -> list[str]:
-    ends, seconds = scene.far_ends, 0.3 if scene.severe else 0.04
-    scene.healing.callback(scene.plane.delay_links, "[]")
-    scene.plane.delay_links(
-        json.dumps([[scene.host.node.peer_port, end.node.peer_port, seconds] for end in ends])
+def delay_link(target: FaultTarget) -> list[str]:
+    peers, seconds = target.link_peers, 0.3 if target.severe else 0.04
+    target.cleanup.callback(target.plane.delay_links, "[]")
+    target.plane.delay_links(
+        json.dumps([[target.host.node.peer_port, peer.node.peer_port, seconds] for peer in peers])
     )
-    return [end.node.name for end in ends]
+    return [peer.node.name for peer in peers]
 
 
-def start_lists(scene: Scene) -> list[str]:
+def start_large_lists(target: FaultTarget) -> list[str]:
     """List 60 MB of secrets once a second, or from four clients without a pause."""
-    for interval in (0.0,) * 4 if scene.severe else (1.0,):
-        lists = clients.repeat(lambda: clients.list_secrets(scene.plane, scene.host.node), interval)
-        scene.healing.enter_context(lists)
+    for interval in (0.0,) * 4 if target.severe else (1.0,):
+        lists = clients.repeat_in_thread(
+            lambda: clients.list_secrets(target.plane, target.host.node), interval
+        )
+        target.cleanup.enter_context(lists)
     return ["secrets"]
 
 
-def start_write_loop(scene: Scene) -> list[str]:
+def start_write_loop(target: FaultTarget) -> list[str]:
     """Up to 100 writes of 8 kB a second, or up to 400 of 32 kB."""
-    scene.healing.callback(clients.compact, scene.plane)
-    for size in (32_000,) * 4 if scene.severe else (8000,):
-        scene.healing.enter_context(clients.rewrite_configmaps(scene.host.node, size, 0.01))
+    target.cleanup.callback(clients.compact_history, target.plane)
+    for size in (32_000,) * 4 if target.severe else (8000,):
+        target.cleanup.enter_context(clients.rewrite_configmaps(target.host.node, size, 0.01))
     return ["configmaps"]
 
 
@@ -132,7 +138,7 @@ class Fault:
     """
 
     name: str
-    make: Callable[[Scene], list[str]]
+    inject: Callable[[FaultTarget], list[str]]
     cause: str
     culprit: str = ""
 
@@ -151,10 +157,10 @@ class Case:
 
 FAULTS = (
     Fault("flushes", delay_flushes, "slow-disk"),
-    Fault("neighbour", start_neighbour, "slow-disk", "process"),
-    Fault("cpu", start_hog, "short-of-cpu"),
+    Fault("neighbour", start_noisy_neighbour, "slow-disk", "process"),
+    Fault("cpu", start_cpu_hog, "short-of-cpu"),
     Fault("link", delay_link, "slow-network", "member"),
-    Fault("lists", start_lists, "expensive-requests", "resource"),
+    Fault("lists", start_large_lists, "expensive-requests", "resource"),
     Fault("writes", start_write_loop, "write-load", "resource"),
 )
 CASES = tuple(

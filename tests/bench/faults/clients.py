@@ -17,18 +17,18 @@ from etcdtui.lab.paths import LabNode
 from etcdtui.lab.up import DEFAULT_KEY_COUNT
 from tests.bench.faults.hosts import ControlPlane
 
-SECRETS = "/kubernetes.io/secrets/"
-COMPACTION = 300.0  # seconds, as in kube-apiserver
+SECRETS_PREFIX = "/kubernetes.io/secrets/"
+COMPACTION_INTERVAL = 300.0  # seconds, as in kube-apiserver
 
 
 @contextmanager
-def repeat(work: Callable[[], object], interval: float) -> Iterator[None]:
+def repeat_in_thread(work: Callable[[], object], interval: float) -> Iterator[None]:
     """Call ``work`` in a thread, at most once in ``interval`` seconds. Like a controller, it just retries."""
-    ended = threading.Event()
+    stopped = threading.Event()
 
     def loop() -> None:
         due = time.monotonic() + interval
-        while not ended.wait(due - time.monotonic()):
+        while not stopped.wait(due - time.monotonic()):
             due = time.monotonic() + interval
             with suppress(OSError):
                 work()
@@ -38,17 +38,19 @@ def repeat(work: Callable[[], object], interval: float) -> Iterator[None]:
     try:
         yield
     finally:
-        ended.set()
+        stopped.set()
         thread.join()
 
 
 def store_secrets(node: LabNode, count: int = 20_000, size: int = 3000) -> None:
     """Store many secrets. They cause no load until a client lists them."""
-    pick = random.Random(1)
+    rng = random.Random(1)
     with closing(MemberGateway(node, 30)) as gateway:
         for first in range(0, count, 100):
-            keys = (f"{SECRETS}shop-staging/release-{number:05d}" for number in range(first, first + 100))
-            puts = [{"requestPut": _build_put(key, pick.randbytes(size))} for key in keys]
+            keys = (
+                f"{SECRETS_PREFIX}shop-staging/release-{number:05d}" for number in range(first, first + 100)
+            )
+            puts = [{"requestPut": _build_put(key, rng.randbytes(size))} for key in keys]
             gateway.post("/v3/kv/txn", {"success": puts})
 
 
@@ -56,10 +58,10 @@ def store_secrets(node: LabNode, count: int = 20_000, size: int = 3000) -> None:
 def run_ordinary_load(plane: ControlPlane) -> Iterator[None]:
     """About 25 writes, 50 reads and 5 small lists a second, of all kinds and through all members."""
     objects = list(sample_keys.generate_entries(DEFAULT_KEY_COUNT - 1))
-    pick = random.Random(2)
+    rng = random.Random(2)
 
-    def ask(gateway: MemberGateway) -> None:
-        (key, value), chance = pick.choice(objects), pick.random()
+    def send_random_request(gateway: MemberGateway) -> None:
+        (key, value), chance = rng.choice(objects), rng.random()
         request = {"key": encode_base64(key.encode())}
         if chance < 0.3:
             gateway.post("/v3/kv/put", _build_put(key, value))
@@ -72,12 +74,12 @@ def run_ordinary_load(plane: ControlPlane) -> Iterator[None]:
     with ExitStack() as stack:
         for host in plane.hosts * 2:
             gateway = stack.enter_context(closing(MemberGateway(host.node, 5)))
-            stack.enter_context(repeat(partial(ask, gateway), 0.075))
-        stack.enter_context(repeat(lambda: compact(plane), COMPACTION))
+            stack.enter_context(repeat_in_thread(partial(send_random_request, gateway), 0.075))
+        stack.enter_context(repeat_in_thread(lambda: compact_history(plane), COMPACTION_INTERVAL))
         yield
 
 
-def compact(plane: ControlPlane) -> None:
+def compact_history(plane: ControlPlane) -> None:
     revision = plane.lab.post_to_etcd("/v3/maintenance/status", {})["header"]["revision"]
     plane.lab.post_to_etcd("/v3/kv/compaction", {"revision": revision})
 
@@ -91,9 +93,11 @@ def list_secrets(plane: ControlPlane, node: LabNode) -> None:
         f"--cert={certificate}",
         f"--key={key}",
     ]
-    words = [str(plane.lab.layout.image_dir / "etcdctl"), *access, "--command-timeout=20s"]
-    quiet = subprocess.DEVNULL
-    subprocess.run([*words, "get", "--prefix", SECRETS, "-w", "protobuf"], stdout=quiet, stderr=quiet)
+    argv = [str(plane.lab.layout.image_dir / "etcdctl"), *access, "--command-timeout=20s"]
+    devnull = subprocess.DEVNULL
+    subprocess.run(
+        [*argv, "get", "--prefix", SECRETS_PREFIX, "-w", "protobuf"], stdout=devnull, stderr=devnull
+    )
 
 
 @contextmanager
@@ -103,7 +107,7 @@ def rewrite_configmaps(node: LabNode, size: int, interval: float) -> Iterator[No
     puts = itertools.cycle([_build_put(key, value) for key in keys])
     with (
         closing(MemberGateway(node, 5)) as gateway,
-        repeat(lambda: gateway.post("/v3/kv/put", next(puts)), interval),
+        repeat_in_thread(lambda: gateway.post("/v3/kv/put", next(puts)), interval),
     ):
         yield
 

@@ -26,18 +26,18 @@ from etcdtui.lab.supervisor import LabSupervisor
 from etcdtui.lab.timing import LabDelays
 from etcdtui.lab.up import DEFAULT_KEY_COUNT
 
-DISK = "/var/mnt/disk"  # where a host mounts the whole disk that holds etcd's data
+DISK_MOUNT = "/var/mnt/disk"  # where a host mounts the whole disk that holds etcd's data
 _NEW_MOUNTS, _NEW_PIDS, _DETACH = 0x20000, 0x20000000, 2
 _LIBC = ctypes.CDLL(None, use_errno=True)
-_start = processes.start_process
+_real_start_process = processes.start_process
 # Without a journal, an fdatasync is one flush of the device. Process 1 has to reap orphans.
-_BOOT = """set -e
+_BOOT_SCRIPT = """set -e
 mkfs.ext4 -q -F -O ^has_journal -E nodiscard -N 1024 "$1"
 mkdir -p "$2"; mount -o loop "$1" "$2"
 mkdir -m 700 "$2/etcd"; mount --bind "$2/etcd" "$3"
 echo ready; exec env --ignore-signal=CHLD cat"""
 
-Tell = Callable[[object], None]
+SendLine = Callable[[object], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,18 +45,18 @@ class Host:
     """A host. ``init_pid`` is its process 1, in our PID namespace. ``delay_flushes`` takes seconds."""
 
     node: LabNode
-    init: int
-    delay_flushes: Tell
+    init_pid: int
+    delay_flushes: SendLine
 
-    def start(self, words: Sequence[str], env: Mapping[str, str], log: Path) -> subprocess.Popen[bytes]:
+    def start(self, argv: Sequence[str], env: Mapping[str, str], log: Path) -> subprocess.Popen[bytes]:
         """Start a process on this host, as our own child."""
-        enter = ["nsenter", f"--mount=/proc/{self.init}/ns/mnt"]
-        _bear_children_in(self.init)
+        enter = ["nsenter", f"--mount=/proc/{self.init_pid}/ns/mnt"]
+        _enter_pid_namespace(self.init_pid)
         try:
-            process = _start([*enter, *words], env=env, log=log)
+            process = _real_start_process([*enter, *argv], env=env, log=log)
         finally:
-            _bear_children_in(os.getpid())
-        _favour(process.pid)
+            _enter_pid_namespace(os.getpid())
+        _raise_priority(process.pid)
         return process
 
 
@@ -66,8 +66,8 @@ class ControlPlane:
 
     lab: LabSupervisor
     hosts: tuple[Host, ...]
-    delay_links: Tell
-    folder: Path
+    delay_links: SendLine
+    directory: Path
 
     def find_leader(self) -> Host:
         """Raises OSError while there is none."""
@@ -81,14 +81,14 @@ class ControlPlane:
 @contextmanager
 def run_control_plane() -> Iterator[ControlPlane]:
     """Call it before any thread is started."""
-    _check(_LIBC.unshare(_NEW_MOUNTS))
+    _raise_on_errno(_LIBC.unshare(_NEW_MOUNTS))
     subprocess.run(["mount", "--make-rprivate", "/"], check=True)
     with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="etcdtui-faults-")))
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="etcdtui-faults-")))
         reaper = Reaper()
         stack.callback(reaper.finish)
         lab = LabSupervisor(
-            folder / "lab",
+            directory / "lab",
             reaper,
             lambda _: None,
             node_count=3,
@@ -96,57 +96,57 @@ def run_control_plane() -> Iterator[ControlPlane]:
             ssh="openssh",
             pace=LabDelays(),
         )
-        hosts = tuple(stack.enter_context(_boot(node, folder)) for node in lab.layout.nodes)
-        relayed = [f"{host.node.peer_port}:{_move_peer_port(host.node)}:{host.init}" for host in hosts]
+        hosts = tuple(stack.enter_context(_boot_host(node, directory)) for node in lab.layout.nodes)
+        relayed = [f"{host.node.peer_port}:{_move_peer_port(host.node)}:{host.init_pid}" for host in hosts]
         links = stack.enter_context(_run_helper([sys.executable, "-m", "tests.bench.faults.links", *relayed]))
 
-        def start(words: list[str], *, env: Mapping[str, str], log: Path, cwd: Path) -> object:
-            return next(host for host in hosts if log.is_relative_to(host.node.root)).start(words, env, log)
+        def start(argv: list[str], *, env: Mapping[str, str], log: Path, cwd: Path) -> object:
+            return next(host for host in hosts if log.is_relative_to(host.node.root)).start(argv, env, log)
 
         stack.enter_context(mock.patch.object(processes, "start_process", start))
         stack.enter_context(mock.patch.object(kubelet, "asdict", _describe_container))
         stack.callback(lab.close)
         lab.start(DEFAULT_KEY_COUNT)
-        yield ControlPlane(lab, hosts, _tell(links), folder)
+        yield ControlPlane(lab, hosts, _make_line_sender(links), directory)
 
 
 @contextmanager
-def _boot(node: LabNode, folder: Path) -> Iterator[Host]:
-    served = folder / f"{node.name}-disk"
-    served.mkdir()
+def _boot_host(node: LabNode, directory: Path) -> Iterator[Host]:
+    fuse_mount = directory / f"{node.name}-disk"
+    fuse_mount.mkdir()
     with ExitStack() as stack:
-        stack.callback(_LIBC.umount2, os.fsencode(served), _DETACH)
-        disk = stack.enter_context(_run_helper([sys.executable, "-m", "tests.bench.faults.disk", served]))
+        stack.callback(_LIBC.umount2, os.fsencode(fuse_mount), _DETACH)
+        disk = stack.enter_context(_run_helper([sys.executable, "-m", "tests.bench.faults.disk", fuse_mount]))
         boot = [
             "sh",
             "-c",
-            _BOOT,
+            _BOOT_SCRIPT,
             "boot",
-            served / "disk",
-            node.local_path(DISK),
+            fuse_mount / "disk",
+            node.local_path(DISK_MOUNT),
             node.local_path(paths.DATA_DIR),
         ]
         unshare = stack.enter_context(_run_helper(["unshare", "--pid", "--fork", "--mount-proc", *boot]))
-        yield Host(node, processes.list_process_tree([unshare.pid])[1], _tell(disk))
+        yield Host(node, processes.list_process_tree([unshare.pid])[1], _make_line_sender(disk))
 
 
 @contextmanager
-def _run_helper(words: Sequence[Any]) -> Iterator[subprocess.Popen[str]]:
+def _run_helper(argv: Sequence[Any]) -> Iterator[subprocess.Popen[str]]:
     """Run a helper that prints a line when it is ready, exits when its input ends, and ignores Ctrl-C."""
     with subprocess.Popen(
-        words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
+        argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
     ) as process:
         try:
-            _favour(process.pid)
+            _raise_priority(process.pid)
             assert process.stdout is not None
             if not process.stdout.readline():
-                raise OSError(f"{' '.join(map(str, words[:3]))} did not start")
+                raise OSError(f"{' '.join(map(str, argv[:3]))} did not start")
             yield process
         finally:
             process.communicate()
 
 
-def _favour(pid: int) -> None:
+def _raise_priority(pid: int) -> None:
     """Keep hosts, disks and links from waiting for the clients and etcdtui, which stand in for other
     machines.
     """
@@ -155,7 +155,7 @@ def _favour(pid: int) -> None:
         Path(f"/proc/{pid}/autogroup").write_text("-15")
 
 
-def _tell(process: subprocess.Popen[str]) -> Tell:
+def _make_line_sender(process: subprocess.Popen[str]) -> SendLine:
     return lambda line: print(line, file=process.stdin, flush=True)
 
 
@@ -177,11 +177,11 @@ def _describe_container(state: kubelet.ContainerState) -> dict[str, Any]:
     return {**asdict(state), "pid": int(status.partition("NSpid:")[2].splitlines()[0].split()[-1])}
 
 
-def _bear_children_in(pid: int) -> None:
+def _enter_pid_namespace(pid: int) -> None:
     with open(f"/proc/{pid}/ns/pid", "rb") as namespace:
-        _check(_LIBC.setns(namespace.fileno(), _NEW_PIDS))
+        _raise_on_errno(_LIBC.setns(namespace.fileno(), _NEW_PIDS))
 
 
-def _check(result: int) -> None:
+def _raise_on_errno(result: int) -> None:
     if result:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))

@@ -16,18 +16,18 @@ from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
-from tests.bench.delay import LOOPBACK, relay
+from tests.bench.delay_proxy import LOOPBACK, relay_connection
 
 
 def find_caller(source: int, target: int, hosts: Mapping[int, int]) -> int:
     """The peer port of the host that connected from port ``source``; 0 if it is none of ``hosts``."""
-    ends = [f"0100007F:{port:04X}" for port in (source, target)]
+    addresses = [f"0100007F:{port:04X}" for port in (source, target)]
     rows = (line.split() for line in Path("/proc/net/tcp").read_text().splitlines())
-    wanted = {f"socket:[{row[9]}]" for row in rows if row[1:3] == ends}
+    sockets = {f"socket:[{row[9]}]" for row in rows if row[1:3] == addresses}
     for port, pid in hosts.items():
         for descriptor in Path(f"/proc/{pid}/root/proc").glob("[0-9]*/fd"):
             with contextlib.suppress(OSError):
-                if wanted & {_read_link(path) for path in descriptor.iterdir()}:
+                if sockets & {_read_link(path) for path in descriptor.iterdir()}:
                     return port
     return 0
 
@@ -44,17 +44,22 @@ async def _serve(hosts: list[list[int]]) -> None:
     pids = {port: pid for port, _, pid in hosts}
 
     async def connect(
-        port: int, behind: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+        port: int, etcd_port: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         caller = await asyncio.to_thread(find_caller, writer.get_extra_info("peername")[1], port, pids)
         with contextlib.closing(writer), contextlib.suppress(OSError):
-            await relay(reader, writer, behind, lambda: delays.get(frozenset((caller, port)), 0.0))
+            await relay_connection(
+                reader, writer, etcd_port, lambda: delays.get(frozenset((caller, port)), 0.0)
+            )
 
-    for port, behind, _ in hosts:
-        await asyncio.start_server(partial(connect, port, behind), LOOPBACK, port)
+    for port, etcd_port, _ in hosts:
+        await asyncio.start_server(partial(connect, port, etcd_port), LOOPBACK, port)
     print("ready", flush=True)
     while line := await asyncio.to_thread(sys.stdin.readline):
-        delays = {frozenset((one, other)): seconds for one, other, seconds in json.loads(line)}
+        delays = {
+            frozenset((first_port, second_port)): seconds
+            for first_port, second_port, seconds in json.loads(line)
+        }
     os._exit(0)
 
 

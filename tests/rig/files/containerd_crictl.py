@@ -38,25 +38,25 @@ def read_containers():
         }
 
 
-def print_log(container, words):
+def print_log(container, args):
     with open(container["log"], errors="replace") as file:
         lines = [line.split(" ", 3)[-1] for line in file]
-    sys.stdout.writelines(lines[-int(words[1]) :] if words[0] == "--tail" else lines)
+    sys.stdout.writelines(lines[-int(args[1]) :] if args[0] == "--tail" else lines)
 
 
-def main(verb, *words):
+def main(verb, *args):
     containers = sorted(read_containers(), key=lambda container: container["created"], reverse=True)
     if verb == "ps":
-        return crictl.run_ps(containers, words)
+        return crictl.run_ps(containers, args)
     if verb == "stop":
-        return crictl.run_stop(containers, words)
+        return crictl.run_stop(containers, args)
     for container in containers:
-        if verb == "exec" and container["id"].startswith(words[0]):
+        if verb == "exec" and container["id"].startswith(args[0]):
             runc = ["runc", "--root", "/run/containerd/runc/k8s.io"]
-            os.execv("/usr/sbin/runc", [*runc, "exec", container["id"], *words[1:]])
-        if verb == "logs" and container["id"].startswith(words[-1]):
-            return print_log(container, words)
-    return crictl.run_container_command("inspect", containers, words, "", "")
+            os.execv("/usr/sbin/runc", [*runc, "exec", container["id"], *args[1:]])
+        if verb == "logs" and container["id"].startswith(args[-1]):
+            return print_log(container, args)
+    return crictl.run_container_command("inspect", containers, args, "", "")
 
 
 sys.exit(main(*sys.argv[1:]))

@@ -43,9 +43,9 @@ def report_from_child(path):
     ExceptionHandler(path).attach()
     previous_hook = threading.excepthook
 
-    def report_thread(ended):
-        if not isinstance(ended.exc_value, SystemExit):
-            append_exception(path, "the thread ended", ended.exc_value)
-        previous_hook(ended)
+    def report_thread(hook_args):
+        if not isinstance(hook_args.exc_value, SystemExit):
+            append_exception(path, "the thread ended", hook_args.exc_value)
+        previous_hook(hook_args)
 
     threading.excepthook = report_thread

@@ -9,83 +9,111 @@ from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.machine_api import MACHINES_PATH
 from etcdtui.procedures.engine.procedure import HostCommand, Step
-from tests.replacing import NEW, FakeApi, Situation, one_down, tried
-from tests.support.prechecks.scene import Scene, fail_second_member, make_read_only
-from tests.views import NOW, api, endpoint, gone, healthy, host, member
+from tests.support.clusters.views import (
+    NOW,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_member,
+)
+from tests.support.prechecks.scenario import Scenario, fail_second_member, make_read_only
+from tests.support.procedures.fake_replacement import (
+    NEW_MEMBER_ID,
+    FakeApi,
+    FakeReplacementCluster,
+    make_connection_attempt,
+    make_view_with_member_down,
+)
 
 NEW_ETCD = "3.6.11"
 
 
-def change_status(one: EndpointView, **changes: object) -> EndpointView:
-    return replace(one, status=replace(one.status, value=replace(one.status.value, **changes)))
+def change_status(original: EndpointView, **changes: object) -> EndpointView:
+    return replace(original, status=replace(original.status, value=replace(original.status.value, **changes)))
 
 
-def fail_second_of_five(scene: Scene) -> None:
-    scene.set_endpoint(change_status(gone(2), version=NEW_ETCD))
+def fail_second_of_five(scenario: Scenario) -> None:
+    scenario.set_endpoint(change_status(make_down_endpoint(2), version=NEW_ETCD))
 
 
-def swap_cluster(scene: Scene) -> None:
-    scene.change_view(members=Reading(replace(scene.context.shown.members.value, cluster_id=0xC2), NOW))
-    for one in scene.context.shown.endpoints:
-        scene.set_endpoint(change_status(one, cluster_id=0xC2))
+def swap_cluster(scenario: Scenario) -> None:
+    scenario.change_view(
+        members=Reading(replace(scenario.context.current_view.members.value, cluster_id=0xC2), NOW)
+    )
+    for original in scenario.context.current_view.endpoints:
+        scenario.set_endpoint(change_status(original, cluster_id=0xC2))
 
 
-def answer_probe(scene: Scene) -> None:
-    answered = replace(tried("masternode2", answered=True), health=HealthResponse(200))
-    scene.context.seen = MemberProbeResult(attempts=(tried("masternode1"), answered), duration=0.1)
+def answer_probe(scenario: Scenario) -> None:
+    answered = replace(make_connection_attempt("masternode2", answered=True), health=HealthResponse(200))
+    scenario.context.probe_result = MemberProbeResult(
+        attempts=(make_connection_attempt("masternode1"), answered), duration=0.1
+    )
 
 
-def break_etcdctl_host(scene: Scene) -> None:
-    scene.context.refuses["true"] = "fork: Cannot allocate memory"
+def break_etcdctl_host(scenario: Scenario) -> None:
+    scenario.context.command_errors["true"] = "fork: Cannot allocate memory"
 
 
-def swap_machine(scene: Scene) -> None:
-    scene.change_view(hosts=(host(1), host(2), host(3, node="masternode7", facts=host(7).facts)))
+def swap_machine(scenario: Scenario) -> None:
+    scenario.change_view(
+        hosts=(
+            make_host_view(1),
+            make_host_view(2),
+            make_host_view(3, node="masternode7", facts=make_host_view(7).facts),
+        )
+    )
 
 
-def swap_machine_unnoticed(scene: Scene) -> None:
+def swap_machine_unnoticed(scenario: Scenario) -> None:
     """Swap the machine while the view still shows the old node name."""
-    scene.change_view(hosts=(host(1), host(2), host(3, facts=host(7).facts)))
+    scenario.change_view(
+        hosts=(make_host_view(1), make_host_view(2), make_host_view(3, facts=make_host_view(7).facts))
+    )
 
 
-def restart_etcd(scene: Scene) -> None:
-    scene.context.lying.add("running")
+def restart_etcd(scenario: Scenario) -> None:
+    scenario.context.host_state.add("running")
 
 
-def put_manifest_back(scene: Scene) -> None:
-    scene.context.lying.add("manifest")
+def restore_manifest(scenario: Scenario) -> None:
+    scenario.context.host_state.add("manifest")
 
 
-def silence_crictl(scene: Scene) -> None:
-    scene.context.lying.add("no-runtime")
+def silence_crictl(scenario: Scenario) -> None:
+    scenario.context.host_state.add("no-runtime")
 
 
-def mount_data_folder(scene: Scene) -> None:
-    scene.context.lying.add("apart")
+def mount_data_directory(scenario: Scenario) -> None:
+    scenario.context.host_state.add("apart")
 
 
-def reassign_machine(scene: Scene) -> None:
-    scene.context.api_.objects[f"{MACHINES_PATH}/prod-master-2"]["status"]["nodeRef"]["name"] = "masternode2"
+def reassign_machine(scenario: Scenario) -> None:
+    scenario.context.fake_api.objects[f"{MACHINES_PATH}/prod-master-2"]["status"]["nodeRef"]["name"] = (
+        "masternode2"
+    )
 
 
-def rejoin_member(scene: Scene) -> None:
-    scene.context.set_members([*scene.context.members, member(3, id=NEW)])
+def rejoin_member(scenario: Scenario) -> None:
+    scenario.context.set_members([*scenario.context.members, make_member(3, id=NEW_MEMBER_ID)])
 
 
-def add_other_learner(scene: Scene) -> None:
-    scene.context.set_members([*scene.context.members, member(7, learner=True)])
+def add_other_learner(scenario: Scenario) -> None:
+    scenario.context.set_members([*scenario.context.members, make_member(7, learner=True)])
 
 
-def expect_more_nodes(scene: Scene) -> None:
-    scene.change_view(api=api(member_report=None, replicas=5))
+def expect_more_nodes(scenario: Scenario) -> None:
+    scenario.change_view(api=make_api_reading(member_report=None, replicas=5))
 
 
-MAY_GO = (swap_cluster, answer_probe, make_read_only, fail_second_member)
+REMOVAL_BLOCKERS = (swap_cluster, answer_probe, make_read_only, fail_second_member)
 
 REMOVAL = {
     "state": (make_read_only, fail_second_member),
-    "right one": MAY_GO,
-    "remove": (*MAY_GO, break_etcdctl_host),
+    "right one": REMOVAL_BLOCKERS,
+    "remove": (*REMOVAL_BLOCKERS, break_etcdctl_host),
 }
 OPERATOR = dict.fromkeys(("guard off", "secrets"), (fail_second_member,))
 LOST_MACHINE = (
@@ -101,14 +129,14 @@ CRASHING = (
     | OPERATOR
     | {
         "redeploy": (fail_second_member,),
-        "stop": (*MAY_GO, swap_machine, swap_machine_unnoticed),
+        "stop": (*REMOVAL_BLOCKERS, swap_machine, swap_machine_unnoticed),
         "aside": (
             swap_machine,
             swap_machine_unnoticed,
             restart_etcd,
-            put_manifest_back,
+            restore_manifest,
             silence_crictl,
-            mount_data_folder,
+            mount_data_directory,
         ),
     }
 )
@@ -122,7 +150,7 @@ WITHOUT_OPERATOR = {
 }
 
 
-class Replacement(Scene):
+class Replacement(Scenario):
     def apply(self, step: Step) -> None:
         if isinstance(step.action, HostCommand):
             self.context.run(step.host, step.argv)
@@ -132,7 +160,7 @@ class ReplaceLostMachine(Replacement):
     faults = LOST_MACHINE
 
     def __init__(self) -> None:
-        self.context = Situation()
+        self.context = FakeReplacementCluster()
         self.steps = self.context.plan().steps
 
 
@@ -140,7 +168,7 @@ class ReplaceCrashingMember(Replacement):
     faults = CRASHING
 
     def __init__(self) -> None:
-        self.context = Situation(one_down(crashing=True))
+        self.context = FakeReplacementCluster(make_view_with_member_down(crashing=True))
         self.steps = self.context.plan().steps
 
 
@@ -148,10 +176,10 @@ class RemoveSurplusMember(Replacement):
     faults = SURPLUS
 
     def __init__(self) -> None:
-        self.context = Situation(healthy(api=api(member_report=None)))
-        self.context.set_members([*self.context.members, member(4, name="etcd-bootstrap")])
-        self.set_endpoint(gone(4))
-        self.steps = self.context.plan(member(4).id).steps
+        self.context = FakeReplacementCluster(make_healthy_view(api=make_api_reading(member_report=None)))
+        self.context.set_members([*self.context.members, make_member(4, name="etcd-bootstrap")])
+        self.set_endpoint(make_down_endpoint(4))
+        self.steps = self.context.plan(make_member(4).id).steps
 
 
 class ReplaceWithoutOperator(Replacement):
@@ -160,11 +188,13 @@ class ReplaceWithoutOperator(Replacement):
     faults = WITHOUT_OPERATOR
 
     def __init__(self) -> None:
-        self.context = Situation(one_down(api=Reading(), api_configured=False), FakeApi())
-        self.context.set_members([member(n) for n in range(1, 6)])
+        self.context = FakeReplacementCluster(
+            make_view_with_member_down(api=Reading(), api_configured=False), FakeApi()
+        )
+        self.context.set_members([make_member(n) for n in range(1, 6)])
         for n in (1, 2, 4, 5):
-            self.set_endpoint(change_status(endpoint(n), version=NEW_ETCD))
+            self.set_endpoint(change_status(make_endpoint(n), version=NEW_ETCD))
         self.steps = self.context.plan().steps
 
 
-SCENES = (ReplaceLostMachine, ReplaceCrashingMember, RemoveSurplusMember, ReplaceWithoutOperator)
+SCENARIOS = (ReplaceLostMachine, ReplaceCrashingMember, RemoveSurplusMember, ReplaceWithoutOperator)

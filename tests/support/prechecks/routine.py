@@ -16,103 +16,120 @@ from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest
 from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
-from tests.procedures import FakeRunner, FakeWorld, plan_of
-from tests.support.prechecks.scene import Scene, fail_second_member, make_read_only
-from tests.views import NAMES, NOW, api, backup_files, endpoint, gone, healthy, host, member, status
+from tests.support.clusters.views import (
+    NODE_NAMES,
+    NOW,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_backup_files,
+    make_host_view,
+    make_member,
+    make_member_status,
+)
+from tests.support.prechecks.scenario import Scenario, fail_second_member, make_read_only
+from tests.support.procedures.fakes import FakeContext, FakeRunner, make_plan_without_history
 
 
-def elect_third_member(scene: Scene) -> None:
+def elect_third_member(scenario: Scenario) -> None:
     for n in (1, 2, 3):
-        scene.set_endpoint(endpoint(n, status=Reading(status(n, leader_id=member(3).id), NOW)))
+        scenario.set_endpoint(
+            make_endpoint(n, status=Reading(make_member_status(n, leader_id=make_member(3).id), NOW))
+        )
 
 
-def replace_heir(scene: Scene) -> None:
-    listed = scene.context.shown.members
-    members = (member(1), member(2, id=0xB2), member(3))
-    scene.change_view(members=replace(listed, value=replace(listed.value, members=members)))
-    scene.set_endpoint(endpoint(2, status=Reading(status(2, member_id=0xB2), NOW)))
+def replace_target_member(scenario: Scenario) -> None:
+    listed = scenario.context.current_view.members
+    members = (make_member(1), make_member(2, id=0xB2), make_member(3))
+    scenario.change_view(members=replace(listed, value=replace(listed.value, members=members)))
+    scenario.set_endpoint(make_endpoint(2, status=Reading(make_member_status(2, member_id=0xB2), NOW)))
 
 
-def fail_third_member(scene: Scene) -> None:
-    scene.set_endpoint(gone(3))
+def fail_third_member(scenario: Scenario) -> None:
+    scenario.set_endpoint(make_down_endpoint(3))
 
 
-def fail_own_member(scene: Scene) -> None:
-    scene.set_endpoint(gone(NAMES.index(scene.step.host) + 1))
+def fail_own_member(scenario: Scenario) -> None:
+    scenario.set_endpoint(make_down_endpoint(NODE_NAMES.index(scenario.step.host) + 1))
 
 
-def revoke_sudo(scene: Scene) -> None:
-    scene.context.runners[scene.step.host].on("sudo", status=1, err="sudo: a password is required")
+def revoke_sudo(scenario: Scenario) -> None:
+    scenario.context.runners[scenario.step.host].on("sudo", status=1, err="sudo: a password is required")
 
 
-def mount_data_folder(scene: Scene) -> None:
-    scene.context.runners[scene.step.host].on("etcdtui-leftovers-state", out="state\nleft\napart\nend\n")
+def mount_data_directory(scenario: Scenario) -> None:
+    scenario.context.runners[scenario.step.host].on(
+        "etcdtui-leftovers-state", out="state\nleft\napart\nend\n"
+    )
 
 
 LEADERSHIP = {"move": (elect_third_member, fail_second_member, make_read_only)}
 MAINTENANCE = {
     "check": (fail_third_member,),
-    "move": (fail_third_member, replace_heir),
+    "move": (fail_third_member, replace_target_member),
     "down": (fail_third_member,),
 }
 BACKUP = {"check": (fail_own_member, revoke_sudo), "take": (fail_own_member, revoke_sudo)}
-LEFTOVERS = {"move *": (mount_data_folder, revoke_sudo)}
+LEFTOVERS = {"move *": (mount_data_directory, revoke_sudo)}
 
 
-def make_world() -> FakeWorld:
-    runners = [FakeRunner(name) for name in NAMES]
+def make_context() -> FakeContext:
+    runners = [FakeRunner(name) for name in NODE_NAMES]
     for runner in runners:
         runner.on("test", "-x")
         runner.on("etcdtui-leftovers-state", out="state\nleft\nend\n")
-    return FakeWorld(healthy(), *runners)
+    return FakeContext(make_healthy_view(), *runners)
 
 
 def make_verified_backup(age: float = 7200) -> BackupCopy:
-    found, taken = backup_files(2), datetime.fromtimestamp(NOW - age, UTC)
-    files = [ManifestFile(file.name, file.size, "ab" * 32) for file in found]
+    listed_files, taken = make_host_backup_files(2), datetime.fromtimestamp(NOW - age, UTC)
+    files = [ManifestFile(file.name, file.size, "ab" * 32) for file in listed_files]
     checks = (Check("all", CheckOutcome.OK, "Good."),)
-    manifest = Manifest("1", taken, taken, *files, "prod", (member(1),), 900, 1, 1, 1, checks)
-    return BackupCopy(LOCAL_MACHINE, group_files_into_sets(found)[0], manifest)
+    manifest = Manifest("1", taken, taken, *files, "prod", (make_member(1),), 900, 1, 1, 1, checks)
+    return BackupCopy(LOCAL_MACHINE, group_files_into_sets(listed_files)[0], manifest)
 
 
-class Leadership(Scene):
+class Leadership(Scenario):
     faults = LEADERSHIP
 
     def __init__(self) -> None:
-        self.context = make_world()
-        self.steps = plan_of(LeadershipRequest(member(2).id), self.context).steps
+        self.context = make_context()
+        self.steps = make_plan_without_history(LeadershipRequest(make_member(2).id), self.context).steps
 
 
-class Maintenance(Scene):
+class Maintenance(Scenario):
     faults = MAINTENANCE
 
     def __init__(self) -> None:
-        self.context = make_world()
+        self.context = make_context()
         operators = tuple(
             OperatorFacts(name, True, False, False)
             for name in (*CONTROL_PLANE_OPERATORS, MACHINE_CONFIG_OPERATOR)
         )
         backups = LocationView(LOCAL_MACHINE, Reading((make_verified_backup(),), NOW))
-        self.change_view(api=api(operators=operators), locations=(backups,))
-        self.steps = plan_of(MaintenanceRequest(member(1).id), self.context).steps
+        self.change_view(api=make_api_reading(operators=operators), locations=(backups,))
+        self.steps = make_plan_without_history(MaintenanceRequest(make_member(1).id), self.context).steps
 
 
-class Backup(Scene):
+class Backup(Scenario):
     faults = BACKUP
 
     def __init__(self) -> None:
-        self.context = make_world()
-        self.steps = plan_of(BackupRequest(), self.context).steps
+        self.context = make_context()
+        self.steps = make_plan_without_history(BackupRequest(), self.context).steps
 
 
-class Leftovers(Scene):
+class Leftovers(Scenario):
     faults = LEFTOVERS
 
     def __init__(self) -> None:
-        self.context = make_world()
-        facts = replace(host(2).facts.value, leftover_files=("member.old",))
-        self.change_view(hosts=(host(1), host(2, facts=Reading(facts, NOW)), host(3)))
-        self.steps = plan_of(LeftoversRequest(), self.context).steps
+        self.context = make_context()
+        facts = replace(make_host_view(2).facts.value, leftover_files=("member.old",))
+        self.change_view(
+            hosts=(make_host_view(1), make_host_view(2, facts=Reading(facts, NOW)), make_host_view(3))
+        )
+        self.steps = make_plan_without_history(LeftoversRequest(), self.context).steps
 
 
-SCENES = (Leadership, Maintenance, Backup, Leftovers)
+SCENARIOS = (Leadership, Maintenance, Backup, Leftovers)

@@ -5,9 +5,9 @@ import json
 from etcdtui.procedures.journal.writer import Journal
 from tests.support.records import read_released_headers
 
-HEADERS = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
+RELEASED_HEADERS = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
 
 
-def read(header, folder):
-    (folder / f"{header['id']}.jsonl").write_text(json.dumps(header) + "\n", "utf-8")
-    return Journal(folder).read_run(header["id"])
+def read_run_from_header(header, directory):
+    (directory / f"{header['id']}.jsonl").write_text(json.dumps(header) + "\n", "utf-8")
+    return Journal(directory).read_run(header["id"])

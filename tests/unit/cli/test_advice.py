@@ -19,8 +19,8 @@ from etcdtui.model.diagnosis.causes import Cause, format_default_step
 from etcdtui.ui.commands import find_command_by_name
 
 PACKAGE = Path(__file__).parents[3] / "etcdtui"
-PRINTED = ("model", "procedures", "monitoring", "remote", "openshift", "stores", "config")
-FILES = [file for package in PRINTED for file in sorted((PACKAGE / package).rglob("*.py"))]
+PRINTED_PACKAGES = ("model", "procedures", "monitoring", "remote", "openshift", "stores", "config")
+FILES = [file for package in PRINTED_PACKAGES for file in sorted((PACKAGE / package).rglob("*.py"))]
 # Only the dashboard plans a replacement.
 NOT_PRINTED = (
     "replace/replace_plan.py",
@@ -28,22 +28,22 @@ NOT_PRINTED = (
     "replace/verdict.py",
     "replace/reasons.py",
 )
-KEY = re.compile(
+KEY_PATTERN = re.compile(
     r"(?:^|\(|: |\. |, or |, then |\b[Pp]ress |with )"
     r"(?:[B-HJ-Zb-z]|enter|esc)(?:: |\)| on | in its|\.(?: |$)|,|$| shows)"
     r"|\b[Pp]ress (?:[A-Za-z]|[Ee]nter|[Ee]sc)\b"
     r"|(?<![\w/]):[a-z]{3,}\b(?! in the dashboard| and :)"
 )
-COMMAND = re.compile(rf"\betcdtui (?:{'|'.join(set(COMMANDS) - {'help', 'lab', 'demo'})})\b")
+COMMAND_PATTERN = re.compile(rf"\betcdtui (?:{'|'.join(set(COMMANDS) - {'help', 'lab', 'demo'})})\b")
 
 
-def fill_in(part: ast.expr) -> str:
+def fill_placeholder(part: ast.expr) -> str:
     if isinstance(part, ast.Constant):
         return part.value
     return "" if isinstance(part.value, ast.IfExp) else "node1"
 
 
-def list_sentences(file: Path) -> Iterator[str]:
+def list_strings(file: Path) -> Iterator[str]:
     """Yield the strings of a file, with a node's name for each placeholder.
 
     Docstrings, regular expressions and texts for the dashboard are left out.
@@ -55,64 +55,74 @@ def list_sentences(file: Path) -> Iterator[str]:
             skipped.add(node.value)
         if isinstance(node, ast.Call) and ast.unparse(node.func).startswith("re."):
             skipped.update(ast.walk(node))
-        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("choose_wording", "format_key_hint"):
+        if isinstance(node, ast.Call) and ast.unparse(node.func).split(".")[-1] in (
+            "choose_wording",
+            "format_key_hint",
+        ):
             skipped.update(ast.walk(node.args[0]))
         if node in skipped:
             continue
         if isinstance(node, ast.JoinedStr):
             skipped.update(node.values)
-            yield "".join(map(fill_in, node.values))
+            yield "".join(map(fill_placeholder, node.values))
         elif isinstance(node, ast.Constant) and isinstance(node.value, str):
             yield node.value
 
 
-def list_printed() -> set[str]:
+def list_printed_messages() -> set[str]:
     return {
-        sentence
+        message
         for file in FILES
         if not str(file).endswith(NOT_PRINTED)
-        for sentence in list_sentences(file)
-        if " " in sentence.strip()
-        and not re.search(r"\n|\(\?", sentence)
-        and not sentence.startswith(":leader")
+        for message in list_strings(file)
+        if " " in message.strip() and not re.search(r"\n|\(\?", message) and not message.startswith(":leader")
     }
 
 
-def test_sentences_name_keys_only_through_hints() -> None:
-    assert all(map(KEY.search, ("Press F to start etcd.", "Wait (r).", "Stopped. :resume continues.")))
-    with_keys = [sentence for sentence in list_printed() if KEY.search(sentence)]
-    assert [sentence for sentence in with_keys if "its details in the dashboard" not in sentence] == []
+def test_messages_name_keys_only_through_hints() -> None:
+    assert all(
+        map(KEY_PATTERN.search, ("Press F to start etcd.", "Wait (r).", "Stopped. :resume continues."))
+    )
+    with_keys = [message for message in list_printed_messages() if KEY_PATTERN.search(message)]
+    assert [message for message in with_keys if "its details in the dashboard" not in message] == []
 
 
-def test_sentences_name_commands_only_through_hints() -> None:
+def test_messages_name_commands_only_through_hints() -> None:
     """Otherwise the suggested command would act on the default cluster."""
-    assert {sentence for sentence in list_printed() if COMMAND.search(sentence)} == {
+    assert {message for message in list_printed_messages() if COMMAND_PATTERN.search(message)} == {
         "etcdtui restore",  # the first line of a script's output
     }
 
 
-def name_argument(part: ast.expr) -> str:
-    return fill_in(part) if isinstance(part, ast.Constant) else "node1"
+def fill_argument(part: ast.expr) -> str:
+    return fill_placeholder(part) if isinstance(part, ast.Constant) else "node1"
 
 
 def list_named_commands(file: Path) -> Iterator[list[str]]:
     """Yield the arguments of each literal command in a hint, with a node's name for each variable."""
     for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
-        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("format_cli_command", "format_key_hint"):
-            parts = node.args[1:] if ast.unparse(node.func) == "format_key_hint" else node.args
-            if parts and isinstance(parts[0], ast.Constant) and not fill_in(parts[0]).startswith(":"):
-                yield [*fill_in(parts[0]).split(), *map(name_argument, parts[1:])]
+        if isinstance(node, ast.Call) and ast.unparse(node.func).split(".")[-1] in (
+            "format_cli_command",
+            "format_key_hint",
+        ):
+            parts = node.args[1:] if ast.unparse(node.func).split(".")[-1] == "format_key_hint" else node.args
+            if (
+                parts
+                and isinstance(parts[0], ast.Constant)
+                and not fill_placeholder(parts[0]).startswith(":")
+            ):
+                yield [*fill_placeholder(parts[0]).split(), *map(fill_argument, parts[1:])]
 
 
-def test_named_commands_have_their_required_arguments() -> None:
-    named = [words for file in (*FILES, *PACKAGE.glob("cli/**/*.py")) for words in list_named_commands(file)]
+def test_suggested_commands_have_their_required_arguments() -> None:
+    named = [args for file in (*FILES, *PACKAGE.glob("cli/**/*.py")) for args in list_named_commands(file)]
     assert len(named) > 30
-    for words in named:
-        build_parser(words).parse_args(words)
+    for args in named:
+        build_parser(args).parse_args(args)
 
 
-def test_no_hint_is_worded_on_import() -> None:
-    worded = re.compile(
+def test_no_hint_is_formatted_at_import_time() -> None:
+    hint_pattern = re.compile(
         r"\{(?:Read|Write)Key\."
         r"|\b(?:choose_wording|format_(?:key|diagnosis|repair)_hint|format_(?:cli|help)_command)\("
     )
@@ -122,23 +132,23 @@ def test_no_hint_is_worded_on_import() -> None:
         for statement in ast.parse(file.read_text(encoding="utf-8")).body
         if isinstance(statement, ast.Assign | ast.AnnAssign)
     ]
-    assert list(filter(worded.search, statements)) == []
+    assert list(filter(hint_pattern.search, statements)) == []
 
 
 @pytest.mark.parametrize("key", [*ReadKey, *WriteKey])
-def test_key_becomes_a_command_that_exists(key: ReadKey | WriteKey) -> None:
+def test_every_key_maps_to_an_existing_command_on_the_command_line(key: ReadKey | WriteKey) -> None:
     with use_hint_style(()):
         first, second, *_ = format_key(key).split()
     assert second in COMMANDS if first == "etcdtui" else find_command_by_name(first.removeprefix(":"))
 
 
-def test_no_usual_step_names_a_key_on_the_command_line() -> None:
+def test_default_next_steps_name_no_key_on_the_command_line() -> None:
     assert (
         format_default_step(Cause.HOST_OVERLOADED, HintStyle())
         == "Wait, then diagnose again (r). Do not restart etcd"
     )
     steps = [format_default_step(cause, HintStyle(())) for cause in Cause]
-    assert [step for step in steps if KEY.search(step)] == []
+    assert [step for step in steps if KEY_PATTERN.search(step)] == []
 
 
 @pytest.mark.parametrize(
@@ -177,7 +187,9 @@ def test_no_usual_step_names_a_key_on_the_command_line() -> None:
         (lambda: format_key(WriteKey.ABANDON), ":resume", ":resume in the dashboard"),
     ],
 )
-def test_advice_keeps_its_meaning_and_its_node(advise, dashboard: str, command_line: str) -> None:
+def test_advice_names_a_key_in_the_dashboard_and_a_command_on_the_command_line(
+    advise, dashboard: str, command_line: str
+) -> None:
     with use_hint_style(()):
         assert advise() == command_line
         with use_hint_style(None):
@@ -186,7 +198,7 @@ def test_advice_keeps_its_meaning_and_its_node(advise, dashboard: str, command_l
 
 
 @pytest.mark.parametrize(
-    "where",
+    "cluster_options",
     [
         ("--config", "/my clusters.toml", "--cluster", "west"),
         ("--ssh", "core@m1"),
@@ -203,14 +215,18 @@ def test_advice_keeps_its_meaning_and_its_node(advise, dashboard: str, command_l
         lambda: f"Continue it: {format_cli_command('resume', 'run-1')}",
     ],
 )
-def test_advised_command_reaches_the_cluster_that_was_asked(advise, where: tuple[str, ...]) -> None:
-    with use_hint_style(where):
-        words = shlex.split(advise().partition(": etcdtui ")[2])
-    assert list_cluster_options(build_parser(words).parse_args(words)) == where
-    assert where[0] not in advise()
+def test_suggested_command_targets_the_selected_cluster(advise, cluster_options: tuple[str, ...]) -> None:
+    with use_hint_style(cluster_options):
+        args = shlex.split(advise().partition(": etcdtui ")[2])
+    assert list_cluster_options(build_parser(args).parse_args(args)) == cluster_options
+    assert cluster_options[0] not in advise()
 
 
-def test_advice_of_a_command_carries_its_options(capsys: pytest.CaptureFixture[str]) -> None:
+def test_usage_error_repeats_the_cluster_options_in_its_suggestions(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert main(["restore", "--cluster", "west"]) == 64
-    said = capsys.readouterr().err
-    assert "etcdtui --cluster west restore --dry-run" in said and "Start etcdtui --cluster west and" in said
+    stderr = capsys.readouterr().err
+    assert (
+        "etcdtui --cluster west restore --dry-run" in stderr and "Start etcdtui --cluster west and" in stderr
+    )

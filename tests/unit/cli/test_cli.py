@@ -25,8 +25,14 @@ from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.sources.readings import Reading
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.factory import BackupsConfig, StoreConfig
-from tests.views import endpoint, gone, healthy, host, with_endpoints
-from tests.waiting import soon
+from tests.support.clusters.views import (
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_view_with_endpoints,
+)
+from tests.support.waiting import assert_does_not_hang
 
 KUBECONFIG = """
 current-context: admin
@@ -36,15 +42,15 @@ users: [{name: admin, user: {token: x}}]
 """
 
 
-def run(*words: str) -> int:
+def run_cli(*args: str) -> int:
     try:
-        return main.main(words)
-    except SystemExit as end:
-        return int(end.code or 0)
+        return main.main(args)
+    except SystemExit as exit_request:
+        return int(exit_request.code or 0)
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("args", "expected"),
     [
         (("status", "--bogus"), "no option '--bogus'.\nTo see all options, run: etcdtui status --help"),
         (("status", "nonsense"), "usage: etcdtui status"),
@@ -65,15 +71,15 @@ def run(*words: str) -> int:
         (("lab", "do", "/does/not/exist", "stop", "masternode1"), "/does/not/exist"),
     ],
 )
-def test_bad_arguments_are_refused_in_words(
-    words: tuple[str, ...], said: str, capsys: pytest.CaptureFixture[str]
+def test_bad_arguments_exit_with_64_and_a_plain_message(
+    args: tuple[str, ...], expected: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert run(*words) == 64
-    told = capsys.readouterr()
-    assert said in told.err and "Traceback" not in told.err and not told.out
+    assert run_cli(*args) == 64
+    output = capsys.readouterr()
+    assert expected in output.err and "Traceback" not in output.err and not output.out
 
 
-def test_the_home_of_another_user_is_one_without_a_configuration(
+def test_unreadable_home_is_treated_as_having_no_configuration(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """HOME stays as it was after su, and in a container it may be that of the image."""
@@ -88,43 +94,45 @@ def test_the_home_of_another_user_is_one_without_a_configuration(
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setattr(os, "stat", denied)
-    assert run("status") == 64
+    assert run_cli("status") == 64
     assert "No cluster is configured" in capsys.readouterr().err
 
 
-def test_a_terminal_without_a_sign_in_the_help_shows_the_rest(monkeypatch: pytest.MonkeyPatch) -> None:
-    shown = io.BytesIO()
-    monkeypatch.setattr("sys.stdout", io.TextIOWrapper(shown, encoding="latin-1", write_through=True))
-    assert run("demo", "--help") == 0
-    assert b"?list? names them all" in shown.getvalue()
+def test_help_replaces_characters_that_the_terminal_cannot_encode(monkeypatch: pytest.MonkeyPatch) -> None:
+    stdout = io.BytesIO()
+    monkeypatch.setattr("sys.stdout", io.TextIOWrapper(stdout, encoding="latin-1", write_through=True))
+    assert run_cli("demo", "--help") == 0
+    assert b"?list? names them all" in stdout.getvalue()
 
 
-def test_a_cluster_without_any_way_to_it_is_not_waited_for(
+def test_status_fails_immediately_without_hosts_or_a_kubeconfig(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     (tmp_path / "clusters.toml").write_text("[clusters.prod.ssh]\nuser = 'core'\n")
-    with soon():
-        assert run("status", "--json", "--timeout", "600", "--config", str(tmp_path / "clusters.toml")) == 3
-    said = capsys.readouterr()
-    assert "prod has neither hosts nor a kubeconfig" in said.err
-    assert json.loads(said.out)["cluster"] == "prod"
+    with assert_does_not_hang():
+        assert (
+            run_cli("status", "--json", "--timeout", "600", "--config", str(tmp_path / "clusters.toml")) == 3
+        )
+    output = capsys.readouterr()
+    assert "prod has neither hosts nor a kubeconfig" in output.err
+    assert json.loads(output.out)["cluster"] == "prod"
 
 
-def test_a_home_is_found_where_no_shell_put_it_in(
+def test_tilde_in_an_option_value_is_expanded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
-    assert run("status", "--config=~/none.toml") == 64
+    assert run_cli("status", "--config=~/none.toml") == 64
     assert f"There is no configuration file {tmp_path}/none.toml." in capsys.readouterr().err
-    asked = main.build_parser().parse_args(["backups", "--metrics-file=~/m.prom"])
-    assert asked.metrics_file == tmp_path / "m.prom"
+    options = main.build_parser().parse_args(["backups", "--metrics-file=~/m.prom"])
+    assert options.metrics_file == tmp_path / "m.prom"
 
 
-def test_a_context_beside_a_host_is_one_of_the_kubeconfig() -> None:
-    asked = main.build_parser().parse_args(["status", "--ssh", "core@m1", "--context", "admin"])
-    chosen = load_cluster_config(asked)
-    assert (chosen.kubeconfig, chosen.context) == ("", "admin"), "the default kubeconfig is used"
+def test_context_option_with_ssh_enables_the_default_kubeconfig() -> None:
+    options = main.build_parser().parse_args(["status", "--ssh", "core@m1", "--context", "admin"])
+    config = load_cluster_config(options)
+    assert (config.kubeconfig, config.context) == ("", "admin"), "the default kubeconfig is used"
     assert (
         load_cluster_config(main.build_parser().parse_args(["status", "--ssh", "core@m1"])).kubeconfig is None
     )
@@ -135,23 +143,21 @@ def test_a_context_beside_a_host_is_one_of_the_kubeconfig() -> None:
     [("backup", True), ("prune", True), ("fetch", True), ("resume", True)]
     + [(name, False) for name in ("backups", "verify", "maintenance", "rehearse", "restore", "status")],
 )
-def test_the_help_says_whether_json_comes_line_by_line(
+def test_help_mentions_json_lines_only_for_commands_that_stream_events(
     command: str, events: bool, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert run(command, "--help") == 0
+    assert run_cli(command, "--help") == 0
     assert ("one object per line" in " ".join(capsys.readouterr().out.split())) is events
 
 
-def test_a_kubeconfig_that_is_not_there_is_a_bad_argument(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_missing_kubeconfig_is_a_usage_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """No cluster was queried, so the verdict UNKNOWN would be misleading."""
-    assert run("status", "--kubeconfig", str(tmp_path / "none")) == 64
+    assert run_cli("status", "--kubeconfig", str(tmp_path / "none")) == 64
     assert "There is no kubeconfig" in capsys.readouterr().err
 
 
-def test_without_a_terminal_the_dashboard_says_what_to_use(capsys: pytest.CaptureFixture[str]) -> None:
-    assert run("--ssh", "core@masternode1") == 64
+def test_dashboard_without_a_terminal_suggests_the_status_command(capsys: pytest.CaptureFixture[str]) -> None:
+    assert run_cli("--ssh", "core@masternode1") == 64
     assert "etcdtui --ssh core@masternode1 status" in capsys.readouterr().err
 
 
@@ -165,7 +171,7 @@ address = "127.0.0.1"
 
 
 @pytest.mark.parametrize(
-    ("words", "code", "said"),
+    ("args", "code", "expected"),
     [
         (("backup", "--store", "nas"), 64, "There is no store nas. None is configured."),
         (("prune",), 64, "prod has no retention rule"),
@@ -177,10 +183,10 @@ address = "127.0.0.1"
         (("journal",), 2, "cannot be"),
     ],
 )
-def test_what_could_not_be_done_is_no_bad_argument(
-    words: tuple[str, ...],
+def test_runtime_failures_and_usage_errors_have_different_exit_codes(
+    args: tuple[str, ...],
     code: int,
-    said: str,
+    expected: str,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
@@ -188,27 +194,25 @@ def test_what_could_not_be_done_is_no_bad_argument(
     (tmp_path / "clusters.toml").write_text(CONFIG.format(folder=tmp_path / "backups"))
     (tmp_path / "state").write_text("a file where the state directory should be")
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    assert run(words[0], "--config", str(tmp_path / "clusters.toml"), *words[1:]) == code
-    told = capsys.readouterr()
-    assert said in told.out + told.err and "This is a bug" not in told.err
+    assert run_cli(args[0], "--config", str(tmp_path / "clusters.toml"), *args[1:]) == code
+    output = capsys.readouterr()
+    assert expected in output.out + output.err and "This is a bug" not in output.err
 
 
 @pytest.mark.logs_exception("ZeroDivisionError")
-def test_a_defect_is_told_as_one_and_is_no_verdict(
+def test_internal_error_is_reported_as_a_bug_with_exit_code_70(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def broken(options: object) -> int:
         raise ZeroDivisionError("oops \x1b[2J")
 
     monkeypatch.setattr("etcdtui.cli.status._run_status_command", broken)
-    assert run("status") == 70
-    told = capsys.readouterr().err
-    assert "This is a bug" in told and "\x1b" not in told
+    assert run_cli("status") == 70
+    output = capsys.readouterr().err
+    assert "This is a bug" in output and "\x1b" not in output
 
 
-def test_a_screen_that_broke_is_told_by_the_exit_code(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_crashed_dashboard_exits_with_70(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "clusters.toml").write_text(CONFIG.format(folder=tmp_path / "backups"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     screen = type("Screen", (), {"run": lambda self, mouse: None, "return_code": 1, "failure": None})
@@ -219,39 +223,39 @@ def test_a_screen_that_broke_is_told_by_the_exit_code(
 
 
 @pytest.mark.parametrize("buffered", ["", "1"])
-def test_what_cannot_be_printed_is_no_defect_and_no_verdict(tmp_path: Path, buffered: str) -> None:
-    told = {**os.environ, "XDG_STATE_HOME": str(tmp_path), "PYTHONUNBUFFERED": buffered}
-    words = [sys.executable, "-m", "etcdtui", "journal"]
+def test_full_stdout_gives_a_plain_error_and_exit_code_70(tmp_path: Path, buffered: str) -> None:
+    env = {**os.environ, "XDG_STATE_HOME": str(tmp_path), "PYTHONUNBUFFERED": buffered}
+    args = [sys.executable, "-m", "etcdtui", "journal"]
     with open("/dev/full", "w") as full:
-        done = subprocess.run(words, env=told, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
-    assert done.returncode == 70
-    assert done.stderr == "etcdtui: cannot write to standard output: No space left on device.\n"
+        completed = subprocess.run(args, env=env, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
+    assert completed.returncode == 70
+    assert completed.stderr == "etcdtui: cannot write to standard output: No space left on device.\n"
 
 
-def test_whoever_has_read_enough_ends_it_quietly(tmp_path: Path) -> None:
+def test_closed_pipe_exits_quietly_with_141(tmp_path: Path) -> None:
     """This happens when the output is piped to head."""
     reader, writer = os.pipe()
     os.close(reader)
-    words = [sys.executable, "-m", "etcdtui", "journal"]
-    told = {**os.environ, "XDG_STATE_HOME": str(tmp_path)}
-    with os.fdopen(writer, "wb") as gone:
-        done = subprocess.run(words, env=told, stdout=gone, stderr=subprocess.PIPE, check=False)
-    assert (done.returncode, done.stderr) == (141, b"")
+    args = [sys.executable, "-m", "etcdtui", "journal"]
+    env = {**os.environ, "XDG_STATE_HOME": str(tmp_path)}
+    with os.fdopen(writer, "wb") as closed_pipe:
+        completed = subprocess.run(args, env=env, stdout=closed_pipe, stderr=subprocess.PIPE, check=False)
+    assert (completed.returncode, completed.stderr) == (141, b"")
 
 
-def test_an_empty_journal(
+def test_journal_command_reports_an_empty_journal(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    assert run("journal") == 0
+    assert run_cli("journal") == 0
     assert "is empty" in capsys.readouterr().out
 
 
-def test_a_kubeconfig_alone_names_the_cluster_after_its_server(tmp_path: Path) -> None:
+def test_cluster_from_a_kubeconfig_is_named_after_its_server(tmp_path: Path) -> None:
     file = tmp_path / "kubeconfig"
     file.write_text(KUBECONFIG)
-    found = clusters.make_config_from_kubeconfig(str(file), None).get_cluster(None)
-    assert (found.name, found.ssh.user, found.discover) == ("prod.example.com", "core", True)
+    config = clusters.make_config_from_kubeconfig(str(file), None).get_cluster(None)
+    assert (config.name, config.ssh.user, config.discover) == ("prod.example.com", "core", True)
     (tmp_path / "broken").write_text("][")
     assert (
         clusters.make_config_from_kubeconfig(str(tmp_path / "broken"), "admin")
@@ -261,58 +265,65 @@ def test_a_kubeconfig_alone_names_the_cluster_after_its_server(tmp_path: Path) -
 
 
 class TestStatus:
-    def test_the_json_says_what_the_screen_says(self) -> None:
-        view = with_endpoints(endpoint(1), endpoint(2), gone(3))
+    def test_json_has_the_verdict_faults_backups_and_leader(self) -> None:
+        view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
         health = assess_cluster_health(view)
-        told = status_to_json(view, health, collect_findings(view, health))
-        assert json.loads(json.dumps(told)) == told
-        assert (told["verdict"], told["exit_code"], told["can_lose"]) == ("DEGRADED", 1, 0)
-        assert [m["fault"] for m in told["members"]] == [None, None, "refused"]
-        assert told["backups"][0]["complete"] is True and told["leader"] == "masternode1"
+        status = status_to_json(view, health, collect_findings(view, health))
+        assert json.loads(json.dumps(status)) == status
+        assert (status["verdict"], status["exit_code"], status["can_lose"]) == ("DEGRADED", 1, 0)
+        assert [m["fault"] for m in status["members"]] == [None, None, "refused"]
+        assert status["backups"][0]["complete"] is True and status["leader"] == "masternode1"
 
-    def test_each_host_says_how_it_is_reached(self) -> None:
-        new = host(3, name="new", link=Reading())
-        view = healthy(
-            hosts=(host(1), host(2, access_method=AccessMethod.API), host(3, address="local"), new)
-        )
-        told = status_to_json(view, assess_cluster_health(view), ())
-        assert [one["reach"] for one in told["hosts"]] == ["ssh", "api", "local", None]
-
-    def test_the_lines_say_what_only_the_api_reaches(self) -> None:
-        view = healthy(
+    def test_json_shows_how_each_host_is_reached(self) -> None:
+        new = make_host_view(3, name="new", link=Reading())
+        view = make_healthy_view(
             hosts=(
-                host(1),
-                host(2, access_method=AccessMethod.API),
-                host(3, access_method=AccessMethod.API, link=Reading()),
+                make_host_view(1),
+                make_host_view(2, access_method=AccessMethod.API),
+                make_host_view(3, address="local"),
+                new,
+            )
+        )
+        status = status_to_json(view, assess_cluster_health(view), ())
+        assert [entry["reach"] for entry in status["hosts"]] == ["ssh", "api", "local", None]
+
+    def test_text_lists_hosts_that_are_reachable_only_through_the_api(self) -> None:
+        view = make_healthy_view(
+            hosts=(
+                make_host_view(1),
+                make_host_view(2, access_method=AccessMethod.API),
+                make_host_view(3, access_method=AccessMethod.API, link=Reading()),
             )
         )
         lines = list(format_status(view, assess_cluster_health(view), ()))
         assert lines[2] == "  Reachable only through the API: masternode2."
-        assert "API" not in "".join(format_status(healthy(), assess_cluster_health(healthy()), ()))
+        assert "API" not in "".join(
+            format_status(make_healthy_view(), assess_cluster_health(make_healthy_view()), ())
+        )
 
-    def test_the_lines_hold_nothing_that_a_terminal_obeys(self) -> None:
-        view = healthy(name="\x1b[2J[/red]")
+    def test_text_escapes_terminal_control_sequences(self) -> None:
+        view = make_healthy_view(name="\x1b[2J[/red]")
         health = assess_cluster_health(view)
         lines = list(format_status(view, health, collect_findings(view, health)))
         assert lines[0].startswith("\\x1b[2J[/red]: HEALTHY, 3/3 healthy, tolerates 1 failure")
         assert not any("\x1b" in line for line in lines)
 
 
-def test_a_rule_that_is_given_is_for_here_and_for_places_that_have_one() -> None:
-    one, two, given = RetentionRule(count=2), RetentionRule(daily=3), RetentionRule(count=1)
-    where = DirectorySettings(Path("/mnt"))
-    stores = (StoreConfig("ruled", where, keep=one), StoreConfig("archive", where))
-    ruled = clusters.ClusterConfig("prod", stores=stores)
-    kept = backups._override_retention(ruled, given)
-    assert kept.backups.keep == given and kept.backups.keep_on_hosts.is_empty
-    assert [store.keep for store in kept.stores] == [given, RetentionRule()]
-    on_hosts = replace(ruled, backups=BackupsConfig(keep_on_hosts=two))
-    assert backups._override_retention(on_hosts, given).backups.keep_on_hosts == given
+def test_retention_override_applies_locally_and_to_locations_that_have_a_rule() -> None:
+    store_rule, host_rule, override = RetentionRule(count=2), RetentionRule(daily=3), RetentionRule(count=1)
+    settings = DirectorySettings(Path("/mnt"))
+    stores = (StoreConfig("ruled", settings, keep=store_rule), StoreConfig("archive", settings))
+    config = clusters.ClusterConfig("prod", stores=stores)
+    overridden = backups._override_retention(config, override)
+    assert overridden.backups.keep == override and overridden.backups.keep_on_hosts.is_empty
+    assert [store.keep for store in overridden.stores] == [override, RetentionRule()]
+    on_hosts = replace(config, backups=BackupsConfig(keep_on_hosts=host_rule))
+    assert backups._override_retention(on_hosts, override).backups.keep_on_hosts == override
     assert backups._override_retention(on_hosts, None) == on_hosts
 
 
 @pytest.mark.parametrize(
-    ("words", "meant"),
+    ("args", "suggestion"),
     [
         (("bakup",), "etcdtui: There is no command 'bakup'. Did you mean: backup?"),
         (("back",), "Did you mean: backup or backups?"),
@@ -327,13 +338,13 @@ def test_a_rule_that_is_given_is_for_here_and_for_places_that_have_one() -> None
         (("backup", "--stroe", "nas"), "Did you mean: --store?"),
     ],
 )
-def test_the_closest_word_is_named_first(
-    words: tuple[str, ...], meant: str, capsys: pytest.CaptureFixture[str]
+def test_misspelled_command_or_option_gets_a_suggestion_on_the_first_line(
+    args: tuple[str, ...], suggestion: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert run(*words) == 64
-    said = capsys.readouterr().err
-    assert meant in said.splitlines()[0] and len(said.splitlines()) == 2
+    assert run_cli(*args) == 64
+    stderr = capsys.readouterr().err
+    assert suggestion in stderr.splitlines()[0] and len(stderr.splitlines()) == 2
 
 
-def test_an_option_cut_short_is_still_one() -> None:
+def test_abbreviated_options_are_accepted() -> None:
     assert main.build_parser().parse_args(["--read", "status", "--time", "3"]).timeout == 3

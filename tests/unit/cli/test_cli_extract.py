@@ -14,14 +14,14 @@ from etcdtui.openshift.objects.encode import encode_value
 from etcdtui.openshift.objects.encryption import parse_keys
 from etcdtui.openshift.objects.manifest import MASK
 from etcdtui.openshift.objects.wire import write_field
-from tests.support.objects import ROUTE, SECRET, encrypt, make_config, write_backup
+from tests.support.objects import ROUTE, SECRET, encrypt, make_encryption_config, write_backup
 
 LOGIN, WEB = "/kubernetes.io/secrets/shop/login", "/openshift.io/routes/shop/web"
 ROUTE_KEYS = "/kubernetes.io/secrets/openshift-config-managed/encryption-config-openshift-apiserver"
-ONE, OTHER = bytes(range(32)), bytes(range(1, 33))
+FIRST_KEY, SECOND_KEY = bytes(range(32)), bytes(range(1, 33))
 
 
-def make(api_version, kind, name, metadata=None, **fields):
+def encode_object(api_version, kind, name, metadata=None, **fields):
     body = {"apiVersion": api_version, "kind": kind, "metadata": {"name": name, **(metadata or {})}, **fields}
     return encode_value(body)
 
@@ -29,21 +29,21 @@ def make(api_version, kind, name, metadata=None, **fields):
 VALUES = {
     WEB: encode_value(ROUTE),
     LOGIN: encode_value(SECRET),
-    "/kubernetes.io/example.com/widgets/shop/web": make("example.com/v1", "Widget", "web"),
-    "/kubernetes.io/controllers/bank/web": make("v1", "ReplicationController", "web"),
-    "/kubernetes.io/configmaps/bank/big": make("v1", "ConfigMap", "big", data={"a": "ü" * 700_000}),
-    "/kubernetes.io/namespaces/shop": make(
+    "/kubernetes.io/example.com/widgets/shop/web": encode_object("example.com/v1", "Widget", "web"),
+    "/kubernetes.io/controllers/bank/web": encode_object("v1", "ReplicationController", "web"),
+    "/kubernetes.io/configmaps/bank/big": encode_object("v1", "ConfigMap", "big", data={"a": "ü" * 700_000}),
+    "/kubernetes.io/namespaces/shop": encode_object(
         "v1", "Namespace", "shop", {"uid": "1"}, status={"phase": "Active"}
     ),
-    "/kubernetes.io/ranges/serviceips": make("v1", "RangeAllocation", ""),
+    "/kubernetes.io/ranges/serviceips": encode_object("v1", "RangeAllocation", ""),
     "compact_rev_key": b"12",
 }
 
 
 @pytest.fixture
 def extract(tmp_path, capsys):
-    def run(*words, backup=tmp_path):
-        code = main(["extract", str(backup), *words])
+    def run(*args, backup=tmp_path):
+        code = main(["extract", str(backup), *args])
         out, err = capsys.readouterr()
         return code, list(yaml.safe_load_all(out)), err
 
@@ -61,7 +61,7 @@ def verify(tmp_path, capsys):
 
 
 @pytest.mark.parametrize(
-    ("words", "kinds"),
+    ("args", "kinds"),
     [
         ("", "Namespace Secret ConfigMap ReplicationController Widget Route"),
         ("-n shop", "Namespace Secret Widget Route"),
@@ -74,13 +74,13 @@ def verify(tmp_path, capsys):
         ("secret/login -n bank", ""),
     ],
 )
-def test_extract_prints_the_selection_in_the_order_of_applying(extract, tmp_path, words, kinds):
+def test_extract_prints_the_selected_objects_in_apply_order(extract, tmp_path, args, kinds):
     write_backup(tmp_path, VALUES)
-    code, objects, _ = extract(*words.split())
-    assert (code, [each["kind"] for each in objects]) == (0 if kinds else 1, kinds.split())
+    code, objects, _ = extract(*args.split())
+    assert (code, [item["kind"] for item in objects]) == (0 if kinds else 1, kinds.split())
 
 
-def test_extract_of_an_archive_as_json_has_no_server_fields(extract, tmp_path):
+def test_extract_from_an_archive_as_json_omits_server_fields(extract, tmp_path):
     with tarfile.open(tmp_path / "night.tar", "w") as archive:
         for file in write_backup(tmp_path, VALUES):
             archive.add(file, file.name)
@@ -88,15 +88,15 @@ def test_extract_of_an_archive_as_json_has_no_server_fields(extract, tmp_path):
     assert objects == [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}}]
 
 
-def test_extract_names_what_it_cannot_read_and_prints_the_rest(extract, tmp_path):
+def test_extract_reports_unreadable_objects_and_prints_the_rest(extract, tmp_path):
     named = write_field(1, b"v1") + write_field(2, b"Pod")
     newer = b"k8s\0" + write_field(1, named) + write_field(2, write_field(1, b"") + write_field(99, 1))
     write_backup(
         tmp_path, {"/kubernetes.io/pods/a/newer": newer, "/kubernetes.io/pods/a/\x1bcut": newer[:-1]}
     )
-    code, objects, said = extract()
+    code, objects, stderr = extract()
     assert (code, len(objects)) == (1, 1)
-    assert "a/newer" in said and "#99" in said and "cut" in said and "\x1b" not in said
+    assert "a/newer" in stderr and "#99" in stderr and "cut" in stderr and "\x1b" not in stderr
 
 
 def test_extract_refuses_a_damaged_snapshot(extract, tmp_path):
@@ -105,13 +105,13 @@ def test_extract_refuses_a_damaged_snapshot(extract, tmp_path):
     assert extract()[:2] == (2, [])
 
 
-def test_secret_is_masked_unless_asked_for(extract, tmp_path):
+def test_secret_is_masked_unless_with_secrets_is_given(extract, tmp_path):
     write_backup(tmp_path, VALUES)
     assert extract("secret")[1][0]["data"] == {"password": MASK}
     assert extract("secret", "--with-secrets")[1] == [SECRET]
 
 
-def test_file_is_private_and_never_overwritten(extract, tmp_path):
+def test_output_file_is_private_and_never_overwritten(extract, tmp_path):
     write_backup(tmp_path, VALUES)
     file = tmp_path / "out.yaml"
     assert extract("secret", "--with-secrets", f"--file={file}")[:2] == (0, [])
@@ -122,43 +122,49 @@ def test_file_is_private_and_never_overwritten(extract, tmp_path):
 def test_secrets_are_not_written_to_a_redirected_output(tmp_path):
     write_backup(tmp_path, VALUES)
     with (tmp_path / "out").open("w") as file:
-        words = [sys.executable, "-m", "etcdtui", "extract", tmp_path, "--with-secrets"]
-        assert subprocess.run(words, stdout=file, stderr=subprocess.DEVNULL).returncode == 2
+        args = [sys.executable, "-m", "etcdtui", "extract", tmp_path, "--with-secrets"]
+        assert subprocess.run(args, stdout=file, stderr=subprocess.DEVNULL).returncode == 2
     assert (tmp_path / "out").read_text() == ""
 
 
 @pytest.mark.parametrize("cipher", ["aescbc", "aesgcm"])
-def test_route_is_opened_by_the_key_in_a_secret_that_the_archive_opens(extract, verify, tmp_path, cipher):
-    inner = {"encryption-config": b64encode(make_config({(cipher, "1"): OTHER})).decode()}
+def test_route_is_decrypted_with_a_key_from_an_encrypted_secret(extract, verify, tmp_path, cipher):
+    inner = {"encryption-config": b64encode(make_encryption_config({(cipher, "1"): SECOND_KEY})).decode()}
     values = {
-        WEB: encrypt(WEB, encode_value(ROUTE), cipher, "1", OTHER),
-        ROUTE_KEYS: encrypt(ROUTE_KEYS, make("v1", "Secret", "keys", data=inner), cipher, "1", ONE),
+        WEB: encrypt(WEB, encode_value(ROUTE), cipher, "1", SECOND_KEY),
+        ROUTE_KEYS: encrypt(
+            ROUTE_KEYS, encode_object("v1", "Secret", "keys", data=inner), cipher, "1", FIRST_KEY
+        ),
     }
-    snapshot, _ = write_backup(tmp_path, values, make_config({(cipher, "1"): ONE}))
+    snapshot, _ = write_backup(tmp_path, values, make_encryption_config({(cipher, "1"): FIRST_KEY}))
     assert extract("route", "--with-secrets", backup=snapshot)[:2] == (0, [ROUTE])
     code, check = verify(snapshot)
     assert (code, check["outcome"], check["details"]) == (0, "ok", [f"{cipher} key 1: 2 values, decrypted"])
 
 
 @pytest.mark.parametrize("cipher", ["aescbc", "aesgcm"])
-@pytest.mark.parametrize("keys", [{}, {"3": ONE}, {"4": OTHER}, {"4": b"short"}])
-def test_backup_without_its_key_is_not_called_good(extract, verify, tmp_path, cipher, keys):
-    config = make_config({(cipher, name): secret for name, secret in keys.items()}) if keys else None
-    write_backup(tmp_path, {LOGIN: encrypt(LOGIN, encode_value(SECRET), cipher, "4", ONE)}, config)
+@pytest.mark.parametrize("keys", [{}, {"3": FIRST_KEY}, {"4": SECOND_KEY}, {"4": b"short"}])
+def test_verify_and_extract_fail_when_the_encryption_key_is_missing_or_wrong(
+    extract, verify, tmp_path, cipher, keys
+):
+    config = (
+        make_encryption_config({(cipher, name): secret for name, secret in keys.items()}) if keys else None
+    )
+    write_backup(tmp_path, {LOGIN: encrypt(LOGIN, encode_value(SECRET), cipher, "4", FIRST_KEY)}, config)
     code, check = verify()
     assert (code, check["details"]) == (2, [f"{cipher} key 4: 1 value, NOT decrypted"])
-    code, objects, said = extract()
-    assert (code, objects) == (1, []) and f"{cipher} key 4" in said
+    code, objects, stderr = extract()
+    assert (code, objects) == (1, []) and f"{cipher} key 4" in stderr
 
 
-def test_snapshot_alone_stays_good_and_names_its_encryption(verify, tmp_path):
-    snapshot, resources = write_backup(tmp_path, {LOGIN: encrypt(LOGIN, b"k8s\0", "aescbc", "4", ONE)})
+def test_encryption_check_is_skipped_for_a_snapshot_without_its_resources(verify, tmp_path):
+    snapshot, resources = write_backup(tmp_path, {LOGIN: encrypt(LOGIN, b"k8s\0", "aescbc", "4", FIRST_KEY)})
     resources.unlink()
     code, check = verify(snapshot)
     assert (code, check["outcome"]) == (0, "not applicable")
 
 
-def test_kms_is_named_and_does_not_spoil_the_backup(extract, verify, tmp_path):
+def test_kms_encrypted_value_is_reported_without_failing_verification(extract, verify, tmp_path):
     write_backup(tmp_path, {LOGIN: b"k8s:enc:kms:v2:vault:" + bytes(40)})
     code, check = verify()
     assert (code, check["details"]) == (0, ["kms key vault: 1 value, NOT decrypted"])
@@ -166,23 +172,23 @@ def test_kms_is_named_and_does_not_spoil_the_backup(extract, verify, tmp_path):
 
 
 def test_value_that_only_mentions_the_prefix_is_not_encrypted(verify, tmp_path):
-    write_backup(tmp_path, {LOGIN: make("v1", "ConfigMap", "a", data={"a": "k8s:enc:aescbc:v1:1:"})})
+    write_backup(tmp_path, {LOGIN: encode_object("v1", "ConfigMap", "a", data={"a": "k8s:enc:aescbc:v1:1:"})})
     assert verify() == (0, None)
 
 
 @pytest.mark.parametrize(
     "config", [b"", b"\xff", b"[" * 2000, b"resources: [{providers: [1]}]", b"a: &a [*a]"]
 )
-def test_unreadable_configuration_has_no_keys(config):
+def test_invalid_encryption_configuration_yields_no_keys(config):
     assert parse_keys(config) == []
 
 
-def test_configuration_may_be_yaml():
-    config = make_config({("aesgcm", "1"): ONE})
+def test_encryption_configuration_may_be_yaml():
+    config = make_encryption_config({("aesgcm", "1"): FIRST_KEY})
     assert parse_keys(yaml.dump(json.loads(config)).encode()) == parse_keys(config) != []
 
 
-@pytest.mark.parametrize("words", [["secrets", "-n", "shop"], ["-n", "shop", "secrets"]])
-def test_kind_may_stand_before_or_after_an_option(words):
-    options = build_parser().parse_args(["extract", "backup", *words])
+@pytest.mark.parametrize("args", [["secrets", "-n", "shop"], ["-n", "shop", "secrets"]])
+def test_kind_is_accepted_before_or_after_an_option(args):
+    options = build_parser().parse_args(["extract", "backup", *args])
     assert (options.what, options.namespace) == ("secrets", "shop")

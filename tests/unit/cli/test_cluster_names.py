@@ -20,20 +20,25 @@ from etcdtui.monitoring.saved_inventory import (
     get_inventory_path,
     save_inventory,
 )
-from tests.support.clusters.cluster_names import PROD, TEST, configure, write_kubeconfig
-from tests.support.clusters.cluster_names import home as home
+from tests.support.clusters.kubeconfig_home import (
+    PROD_API_URL,
+    TEST_API_URL,
+    write_clusters_toml,
+    write_kubeconfig,
+)
+from tests.support.clusters.kubeconfig_home import home as home
 
 
 def embed_ca(text: str) -> dict[str, str]:
     return {"certificate-authority-data": base64.b64encode(text.encode()).decode()}
 
 
-def select(**flags: object) -> ClusterConfig:
+def select_cluster(**flags: object) -> ClusterConfig:
     return load_cluster_config(argparse.Namespace(**flags))
 
 
 def switch_to(name: str) -> ClusterConfig:
-    contexts = Contexts(argparse.Namespace(context="test"), select(context="test"))
+    contexts = Contexts(argparse.Namespace(context="test"), select_cluster(context="test"))
     contexts.prepare(name)
     return contexts.switch_to(name).config
 
@@ -47,7 +52,7 @@ def save_hosts(config: ClusterConfig) -> None:
     save_inventory(get_inventory_path(get_state_directory(), config.name), inventory)
 
 
-def recall_hosts(config: ClusterConfig) -> tuple[tuple[str, str], ...]:
+def load_saved_hosts(config: ClusterConfig) -> tuple[tuple[str, str], ...]:
     return (
         SavedClusterState(get_inventory_path(get_state_directory(), config.name), config.api_cluster)
         .load()
@@ -55,59 +60,68 @@ def recall_hosts(config: ClusterConfig) -> tuple[tuple[str, str], ...]:
     )
 
 
-def test_cluster_in_a_later_file_has_one_name_by_every_route(home: Path) -> None:
-    routes = [select(), select(context="prod"), select(kubeconfig=str(home / "prod")), switch_to("prod")]
+def test_cluster_in_a_later_kubeconfig_has_the_same_name_however_it_is_selected(home: Path) -> None:
+    routes = [
+        select_cluster(),
+        select_cluster(context="prod"),
+        select_cluster(kubeconfig=str(home / "prod")),
+        switch_to("prod"),
+    ]
     assert {config.name for config in routes} == {"prod.invalid"}
     (home / "current").write_text("current-context: test")
-    assert select().name == "test.invalid"
+    assert select_cluster().name == "test.invalid"
 
 
 @pytest.mark.parametrize("login", ['kubeconfig = "{home}/prod"', 'kubeconfig = ""\ncontext = "prod"'])
-def test_configured_cluster_keeps_name_and_read_only_by_every_route(home: Path, login: str) -> None:
-    configure(home, f'[clusters.live]\nread_only = true\nhosts = ["m1.invalid"]\n{login.format(home=home)}')
+def test_configured_cluster_keeps_its_name_and_read_only_however_it_is_selected(
+    home: Path, login: str
+) -> None:
+    write_clusters_toml(
+        home, f'[clusters.live]\nread_only = true\nhosts = ["m1.invalid"]\n{login.format(home=home)}'
+    )
     other_login = write_kubeconfig(home / "other", "kim", "https://API-INT.prod.invalid:6443/")
     routes = [
-        select(),
-        select(context="prod"),
-        select(kubeconfig=other_login),
-        select(ssh="core@m1.invalid"),
-        select(ssh="core@m1.invalid", context="prod"),
+        select_cluster(),
+        select_cluster(context="prod"),
+        select_cluster(kubeconfig=other_login),
+        select_cluster(ssh="core@m1.invalid"),
+        select_cluster(ssh="core@m1.invalid", context="prod"),
         switch_to("prod"),
         switch_to("live"),
     ]
     assert {(config.name, config.read_only) for config in routes} == {("live", True)}
     assert all({"prod.invalid", "prod", "cluster"} <= set(config.former_names) for config in routes)
-    assert select(ssh="core@m2.invalid", context="prod").read_only
-    assert not select(context="test").read_only
+    assert select_cluster(ssh="core@m2.invalid", context="prod").read_only
+    assert not select_cluster(context="test").read_only
 
 
-def test_listed_host_with_the_api_of_another_cluster_does_not_get_its_records(home: Path) -> None:
-    configure(home, f'[clusters.live]\nhosts = ["m1.invalid"]\nkubeconfig = "{home}/prod"')
-    assert select(ssh="core@m1.invalid", context="test").name == "m1.invalid"
+def test_configured_host_with_another_clusters_context_gets_separate_records(home: Path) -> None:
+    write_clusters_toml(home, f'[clusters.live]\nhosts = ["m1.invalid"]\nkubeconfig = "{home}/prod"')
+    assert select_cluster(ssh="core@m1.invalid", context="test").name == "m1.invalid"
 
 
-def test_cluster_that_follows_the_environment_lends_no_hosts_to_a_context(
+def test_context_gets_no_hosts_from_a_cluster_that_uses_the_default_kubeconfig(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    configure(home, '[clusters.live]\nhosts = ["m1.invalid"]\nkubeconfig = ""\ncontext = "admin"')
-    monkeypatch.setenv("KUBECONFIG", write_kubeconfig(home / "installer", "admin", TEST))
-    config = select(context="admin")
+    write_clusters_toml(home, '[clusters.live]\nhosts = ["m1.invalid"]\nkubeconfig = ""\ncontext = "admin"')
+    monkeypatch.setenv("KUBECONFIG", write_kubeconfig(home / "installer", "admin", TEST_API_URL))
+    config = select_cluster(context="admin")
     assert (config.name, config.hosts) == ("test.invalid", ())
 
 
 def test_broken_clusters_toml_opens_a_context_read_only(
     home: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    configure(home, "[clusters.live]\nread_onl = true")
-    assert select(context="prod").read_only and switch_to("prod").read_only
+    write_clusters_toml(home, "[clusters.live]\nread_onl = true")
+    assert select_cluster(context="prod").read_only and switch_to("prod").read_only
     assert "read_onl" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
     ("first", "second"),
     [
-        ({"server": PROD}, {"server": "https://api.prod.invalid:7443"}),
-        ({"server": PROD}, {"server": "https://prod.invalid:6443"}),
+        ({"server": PROD_API_URL}, {"server": "https://api.prod.invalid:7443"}),
+        ({"server": PROD_API_URL}, {"server": "https://prod.invalid:6443"}),
         ({"server": "https://rancher.invalid/k8s/c-1"}, {"server": "https://rancher.invalid/k8s/c-2"}),
         (
             {"server": "https://127.0.0.1:1", **embed_ca("a")},
@@ -126,59 +140,63 @@ def test_broken_clusters_toml_opens_a_context_read_only(
     ],
 )
 def test_kubeconfigs_of_two_clusters_share_no_records(home: Path, first: dict, second: dict) -> None:
-    one = select(kubeconfig=write_kubeconfig(home / "a", "admin", **first), context="admin")
-    other = select(kubeconfig=write_kubeconfig(home / "b", "admin", **second), context="admin")
-    assert list_records(one).isdisjoint(list_records(other))
+    first_config = select_cluster(kubeconfig=write_kubeconfig(home / "a", "admin", **first), context="admin")
+    second_config = select_cluster(
+        kubeconfig=write_kubeconfig(home / "b", "admin", **second), context="admin"
+    )
+    assert list_records(first_config).isdisjoint(list_records(second_config))
 
 
-def test_tunnel_has_one_name_whether_its_ca_is_embedded_or_a_file(home: Path) -> None:
+def test_tunnel_has_the_same_name_whether_its_ca_is_embedded_or_a_file(home: Path) -> None:
     (home / "ca.crt").write_text("a\n")
     embedded = write_kubeconfig(home / "a", "one", "https://localhost:6443", **embed_ca("a"))
     named = write_kubeconfig(
         home / "b", "two", "https://localhost:6443", **{"certificate-authority": "ca.crt"}
     )
-    assert select(kubeconfig=embedded).name == select(kubeconfig=named).name
+    assert select_cluster(kubeconfig=embedded).name == select_cluster(kubeconfig=named).name
 
 
 def test_forwarded_ssh_ports_share_no_records() -> None:
-    assert list_records(select(ssh="core@b.invalid:2201")).isdisjoint(
-        list_records(select(ssh="b.invalid:2202"))
+    assert list_records(select_cluster(ssh="core@b.invalid:2201")).isdisjoint(
+        list_records(select_cluster(ssh="b.invalid:2202"))
     )
-    assert select(ssh="core@b.invalid:22").name == select(ssh="b.invalid").name == "b.invalid"
+    assert select_cluster(ssh="core@b.invalid:22").name == select_cluster(ssh="b.invalid").name == "b.invalid"
 
 
 def test_configured_names_that_differ_in_special_characters_share_no_records(home: Path) -> None:
-    configure(home, '[clusters."生产"]\n[clusters."测试"]\n')
-    assert list_records(select(cluster="生产")).isdisjoint(list_records(select(cluster="测试")))
+    write_clusters_toml(home, '[clusters."生产"]\n[clusters."测试"]\n')
+    assert list_records(select_cluster(cluster="生产")).isdisjoint(
+        list_records(select_cluster(cluster="测试"))
+    )
 
 
-def test_current_context_is_fixed_when_the_cluster_is_opened(home: Path) -> None:
-    assert select().context == "prod"
-    configure(home, '[clusters.any]\nkubeconfig = ""')
-    assert select().context == "prod"
+def test_current_context_is_pinned_when_the_cluster_is_opened(home: Path) -> None:
+    assert select_cluster().context == "prod"
+    write_clusters_toml(home, '[clusters.any]\nkubeconfig = ""')
+    assert select_cluster().context == "prod"
 
 
-def test_hosts_saved_with_another_api_are_not_recalled(home: Path) -> None:
-    configure(home, '[clusters.any]\nkubeconfig = ""')
-    save_hosts(select())
-    assert recall_hosts(select())
+def test_hosts_saved_for_another_api_server_are_not_loaded(home: Path) -> None:
+    write_clusters_toml(home, '[clusters.any]\nkubeconfig = ""')
+    save_hosts(select_cluster())
+    assert load_saved_hosts(select_cluster())
     (home / "current").write_text("current-context: test")
-    assert not recall_hosts(select())
+    assert not load_saved_hosts(select_cluster())
 
 
 @pytest.mark.parametrize("server", ["https://localhost:6443", ""])
-def test_hosts_are_not_recalled_for_a_login_that_may_reach_any_cluster(home: Path, server: str) -> None:
-    config = select(kubeconfig=write_kubeconfig(home / "a", "admin", server))
+def test_saved_hosts_are_not_loaded_when_the_server_address_is_ambiguous(home: Path, server: str) -> None:
+    config = select_cluster(kubeconfig=write_kubeconfig(home / "a", "admin", server))
     save_hosts(config)
-    assert not recall_hosts(config)
+    assert not load_saved_hosts(config)
 
 
 def test_cluster_flag_still_accepts_the_former_name(home: Path) -> None:
     kubeconfig = write_kubeconfig(home / "a", "admin", "https://192.0.2.1:6443")
-    assert select(kubeconfig=kubeconfig, cluster="192.0.2.1") == select(kubeconfig=kubeconfig)
+    assert select_cluster(kubeconfig=kubeconfig, cluster="192.0.2.1") == select_cluster(kubeconfig=kubeconfig)
 
 
-RULED = """
+CONFIG_WITH_RETENTION = """
 [clusters.live]
 kubeconfig = "{home}/prod"
 hosts = ["m1.invalid:2201"]
@@ -191,11 +209,13 @@ stores = [{{ name = "nas", kind = "directory", path = "{home}/nas", keep = {{ mo
 
 
 @pytest.mark.parametrize("keep", [None, RetentionRule(count=2)])
-def test_flags_prune_nothing_of_a_configured_cluster(home: Path, keep: RetentionRule | None) -> None:
-    configure(home, RULED.format(home=home))
+def test_cluster_selected_by_flags_does_not_inherit_configured_retention_or_stores(
+    home: Path, keep: RetentionRule | None
+) -> None:
+    write_clusters_toml(home, CONFIG_WITH_RETENTION.format(home=home))
     routes = {
-        "prod.invalid": select(kubeconfig=str(home / "prod")),
-        "m1.invalid_2201": select(ssh="m1.invalid:2201"),
+        "prod.invalid": select_cluster(kubeconfig=str(home / "prod")),
+        "m1.invalid_2201": select_cluster(ssh="m1.invalid:2201"),
     }
     for directory, selected in routes.items():
         config = _override_retention(selected, keep)
@@ -205,31 +225,31 @@ def test_flags_prune_nothing_of_a_configured_cluster(home: Path, keep: Retention
             keep or RetentionRule(),
         )
         assert home / "kept" in config.former_directories
-    assert get_backups_directory("prod.invalid") in select(cluster="live").former_directories
+    assert get_backups_directory("prod.invalid") in select_cluster(cluster="live").former_directories
 
 
-def test_context_in_a_later_file_does_not_prune_the_directory_of_another_route(home: Path) -> None:
-    renamed, unchanged = select(context="prod"), select(kubeconfig=str(home / "prod"))
+def test_context_and_kubeconfig_flags_keep_separate_backup_directories(home: Path) -> None:
+    renamed, unchanged = select_cluster(context="prod"), select_cluster(kubeconfig=str(home / "prod"))
     assert unchanged.backups.directory == get_backups_directory("prod.invalid") != renamed.backups.directory
     assert unchanged.backups.directory in renamed.former_directories
     assert renamed.backups.directory in unchanged.former_directories
 
 
-def test_flags_reach_the_hosts_as_without_clusters_toml(home: Path) -> None:
-    alone = select(kubeconfig=str(home / "prod"))
-    save_hosts(alone)
-    configure(home, RULED.format(home=home))
+def test_cluster_selected_by_flags_ignores_the_configured_host_settings(home: Path) -> None:
+    unconfigured = select_cluster(kubeconfig=str(home / "prod"))
+    save_hosts(unconfigured)
+    write_clusters_toml(home, CONFIG_WITH_RETENTION.format(home=home))
     save_inventory(get_inventory_path(get_state_directory(), "live"), Inventory((("tunnel", "m1.invalid"),)))
-    config = select(kubeconfig=str(home / "prod"))
+    config = select_cluster(kubeconfig=str(home / "prod"))
     for option in ("hosts", "discover", "reach", "ssh", "layout"):
-        assert getattr(config, option) == getattr(alone, option)
+        assert getattr(config, option) == getattr(unconfigured, option)
     assert make_cluster(config)._watchers._saved_state.load().hosts == (("master-0", "192.0.2.1"),)
     assert switch_to("prod").reach == "ssh"
 
 
-def test_name_that_a_configured_cluster_has_stays_a_former_name_of_the_flags(home: Path) -> None:
-    configure(home, '[clusters."prod.invalid"]\nhosts = ["m1.invalid"]\n[clusters.test]\n')
-    config = select(kubeconfig=str(home / "prod"), cluster="prod.invalid")
+def test_derived_name_taken_by_a_configured_cluster_is_kept_as_a_former_name(home: Path) -> None:
+    write_clusters_toml(home, '[clusters."prod.invalid"]\nhosts = ["m1.invalid"]\n[clusters.test]\n')
+    config = select_cluster(kubeconfig=str(home / "prod"), cluster="prod.invalid")
     assert config.name != "prod.invalid" and "prod.invalid" in config.former_names
     assert get_backups_directory("prod.invalid") in config.former_directories
-    assert select(context="test", cluster="test").name == "test.invalid"
+    assert select_cluster(context="test", cluster="test").name == "test.invalid"

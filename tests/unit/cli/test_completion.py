@@ -7,9 +7,9 @@ import subprocess
 import pytest
 
 from etcdtui.cli.main import main
-from tests.waiting import GIVE_UP
+from tests.support.waiting import WAIT_TIMEOUT
 
-COMPLETE = """
+COMPLETION_SCRIPT = """
 eval "$(cat)"
 COMP_WORDS=(etcdtui "$@"); COMP_CWORD=$#
 _shtab_etcdtui; echo "${COMPREPLY[@]}"
@@ -29,13 +29,15 @@ _shtab_etcdtui; echo "${COMPREPLY[@]}"
 )
 def test_bash_completes_commands_options_and_pages(typed: str, offered: str, capsys) -> None:
     assert main(["completion", "bash"]) == 0
-    words = ["bash", "-c", COMPLETE, "bash", *typed.split()]
+    argv = ["bash", "-c", COMPLETION_SCRIPT, "bash", *typed.split()]
     script = capsys.readouterr().out
-    done = subprocess.run(words, input=script, capture_output=True, text=True, timeout=GIVE_UP, check=True)
-    assert done.stdout.strip() == offered
+    completed = subprocess.run(
+        argv, input=script, capture_output=True, text=True, timeout=WAIT_TIMEOUT, check=True
+    )
+    assert completed.stdout.strip() == offered
 
 
-def test_zsh_gets_a_script_of_its_own(capsys) -> None:
+def test_zsh_completion_script_is_generated(capsys) -> None:
     assert main(["completion", "zsh"]) == 0
     script = capsys.readouterr().out
     assert script.startswith("#compdef etcdtui") and "--second-node" in script

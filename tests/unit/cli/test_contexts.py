@@ -37,12 +37,12 @@ def configure(home: Path, text: str) -> None:
     (home / "etcdtui" / "clusters.toml").write_text(text)
 
 
-def start(**given: object) -> Contexts:
-    options = argparse.Namespace(**given)
+def make_contexts(**flags: object) -> Contexts:
+    options = argparse.Namespace(**flags)
     return Contexts(options, load_cluster_config(options))
 
 
-def switch(contexts: Contexts, name: str) -> ClusterConfig:
+def switch_context(contexts: Contexts, name: str) -> ClusterConfig:
     contexts.prepare(name)
     return contexts.switch_to(name).config
 
@@ -51,65 +51,67 @@ def list_names(contexts: Contexts) -> list[str]:
     return [f"{entry.name}{'*' * entry.current}" for entry in contexts.list_entries()[0]]
 
 
-def test_list_has_clusters_then_contexts_and_no_name_twice(home: Path) -> None:
+def test_list_has_clusters_then_contexts_with_unique_names(home: Path) -> None:
     configure(home, '[clusters.prod]\nhosts = ["a.invalid"]\n[clusters.two]\nhosts = ["b.invalid"]\n')
-    contexts = start()
+    contexts = make_contexts()
     assert list_names(contexts) == ["prod*", "two", "one", "context/two"]
-    assert switch(contexts, "context/two").context == "two"
+    assert switch_context(contexts, "context/two").context == "two"
     assert list_names(contexts) == ["prod", "two", "one", "context/two*"]
 
 
-def test_flags_that_named_the_first_cluster_hold_only_for_it() -> None:
-    contexts = start(ssh="core@a.invalid", context="one")
-    other = switch(contexts, "two")
+def test_selection_flags_apply_only_to_the_initial_cluster() -> None:
+    contexts = make_contexts(ssh="core@a.invalid", context="one")
+    other = switch_context(contexts, "two")
     assert (other.name, other.hosts, other.context, other.read_only) == ("two.invalid", (), "two", False)
-    back = switch(contexts, "a.invalid")
+    back = switch_context(contexts, "a.invalid")
     assert (back.hosts[0].address, back.context) == ("a.invalid", "one")
 
 
-def test_read_only_of_the_command_line_holds_for_all(home: Path) -> None:
+def test_read_only_flag_applies_to_every_cluster(home: Path) -> None:
     configure(home, '[clusters.a]\nhosts = ["a.invalid"]\n[clusters.b]\nhosts = ["b.invalid"]\n')
-    contexts = start(read_only=True)
-    assert all(switch(contexts, name).read_only for name in ("b", "one", "a"))
+    contexts = make_contexts(read_only=True)
+    assert all(switch_context(contexts, name).read_only for name in ("b", "one", "a"))
 
 
 def test_context_of_a_read_only_cluster_is_read_only(home: Path) -> None:
     configure(home, f'[clusters.prod]\nkubeconfig = "{home}/kubeconfig"\nread_only = true\n')
-    contexts = start()
-    assert switch(contexts, "one").read_only and not switch(contexts, "two").read_only
+    contexts = make_contexts()
+    assert switch_context(contexts, "one").read_only and not switch_context(contexts, "two").read_only
 
 
-def test_context_of_a_configured_cluster_opens_that_with_its_own_login(home: Path) -> None:
+def test_context_of_a_configured_cluster_opens_that_cluster_with_the_contexts_login(home: Path) -> None:
     write_kubeconfig(home / "other", {"admin": SERVERS["two"]}, current="admin")
     configure(home, f'[clusters.prod]\nkubeconfig = "{home}/other"\ncolour = "red"\nhosts = ["a.invalid"]\n')
-    contexts = start()
-    prod = switch(contexts, "prod")
-    assert switch(contexts, "two") == replace(
+    contexts = make_contexts()
+    prod = switch_context(contexts, "prod")
+    assert switch_context(contexts, "two") == replace(
         prod, kubeconfig="", context="two", former_names=("two.invalid", "two", "cluster")
     )
-    assert switch(contexts, "one").name == "one.invalid"
+    assert switch_context(contexts, "one").name == "one.invalid"
 
 
 @pytest.mark.parametrize(
     ("server", "pin"), [(SERVERS["one"], ""), ("https://localhost:1", 'context = "one"')]
 )
-def test_context_gets_no_hosts_of_what_may_be_another_cluster(home: Path, server: str, pin: str) -> None:
+def test_context_gets_no_configured_hosts_when_its_cluster_is_ambiguous(
+    home: Path, server: str, pin: str
+) -> None:
     write_kubeconfig(home / "kubeconfig", SERVERS | {"one": server})
     configure(home, f'[clusters.prod]\nkubeconfig = "{home}/kubeconfig"\nhosts = ["a.invalid"]\n{pin}')
-    assert switch(start(), "one").hosts == ()
+    assert switch_context(make_contexts(), "one").hosts == ()
 
 
-def test_context_gets_another_name_if_a_configured_cluster_has_its_own(home: Path) -> None:
+def test_context_is_renamed_when_a_configured_cluster_has_its_name(home: Path) -> None:
     configure(home, '[clusters."two.invalid"]\nhosts = ["a.invalid"]\n')
-    contexts = start()
-    configured, context = switch(contexts, "two.invalid"), switch(contexts, "two")
+    contexts = make_contexts()
+    configured, context = switch_context(contexts, "two.invalid"), switch_context(contexts, "two")
     assert context.name != configured.name and configured.name in context.former_names
     assert context.backups.directory != configured.backups.directory and not context.hosts
 
 
-def test_first_hosts_are_refused_with_the_api_of_another_cluster(home: Path) -> None:
-    contexts = start(ssh="core@a.invalid", kubeconfig=str(home / "kubeconfig"))
-    switch(contexts, "two")
+def test_returning_to_the_initial_hosts_is_refused_if_their_api_server_changed(home: Path) -> None:
+    contexts = make_contexts(ssh="core@a.invalid", kubeconfig=str(home / "kubeconfig"))
+    switch_context(contexts, "two")
     write_kubeconfig(home / "kubeconfig", SERVERS | {"one": SERVERS["two"]})
     with pytest.raises(ConfigError):
         contexts.prepare("a.invalid")
@@ -118,24 +120,26 @@ def test_first_hosts_are_refused_with_the_api_of_another_cluster(home: Path) -> 
 @pytest.mark.parametrize("name", ["serverless", "on", "unknown"])
 def test_context_that_is_unknown_or_has_no_server_is_refused(home: Path, name: str) -> None:
     write_kubeconfig(home / "kubeconfig", SERVERS | {"serverless": ""})
-    contexts = start()
+    contexts = make_contexts()
     with pytest.raises(ConfigError):
         contexts.prepare(name)
     assert contexts.current == "one.invalid"
 
 
-def test_first_cluster_keeps_its_context_when_the_current_one_changes(home: Path) -> None:
-    contexts = start()
-    switch(contexts, "two")
+def test_initial_cluster_keeps_its_context_when_the_current_context_changes(home: Path) -> None:
+    contexts = make_contexts()
+    switch_context(contexts, "two")
     write_kubeconfig(home / "kubeconfig", SERVERS, current="two")
-    assert switch(contexts, "one.invalid").context == "one"
-    assert switch(contexts, "one").name == "one.invalid"
+    assert switch_context(contexts, "one.invalid").context == "one"
+    assert switch_context(contexts, "one").name == "one.invalid"
 
 
 @pytest.mark.parametrize("text", ["token: [secret", "- secret", "contexts: [secret]", "[" * 5000])
-def test_broken_files_are_told_without_their_text_and_the_rest_is_listed(home: Path, text: str) -> None:
+def test_broken_files_are_reported_without_their_content_and_the_rest_is_listed(
+    home: Path, text: str
+) -> None:
     configure(home, "[")
     (home / "kubeconfig").write_text(text)
-    entries, problems = start(ssh="core@a.invalid").list_entries()
+    entries, problems = make_contexts(ssh="core@a.invalid").list_entries()
     assert [entry.name for entry in entries] == ["a.invalid"]
     assert len(problems) == 2 and "secret" not in " ".join(problems).replace(str(home), "")

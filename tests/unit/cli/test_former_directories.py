@@ -13,9 +13,9 @@ from etcdtui.model.membership.members import Member, MemberList
 from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, save_inventory
 from etcdtui.procedures.backup import rehearsal
 from etcdtui.stores.search import find_local_backups
-from tests.recorded import VERSIONS
-from tests.shelved import placed
-from tests.support.clusters.cluster_names import configure, home  # noqa: F401
+from tests.support.backups.local_backups import write_local_copy
+from tests.support.clusters.kubeconfig_home import home, write_clusters_toml  # noqa: F401
+from tests.support.recorded_output import RECORDED_VERSIONS
 
 OURS, THEIRS = "2026-11-23_020000", "2026-11-24_020000"
 OWN = (Member(1, "master-0", ("https://192.0.2.1:2380",)),)
@@ -27,7 +27,7 @@ def shared_directory(home):  # noqa: F811
     directory = get_backups_directory("cluster")
     directory.mkdir(parents=True)
     for stamp, members in ((OURS, OWN), (THEIRS, OTHERS)):
-        placed(directory, stamp, VERSIONS[0], members=members, cluster="cluster")
+        write_local_copy(directory, stamp, RECORDED_VERSIONS[0], members=members, cluster="cluster")
 
 
 @pytest.fixture
@@ -50,8 +50,8 @@ def find_stamp(stamp, **flags):
     return find_local_backups(stamp, lambda: list_backup_directories(argparse.Namespace(**flags)))
 
 
-def test_stamp_is_found_only_if_its_backup_names_the_members(tmp_path):
-    configure(tmp_path, "[clusters.live]")
+def test_stamp_is_found_only_if_its_backup_has_the_clusters_members(tmp_path):
+    write_clusters_toml(tmp_path, "[clusters.live]")
     with pytest.raises(ConfigError):
         find_stamp(OURS, cluster="live")
     save_members("live")
@@ -61,9 +61,9 @@ def test_stamp_is_found_only_if_its_backup_names_the_members(tmp_path):
     assert len(find_stamp(THEIRS)) == 1
 
 
-def test_directory_that_the_flags_had_is_read_with_a_warning_while_no_member_is_known(capsys):
-    (found,) = find_stamp(THEIRS, kubeconfig="")
-    assert str(found.directory) in capsys.readouterr().err
+def test_former_directory_is_read_with_a_warning_while_no_members_are_known(capsys):
+    (backup,) = find_stamp(THEIRS, kubeconfig="")
+    assert str(backup.directory) in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("flags", [[], ["--context", "prod"]])
@@ -73,9 +73,14 @@ def test_last_backup_of_a_renamed_cluster_is_rehearsed(flags, rehearsed):
     assert rehearsed == [f"snapshot_{OURS}.db"]
 
 
-def test_last_backup_of_the_flags_is_rehearsed_under_the_configured_name(tmp_path, rehearsed):
-    configure(tmp_path, f'[clusters.live]\nkubeconfig = "{tmp_path}/prod"')
+def test_backup_taken_with_flags_is_rehearsed_after_the_cluster_is_configured(tmp_path, rehearsed):
+    write_clusters_toml(tmp_path, f'[clusters.live]\nkubeconfig = "{tmp_path}/prod"')
     get_backups_directory("prod.invalid").mkdir()
-    placed(get_backups_directory("prod.invalid"), "2026-11-01_020000", VERSIONS[0], cluster="prod.invalid")
+    write_local_copy(
+        get_backups_directory("prod.invalid"),
+        "2026-11-01_020000",
+        RECORDED_VERSIONS[0],
+        cluster="prod.invalid",
+    )
     assert main.main(["rehearse", "last", "--kubeconfig", str(tmp_path / "prod")]) == 0
     assert rehearsed == ["snapshot_2026-11-01_020000.db"]

@@ -6,21 +6,23 @@ from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
-from tests.procedures import check_step, command_step, procedure
+from tests.support.procedures.fakes import make_check_step, make_command_step, make_procedure
 
 GATE = Gate(GateKind.CONFIRM, prompt="Begin?")
 
 
 def print_event(event):
     out = io.StringIO()
-    RunPrinter(procedure(check_step(gate=GATE), command_step()), out, verbose=False).show_event(event)
+    RunPrinter(
+        make_procedure(make_check_step(gate=GATE), make_command_step()), out, verbose=False
+    ).show_event(event)
     return out.getvalue()
 
 
-def test_step_that_was_found_done_is_printed_as_skipped():
+def test_step_that_was_already_done_is_printed_as_skipped():
     assert print_event(StepChanged("short", StepState.DONE, already_done=True)).startswith("skipped")
 
 
-def test_gate_without_an_action_prints_the_command_that_it_starts():
-    asked = StepChanged("check", StepState.WAITING, GATE.prompt, (UserChoice.PROCEED,), GATE)
-    assert "masternode2: short-thing" in print_event(asked)
+def test_gate_without_an_action_prints_the_command_of_the_next_step():
+    event = StepChanged("check", StepState.WAITING, GATE.prompt, (UserChoice.PROCEED,), GATE)
+    assert "masternode2: short-thing" in print_event(event)

@@ -35,8 +35,8 @@ from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores import factory
-from tests.support.backups.manifest import FULL
-from tests.views import endpoint, gone, with_endpoints
+from tests.support.backups.sample_manifest import FULL_MANIFEST
+from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_view_with_endpoints
 
 README = Path(__file__).parents[3] / "README.md"
 PACKAGE = PAGES_DIRECTORY.parent
@@ -266,7 +266,7 @@ def test_examples_of_the_configuration_can_be_read(page: ManualPage, tmp_path: P
 
 
 def test_fields_for_programs_are_those_there_are() -> None:
-    view = with_endpoints(endpoint(1), endpoint(2), gone(3))
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
     health = assess_cluster_health(view)
     told, text = (
         status_to_json(view, health, collect_findings(view, health)),
@@ -278,7 +278,9 @@ def test_fields_for_programs_are_those_there_are() -> None:
     for name, written in entry_fields:
         if told[name]:
             assert set(re.findall(r"`(\w+)`", written)) == set(told[name][0]), name
-    assert set(first_cells(section(find_page("json").text, "Backup manifest"))) == set(manifest_to_json(FULL))
+    assert set(first_cells(section(find_page("json").text, "Backup manifest"))) == set(
+        manifest_to_json(FULL_MANIFEST)
+    )
     metrics = re.findall(r"^- `(\w+)`", find_page("schedule").text, re.MULTILINE)
     assert set(metrics) == {*_BACKUP_METRIC_HELP, *_REHEARSAL_METRICS}
 

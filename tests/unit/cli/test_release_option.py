@@ -7,12 +7,12 @@ from etcdtui.lab.__main__ import build_lab_parser
 
 
 @pytest.mark.parametrize(
-    ("parser", "words"), [(build_parser(), ["demo"]), (build_lab_parser("lab"), ["up", "DIR"])]
+    ("parser", "args"), [(build_parser(), ["demo"]), (build_lab_parser("lab"), ["up", "DIR"])]
 )
-def test_both_names_choose_the_release_and_help_shows_the_new_one(parser, words, capsys):
-    given = ([], ["--release", "4.12"], ["--era", "4.10"])
-    assert [parser.parse_args([*words, *more]).era for more in given] == ["4.16", "4.12", "4.10"]
+def test_release_and_era_options_both_work_and_help_shows_only_release(parser, args, capsys):
+    variants = ([], ["--release", "4.12"], ["--era", "4.10"])
+    assert [parser.parse_args([*args, *more]).era for more in variants] == ["4.16", "4.12", "4.10"]
     with pytest.raises(SystemExit):
-        parser.parse_args([*words, "--help"])
-    shown = capsys.readouterr().out
-    assert "--release" in shown and "--era" not in shown
+        parser.parse_args([*args, "--help"])
+    help_text = capsys.readouterr().out
+    assert "--release" in help_text and "--era" not in help_text

@@ -25,49 +25,57 @@ from etcdtui.procedures.engine.procedure import Gate, Procedure, Reporter, StepC
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, GateKind
 from etcdtui.terminal_output import print_line, wrap_for_terminal
-from tests.procedures import QUICK, FakeJobs, FakeWorld, check_step, job_step, procedure, yes
-from tests.support.clusters.unattended import Terminal, begin
-from tests.support.procedures.engine_work import work_step
-from tests.waiting import GIVE_UP
+from tests.support.clusters.run_starter import FakeTerminal, make_run_starter
+from tests.support.procedures.fakes import (
+    FAST_INTERVALS,
+    FakeContext,
+    FakeJobs,
+    make_check_step,
+    make_job_step,
+    make_passing_check,
+    make_procedure,
+)
+from tests.support.procedures.work_steps import make_work_step
+from tests.support.waiting import WAIT_TIMEOUT
 
-ON_SCREEN = "This needs your decision. Start etcdtui and continue there."
+USE_DASHBOARD_HINT = "This needs your decision. Start etcdtui and continue there."
 
 
-def went(plan: Procedure, path: Path, **how: object) -> tuple[Finished, Console, str]:
-    out = how.pop("out", None) or io.StringIO()
-    console = Console(plan, out=out, **how)  # type: ignore[arg-type]
-    finished = run_headless(console, begin(path))
+def run_unattended(plan: Procedure, path: Path, **options: object) -> tuple[Finished, Console, str]:
+    out = options.pop("out", None) or io.StringIO()
+    console = Console(plan, out=out, **options)  # type: ignore[arg-type]
+    finished = run_headless(console, make_run_starter(path))
     return finished, console, out.getvalue()  # type: ignore[attr-defined]
 
 
-def good(context: StepContext, report: Reporter) -> CheckResult:
+def succeed(context: StepContext, report: Reporter) -> CheckResult:
     report.report_progress(TransferProgress("snapshot.db", 512, 1024, 256.0, 2.0))
     threading.Event().wait(0.1)
     return CheckResult(True, "It is there.")
 
 
-def down(context: StepContext, report: Reporter) -> CheckResult:
+def fail_with_store_down(context: StepContext, report: Reporter) -> CheckResult:
     raise NotAllowed("nexus is down.")
 
 
-def test_one_line_an_event(tmp_path: Path) -> None:
-    finished, _, said = went(procedure(work_step(good)), tmp_path)
+def test_each_event_is_printed_on_its_own_line(tmp_path: Path) -> None:
+    finished, _, output = run_unattended(make_procedure(make_work_step(succeed)), tmp_path)
     assert finished.ending is Ending.DONE
-    assert said.splitlines() == [
+    assert output.splitlines() == [
         "running   Bring it off",
         "done      Bring it off",
         "done      It is there.",
     ]
 
 
-def test_progress_only_on_a_terminal(tmp_path: Path) -> None:
-    _, _, said = went(procedure(work_step(good)), tmp_path, out=Terminal())
-    assert "512B of 1.0K 256B/s 2 s left" in said and "\r" in said
+def test_transfer_progress_is_shown_on_a_terminal(tmp_path: Path) -> None:
+    _, _, output = run_unattended(make_procedure(make_work_step(succeed)), tmp_path, out=FakeTerminal())
+    assert "512B of 1.0K 256B/s 2 s left" in output and "\r" in output
 
 
-def test_json_lines(tmp_path: Path) -> None:
-    _, _, said = went(procedure(work_step(good)), tmp_path, as_json=True)
-    events = [json.loads(line) for line in said.splitlines()]
+def test_json_output_has_an_object_per_event(tmp_path: Path) -> None:
+    _, _, output = run_unattended(make_procedure(make_work_step(succeed)), tmp_path, as_json=True)
+    events = [json.loads(line) for line in output.splitlines()]
     assert events[-1] == {
         "event": "finished",
         "procedure": "test-1",
@@ -77,77 +85,91 @@ def test_json_lines(tmp_path: Path) -> None:
     assert [event.get("state") for event in events[:-1]] == ["running", "done"]
 
 
-def test_what_fails_is_skipped_where_it_may_be(tmp_path: Path) -> None:
-    plan = procedure(work_step(down), check_step(prechecks=(yes("The other checks passed."),)))
-    finished, console, said = went(plan, tmp_path)
+def test_failed_step_is_skipped_if_it_is_skippable(tmp_path: Path) -> None:
+    plan = make_procedure(
+        make_work_step(fail_with_store_down),
+        make_check_step(prechecks=(make_passing_check("The other checks passed."),)),
+    )
+    finished, console, output = run_unattended(plan, tmp_path)
     assert finished.ending is Ending.DONE
     assert console.skipped == ["bring"]
-    assert "failed    Bring it off: nexus is down." in said.splitlines(), "the step is named once"
-    assert "this run is not interactive" in said
+    assert "failed    Bring it off: nexus is down." in output.splitlines(), "the step is named once"
+    assert "this run is not interactive" in output
 
 
-def test_what_may_not_be_skipped_ends_it(tmp_path: Path) -> None:
-    finished, _, _ = went(procedure(work_step(down, skippable=False)), tmp_path)
+def test_failed_step_ends_the_run_if_it_is_not_skippable(tmp_path: Path) -> None:
+    finished, _, _ = run_unattended(
+        make_procedure(make_work_step(fail_with_store_down, skippable=False)), tmp_path
+    )
     assert finished.ending is Ending.FAILED
 
 
 @pytest.mark.parametrize(
-    ("yes_", "optional", "ending", "sentence"),
+    ("yes_", "optional", "ending", "expected"),
     [
         (True, True, Ending.DONE, "It is there."),
         (False, True, Ending.DONE, "A test: done."),
         (False, False, Ending.CANCELLED, "Stopped before"),
     ],
 )
-def test_gates(tmp_path: Path, yes_: bool, optional: bool, ending: Ending, sentence: str) -> None:
+def test_confirm_gate_needs_yes_and_is_skipped_without_it_if_optional(
+    tmp_path: Path, yes_: bool, optional: bool, ending: Ending, expected: str
+) -> None:
     gate = Gate(GateKind.CONFIRM, prompt="Remove 3?", optional=optional)
-    finished, _, said = went(procedure(work_step(good, make_gate=lambda context: gate)), tmp_path, yes=yes_)
+    finished, _, output = run_unattended(
+        make_procedure(make_work_step(succeed, make_gate=lambda context: gate)), tmp_path, yes=yes_
+    )
     assert finished.ending is ending
-    assert finished.message.startswith(sentence)
-    assert "Remove 3?" in said
+    assert finished.message.startswith(expected)
+    assert "Remove 3?" in output
 
 
-def test_a_typed_gate_is_never_passed(tmp_path: Path) -> None:
+def test_yes_does_not_pass_a_phrase_gate(tmp_path: Path) -> None:
     gate = Gate(GateKind.PHRASE, phrase="masternode2")
-    finished, _, _ = went(procedure(work_step(good, gate=gate)), tmp_path, yes=True)
+    finished, _, _ = run_unattended(make_procedure(make_work_step(succeed, gate=gate)), tmp_path, yes=True)
     assert finished.ending is Ending.CANCELLED
 
 
-def test_a_gate_for_people_alone_is_never_passed(tmp_path: Path) -> None:
+def test_yes_does_not_pass_a_gate_that_needs_the_dashboard(tmp_path: Path) -> None:
     gate = Gate(GateKind.CONFIRM, prompt="It is too young. Take one all the same?")
-    step = replace(work_step(good, make_gate=lambda context: gate), needs_screen=True)
-    finished, _, said = went(procedure(step), tmp_path, yes=True)
-    assert finished.ending is Ending.CANCELLED and "too young" in said and ON_SCREEN in said
+    step = replace(make_work_step(succeed, make_gate=lambda context: gate), needs_screen=True)
+    finished, _, output = run_unattended(make_procedure(step), tmp_path, yes=True)
+    assert finished.ending is Ending.CANCELLED and "too young" in output and USE_DASHBOARD_HINT in output
 
 
-def of_people(plan: Procedure) -> Procedure:
+def as_restore(plan: Procedure) -> Procedure:
     return replace(plan, kind="restore", lockless=True)
 
 
 @pytest.mark.parametrize("yes_", [True, False])
 @pytest.mark.parametrize("optional", [True, False])
-def test_what_people_decide_ends_at_its_first_question(tmp_path: Path, yes_: bool, optional: bool) -> None:
+def test_unattended_restore_stops_at_its_first_gate(tmp_path: Path, yes_: bool, optional: bool) -> None:
     gate = Gate(GateKind.CONFIRM, prompt="Are all nodes Ready?", optional=optional)
-    plan = of_people(procedure(work_step(good, gate=gate), check_step()))
-    finished, console, said = went(plan, tmp_path, yes=yes_)
+    plan = as_restore(make_procedure(make_work_step(succeed, gate=gate), make_check_step()))
+    finished, console, output = run_unattended(plan, tmp_path, yes=yes_)
     assert finished.ending is Ending.CANCELLED and console.skipped == []
-    assert "Are all nodes Ready?" in said and said.rstrip().endswith(ON_SCREEN)
+    assert "Are all nodes Ready?" in output and output.rstrip().endswith(USE_DASHBOARD_HINT)
 
 
 @pytest.mark.parametrize("as_json", [False, True], ids=["lines", "json"])
-def test_a_proof_that_failed_is_never_passed_over_where_people_decide(tmp_path: Path, as_json: bool) -> None:
-    def other(context: StepContext, report: Reporter) -> CheckResult:
+def test_unattended_restore_never_skips_a_failed_verification(tmp_path: Path, as_json: bool) -> None:
+    def fail_verification(context: StepContext, report: Reporter) -> CheckResult:
         return CheckResult(False, "/a does not match the backup.")
 
-    plan = of_people(procedure(work_step(other), check_step(prechecks=(yes("The other checks passed."),))))
-    finished, console, said = went(plan, tmp_path, yes=True, as_json=as_json)
+    plan = as_restore(
+        make_procedure(
+            make_work_step(fail_verification),
+            make_check_step(prechecks=(make_passing_check("The other checks passed."),)),
+        )
+    )
+    finished, console, output = run_unattended(plan, tmp_path, yes=True, as_json=as_json)
     assert finished.ending is Ending.FAILED and console.skipped == []
-    assert "The other checks passed" not in said and ON_SCREEN in said.splitlines()[-1]
+    assert "The other checks passed" not in output and USE_DASHBOARD_HINT in output.splitlines()[-1]
 
 
-def test_where_nothing_is_asked_what_people_decided_is_followed_to_its_end(tmp_path: Path) -> None:
-    finished, _, said = went(of_people(procedure(work_step(good))), tmp_path)
-    assert finished.ending is Ending.DONE and ON_SCREEN not in said
+def test_unattended_restore_without_gates_runs_to_completion(tmp_path: Path) -> None:
+    finished, _, output = run_unattended(as_restore(make_procedure(make_work_step(succeed))), tmp_path)
+    assert finished.ending is Ending.DONE and USE_DASHBOARD_HINT not in output
 
 
 def test_run_with_a_slow_api_returns_after_its_debug_pods_are_deleted(tmp_path):
@@ -157,80 +179,91 @@ def test_run_with_a_slow_api_returns_after_its_debug_pods_are_deleted(tmp_path):
         threading.Event().wait(0.3)
         deleted.set()
 
-    run_headless(Console(procedure(work_step(good)), out=io.StringIO()), begin(tmp_path, delete_slowly))
+    run_headless(
+        Console(make_procedure(make_work_step(succeed)), out=io.StringIO()),
+        make_run_starter(tmp_path, delete_slowly),
+    )
     assert deleted.is_set()
 
 
 def test_ctrl_c_while_debug_pods_are_deleted_keeps_the_result(tmp_path):
-    over = threading.Event()
+    released = threading.Event()
 
     def hang():
         os.kill(os.getpid(), signal.SIGINT)
-        over.wait(GIVE_UP)
+        released.wait(WAIT_TIMEOUT)
 
-    finished = run_headless(Console(procedure(work_step(good)), out=io.StringIO()), begin(tmp_path, hang))
-    over.set()
+    finished = run_headless(
+        Console(make_procedure(make_work_step(succeed)), out=io.StringIO()), make_run_starter(tmp_path, hang)
+    )
+    released.set()
     assert finished.ending is Ending.DONE
 
 
-def test_ctrl_c_leaves_the_script_of_a_restore_alone(tmp_path: Path) -> None:
-    jobs, out = FakeJobs(needs=10_000), io.StringIO()
+def test_ctrl_c_leaves_the_restore_script_running(tmp_path: Path) -> None:
+    jobs, out = FakeJobs(polls_needed=10_000), io.StringIO()
 
-    def started(plan: Procedure, emit: Callable[[Event], None]) -> Engine:
-        engine = Engine(plan, FakeWorld(), Journal(tmp_path), emit, jobs=jobs, intervals=QUICK)
+    def start_engine(plan: Procedure, emit: Callable[[Event], None]) -> Engine:
+        engine = Engine(plan, FakeContext(), Journal(tmp_path), emit, jobs=jobs, intervals=FAST_INTERVALS)
 
-        def course() -> None:
+        def run_engine() -> None:
             threading.Timer(0.3, os.kill, (os.getpid(), signal.SIGINT)).start()
             engine.run()
 
-        threading.Thread(target=course, daemon=True).start()
+        threading.Thread(target=run_engine, daemon=True).start()
         return engine
 
-    finished = run_headless(Console(of_people(procedure(job_step())), out=out), started)
+    finished = run_headless(Console(as_restore(make_procedure(make_job_step())), out=out), start_engine)
     assert finished.ending is Ending.STOPPED and "is still running" in finished.message
     assert not jobs.cancelled
 
 
-def test_ctrl_c_cancels(tmp_path: Path) -> None:
+def test_ctrl_c_cancels_the_running_step(tmp_path: Path) -> None:
     def work(context: StepContext, report: Reporter) -> CheckResult:
         os.kill(os.getpid(), signal.SIGINT)
-        assert report.cancelled.wait(GIVE_UP)
+        assert report.cancelled.wait(WAIT_TIMEOUT)
         raise NotAllowed("stopped")
 
-    finished, _, _ = went(procedure(work_step(work)), tmp_path)
+    finished, _, _ = run_unattended(make_procedure(make_work_step(work)), tmp_path)
     assert finished.ending is Ending.STOPPED
 
 
-class Full(io.StringIO):
+class FakeFullStream(io.StringIO):
     def write(self, text: str) -> int:
         raise OSError(errno.ENOSPC, "No space left on device")
 
 
-def closed() -> io.StringIO:
+def make_closed_stream() -> io.StringIO:
     stream = io.StringIO()
     stream.close()
     return stream
 
 
 @pytest.mark.parametrize("as_json", [False, True], ids=["lines", "json"])
-@pytest.mark.parametrize("out", [Full(), closed(), None], ids=["full", "closed", "none"])
-def test_a_run_that_nobody_reads_is_answered_and_ends(
+@pytest.mark.parametrize(
+    "out", [FakeFullStream(), make_closed_stream(), None], ids=["full", "closed", "none"]
+)
+def test_run_finishes_when_its_output_is_full_or_closed(
     tmp_path: Path, out: io.StringIO | None, as_json: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sys.stdout", None)
     # Only a main thread may catch signals.
     monkeypatch.setattr(Console, "handle_signals", lambda console: nullcontext())
     gate = Gate(GateKind.CONFIRM, prompt="Remove 3?", optional=True)
-    console = Console(procedure(work_step(good, make_gate=lambda context: gate)), as_json=as_json, out=out)  # type: ignore[arg-type]
-    ended: list[Finished] = []
-    watch = threading.Thread(target=lambda: ended.append(run_headless(console, begin(tmp_path))), daemon=True)
+    console = Console(
+        make_procedure(make_work_step(succeed, make_gate=lambda context: gate)), as_json=as_json, out=out
+    )  # type: ignore[arg-type]
+    results: list[Finished] = []
+    watch = threading.Thread(
+        target=lambda: results.append(run_headless(console, make_run_starter(tmp_path))), daemon=True
+    )
     watch.start()
-    watch.join(GIVE_UP)
-    assert [finished.ending for finished in ended] == [Ending.DONE]
+    watch.join(WAIT_TIMEOUT)
+    assert [finished.ending for finished in results] == [Ending.DONE]
     assert console.skipped == ["bring"]
 
 
-def test_a_pipe_that_closed_takes_nothing_more_and_raises_nothing() -> None:
+def test_printing_to_a_closed_pipe_does_not_raise() -> None:
     reads, writes = os.pipe()
     with os.fdopen(writes, "w") as stream:
         os.close(reads)
@@ -239,7 +272,7 @@ def test_a_pipe_that_closed_takes_nothing_more_and_raises_nothing() -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "shown"),
+    ("line", "expected"),
     [
         ("short", ["short"]),
         (
@@ -256,7 +289,9 @@ def test_a_pipe_that_closed_takes_nothing_more_and_raises_nothing() -> None:
         ),
     ],
 )
-def test_a_terminal_breaks_no_word(line: str, shown: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_terminal_output_wraps_at_spaces_and_keeps_commands_whole(
+    line: str, expected: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("COLUMNS", "40")
-    assert wrap_for_terminal(line, Terminal()).splitlines() == shown
+    assert wrap_for_terminal(line, FakeTerminal()).splitlines() == expected
     assert wrap_for_terminal(line, io.StringIO()) == line, "a pipe gets whole lines"

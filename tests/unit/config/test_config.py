@@ -19,7 +19,7 @@ from etcdtui.stores.factory import BackupsConfig, Encryption, StoreConfig
 from etcdtui.stores.nexus import NexusSettings
 from etcdtui.stores.s3 import S3Settings
 
-FULL = """
+FULL_CONFIG = """
 [clusters.prod]
 kubeconfig = "~/kube"
 context = "admin"
@@ -41,15 +41,17 @@ sudo = []
 """
 
 
-def load(tmp_path: Path, text: str) -> clusters.Config:
+def load_text(tmp_path: Path, text: str) -> clusters.Config:
     path = tmp_path / "clusters.toml"
     path.write_text(text)
     return clusters.load_config(path)
 
 
-def test_a_whole_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_configuration_is_loaded_with_defaults_and_overrides(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("HOME", "/home/me")
-    loaded = load(tmp_path, FULL)
+    loaded = load_text(tmp_path, FULL_CONFIG)
     prod, test = loaded.clusters
     assert loaded.get_cluster(None) is prod and loaded.get_cluster("test") is test
     assert (prod.kubeconfig, prod.context, prod.colour, prod.read_only) == (
@@ -67,10 +69,14 @@ def test_a_whole_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert test.stores == () and test.backups.keep.is_empty and test.backups.max_age == 24
 
 
-def test_hosts_written_as_for_ssh(tmp_path: Path) -> None:
-    hosts = load(tmp_path, "[clusters.a]\nhosts = ['core@m1', 'm2:2222', 'core@[fd00::1]']").clusters[0].hosts
-    found = [(host.name, host.address, host.port, host.user) for host in hosts]
-    assert found == [
+def test_hosts_accept_ssh_style_user_and_port(tmp_path: Path) -> None:
+    hosts = (
+        load_text(tmp_path, "[clusters.a]\nhosts = ['core@m1', 'm2:2222', 'core@[fd00::1]']")
+        .clusters[0]
+        .hosts
+    )
+    parsed = [(host.name, host.address, host.port, host.user) for host in hosts]
+    assert parsed == [
         ("m1", "m1", None, "core"),
         ("m2", "m2", 2222, None),
         ("fd00::1", "fd00::1", None, "core"),
@@ -78,7 +84,7 @@ def test_hosts_written_as_for_ssh(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "expected"),
     [
         ("", "defines no cluster"),
         ("clusters = 3", "defines no cluster"),
@@ -114,16 +120,18 @@ def test_hosts_written_as_for_ssh(tmp_path: Path) -> None:
         ("[clusters.a]\nhosts = ['core@m1:ssh']", "'ssh' is not a valid port"),
     ],
 )
-def test_errors(tmp_path: Path, text: str, words: str) -> None:
+def test_invalid_configuration_error_names_the_file_and_the_problem(
+    tmp_path: Path, text: str, expected: str
+) -> None:
     with pytest.raises(ConfigError) as caught:
-        load(tmp_path, text)
-    assert words in str(caught.value) and "clusters.toml" in str(caught.value)
+        load_text(tmp_path, text)
+    assert expected in str(caught.value) and "clusters.toml" in str(caught.value)
 
 
 @pytest.mark.parametrize("written", ["SSH", "Ssh", "API"])
-def test_the_letter_case_of_a_word_does_not_matter(tmp_path: Path, written: str) -> None:
+def test_choice_values_are_case_insensitive(tmp_path: Path, written: str) -> None:
     text = f"[clusters.a]\nkubeconfig = '/k'\nreach = '{written}'\ncolour = 'Red'\nhosts = ['m1']"
-    (cluster,) = load(tmp_path, text).clusters
+    (cluster,) = load_text(tmp_path, text).clusters
     assert (cluster.reach, cluster.colour) == (written.lower(), "red")
 
 
@@ -168,9 +176,9 @@ plain = true
 """
 
 
-def test_stores_and_backups(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_store_and_backup_settings_are_loaded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/me")
-    (prod,) = load(tmp_path, STORES).clusters
+    (prod,) = load_text(tmp_path, STORES).clusters
     assert prod.backups == BackupsConfig(
         Path("/home/me/backups"), RetentionRule(count=7, days=1.5), RetentionRule(daily=2), max_age=12.0
     )
@@ -192,9 +200,9 @@ def test_stores_and_backups(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     )
 
 
-def test_where_a_share_is_mounted(tmp_path: Path) -> None:
-    for words, point in (("'/mnt'", Path("/mnt")), ("true", Path("/nas")), ("false", None)):
-        (cluster,) = load(tmp_path, f"{NAS}mounted = {words}\n").clusters
+def test_mounted_accepts_a_path_or_a_boolean(tmp_path: Path) -> None:
+    for value, point in (("'/mnt'", Path("/mnt")), ("true", Path("/nas")), ("false", None)):
+        (cluster,) = load_text(tmp_path, f"{NAS}mounted = {value}\n").clusters
         assert cluster.stores[0].settings == DirectorySettings(Path("/nas"), mounted=point)
 
 
@@ -202,7 +210,7 @@ NAS = "[[clusters.a.stores]]\nname = 'nas'\nkind = 'directory'\npath = '/nas'\n"
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "expected"),
     [
         ("[clusters.a.backups]\ndirektory = '/b'", "[clusters.a.backups]. Did you mean 'directory'?"),
         ("[clusters.a.backups]\ndirectory = 'b'", "must be an absolute path"),
@@ -241,8 +249,10 @@ NAS = "[[clusters.a.stores]]\nname = 'nas'\nkind = 'directory'\npath = '/nas'\n"
         (NAS + NAS, "are called 'nas'"),
     ],
 )
-def test_errors_in_stores_and_backups(tmp_path: Path, text: str, words: str) -> None:
-    test_errors(tmp_path, text, words)
+def test_invalid_store_or_backup_setting_error_names_the_problem(
+    tmp_path: Path, text: str, expected: str
+) -> None:
+    test_invalid_configuration_error_names_the_file_and_the_problem(tmp_path, text, expected)
 
 
 NUMBERS = {
@@ -256,7 +266,7 @@ NUMBERS = {
     },
     **{f"a store's {part}": NAS + f"keep = {{{{{part} = {{}}}}}}" for part in ("last", "days", "monthly")},
 }
-WRONG = st.one_of(
+INVALID_NUMBERS = st.one_of(
     st.sampled_from(
         ["inf", "-inf", "+inf", "nan", "-nan", "1e308", "-1e308", "1e400", "-1", "1000001", "true"]
     ),
@@ -271,38 +281,42 @@ WRONG = st.one_of(
 
 
 @pytest.mark.parametrize("text", NUMBERS.values(), ids=NUMBERS.keys())
-@given(WRONG)
-def test_a_number_that_cannot_be_is_told_in_a_sentence(
+@given(INVALID_NUMBERS)
+def test_out_of_range_number_gives_a_short_error(
     tmp_path_factory: pytest.TempPathFactory, text: str, number: str
 ) -> None:
-    test_errors(tmp_path_factory.getbasetemp(), text.format(number), "number")
+    test_invalid_configuration_error_names_the_file_and_the_problem(
+        tmp_path_factory.getbasetemp(), text.format(number), "number"
+    )
     with pytest.raises(ConfigError) as caught:
-        load(tmp_path_factory.getbasetemp(), text.format(number))
+        load_text(tmp_path_factory.getbasetemp(), text.format(number))
     assert len(str(caught.value)) < 400, "a long number is shortened"
 
 
 @given(st.integers(1, 65535), st.integers(1, 1_000_000), st.floats(0.001, 1_000_000))
-def test_every_number_that_can_be_is_taken(
+def test_every_number_in_range_is_accepted(
     tmp_path_factory: pytest.TempPathFactory, port: int, count: int, days: float
 ) -> None:
     text = f"[clusters.a.ssh]\nport = {port}\n[clusters.a.backups]\nmax_age = {days!r}\n"
     text += f"keep = {{last = {count}, days = {days!r}, monthly = {count}}}"
-    (made,) = load(tmp_path_factory.getbasetemp(), text).clusters
-    assert made.ssh.port == port
-    assert made.backups.max_age == days and made.backups.keep == RetentionRule(count, days, monthly=count)
+    (cluster,) = load_text(tmp_path_factory.getbasetemp(), text).clusters
+    assert cluster.ssh.port == port
+    assert cluster.backups.max_age == days and cluster.backups.keep == RetentionRule(
+        count, days, monthly=count
+    )
 
 
 @pytest.mark.parametrize(
-    ("name", "folder"), [("prod", "prod"), ("a/b", "a_b"), ("..", "_."), (".x", "_x"), ("", "_")]
+    ("name", "directory"), [("prod", "prod"), ("a/b", "a_b"), ("..", "_."), (".x", "_x"), ("", "_")]
 )
-def test_where_copies_are_when_nothing_is_named(
-    name: str, folder: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_default_backup_directory_uses_the_sanitized_cluster_name(
+    name: str, directory: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
-    assert clusters.ClusterConfig(name).backups.directory == tmp_path / "etcdtui/backups" / folder
+    assert clusters.ClusterConfig(name).backups.directory == tmp_path / "etcdtui/backups" / directory
 
 
-def test_files_that_cannot_be_read(tmp_path: Path) -> None:
+def test_missing_or_unreadable_file_raises_a_config_error(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="There is no configuration file"):
         clusters.load_config(tmp_path / "none.toml")
     (tmp_path / "bin.toml").write_bytes(b"\xff\xff")
@@ -312,9 +326,9 @@ def test_files_that_cannot_be_read(tmp_path: Path) -> None:
         clusters.load_config(tmp_path)
 
 
-def test_a_cluster_that_is_not_there(tmp_path: Path) -> None:
+def test_unknown_cluster_name_gets_a_suggestion(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="Did you mean 'prod'"):
-        load(tmp_path, FULL).get_cluster("prd")
+        load_text(tmp_path, FULL_CONFIG).get_cluster("prd")
 
 
 @pytest.mark.parametrize(
@@ -330,31 +344,33 @@ def test_a_cluster_that_is_not_there(tmp_path: Path) -> None:
         ("ssh://core@masternode1:2222", "core", "masternode1", 2222),
     ],
 )
-def test_a_host_alone_is_enough(target: str, user: str | None, address: str, port: int | None) -> None:
-    made = clusters.make_config_from_ssh(target, read_only=True)
-    (host,) = made.clusters[0].hosts
+def test_ssh_target_is_parsed_into_user_address_and_port(
+    target: str, user: str | None, address: str, port: int | None
+) -> None:
+    config = clusters.make_config_from_ssh(target, read_only=True)
+    (host,) = config.clusters[0].hosts
     assert (host.user, host.address, host.port) == (user, address, port)
-    assert made.clusters[0].read_only
+    assert config.clusters[0].read_only
 
 
 @pytest.mark.parametrize(
     "target",
     ["", "core@", "a b", "core@-oProxyCommand=x", "h:0", "h:abc", "[fd00::1]:99999", "[]", "[fd00::1"],
 )
-def test_no_host(target: str) -> None:
+def test_invalid_ssh_target_is_refused(target: str) -> None:
     with pytest.raises(ConfigError):
         clusters.make_config_from_ssh(target)
 
 
 @given(st.text(max_size=40))
-def test_any_target(target: str) -> None:
+def test_arbitrary_ssh_target_raises_only_config_errors(target: str) -> None:
     try:
         clusters.make_config_from_ssh(target)
     except ConfigError as exc:
         assert str(exc)
 
 
-def test_places(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_xdg_directories_are_used_only_when_absolute(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", "/etc/mine")
     monkeypatch.setenv("XDG_STATE_HOME", "relative/is/ignored")
     assert get_config_path() == Path("/etc/mine/etcdtui/clusters.toml")
@@ -362,25 +378,25 @@ def test_places(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_a_file_as_any_editor_saves_it(tmp_path: Path, encoding: str) -> None:
+def test_file_is_read_with_crlf_a_bom_or_utf16(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "clusters.toml"
-    path.write_bytes(("\r\n" + FULL.replace("\n", "\r\n").replace('"red"', '"Red"')).encode(encoding))
-    assert clusters.load_config(path).clusters == load(tmp_path, FULL).clusters
+    path.write_bytes(("\r\n" + FULL_CONFIG.replace("\n", "\r\n").replace('"red"', '"Red"')).encode(encoding))
+    assert clusters.load_config(path).clusters == load_text(tmp_path, FULL_CONFIG).clusters
 
 
-def test_what_a_command_is_still_writing_is_waited_for() -> None:
+def test_configuration_from_a_pipe_is_read_to_its_end() -> None:
     """As in --config <(command)."""
     reader, writer = os.pipe()
     os.write(writer, b"[clusters.prod]\n")
 
-    def rest() -> None:
+    def write_rest() -> None:
         os.write(writer, b"[clusters.test]\n")
         os.close(writer)
 
-    later = threading.Timer(0.1, rest)
+    later = threading.Timer(0.1, write_rest)
     later.start()
     try:
-        assert [each.name for each in clusters.load_config(Path(f"/dev/fd/{reader}")).clusters] == [
+        assert [cluster.name for cluster in clusters.load_config(Path(f"/dev/fd/{reader}")).clusters] == [
             "prod",
             "test",
         ]
@@ -389,14 +405,14 @@ def test_what_a_command_is_still_writing_is_waited_for() -> None:
         os.close(reader)
 
 
-def test_the_line_that_is_no_utf8_is_named(tmp_path: Path) -> None:
+def test_encoding_error_names_the_line(tmp_path: Path) -> None:
     path = tmp_path / "clusters.toml"
     path.write_bytes(b"[clusters.prod]\n# J\xfcrgen\n")
     with pytest.raises(ConfigError, match="line 2 is not UTF-8"):
         clusters.load_config(path)
 
 
-def test_a_file_that_is_none_of_ours_is_not_read_whole(tmp_path: Path) -> None:
+def test_huge_file_is_refused_without_reading_all_of_it(tmp_path: Path) -> None:
     with (tmp_path / "snapshot.db").open("wb") as large:
         large.truncate(8 << 30)
     with pytest.raises(ConfigError, match="larger than 4 MiB"):

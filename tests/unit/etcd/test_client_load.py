@@ -12,7 +12,7 @@ from etcdtui.etcd.log_signatures import parse_time
 from etcdtui.model.cluster.measurements.profile import ResourceScope, SlowRange
 
 
-def log_range(second, prefix, objects, size):
+def make_slow_range_log_line(second, prefix, objects, size):
     entry = {
         "ts": f"2026-09-21T02:00:{second:02}.000Z",
         "msg": "apply request took too long",
@@ -28,12 +28,12 @@ def encode_event(key, size):
     return json.dumps({"result": {"events": [{"kv": kv}]}}).encode() + b"\n"
 
 
-def test_slow_ranges_of_the_last_seconds_are_ranked_by_bytes():
+def test_recent_slow_ranges_are_ranked_by_response_size():
     lines = [
-        log_range(1, "/kubernetes.io/events/", 9, 10**9),
-        log_range(50, "/kubernetes.io/pods/shop/", 3, 900),
-        log_range(51, "/kubernetes.io/secrets/", 4000, 60_000_000),
-        log_range(52, "/kubernetes.io/secrets/", 500, 7_000_000),
+        make_slow_range_log_line(1, "/kubernetes.io/events/", 9, 10**9),
+        make_slow_range_log_line(50, "/kubernetes.io/pods/shop/", 3, 900),
+        make_slow_range_log_line(51, "/kubernetes.io/secrets/", 4000, 60_000_000),
+        make_slow_range_log_line(52, "/kubernetes.io/secrets/", 500, 7_000_000),
         "read-only range nonsense",
     ]
     assert parse_slow_ranges(lines, parse_time("2026-09-21T02:00:55Z")) == (
@@ -42,10 +42,10 @@ def test_slow_ranges_of_the_last_seconds_are_ranked_by_bytes():
     )
 
 
-def test_sample_of_an_endless_watch_ends_and_names_the_largest_resource():
-    turn = encode_event("/kubernetes.io/configmaps/shop/prices", 3000)
-    turn += encode_event("/kubernetes.io/leases/kube-node-lease/a", 300) * 2
-    sample = sample_writes(itertools.cycle((turn[:100], turn[100:])))
+def test_sampling_an_endless_watch_stops_and_names_the_largest_resource():
+    events = encode_event("/kubernetes.io/configmaps/shop/prices", 3000)
+    events += encode_event("/kubernetes.io/leases/kube-node-lease/a", 300) * 2
+    sample = sample_writes(itertools.cycle((events[:100], events[100:])))
     assert (sample.count, sample.resource) == (MAX_SAMPLE_WRITES, ResourceScope("configmaps", "shop"))
     assert (sample.key, sample.key_writes) == ("configmaps shop/prices", MAX_SAMPLE_WRITES // 3)
 
@@ -57,6 +57,6 @@ def test_watch_without_events_gives_no_sample():
 @pytest.mark.parametrize(
     "line", [b"<html>\n", b'{"result":5}\n', b'{"result":{"events":[{"kv":{"key":7}}]}}\n']
 )
-def test_watch_with_nonsense_is_unexpected_output(line):
+def test_malformed_watch_response_raises_unexpected_output(line):
     with pytest.raises(UnexpectedOutput):
         sample_writes([line])

@@ -13,7 +13,7 @@ from etcdtui.etcd.commands import ClientAccess
 ACCESS = ClientAccess("/ca.crt", "/c.crt", "/c.key", ("https://10.0.0.1:2379", "https://10.0.0.2:2379"))
 
 
-def test_etcdctl_on_the_host() -> None:
+def test_etcdctl_on_the_host_uses_flags_and_unsets_conflicting_variables() -> None:
     argv = commands.make_member_list_command(ACCESS)
     assert argv[:2] == ("sudo", "-n") and argv[-4:] == ("-w", "json", "member", "list")
     assert "--endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379" in argv
@@ -24,15 +24,15 @@ def test_etcdctl_on_the_host() -> None:
     assert argv.index("ETCDCTL_API=3") < argv.index("etcdctl")
 
 
-def test_etcdctl_in_the_container_keeps_its_identity() -> None:
+def test_etcdctl_in_the_container_uses_the_certificates_of_the_container() -> None:
     inside = ClientAccess(endpoints=("https://10.0.0.1:2379",), container="4f2a")
     argv = commands.make_endpoint_health_command(inside)
     assert argv[:5] == ("sudo", "-n", "crictl", "exec", "4f2a")
-    assert not [word for word in argv if word.startswith(("--cert", "--key", "--cacert"))]
+    assert not [arg for arg in argv if arg.startswith(("--cert", "--key", "--cacert"))]
     assert "ETCDCTL_CERT" not in argv and "ETCDCTL_ENDPOINTS" in argv
 
 
-def test_a_command_for_later_looks_for_its_container_then() -> None:
+def test_deferred_command_looks_up_the_container_when_it_runs() -> None:
     argv = commands.make_member_remove_command(
         ClientAccess(container="4f2a").with_container_lookup, 5, ["https://10.0.0.1:2379"]
     )
@@ -57,14 +57,16 @@ def test_a_command_for_later_looks_for_its_container_then() -> None:
 
 
 @pytest.mark.parametrize(
-    ("running", "said", "status"),
+    ("running", "expected", "status"),
     [
         ("etcdctl=4f2a etcd=77aa", "in 4f2a: env -u ETCDCTL_ENDPOINTS", 0),
         ("etcd=77aa", "in 77aa: env -u ETCDCTL_ENDPOINTS", 0),
         ("", "no container of etcd runs here", 1),
     ],
 )
-def test_the_container_that_runs_then(tmp_path: Path, running: str, said: str, status: int) -> None:
+def test_container_lookup_prefers_etcdctl_then_etcd_and_fails_without_either(
+    tmp_path: Path, running: str, expected: str, status: int
+) -> None:
     crictl = tmp_path / "crictl"
     crictl.write_text(
         '#!/bin/sh\nif [ "$1" = exec ]; then shift; id=$1; shift; echo "in $id: $*"; exit 0; fi\n'
@@ -72,13 +74,13 @@ def test_the_container_that_runs_then(tmp_path: Path, running: str, said: str, s
     )
     crictl.chmod(0o755)
     access = ClientAccess(container="old", crictl=str(crictl), sudo=()).with_container_lookup
-    done = subprocess.run(
+    result = subprocess.run(
         commands.make_member_remove_command(access, 5), capture_output=True, text=True, check=False
     )
-    assert (done.returncode, said in done.stdout + done.stderr) == (status, True), done
+    assert (result.returncode, expected in result.stdout + result.stderr) == (status, True), result
 
 
-def test_ids_are_given_in_hex() -> None:
+def test_member_ids_are_passed_in_hexadecimal() -> None:
     assert commands.make_member_remove_command(ACCESS, 0xFFFFFFFFFFFFFFFF)[-1] == "f" * 16
     assert commands.make_move_leader_command(ACCESS, 5, "https://10.0.0.9:2379")[-1] == "5"
     assert "--endpoints=https://10.0.0.9:2379" in commands.make_move_leader_command(
@@ -86,7 +88,7 @@ def test_ids_are_given_in_hex() -> None:
     )
 
 
-def test_a_member_is_added_as_a_learner_and_promoted() -> None:
+def test_member_add_and_promote_commands_support_learners() -> None:
     argv = commands.make_member_add_command(ACCESS, "m4", ["https://10.0.0.4:2380"], learner=True)
     assert argv[-5:] == ("member", "add", "m4", "--peer-urls=https://10.0.0.4:2380", "--learner")
     assert (
@@ -96,7 +98,7 @@ def test_a_member_is_added_as_a_learner_and_promoted() -> None:
     assert commands.make_member_promote_command(ACCESS, 0xABC)[-3:] == ("member", "promote", "abc")
 
 
-def test_one_member_is_defragmented_at_a_time() -> None:
+def test_defrag_command_targets_a_single_endpoint_with_a_long_timeout() -> None:
     argv = commands.make_defrag_command(ACCESS, "https://10.0.0.1:2379")
     assert "--endpoints=https://10.0.0.1:2379" in argv and "--command-timeout=120s" in argv
 
@@ -111,8 +113,8 @@ def test_one_member_is_defragmented_at_a_time() -> None:
         commands.make_etcdctl_command(ACCESS, "get", "a key with spaces; and $more"),
     ],
 )
-def test_words_stay_words(argv: tuple[str, ...]) -> None:
-    assert isinstance(argv, tuple) and all(isinstance(word, str) and word for word in argv)
+def test_commands_are_tuples_of_non_empty_strings(argv: tuple[str, ...]) -> None:
+    assert isinstance(argv, tuple) and all(isinstance(arg, str) and arg for arg in argv)
 
 
 @pytest.mark.parametrize(
@@ -124,18 +126,20 @@ def test_words_stay_words(argv: tuple[str, ...]) -> None:
         ("etcd-0.example.com", "etcd-0.example.com:2379", ("-verify_hostname", "etcd-0.example.com")),
     ],
 )
-def test_the_pipe_checks_who_answers(address: str, connect: str, check: tuple[str, str]) -> None:
+def test_openssl_pipe_verifies_the_address_of_the_server(
+    address: str, connect: str, check: tuple[str, str]
+) -> None:
     argv = commands.make_openssl_pipe_command(address, 2379, certificate="/c", key="/k", ca="/ca")
     assert argv[:4] == ("sudo", "-n", "openssl", "s_client")
     assert argv[argv.index("-connect") + 1] == connect
-    at = argv.index(check[0])
-    assert argv[at : at + 2] == check
+    index = argv.index(check[0])
+    assert argv[index : index + 2] == check
     assert "-verify_return_error" in argv and "-no-CApath" in argv
     # The order matters, because -quiet on its own ignores the end of input.
     assert argv.index("-quiet") < argv.index("-no_ign_eof") and "-nocommands" in argv
 
 
-def test_pipe_to_a_host_name_verifies_that_name() -> None:
+def test_openssl_pipe_to_a_host_name_verifies_that_name() -> None:
     argv = commands.make_openssl_pipe_command("m1", 2381, certificate="/c", key="/k", ca="/ca", sudo=())
     assert argv[0] == "openssl"
     assert argv[argv.index("-verify_hostname") + 1] == "m1" and argv[argv.index("-servername") + 1] == "m1"

@@ -10,19 +10,19 @@ import pytest
 from etcdtui.lab.hosts.database_lock import DatabaseLock
 
 
-def test_etcd_gets_the_database_when_the_lock_is_released(tmp_path: Path) -> None:
+def test_database_is_locked_against_etcd_until_the_lock_is_released(tmp_path: Path) -> None:
     database = tmp_path / "db"
     database.touch()
     lock = DatabaseLock(database)
     lock.acquire()
-    with database.open("rb") as etcds, pytest.raises(BlockingIOError):
-        fcntl.flock(etcds, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    with database.open("rb") as etcd_file, pytest.raises(BlockingIOError):
+        fcntl.flock(etcd_file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     lock.release()
-    with database.open("rb") as etcds:
-        fcntl.flock(etcds, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    with database.open("rb") as etcd_file:
+        fcntl.flock(etcd_file, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
-def test_a_database_that_is_not_there_is_not_locked(tmp_path: Path) -> None:
+def test_locking_a_missing_database_does_not_create_it(tmp_path: Path) -> None:
     lock = DatabaseLock(tmp_path / "db")
     lock.acquire()
     lock.release()

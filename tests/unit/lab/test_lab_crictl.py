@@ -13,38 +13,38 @@ import pytest
 
 from etcdtui.lab import host_files, paths
 from etcdtui.lab.hosts.kubelet import Kubelet
-from tests.waiting import until
+from tests.support.waiting import poll_until
 
-_HALF = Path(host_files.__file__).parent / "files" / "crictl.py"
+_PYTHON_CRICTL = Path(host_files.__file__).parent / "files" / "crictl.py"
 _PODS = (("etcd", "openshift-etcd", ("etcdctl", "etcd")), ("kube-scheduler", "kube", ("kube-scheduler",)))
 
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> paths.LabNode:
     """A host with its tools and a few containers, some of which have exited."""
-    folder = tmp_path_factory.mktemp("lab")
-    plan = paths.create_layout(folder, node_count=1, identity="x", user="root", etcd_version="3.5.1")
-    host_files.write_host_files(plan, plan.nodes[0], "/usr/bin:/bin")
-    known = [
+    directory = tmp_path_factory.mktemp("lab")
+    layout = paths.create_layout(directory, node_count=1, identity="x", user="root", etcd_version="3.5.1")
+    host_files.write_host_files(layout, layout.nodes[0], "/usr/bin:/bin")
+    containers = [
         {"id": f"{len(name)}{state}", "state": state, "name": name, "pod": pod, "namespace": namespace}
         for pod, namespace, names in _PODS
         for name in names
         for state in ("running", "exited")
     ]
-    lines = "".join(" ".join(container.values()) + "\n" for container in known)
-    plan.nodes[0].local_path(paths.CONTAINERS_FILE).write_text(lines)
-    plan.nodes[0].local_path(paths.KUBELET_STATE_FILE).write_text(json.dumps({"containers": known}))
-    return plan.nodes[0]
+    lines = "".join(" ".join(container.values()) + "\n" for container in containers)
+    layout.nodes[0].local_path(paths.CONTAINERS_FILE).write_text(lines)
+    layout.nodes[0].local_path(paths.KUBELET_STATE_FILE).write_text(json.dumps({"containers": containers}))
+    return layout.nodes[0]
 
 
-def ask(words: list[str], *question: str) -> tuple[int, str, str]:
+def run_crictl(command: list[str], *args: str) -> tuple[int, str, str]:
     environment = {**os.environ, "LAB_SUDO": "yes"}
-    done = subprocess.run([*words, *question], capture_output=True, text=True, env=environment, check=False)
-    return done.returncode, done.stdout, done.stderr
+    result = subprocess.run([*command, *args], capture_output=True, text=True, env=environment, check=False)
+    return result.returncode, result.stdout, result.stderr
 
 
 @pytest.mark.parametrize(
-    "question",
+    "args",
     [
         "ps -q",
         "ps -qa",
@@ -63,37 +63,39 @@ def ask(words: list[str], *question: str) -> tuple[int, str, str]:
         "ps -q --wrong",
     ],
 )
-def test_both_halves_give_the_same_answer(node: paths.LabNode, question: str) -> None:
-    python = [sys.executable, "-I", "-S", str(_HALF), str(node.root), "/usr/bin:/bin", "/none"]
-    quick = ask([str(node.local_path(paths.BIN_DIR) / "crictl")], *question.split())
-    assert quick == ask(python, *question.split())
+def test_shell_fast_path_and_python_implementation_give_the_same_output(
+    node: paths.LabNode, args: str
+) -> None:
+    python = [sys.executable, "-I", "-S", str(_PYTHON_CRICTL), str(node.root), "/usr/bin:/bin", "/none"]
+    shell_result = run_crictl([str(node.local_path(paths.BIN_DIR) / "crictl")], *args.split())
+    assert shell_result == run_crictl(python, *args.split())
 
 
-def test_the_usual_question_starts_no_python(node: paths.LabNode, tmp_path: Path) -> None:
+def test_common_container_query_does_not_start_python(node: paths.LabNode, tmp_path: Path) -> None:
     tool = tmp_path / "crictl"
     text = (node.local_path(paths.BIN_DIR) / "crictl").read_text().replace(sys.executable, "/none/python")
     tool.write_text(text)
-    asked = "ps -q --state Running --label io.kubernetes.container.name=etcdctl"
-    asked += " --label io.kubernetes.pod.namespace=openshift-etcd"
-    assert ask(["/bin/sh", str(tool)], *asked.split()) == (0, "7running\n", "")
+    query = "ps -q --state Running --label io.kubernetes.container.name=etcdctl"
+    query += " --label io.kubernetes.pod.namespace=openshift-etcd"
+    assert run_crictl(["/bin/sh", str(tool)], *query.split()) == (0, "7running\n", "")
 
 
-def test_newest_container_is_listed_first_although_it_is_not_the_member(tmp_path: Path) -> None:
-    plan = paths.create_layout(tmp_path, node_count=1, identity="x", user="root", etcd_version="3.5.1")
-    host = plan.nodes[0]
-    host_files.write_host_files(plan, host, "/usr/bin:/bin")
+def test_newest_container_is_listed_first_even_if_it_is_not_the_etcd_member(tmp_path: Path) -> None:
+    layout = paths.create_layout(tmp_path, node_count=1, identity="x", user="root", etcd_version="3.5.1")
+    host = layout.nodes[0]
+    host_files.write_host_files(layout, host, "/usr/bin:/bin")
     kubelet = Kubelet(host, {"PATH": "/usr/bin:/bin"}, Mock())
 
     def list_ids() -> list[str]:
-        question = "ps -q --label io.kubernetes.container.name=etcd"
-        return ask([str(host.local_path(paths.BIN_DIR) / "crictl")], *question.split())[1].split()
+        args = "ps -q --label io.kubernetes.container.name=etcd"
+        return run_crictl([str(host.local_path(paths.BIN_DIR) / "crictl")], *args.split())[1].split()
 
     def start_pod(name: str, namespace: str) -> str:
         known = set(list_ids())
         container = {"name": "etcd", "command": ["sleep", "600"]}
         pod = {"metadata": {"name": name, "namespace": namespace}, "spec": {"containers": [container]}}
         host.local_path(f"{paths.MANIFESTS_DIR}/{name}.yaml").write_text(json.dumps(pod))
-        return until(lambda: set(list_ids()) - known).pop()
+        return poll_until(lambda: set(list_ids()) - known).pop()
 
     kubelet.start()
     try:

@@ -34,219 +34,259 @@ from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.local_backups import ReadProgress, reverify_backup
 from etcdtui.procedures.backup.manifests import decode_manifest
 from etcdtui.procedures.restore.selection import choose_backup_files, read_version_from_snapshot
-from tests.procedures import FakeRunner
-from tests.shelved import placed
-from tests.snapshotfiles import FORMER, OPENSHIFT, written
-from tests.support.backups.against import edited
-from tests.views import NOW, api, endpoint, healthy
+from tests.support.backups.local_backups import write_local_copy
+from tests.support.backups.manifest_editing import edit_manifest
+from tests.support.backups.snapshot_files import (
+    OPENSHIFT_SNAPSHOT,
+    SNAPSHOT_OPENSHIFT_ID,
+    write_snapshot_file,
+)
+from tests.support.clusters.views import NOW, make_api_reading, make_endpoint, make_healthy_view
+from tests.support.procedures.fakes import FakeRunner
 
-PRESENT = "8c1f0000-0000-0000-0000-000000000000"
+RUNNING_OPENSHIFT_ID = "8c1f0000-0000-0000-0000-000000000000"
 STAMP = "2026-11-23_020000"
 
 
-def seen(*sets: BackupCopy, **changes: object) -> ClusterView:
+def make_reinstalled_view(*copies: BackupCopy, **changes: object) -> ClusterView:
     """Return a healthy cluster with the addresses of the snapshot's cluster, but another ID in its API."""
-    kinds: dict[Location, tuple[BackupCopy, ...]] = {}
-    for one in sets:
-        kinds[one.location] = (*kinds.get(one.location, ()), one)
-    places = tuple(LocationView(place, Reading(there, NOW)) for place, there in kinds.items())
-    return replace(healthy(api=api(cluster_id=PRESENT), locations=places), **changes)  # type: ignore[arg-type]
+    by_location: dict[Location, tuple[BackupCopy, ...]] = {}
+    for copy in copies:
+        by_location[copy.location] = (*by_location.get(copy.location, ()), copy)
+    locations = tuple(
+        LocationView(location, Reading(listed, NOW)) for location, listed in by_location.items()
+    )
+    return replace(
+        make_healthy_view(api=make_api_reading(cluster_id=RUNNING_OPENSHIFT_ID), locations=locations),
+        **changes,
+    )  # type: ignore[arg-type]
 
 
-def claimed(root: Path) -> BackupCopy:
+def write_copy_with_wrong_id(root: Path) -> BackupCopy:
     """Write a local copy whose manifest has the running cluster's ID instead of the snapshot's."""
-    copy = placed(root, STAMP, "openshift")
+    copy = write_local_copy(root, STAMP, "openshift")
     assert copy.manifest is not None
 
-    def claim(told: dict[str, Any]) -> None:
-        told["cluster"] |= {"openshift_id": PRESENT, "cluster_id": "c1"}
-        told["checks"] = [check for check in told["checks"] if check["name"] != "openshift"]
+    def set_running_id(document: dict[str, Any]) -> None:
+        document["cluster"] |= {"openshift_id": RUNNING_OPENSHIFT_ID, "cluster_id": "c1"}
+        document["checks"] = [check for check in document["checks"] if check["name"] != "openshift"]
 
-    path = edited(Path(copy.file_set.directory), claim)
+    path = edit_manifest(Path(copy.file_set.directory), set_running_id)
     return replace(copy, manifest=decode_manifest(path.read_bytes(), ""))
 
 
 # -- the snapshot
 
 
-@pytest.mark.parametrize("whole", [1 << 16, 4096])
-def test_the_newest_one_is_read_also_from_a_page_that_is_too_large_to_be_held(
-    whole: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("max_bytes", [1 << 16, 4096])
+def test_newest_cluster_version_is_read_even_from_an_oversized_page(
+    max_bytes: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(bbolt, "MAX_FULL_READ_BYTES", whole)
-    proof = verify_snapshot(written(tmp_path, OPENSHIFT))
-    assert proof.is_good and proof.facts is not None
-    assert proof.facts.openshift == ClusterVersion(FORMER, "4.16.3")
-    assert proof.checks[-1].message == f"Taken from OpenShift cluster {FORMER}, release 4.16.3."
+    monkeypatch.setattr(bbolt, "MAX_FULL_READ_BYTES", max_bytes)
+    result = verify_snapshot(write_snapshot_file(tmp_path, OPENSHIFT_SNAPSHOT))
+    assert result.is_good and result.facts is not None
+    assert result.facts.openshift == ClusterVersion(SNAPSHOT_OPENSHIFT_ID, "4.16.3")
+    assert (
+        result.checks[-1].message == f"Taken from OpenShift cluster {SNAPSHOT_OPENSHIFT_ID}, release 4.16.3."
+    )
 
 
 @pytest.mark.parametrize(
     "value", [b"", b"k8s\0\n", b"[]", b'{"spec": 1, "status": {"desired": []}}', b"[" * 9999]
 )
-def test_what_is_no_cluster_version_tells_nothing(value: bytes) -> None:
+def test_malformed_value_is_parsed_as_an_empty_cluster_version(value: bytes) -> None:
     assert parse_value(value) == ClusterVersion()
 
 
-def test_foreign_text_in_it_stays_text() -> None:
-    told = parse_resource({"spec": {"clusterID": "a\x1b[31m"}, "status": {"desired": {"version": 4}}})
-    assert "\x1b" not in told.cluster_id and told.version == ""
+def test_control_characters_and_wrong_types_in_a_cluster_version_are_neutralized() -> None:
+    parsed = parse_resource({"spec": {"clusterID": "a\x1b[31m"}, "status": {"desired": {"version": 4}}})
+    assert "\x1b" not in parsed.cluster_id and parsed.version == ""
 
 
 # -- the origin of a backup
 
 
-def test_another_id_outweighs_members_and_addresses_that_are_the_same(tmp_path: Path) -> None:
-    proof = verify_snapshot(written(tmp_path, OPENSHIFT))
-    assert proof.facts is not None
-    ours = identify_origin(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion(FORMER)))
-    other = identify_origin(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion(PRESENT)))
+def test_different_openshift_id_outweighs_identical_members_and_addresses(tmp_path: Path) -> None:
+    result = verify_snapshot(write_snapshot_file(tmp_path, OPENSHIFT_SNAPSHOT))
+    assert result.facts is not None
+    ours = identify_origin(
+        result.facts, RunningCluster("", result.facts.members, ClusterVersion(SNAPSHOT_OPENSHIFT_ID))
+    )
+    other = identify_origin(
+        result.facts, RunningCluster("", result.facts.members, ClusterVersion(RUNNING_OPENSHIFT_ID))
+    )
     assert ours.is_foreign is False and other.is_foreign is True
-    assert FORMER in other.evidence and PRESENT in other.evidence
+    assert SNAPSHOT_OPENSHIFT_ID in other.evidence and RUNNING_OPENSHIFT_ID in other.evidence
     # An unknown ID decides nothing.
     assert (
-        identify_origin(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion())).is_foreign
+        identify_origin(result.facts, RunningCluster("", result.facts.members, ClusterVersion())).is_foreign
         is False
     )
 
 
-def test_while_the_api_is_down_what_etcd_keeps_or_was_remembered_tells() -> None:
+def test_stored_cluster_version_is_used_only_while_the_api_is_down() -> None:
     down: Reading[Any] = Reading(None, None, Problem(Fault.REFUSED, "It is down."))
-    assert seen(api=down).openshift == ClusterVersion()
-    assert seen(api=down, stored_openshift=ClusterVersion(PRESENT)).openshift.cluster_id == PRESENT
-    told = seen(stored_openshift=ClusterVersion(FORMER, "4.5.9")).openshift
-    assert told == ClusterVersion(PRESENT, "4.16.3"), "the API comes first"
+    assert make_reinstalled_view(api=down).openshift == ClusterVersion()
+    assert (
+        make_reinstalled_view(
+            api=down, stored_openshift=ClusterVersion(RUNNING_OPENSHIFT_ID)
+        ).openshift.cluster_id
+        == RUNNING_OPENSHIFT_ID
+    )
+    version = make_reinstalled_view(stored_openshift=ClusterVersion(SNAPSHOT_OPENSHIFT_ID, "4.5.9")).openshift
+    assert version == ClusterVersion(RUNNING_OPENSHIFT_ID, "4.16.3"), "the API comes first"
 
 
-def test_a_backup_of_the_former_installation_is_not_restored(tmp_path: Path) -> None:
-    copy = placed(tmp_path, STAMP, "openshift")
+def test_backup_of_an_earlier_installation_is_refused_for_a_restore(tmp_path: Path) -> None:
+    copy = write_local_copy(tmp_path, STAMP, "openshift")
     assert copy.manifest is not None
     (backup,) = group_copies_into_backups(
-        [replace(copy, manifest=replace(copy.manifest, openshift_id=FORMER))]
+        [replace(copy, manifest=replace(copy.manifest, openshift_id=SNAPSHOT_OPENSHIFT_ID))]
     )
-    view = seen()
+    view = make_reinstalled_view()
     with pytest.raises(
-        NotAllowed, match=f"another cluster .OpenShift cluster {FORMER}.* prod has the ID {PRESENT}"
+        NotAllowed,
+        match=f"another cluster .OpenShift cluster {SNAPSHOT_OPENSHIFT_ID}.* prod has the ID "
+        f"{RUNNING_OPENSHIFT_ID}",
     ):
         choose_backup_files(view, backup, "")
     # A remembered ID also leads to a refusal, with a hint on how to reset it.
-    with pytest.raises(NotAllowed) as refused:
-        choose_backup_files(seen(api=Reading(), stored_openshift=ClusterVersion(PRESENT)), backup, "")
-    assert "If prod was reinstalled since etcdtui last saw it, remove " in refused.value.hint
+    with pytest.raises(NotAllowed) as caught:
+        choose_backup_files(
+            make_reinstalled_view(api=Reading(), stored_openshift=ClusterVersion(RUNNING_OPENSHIFT_ID)),
+            backup,
+            "",
+        )
+    assert "If prod was reinstalled since etcdtui last saw it, remove " in caught.value.hint
 
 
 # -- manifests with the wrong cluster ID
 
 
-def test_a_manifest_that_names_the_wrong_cluster_is_corrected_by_the_next_proof(tmp_path: Path) -> None:
-    copy = claimed(tmp_path)
+def test_manifest_with_the_wrong_cluster_id_is_corrected_by_the_next_verification(tmp_path: Path) -> None:
+    copy = write_copy_with_wrong_id(tmp_path)
     (backup,) = group_copies_into_backups([copy])
-    again = reverify_backup(backup, ReadProgress())
-    assert again.is_good
-    assert f"named the wrong cluster ({PRESENT}) and has been corrected." in again.manifest_checks[-1].message
+    result = reverify_backup(backup, ReadProgress())
+    assert result.is_good
+    assert (
+        f"named the wrong cluster ({RUNNING_OPENSHIFT_ID}) and has been corrected."
+        in result.manifest_checks[-1].message
+    )
     (manifest,) = Path(copy.file_set.directory).glob("*.manifest.json")
-    told = decode_manifest(manifest.read_bytes(), "")
-    assert (told.openshift_id, told.openshift_version) == (FORMER, "4.16.3")
-    assert (told.cluster, told.cluster_id) == ("", "") and told.has_identity_from_snapshot
+    corrected = decode_manifest(manifest.read_bytes(), "")
+    assert (corrected.openshift_id, corrected.openshift_version) == (SNAPSHOT_OPENSHIFT_ID, "4.16.3")
+    assert (corrected.cluster, corrected.cluster_id) == ("", "") and corrected.has_identity_from_snapshot
     assert (
         reverify_backup(backup, ReadProgress())
         .manifest_checks[-1]
         .message.endswith("is unchanged since it was verified.")
     )
     # Another copy that still has the wrong ID is not trusted.
-    there = Location(LocationKind.HOST, "masternode1")
-    stale = replace(copy, location=there, file_set=replace(copy.file_set, host="masternode1"))
-    (both,) = group_copies_into_backups([stale, replace(copy, manifest=told)])
-    assert both.manifest == told and is_from_other_cluster(seen(), both) is True
+    host_location = Location(LocationKind.HOST, "masternode1")
+    stale = replace(copy, location=host_location, file_set=replace(copy.file_set, host="masternode1"))
+    (both,) = group_copies_into_backups([stale, replace(copy, manifest=corrected)])
+    assert both.manifest == corrected and is_from_other_cluster(make_reinstalled_view(), both) is True
     # Without an ID to compare with, matching addresses no longer prove the origin.
-    assert is_from_other_cluster(seen(api=Reading()), both) is None
+    assert is_from_other_cluster(make_reinstalled_view(api=Reading()), both) is None
 
 
-def test_a_plan_does_not_rely_on_a_manifest_of_an_earlier_release(tmp_path: Path) -> None:
-    copy = claimed(tmp_path)
+def test_restore_checks_the_cluster_id_in_the_snapshot_not_only_in_the_manifest(tmp_path: Path) -> None:
+    copy = write_copy_with_wrong_id(tmp_path)
     (backup,) = group_copies_into_backups([copy])
-    taken = choose_backup_files(seen(), backup, "")
-    with pytest.raises(NotAllowed, match=f"is from another cluster .OpenShift cluster {FORMER}"):
-        read_version_from_snapshot(seen(), backup, taken)
-    own = seen(api=api(cluster_id=FORMER))
-    assert read_version_from_snapshot(own, backup, replace(taken, version="")).version == "4.16.3"
-    (Path(copy.file_set.directory) / taken.snapshot.name).write_bytes(b"")
-    assert read_version_from_snapshot(seen(), backup, taken) == taken, "verification reports the damage"
+    chosen = choose_backup_files(make_reinstalled_view(), backup, "")
+    with pytest.raises(
+        NotAllowed, match=f"is from another cluster .OpenShift cluster {SNAPSHOT_OPENSHIFT_ID}"
+    ):
+        read_version_from_snapshot(make_reinstalled_view(), backup, chosen)
+    own = make_reinstalled_view(api=make_api_reading(cluster_id=SNAPSHOT_OPENSHIFT_ID))
+    assert read_version_from_snapshot(own, backup, replace(chosen, version="")).version == "4.16.3"
+    (Path(copy.file_set.directory) / chosen.snapshot.name).write_bytes(b"")
+    assert read_version_from_snapshot(make_reinstalled_view(), backup, chosen) == chosen, (
+        "verification reports the damage"
+    )
 
 
-def test_verify_corrects_it_and_says_whose_it_is(
+def test_verify_command_corrects_the_manifest_and_warns_of_a_foreign_backup(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     save_inventory(
-        get_inventory_path(get_state_directory(), "prod"), Inventory((("m1", "h"),), openshift_id=PRESENT)
+        get_inventory_path(get_state_directory(), "prod"),
+        Inventory((("m1", "h"),), openshift_id=RUNNING_OPENSHIFT_ID),
     )
     config = tmp_path / "clusters.toml"
     config.write_text('[[clusters.prod.hosts]]\nname = "m1"\naddress = "h"\n')
     (tmp_path / "here").mkdir()
-    folder = claimed(tmp_path / "here").file_set.directory
-    assert main.main(["verify", "--config", str(config), folder]) == 0, "its files are good"
-    said = capsys.readouterr().out
-    assert f"named the wrong cluster ({PRESENT})" in said
-    assert f"It belongs to ANOTHER cluster, not prod ({PRESENT}). Never restore it there." in said
-    assert main.main(["verify", "--config", str(config), "--json", folder]) == 0
+    directory = write_copy_with_wrong_id(tmp_path / "here").file_set.directory
+    assert main.main(["verify", "--config", str(config), directory]) == 0, "its files are good"
+    output = capsys.readouterr().out
+    assert f"named the wrong cluster ({RUNNING_OPENSHIFT_ID})" in output
+    assert (
+        f"It belongs to ANOTHER cluster, not prod ({RUNNING_OPENSHIFT_ID}). Never restore it there." in output
+    )
+    assert main.main(["verify", "--config", str(config), "--json", directory]) == 0
     snapshot, second = json.loads(capsys.readouterr().out)["files"]
     assert snapshot["foreign"] is True and second["foreign"] is None
-    assert snapshot["facts"]["openshift"] == {"cluster_id": FORMER, "version": "4.16.3"}
+    assert snapshot["facts"]["openshift"] == {"cluster_id": SNAPSHOT_OPENSHIFT_ID, "version": "4.16.3"}
 
 
-def test_a_manifest_that_cannot_be_written_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def full(path: Path, manifest: object) -> None:
+def test_failure_to_correct_the_manifest_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail_with_full_disk(path: Path, manifest: object) -> None:
         raise LocalFileError("The disk is full.")
 
-    (backup,) = group_copies_into_backups([claimed(tmp_path)])
-    monkeypatch.setattr(manifests, "write_manifest", full)
-    again = reverify_backup(backup, ReadProgress())
-    assert again.is_good and "could not be corrected: The disk is full." in again.manifest_checks[-1].message
+    (backup,) = group_copies_into_backups([write_copy_with_wrong_id(tmp_path)])
+    monkeypatch.setattr(manifests, "write_manifest", fail_with_full_disk)
+    result = reverify_backup(backup, ReadProgress())
+    assert (
+        result.is_good and "could not be corrected: The disk is full." in result.manifest_checks[-1].message
+    )
 
 
 # -- reading the version from etcd
 
 
-class Told:
+class FakeEtcdWithVersion:
     """A host whose etcdctl prints a ClusterVersion, and the watcher that queries it."""
 
     def __init__(self) -> None:
-        value = json.dumps({"spec": {"clusterID": PRESENT}, "status": {"desired": {"version": "4.16.3"}}})
+        value = json.dumps(
+            {"spec": {"clusterID": RUNNING_OPENSHIFT_ID}, "status": {"desired": {"version": "4.16.3"}}}
+        )
         row = {"key": "", "value": base64.b64encode(value.encode()).decode()}
         self.runner = FakeRunner("masternode1")
         self.runner.on("get", "--consistency=s", out=json.dumps({"header": {}, "kvs": [row]}))
-        self.board = ClusterState(ClusterSettings("prod", False, True), lambda: NOW)
-        self.selector = QueryHostSelector(self.board, lambda: None)
+        self.state = ClusterState(ClusterSettings("prod", False, True), lambda: NOW)
+        self.selector = QueryHostSelector(self.state, lambda: None)
         access = HostAccess(etcdctl="etcdctl", ca="/ca", certificate="/c", key="/k")
         self.selector.add_candidate("masternode1", cast("Any", self.runner), access, ())
-        self.remembered = 0
-        self.watcher = StoredVersionWatcher(self.board, self.selector, self._remember)
+        self.save_count = 0
+        self.watcher = StoredVersionWatcher(self.state, self.selector, self._count_save)
 
-    def _remember(self) -> None:
-        self.remembered += 1
+    def _count_save(self) -> None:
+        self.save_count += 1
 
-    def answers(self) -> None:
-        url = endpoint(1).url
-        self.board.set_endpoints([url])
-        self.board.update_endpoint(url, lambda _: endpoint(1))
-
-
-def test_etcd_is_asked_once_the_api_has_failed_and_a_member_answers() -> None:
-    told = Told()
-    told.answers()
-    told.watcher.poll()
-    assert not told.runner.ran, "the API may still tell it"
-    told.board.record_api_failure(Problem(Fault.REFUSED, "It is down."))
-    told.watcher.poll()
-    assert told.board.view().openshift == ClusterVersion(PRESENT, "4.16.3")
-    assert told.watcher.closed.is_set() and told.remembered == 1
+    def add_healthy_member(self) -> None:
+        url = make_endpoint(1).url
+        self.state.set_endpoints([url])
+        self.state.update_endpoint(url, lambda _: make_endpoint(1))
 
 
-def test_etcd_is_not_asked_for_what_the_api_tells() -> None:
-    told = Told()
-    told.answers()
-    facts = api(cluster_id=PRESENT).value
+def test_cluster_version_is_read_from_etcd_only_after_the_api_has_failed() -> None:
+    etcd = FakeEtcdWithVersion()
+    etcd.add_healthy_member()
+    etcd.watcher.poll()
+    assert not etcd.runner.commands, "the API may still tell it"
+    etcd.state.record_api_failure(Problem(Fault.REFUSED, "It is down."))
+    etcd.watcher.poll()
+    assert etcd.state.view().openshift == ClusterVersion(RUNNING_OPENSHIFT_ID, "4.16.3")
+    assert etcd.watcher.closed.is_set() and etcd.save_count == 1
+
+
+def test_cluster_version_is_not_read_from_etcd_if_the_api_provides_it() -> None:
+    etcd = FakeEtcdWithVersion()
+    etcd.add_healthy_member()
+    facts = make_api_reading(cluster_id=RUNNING_OPENSHIFT_ID).value
     assert facts is not None
-    told.board.set_api_facts(facts)
-    told.watcher.poll()
-    assert not told.runner.ran and told.watcher.closed.is_set()
+    etcd.state.set_api_facts(facts)
+    etcd.watcher.poll()
+    assert not etcd.runner.commands and etcd.watcher.closed.is_set()

@@ -11,15 +11,15 @@ from etcdtui.guidance.current_hints import use_hint_style
 from etcdtui.guidance.hints import DASHBOARD_HINTS, HintStyle
 from etcdtui.model.advice.open_items import advise_on_unready_node
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from tests.views import healthy
+from tests.support.clusters.views import make_healthy_view
 
 PACKAGE = Path(__file__).parents[3] / "etcdtui"
 
 
 def test_advice_follows_the_view_and_ignores_the_process() -> None:
     with use_hint_style(()):
-        assert "(X)" in advise_on_unready_node(healthy(), "masternode1")
-    command_line_view = replace(healthy(), hints=HintStyle(()))
+        assert "(X)" in advise_on_unready_node(make_healthy_view(), "masternode1")
+    command_line_view = replace(make_healthy_view(), hints=HintStyle(()))
     assert "(:replace in the dashboard)" in advise_on_unready_node(command_line_view, "masternode1")
 
 

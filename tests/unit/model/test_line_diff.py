@@ -14,10 +14,10 @@ def test_equal_texts_have_no_difference() -> None:
     assert diff_lines(["a: 1"], ["a: 1"]) == []
 
 
-def test_a_change_is_shown_with_the_lines_that_it_is_nested_in() -> None:
+def test_changed_line_is_shown_with_its_enclosing_yaml_lines() -> None:
     before = ["kind: Pod", "spec:", "  containers:", "  - name: web", *(f"    f{n}: 1" for n in range(9))]
-    found = diff_lines(before, [*before[:-1], "    f8: 2"])
-    assert [f"{sign}{text}" for sign, text in found] == [
+    diff = diff_lines(before, [*before[:-1], "    f8: 2"])
+    assert [f"{sign}{text}" for sign, text in diff] == [
         " spec:",
         "   containers:",
         "   - name: web",
@@ -29,21 +29,21 @@ def test_a_change_is_shown_with_the_lines_that_it_is_nested_in() -> None:
     ]
 
 
-@pytest.mark.parametrize("aligned", [0, MAX_DIFFLIB_LINES])
-def test_both_texts_can_be_rebuilt_from_an_unfolded_difference(
-    aligned: int, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("difflib_limit", [0, MAX_DIFFLIB_LINES])
+def test_both_texts_can_be_rebuilt_from_a_diff_with_full_context(
+    difflib_limit: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(line_diff, "MAX_DIFFLIB_LINES", aligned)
+    monkeypatch.setattr(line_diff, "MAX_DIFFLIB_LINES", difflib_limit)
     monkeypatch.setattr(line_diff, "CONTEXT_LINES", 50)
-    pick = random.Random(1)
+    rng = random.Random(1)
     for _ in range(200):
-        before, after = ([*pick.choices("abcd", k=pick.randrange(20)), end] for end in "xy")
-        found = diff_lines(before, after)
-        assert [text for sign, text in found if sign is not DiffMarker.ADDED] == before
-        assert [text for sign, text in found if sign is not DiffMarker.REMOVED] == after
+        before, after = ([*rng.choices("abcd", k=rng.randrange(20)), end] for end in "xy")
+        diff = diff_lines(before, after)
+        assert [text for sign, text in diff if sign is not DiffMarker.ADDED] == before
+        assert [text for sign, text in diff if sign is not DiffMarker.REMOVED] == after
 
 
-def test_huge_texts_that_differ_everywhere_give_only_their_changes() -> None:
+def test_diff_of_huge_texts_marks_only_the_changed_lines() -> None:
     before = [f"line {n}" for n in range(40_000)]
     after = [line if n % 2 else f"other {n}" for n, line in enumerate(before)]
     signs = [sign for sign, _ in diff_lines(before, after)]

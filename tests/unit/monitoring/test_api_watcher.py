@@ -20,20 +20,20 @@ from etcdtui.monitoring.watchers.api_watcher import (
     ApiWatcher,
 )
 from etcdtui.remote.kubernetes import api_client
-from tests.waiting import GIVE_UP
+from tests.support.waiting import WAIT_TIMEOUT
 
 
 class FakeApi:
     """Accepts the logins in ``accepted``. Each load takes the next of ``logins``; the last repeats."""
 
-    made: FakeApi
+    instance: FakeApi
 
     def __init__(self, *_: object) -> None:
-        FakeApi.made = self
+        FakeApi.instance = self
         self.logins: list[str | EtcdTuiError] = ["first"]
         self.accepted = {"first"}
         self.token, self.server, self.is_server_verified, self.is_kubeconfig_changed = "", "", True, False
-        self.loads = self.asked = 0
+        self.loads = self.request_count = 0
         self.down = False
 
     def load(self) -> None:
@@ -44,7 +44,7 @@ class FakeApi:
         self.token, self.server = login, "api:6443"
 
     def get(self, *_: Any, **__: Any) -> dict[str, Any]:
-        self.asked += 1
+        self.request_count += 1
         if self.down:
             raise Unreachable("The API is down.")
         if self.token not in self.accepted:
@@ -57,7 +57,7 @@ class FakeApi:
         pass
 
 
-class Clock:
+class FakeClock:
     def __init__(self) -> None:
         self.now = 1000.0
 
@@ -66,14 +66,14 @@ class Clock:
 
 
 @pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
-    clock = Clock()
+def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
+    clock = FakeClock()
     monkeypatch.setattr(api_watcher, "time", clock)
     return clock
 
 
 @pytest.fixture
-def watch(monkeypatch: pytest.MonkeyPatch, clock: Clock) -> Iterator[ApiWatcher]:
+def watcher(monkeypatch: pytest.MonkeyPatch, clock: FakeClock) -> Iterator[ApiWatcher]:
     monkeypatch.setattr(api_client, "ApiClient", FakeApi)
 
     def collect(_: object, get: Callable[[str], object]) -> ApiFacts:
@@ -81,23 +81,23 @@ def watch(monkeypatch: pytest.MonkeyPatch, clock: Clock) -> Iterator[ApiWatcher]
         return ApiFacts()
 
     monkeypatch.setattr(api_watcher, "collect_api_facts", collect)
-    board = ClusterState(ClusterSettings("prod", False, True), time.time)
-    watcher = ApiWatcher(None, None, board, lambda nodes: None, lambda: None)
+    state = ClusterState(ClusterSettings("prod", False, True), time.time)
+    watcher = ApiWatcher(None, None, state, lambda nodes: None, lambda: None)
     yield watcher
     watcher.close()
 
 
-def tries(watcher: ApiWatcher, clock: Clock, seconds: float) -> int:
+def count_login_attempts(watcher: ApiWatcher, clock: FakeClock, seconds: float) -> int:
     """Poll for that many seconds and return the number of login attempts."""
-    before = FakeApi.made.loads
+    before = FakeApi.instance.loads
     until = clock.now + seconds
     while clock.now < until:
         clock.now += watcher.period
-        one(watcher)
-    return FakeApi.made.loads - before
+        poll_once(watcher)
+    return FakeApi.instance.loads - before
 
 
-def one(watcher: ApiWatcher) -> EtcdTuiError | None:
+def poll_once(watcher: ApiWatcher) -> EtcdTuiError | None:
     try:
         watcher.poll()
     except EtcdTuiError as error:
@@ -106,98 +106,100 @@ def one(watcher: ApiWatcher) -> EtcdTuiError | None:
     return None
 
 
-def test_a_login_that_ended_is_read_anew_in_the_same_round(watch: ApiWatcher, clock: Clock) -> None:
-    assert one(watch) is None
-    FakeApi.made.accepted, FakeApi.made.logins = {"second"}, ["second"]
+def test_expired_login_is_reloaded_within_the_same_poll(watcher: ApiWatcher, clock: FakeClock) -> None:
+    assert poll_once(watcher) is None
+    FakeApi.instance.accepted, FakeApi.instance.logins = {"second"}, ["second"]
     clock.now += 60
-    assert one(watch) is None and FakeApi.made.token == "second"
-    assert watch.state.view().api.problem is None
+    assert poll_once(watcher) is None and FakeApi.instance.token == "second"
+    assert watcher.state.view().api.problem is None
 
 
-def test_a_login_that_stays_refused_is_read_ever_more_seldom(watch: ApiWatcher, clock: Clock) -> None:
-    assert one(watch) is None
-    FakeApi.made.accepted = set()
-    assert tries(watch, clock, 60) <= 5
-    assert tries(watch, clock, 1200) <= 1200 / MAX_LOGIN_BACKOFF_SECONDS + 2
-    problem = watch.state.view().api.problem
+def test_rejected_login_is_retried_with_growing_backoff(watcher: ApiWatcher, clock: FakeClock) -> None:
+    assert poll_once(watcher) is None
+    FakeApi.instance.accepted = set()
+    assert count_login_attempts(watcher, clock, 60) <= 5
+    assert count_login_attempts(watcher, clock, 1200) <= 1200 / MAX_LOGIN_BACKOFF_SECONDS + 2
+    problem = watcher.state.view().api.problem
     assert problem is not None and problem.fault is Fault.LOGIN
 
 
-def test_a_login_program_that_fails_is_left_alone_for_a_while(watch: ApiWatcher, clock: Clock) -> None:
-    assert one(watch) is None
-    FakeApi.made.accepted, FakeApi.made.logins = set(), [AuthFailed("The login program failed.")]
+def test_failing_login_program_is_retried_with_backoff(watcher: ApiWatcher, clock: FakeClock) -> None:
+    assert poll_once(watcher) is None
+    FakeApi.instance.accepted, FakeApi.instance.logins = set(), [AuthFailed("The login program failed.")]
     clock.now += 60
-    assert "login program failed" in str(one(watch))
-    asked = FakeApi.made.asked
-    assert tries(watch, clock, 60) <= 4
-    assert FakeApi.made.asked == asked
-    assert "login program failed" in str(watch.state.view().api.problem)
+    assert "login program failed" in str(poll_once(watcher))
+    request_count = FakeApi.instance.request_count
+    assert count_login_attempts(watcher, clock, 60) <= 4
+    assert FakeApi.instance.request_count == request_count
+    assert "login program failed" in str(watcher.state.view().api.problem)
 
 
-def test_a_human_who_asks_or_logs_in_is_not_kept_waiting(watch: ApiWatcher, clock: Clock) -> None:
-    assert one(watch) is None
-    FakeApi.made.accepted, FakeApi.made.logins = set(), [AuthFailed("no")]
-    tries(watch, clock, 300)
-    loads = FakeApi.made.loads
-    watch.poll_was_requested = True
-    one(watch)
-    assert FakeApi.made.loads == loads + 1
-    watch.poll_was_requested = False
-    one(watch)
-    assert FakeApi.made.loads == loads + 1
-    FakeApi.made.accepted, FakeApi.made.logins, FakeApi.made.is_kubeconfig_changed = (
+def test_manual_refresh_or_changed_kubeconfig_skips_the_login_backoff(
+    watcher: ApiWatcher, clock: FakeClock
+) -> None:
+    assert poll_once(watcher) is None
+    FakeApi.instance.accepted, FakeApi.instance.logins = set(), [AuthFailed("no")]
+    count_login_attempts(watcher, clock, 300)
+    loads = FakeApi.instance.loads
+    watcher.poll_was_requested = True
+    poll_once(watcher)
+    assert FakeApi.instance.loads == loads + 1
+    watcher.poll_was_requested = False
+    poll_once(watcher)
+    assert FakeApi.instance.loads == loads + 1
+    FakeApi.instance.accepted, FakeApi.instance.logins, FakeApi.instance.is_kubeconfig_changed = (
         {"third"},
         ["third"],
         True,
     )
-    assert one(watch) is None
+    assert poll_once(watcher) is None
 
 
-def test_a_login_that_works_again_begins_with_the_short_pause(watch: ApiWatcher, clock: Clock) -> None:
-    assert one(watch) is None
-    FakeApi.made.accepted = set()
-    tries(watch, clock, 600)
-    FakeApi.made.accepted = {"first"}
-    assert one(watch) is None
-    FakeApi.made.accepted = set()
+def test_successful_login_resets_the_backoff(watcher: ApiWatcher, clock: FakeClock) -> None:
+    assert poll_once(watcher) is None
+    FakeApi.instance.accepted = set()
+    count_login_attempts(watcher, clock, 600)
+    FakeApi.instance.accepted = {"first"}
+    assert poll_once(watcher) is None
+    FakeApi.instance.accepted = set()
     clock.now += MAX_LOGIN_BACKOFF_SECONDS
-    one(watch)
-    assert tries(watch, clock, INITIAL_LOGIN_BACKOFF_SECONDS * 2 + watch.period) >= 1
+    poll_once(watcher)
+    assert count_login_attempts(watcher, clock, INITIAL_LOGIN_BACKOFF_SECONDS * 2 + watcher.period) >= 1
 
 
-def test_an_api_that_is_down_costs_no_login(watch: ApiWatcher, clock: Clock) -> None:
-    assert one(watch) is None
-    FakeApi.made.down = True
-    assert tries(watch, clock, 120) == 0
+def test_unreachable_api_does_not_trigger_a_new_login(watcher: ApiWatcher, clock: FakeClock) -> None:
+    assert poll_once(watcher) is None
+    FakeApi.instance.down = True
+    assert count_login_attempts(watcher, clock, 120) == 0
 
 
-def test_whether_the_server_proves_itself_is_part_of_the_facts(watch: ApiWatcher, clock: Clock) -> None:
-    assert one(watch) is None
-    FakeApi.made.is_server_verified = False
+def test_unverified_server_is_reported_as_not_authenticated(watcher: ApiWatcher, clock: FakeClock) -> None:
+    assert poll_once(watcher) is None
+    FakeApi.instance.is_server_verified = False
     clock.now += 60
-    one(watch)
-    facts = watch.state.view().api.value
+    poll_once(watcher)
+    facts = watcher.state.view().api.value
     assert facts is not None and not facts.authenticated
 
 
-def test_a_login_that_hangs_holds_up_neither_the_start_nor_the_end(
-    watch: ApiWatcher, monkeypatch: pytest.MonkeyPatch
+def test_hanging_login_does_not_block_starting_or_closing_the_watcher(
+    watcher: ApiWatcher, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    begun, ended, left = threading.Event(), threading.Event(), threading.Event()
+    started, closed, load_returned = threading.Event(), threading.Event(), threading.Event()
 
-    class Hanging(FakeApi):
+    class HangingApi(FakeApi):
         def load(self) -> None:
-            begun.set()
-            ended.wait(GIVE_UP)
-            left.set()
+            started.set()
+            closed.wait(WAIT_TIMEOUT)
+            load_returned.set()
             raise AuthFailed("The login program was ended.")
 
         def close(self) -> None:
-            ended.set()
+            closed.set()
 
-    monkeypatch.setattr(api_client, "ApiClient", Hanging)
-    watch.start()
-    assert begun.wait(GIVE_UP) and not left.is_set()
-    watch.close()
-    assert left.wait(GIVE_UP)
-    assert watch.state.view().api.problem is None, "a login that we cancelled is not a problem"
+    monkeypatch.setattr(api_client, "ApiClient", HangingApi)
+    watcher.start()
+    assert started.wait(WAIT_TIMEOUT) and not load_returned.is_set()
+    watcher.close()
+    assert load_returned.wait(WAIT_TIMEOUT)
+    assert watcher.state.view().api.problem is None, "a login that we cancelled is not a problem"

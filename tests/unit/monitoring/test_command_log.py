@@ -24,7 +24,7 @@ SCRIPT = "a=$1\necho $a\n"
 
 
 class FakeStream:
-    said = b""
+    error_output = b""
     code: int | None = None
     failure: Exception | None = None
 
@@ -36,7 +36,7 @@ class FakeStream:
         return b"x"
 
     def stderr(self) -> bytes:
-        return self.said
+        return self.error_output
 
     def status(self) -> int | None:
         return self.code
@@ -49,7 +49,7 @@ class FakeRunner:
 
     def __init__(self, answer: CommandResult | Exception | None = None) -> None:
         self.answer = answer
-        self.stream_given = FakeStream()
+        self.fake_stream = FakeStream()
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         if isinstance(self.answer, Exception):
@@ -60,14 +60,16 @@ class FakeRunner:
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
         if isinstance(self.answer, Exception):
             raise self.answer
-        return self.stream_given
+        return self.fake_stream
 
     def reconnect(self) -> None: ...
 
     def close(self) -> None: ...
 
 
-def logged(answer: CommandResult | Exception | None = None) -> tuple[CommandLog, LoggedRunner, FakeRunner]:
+def make_logged_runner(
+    answer: CommandResult | Exception | None = None,
+) -> tuple[CommandLog, LoggedRunner, FakeRunner]:
     time = count()
     log = CommandLog(lambda: 5000.0, lambda: float(next(time)))
     inner = FakeRunner(answer)
@@ -86,12 +88,12 @@ def logged(answer: CommandResult | Exception | None = None) -> tuple[CommandLog,
         (("etcdctl", "member", "list"), "etcdctl member list"),
     ],
 )
-def test_a_script_is_called_a_script(argv: tuple[str, ...], title: str) -> None:
+def test_multiline_script_is_abbreviated_to_its_name(argv: tuple[str, ...], title: str) -> None:
     assert format_shell_command(argv) == title
 
 
-def test_a_command_that_ended_well_has_no_reason() -> None:
-    log, runner, _ = logged(CommandResult(("true",), 0, b"", b"a warning\n"))
+def test_successful_command_is_recorded_without_an_error() -> None:
+    log, runner, _ = make_logged_runner(CommandResult(("true",), 0, b"", b"a warning\n"))
     runner.run(("true", "a b"), timeout=1)
     (record,) = log.records()
     assert (record.host, record.command, record.status, record.error) == (
@@ -103,14 +105,16 @@ def test_a_command_that_ended_well_has_no_reason() -> None:
     assert (record.at, record.seconds) == (5000.0, 1.0)
 
 
-def test_a_failed_command_tells_its_last_words() -> None:
-    log, runner, _ = logged(CommandResult(("x",), 1, b"out", b"first\nsudo: a password is required\n\n"))
+def test_failed_command_is_recorded_with_its_last_stderr_line() -> None:
+    log, runner, _ = make_logged_runner(
+        CommandResult(("x",), 1, b"out", b"first\nsudo: a password is required\n\n")
+    )
     runner.run(("x",), timeout=1)
     assert (log.records()[0].status, log.records()[0].error) == (1, "sudo: a password is required")
 
 
-def test_a_command_without_an_end_tells_why() -> None:
-    log, runner, _ = logged(Unreachable("masternode1 is gone.", "Look at it."))
+def test_command_that_raises_is_recorded_with_the_error_message() -> None:
+    log, runner, _ = make_logged_runner(Unreachable("masternode1 is gone.", "Look at it."))
     with pytest.raises(Unreachable):
         runner.run(("x",), timeout=1)
     with pytest.raises(Unreachable):
@@ -119,8 +123,8 @@ def test_a_command_without_an_end_tells_why() -> None:
     assert all(r.seconds is not None for r in log.records()), "neither is still running"
 
 
-def test_a_stream_runs_on_until_it_is_let_go() -> None:
-    log, runner, _ = logged()
+def test_stream_is_recorded_as_running_until_it_is_closed() -> None:
+    log, runner, _ = make_logged_runner()
     stream = runner.stream(("cat",), timeout=1)
     assert stream.receive(1) == b"x"
     assert log.records()[0].seconds is None
@@ -129,15 +133,15 @@ def test_a_stream_runs_on_until_it_is_let_go() -> None:
     assert (log.records()[0].seconds, log.records()[0].error) == (1.0, "")
 
 
-def test_silence_does_not_end_a_stream_and_a_break_does() -> None:
-    log, runner, inner = logged()
+def test_stream_record_finishes_on_disconnect_but_not_on_timeout() -> None:
+    log, runner, inner = make_logged_runner()
     stream = runner.stream(("openssl", "s_client"), timeout=1)
-    inner.stream_given.failure = TimedOut("nothing for 1 s")
+    inner.fake_stream.failure = TimedOut("nothing for 1 s")
     with pytest.raises(TimedOut):
         stream.receive(1)
     assert log.records()[0].seconds is None
-    inner.stream_given.failure = Unreachable("The command on masternode1 ended.")
-    inner.stream_given.said, inner.stream_given.code = b"connect: refused\n", 1
+    inner.fake_stream.failure = Unreachable("The command on masternode1 ended.")
+    inner.fake_stream.error_output, inner.fake_stream.code = b"connect: refused\n", 1
     with pytest.raises(Unreachable):
         stream.receive(1)
     record = log.records()[0]
@@ -145,8 +149,8 @@ def test_silence_does_not_end_a_stream_and_a_break_does() -> None:
     assert record.seconds is not None
 
 
-def test_the_same_failure_again_and_again_is_one_record() -> None:
-    log, runner, inner = logged(CommandResult(("good",), 0, b"", b""))
+def test_repeated_identical_failures_share_a_record() -> None:
+    log, runner, inner = make_logged_runner(CommandResult(("good",), 0, b"", b""))
     runner.run(("good",), timeout=1)
     for reason in ("refused", "refused", "refused", "no answer"):
         inner.answer = Unreachable(reason)
@@ -168,8 +172,8 @@ def test_the_same_failure_again_and_again_is_one_record() -> None:
     assert [r.repeat_count for r in log.records()][-2:] == [1, 1], "a success in between separates them"
 
 
-def test_the_log_is_bounded_and_keeps_what_runs_on() -> None:
-    log, runner, _ = logged(CommandResult(("x",), 0, b"", b""))
+def test_log_size_is_limited_and_running_commands_are_kept() -> None:
+    log, runner, _ = make_logged_runner(CommandResult(("x",), 0, b"", b""))
     stream = runner.stream(("cat",), timeout=1)
     for _ in range(MAX_RECORDS // 2):
         runner.run(("x",), timeout=1)
@@ -180,14 +184,14 @@ def test_the_log_is_bounded_and_keeps_what_runs_on() -> None:
     stream.close()
 
 
-def test_of_a_failure_nothing_is_kept_beyond_its_record() -> None:
-    log, _, _ = logged()
+def test_failure_index_does_not_outgrow_the_log() -> None:
+    log, _, _ = make_logged_runner()
     for number in range(MAX_RECORDS + 9):
         log.record_finish(log.record_start("masternode1", ("look", str(number))), None, "refused")
     assert len(log._last_failures) == len(log.records()) == MAX_RECORDS
 
 
-def test_the_articles_way_is_told_as_it_is_typed() -> None:
+def test_documented_health_commands_are_formatted_as_a_user_types_them() -> None:
     assert format_documented_health_commands(Layout(root="/a lab", etcd_scripts="/scripts")) == (
         "source '/a lab/scripts/etcd-common-tools'",
         "source '/a lab/scripts/etcd.env'",
@@ -199,7 +203,7 @@ ACCESS = ClientAccess("/ca", "/crt", "/key", ("https://10.0.0.1:2379",), contain
 
 
 @pytest.mark.parametrize(
-    ("argv", "reads"),
+    ("argv", "is_read_only"),
     [
         (host_scripts.build_full_probe_script(Layout()), True),
         (host_scripts.build_access_script(Layout()), True),
@@ -226,20 +230,20 @@ ACCESS = ClientAccess("/ca", "/crt", "/key", ("https://10.0.0.1:2379",), contain
         (("oc", "delete", "secret", "etcd-peer-a"), False),
     ],
 )
-def test_what_only_reads_is_told_from_what_may_change_something(argv: Sequence[str], reads: bool) -> None:
+def test_commands_are_classified_as_read_only_or_modifying(argv: Sequence[str], is_read_only: bool) -> None:
     log = CommandLog()
     log.record_start("masternode1", argv)
-    assert [record.is_read_only for record in log.records()] == [reads]
+    assert [record.is_read_only for record in log.records()] == [is_read_only]
 
 
-def test_changes_stay_longer_than_what_was_only_read() -> None:
+def test_modifying_commands_are_kept_longer_than_read_only_commands() -> None:
     log = CommandLog()
     log.record_finish(log.record_start("masternode1", ("sudo", "-n", "reboot")), 0)
     for _ in range(MAX_RECORDS + 5):
         log.record_finish(log.record_start("masternode1", ("cat", "/x")), 0)
-    kept = log.records()
-    assert len(kept) == MAX_RECORDS and kept[0].title == "sudo -n reboot"
+    records = log.records()
+    assert len(records) == MAX_RECORDS and records[0].title == "sudo -n reboot"
 
 
-def test_a_script_without_a_name_is_shown_whole() -> None:
+def test_unnamed_script_is_shown_in_full() -> None:
     assert format_shell_command(("sh", "-c", SCRIPT)) == f"sh -c '{SCRIPT}'"

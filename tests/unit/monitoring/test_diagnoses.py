@@ -18,78 +18,80 @@ from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring import diagnoses
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.diagnoses import DiagnosisWatcher, diagnose_members
-from tests.support.troubles import Situation, TroubledWorld
-from tests.views import healthy
-from tests.waiting import GIVE_UP
+from tests.support.clusters.views import make_healthy_view
+from tests.support.faulty_cluster import FakeFaultyCluster, FaultScenario
+from tests.support.waiting import WAIT_TIMEOUT
 
 
-class HeldWorld(TroubledWorld):
+class BlockingProbeCluster(FakeFaultyCluster):
     """A cluster whose probes block until ``released`` is set."""
 
-    def __init__(self, situation: Situation) -> None:
+    def __init__(self, situation: FaultScenario) -> None:
         super().__init__(situation)
         self.released = threading.Event()
         self.probed: list[int] = []
 
     def probe_member(self, member_id: int, on_progress: object) -> MemberProbeResult:
         self.probed.append(member_id)
-        self.released.wait(GIVE_UP)
+        self.released.wait(WAIT_TIMEOUT)
         return super().probe_member(member_id, on_progress)
 
 
-class WorldState(ClusterState):
+class FakeClusterState(ClusterState):
     """Returns the fake cluster's view, with the recorded probes added."""
 
-    def __init__(self, context: TroubledWorld) -> None:
+    def __init__(self, context: FakeFaultyCluster) -> None:
         super().__init__(ClusterSettings("prod", False, True))
         self.context = context
 
     def view(self) -> ClusterView:
-        return replace(self.context.shown, probes=super().view().probes)
+        return replace(self.context.current_view, probes=super().view().probes)
 
 
 def test_healthy_cluster_is_not_probed() -> None:
-    context = HeldWorld(Situation())
+    context = BlockingProbeCluster(FaultScenario())
     assert not diagnose_members(context).probes and not context.probed
 
 
-def test_status_names_no_cause_when_the_probe_is_late() -> None:
-    context = HeldWorld(Situation(third="hung"))
+def test_status_has_no_cause_when_the_probe_times_out() -> None:
+    context = BlockingProbeCluster(FaultScenario(node3_fault="hung"))
     view = diagnose_members(context, 0.01)
     context.released.set()
-    told = status_to_json(
+    status = status_to_json(
         view, assess_cluster_health(view), collect_findings(view, assess_cluster_health(view))
     )
-    assert [one["cause"] for one in told["members"]] == [None, None, None]
-    assert (told["findings"][0]["code"], told["findings"][0]["cause"]) == ("member-failed", None)
+    assert [member["cause"] for member in status["members"]] == [None, None, None]
+    assert (status["findings"][0]["code"], status["findings"][0]["cause"]) == ("member-failed", None)
 
 
-def test_status_names_a_defragmentation_with_its_age_and_advises_to_wait() -> None:
-    view = diagnose_members(TroubledWorld(Situation(third="defragmenting")))
+def test_status_shows_a_running_defragmentation_and_advises_waiting() -> None:
+    view = diagnose_members(FakeFaultyCluster(FaultScenario(node3_fault="defragmenting")))
     first, *_ = findings = collect_findings(view, assess_cluster_health(view))
-    told = status_to_json(view, assess_cluster_health(view), findings)
-    assert told["members"][2]["cause"] == told["findings"][0]["cause"] == "being-defragmented"
+    status = status_to_json(view, assess_cluster_health(view), findings)
+    assert status["members"][2]["cause"] == status["findings"][0]["cause"] == "being-defragmented"
     assert first.severity is Severity.WARNING and "40 s so far" in first.summary
     assert first.action is not None and first.action.kind is NextStepKind.WAIT
 
 
-def test_watcher_follows_a_failure_from_its_start_to_its_end(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watcher_probes_a_failed_member_with_backoff_until_it_recovers(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     clock = SimpleNamespace(monotonic=lambda: 0.0)
     monkeypatch.setattr(diagnoses, "time", clock)
-    context = HeldWorld(Situation(third="wal"))
-    state = WorldState(context)
+    context = BlockingProbeCluster(FaultScenario(node3_fault="wal"))
+    state = FakeClusterState(context)
     watcher = DiagnosisWatcher(state, context)
 
-    def run_round(at: float) -> int:
+    def run_round(now: float) -> int:
         """Poll at that time, wait for the probes to finish, and return their total number."""
-        clock.monotonic = lambda: at
+        clock.monotonic = lambda: now
         watcher.poll()
         for call in watcher._probe_calls.values():
             call.wait()
         return len(context.probed)
 
     context.released.set()
-    assert [run_round(at) for at in (0, 2, 3, 5, 6, 12, 24, 43, 44)] == [0, 0, 1, 1, 2, 3, 4, 4, 5]
+    assert [run_round(now) for now in (0, 2, 3, 5, 6, 12, 24, 43, 44)] == [0, 0, 1, 1, 2, 3, 4, 4, 5]
     assert set(state.view().probes) == {0xA3}
-    context.shown = healthy()
+    context.current_view = make_healthy_view()
     assert run_round(100) == 5 and not state.view().probes

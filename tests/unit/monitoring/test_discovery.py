@@ -25,14 +25,16 @@ from etcdtui.monitoring.hosts.discovery import (
 from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, load_inventory
 from etcdtui.openshift.host.host_output import HostAccess, parse_access
 from etcdtui.remote.runner import CommandResult, Runner, Stream
-from tests.views import healthy, host, member
-from tests.waiting import GIVE_UP
+from tests.support.clusters.views import make_healthy_view, make_host_view, make_member
+from tests.support.waiting import WAIT_TIMEOUT
 
-LISTED = MemberList(0xC1, (member(1), member(2), member(3)))
-FACTS = ApiFacts(nodes=(NodeFacts("masternode1", "192.168.50.10", True), NodeFacts("m2", "fd00::2", True)))
+MEMBERS = MemberList(0xC1, (make_member(1), make_member(2), make_member(3)))
+API_FACTS = ApiFacts(
+    nodes=(NodeFacts("masternode1", "192.168.50.10", True), NodeFacts("m2", "fd00::2", True))
+)
 
 
-class Nobody:
+class RefusingRunner:
     """A runner for a host that refuses every connection."""
 
     def __init__(self, host: ConfiguredHost) -> None:
@@ -51,40 +53,42 @@ class Nobody:
         pass
 
 
-Start = Callable[[ClusterConfig], tuple[Cluster, list[ConfiguredHost]]]
+StartCluster = Callable[[ClusterConfig], tuple[Cluster, list[ConfiguredHost]]]
 
 
 @pytest.fixture
-def start(tmp_path: Path) -> Iterator[Start]:
+def start_cluster(tmp_path: Path) -> Iterator[StartCluster]:
     clusters: list[Cluster] = []
 
-    def begin(cluster_config: ClusterConfig) -> tuple[Cluster, list[ConfiguredHost]]:
+    def create_and_start(cluster_config: ClusterConfig) -> tuple[Cluster, list[ConfiguredHost]]:
         connected: list[ConfiguredHost] = []
 
         def connect(host: ConfiguredHost, options: SshOptions) -> Runner:
             connected.append(host)
-            return Nobody(host)
+            return RefusingRunner(host)
 
         cluster = Cluster(cluster_config, tmp_path, connect=connect)
         clusters.append(cluster)
         cluster.start()
         return cluster, connected
 
-    yield begin
+    yield create_and_start
     for cluster in clusters:
         cluster.close()
 
 
-def names(cluster: Cluster, count: int) -> dict[str, str]:
-    view = cluster.wait(lambda v: len(v.hosts) >= count, GIVE_UP)
+def wait_for_hosts(cluster: Cluster, count: int) -> dict[str, str]:
+    view = cluster.wait(lambda v: len(v.hosts) >= count, WAIT_TIMEOUT)
     return {host.name: host.address for host in view.hosts}
 
 
-def test_one_master_is_enough_the_member_list_names_the_others(start: Start) -> None:
-    cluster, connected = start(clusters.make_config_from_ssh("core@192.168.50.10:2222").get_cluster(None))
-    names(cluster, 1)
-    cluster._watchers.handle_member_list(LISTED, True)
-    assert names(cluster, 3) == {
+def test_other_hosts_are_discovered_from_the_member_list(start_cluster: StartCluster) -> None:
+    cluster, connected = start_cluster(
+        clusters.make_config_from_ssh("core@192.168.50.10:2222").get_cluster(None)
+    )
+    wait_for_hosts(cluster, 1)
+    cluster._watchers.handle_member_list(MEMBERS, True)
+    assert wait_for_hosts(cluster, 3) == {
         "192.168.50.10": "192.168.50.10",
         "masternode2": "192.168.50.11",
         "masternode3": "192.168.50.12",
@@ -92,59 +96,63 @@ def test_one_master_is_enough_the_member_list_names_the_others(start: Start) -> 
     assert [(h.user, h.port) for h in connected] == [("core", 2222)] * 3, "all use the first host's login"
 
 
-def test_the_api_names_hosts_and_the_next_start_remembers_them(start: Start) -> None:
+def test_hosts_discovered_from_the_api_are_remembered_after_a_restart(start_cluster: StartCluster) -> None:
     only_api = ClusterConfig("prod", discover=True)
-    cluster, _ = start(only_api)
-    cluster._watchers.handle_nodes(FACTS.nodes)
+    cluster, _ = start_cluster(only_api)
+    cluster._watchers.handle_nodes(API_FACTS.nodes)
     cluster._watchers.handle_api_response()
-    found = names(cluster, 2)
-    assert found == {"masternode1": "192.168.50.10", "m2": "fd00::2"}
+    hosts = wait_for_hosts(cluster, 2)
+    assert hosts == {"masternode1": "192.168.50.10", "m2": "fd00::2"}
     cluster.close()
-    again, _ = start(only_api)
-    assert names(again, 2) == found, "with the API down, nothing else lists the hosts"
+    restarted, _ = start_cluster(only_api)
+    assert wait_for_hosts(restarted, 2) == hosts, "with the API down, nothing else lists the hosts"
 
 
-def test_hosts_that_are_configured_are_the_only_ones(start: Start) -> None:
-    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
-    cluster._watchers.handle_member_list(LISTED, True)
-    cluster._watchers.handle_nodes(FACTS.nodes)
+def test_no_hosts_are_discovered_when_hosts_are_configured(start_cluster: StartCluster) -> None:
+    cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    cluster._watchers.handle_member_list(MEMBERS, True)
+    cluster._watchers.handle_nodes(API_FACTS.nodes)
     cluster._watchers.handle_api_response()
     time.sleep(0.1)
-    assert names(cluster, 1) == {"m1": "10.0.0.1"}
+    assert wait_for_hosts(cluster, 1) == {"m1": "10.0.0.1"}
 
 
-def test_remembered_members_are_shown_until_a_member_tells_newer_ones(start: Start) -> None:
-    first, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
-    names(first, 1)
-    first._watchers.handle_member_list(LISTED, True)
+def test_saved_members_are_shown_after_a_restart(start_cluster: StartCluster) -> None:
+    first, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    wait_for_hosts(first, 1)
+    first._watchers.handle_member_list(MEMBERS, True)
     first.close()
-    again, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
-    view = again.wait(lambda v: v.members.value is not None and len(v.endpoints) >= 3, GIVE_UP)
-    assert view.members.value is not None and view.members.value.members == LISTED.members
+    restarted, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    view = restarted.wait(lambda v: v.members.value is not None and len(v.endpoints) >= 3, WAIT_TIMEOUT)
+    assert view.members.value is not None and view.members.value.members == MEMBERS.members
     assert len(view.endpoints) == 3
 
 
-def test_a_list_told_without_a_leader_is_not_believed_against_one_with(start: Start) -> None:
-    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
-    cluster._watchers.handle_member_list(LISTED, True)
-    old = MemberList(0xC1, (*LISTED.members, member(4)))
+def test_member_list_read_without_a_leader_does_not_replace_the_current_list(
+    start_cluster: StartCluster,
+) -> None:
+    cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    cluster._watchers.handle_member_list(MEMBERS, True)
+    old = MemberList(0xC1, (*MEMBERS.members, make_member(4)))
     cluster._watchers.handle_member_list(old, False)
-    told = cluster.view().members.value
-    assert told is not None and told.members == LISTED.members
+    members = cluster.view().members.value
+    assert members is not None and members.members == MEMBERS.members
 
 
-def test_a_member_restored_alone_does_not_replace_the_list(start: Start) -> None:
-    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
-    cluster._watchers.handle_member_list(LISTED, True)
-    cluster._watchers.handle_member_list(MemberList(0xBAD, (member(1),)), True)
-    told = cluster.view().members.value
-    assert told is not None and told.cluster_id == 0xC1 and len(cluster.view().endpoints) == 3
+def test_member_list_of_another_cluster_id_does_not_replace_the_current_list(
+    start_cluster: StartCluster,
+) -> None:
+    cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    cluster._watchers.handle_member_list(MEMBERS, True)
+    cluster._watchers.handle_member_list(MemberList(0xBAD, (make_member(1),)), True)
+    members = cluster.view().members.value
+    assert members is not None and members.cluster_id == 0xC1 and len(cluster.view().endpoints) == 3
 
 
-def short_and_long(start: Start) -> Cluster:
+def start_with_duplicate_host(start: StartCluster) -> Cluster:
     """Start a cluster that knows masternode1 twice: by its short name (--ssh) and its full name (API)."""
     cluster, _ = start(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
-    names(cluster, 1)
+    wait_for_hosts(cluster, 1)
     facts = ApiFacts(
         nodes=(
             NodeFacts("masternode1.example.com", "192.168.50.10", True),
@@ -153,7 +161,7 @@ def short_and_long(start: Start) -> Cluster:
     )
     cluster._watchers.handle_nodes(facts.nodes)
     cluster._watchers.handle_api_response()
-    names(cluster, 3)
+    wait_for_hosts(cluster, 3)
     return cluster
 
 
@@ -166,15 +174,17 @@ def short_and_long(start: Start) -> Cluster:
         HostAccess(node="etcd-1", peers=(("etcd-1", "192.168.50.10"), ("etcd-2", "192.168.50.11"))),
     ],
 )
-def test_one_machine_under_two_names_is_one_host_for_good(start: Start, access: HostAccess) -> None:
-    cluster = short_and_long(start)
-    long = cluster.runner("masternode1.example.com")
+def test_host_known_under_two_names_is_merged_permanently(
+    start_cluster: StartCluster, access: HostAccess
+) -> None:
+    cluster = start_with_duplicate_host(start_cluster)
+    duplicate_runner = cluster.runner("masternode1.example.com")
     for _ in range(2):
         cluster._watchers.merge_duplicate_hosts(cluster.config.hosts[0], access)
         cluster._watchers.handle_nodes((NodeFacts("masternode1.example.com", "192.168.50.10", True),))
         assert [h.name for h in cluster.view().hosts] == ["masternode1", "masternode2.example.com"]
     assert cluster.view().hosts[0].node == "masternode1.example.com"
-    assert cluster.runner("masternode1.example.com") is cluster.runner("masternode1") is not long
+    assert cluster.runner("masternode1.example.com") is cluster.runner("masternode1") is not duplicate_runner
     cluster._watchers.merge_duplicate_hosts(cluster.config.hosts[0], HostAccess(hostname="localhost"))
     assert [h.name for h in cluster.view().hosts] == ["masternode1", "masternode2.example.com"]
 
@@ -182,27 +192,29 @@ def test_one_machine_under_two_names_is_one_host_for_good(start: Start, access: 
 @pytest.mark.parametrize(
     "access", [HostAccess(), HostAccess(hostname="masternode1", addresses=("10.0.0.9",))]
 )
-def test_names_that_merely_look_alike_are_two_hosts(start: Start, access: HostAccess) -> None:
-    cluster = short_and_long(start)
+def test_hosts_with_merely_similar_names_are_not_merged(
+    start_cluster: StartCluster, access: HostAccess
+) -> None:
+    cluster = start_with_duplicate_host(start_cluster)
     cluster._watchers.merge_duplicate_hosts(cluster.config.hosts[0], access)
     assert len(cluster.view().hosts) == 3
 
 
-def test_etcd_is_not_asked_through_a_host_that_is_another_one(start: Start) -> None:
-    cluster = short_and_long(start)
+def test_merged_duplicate_is_no_longer_queried_or_watched(start_cluster: StartCluster) -> None:
+    cluster = start_with_duplicate_host(start_cluster)
     access = HostAccess(hostname="masternode1.example.com", etcdctl="etcdctl", certificate="/c")
     for name in ("masternode1.example.com", "masternode1"):
         cluster._selector.add_candidate(name, cluster.runner(name), access, ())
     assert cluster._selector.get_selected_host().host == "masternode1.example.com"
     cluster._watchers.merge_duplicate_hosts(cluster.config.hosts[0], access)
     assert cluster._selector.get_selected_host().host == "masternode1"
-    watching = {watcher.name for watcher in cluster._watchers.list_watchers()}
-    assert "link masternode1" in watching and "link masternode1.example.com" not in watching
+    watcher_names = {watcher.name for watcher in cluster._watchers.list_watchers()}
+    assert "link masternode1" in watcher_names and "link masternode1.example.com" not in watcher_names
 
 
-def test_on_loopback_an_address_is_no_proof(start: Start) -> None:
-    cluster, _ = start(clusters.make_config_from_ssh("core@127.0.0.1:2201").get_cluster(None))
-    names(cluster, 1)
+def test_loopback_address_does_not_match_a_host_to_a_node(start_cluster: StartCluster) -> None:
+    cluster, _ = start_cluster(clusters.make_config_from_ssh("core@127.0.0.1:2201").get_cluster(None))
+    wait_for_hosts(cluster, 1)
     cluster._watchers.handle_nodes((NodeFacts("m1", "127.0.0.1", True), NodeFacts("m2", "127.0.0.1", True)))
     (only,) = cluster.view().hosts
     assert only.node == ""
@@ -210,64 +222,69 @@ def test_on_loopback_an_address_is_no_proof(start: Start) -> None:
         cluster.runner("m2")
 
 
-def test_what_is_one_machine_is_not_remembered_as_two(start: Start) -> None:
-    cluster = short_and_long(start)
+def test_merged_duplicate_is_not_restored_after_a_restart(start_cluster: StartCluster) -> None:
+    cluster = start_with_duplicate_host(start_cluster)
     cluster._watchers.merge_duplicate_hosts(
         cluster.config.hosts[0], HostAccess(hostname="masternode1.example.com")
     )
     cluster.close()
-    again, _ = start(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
-    assert set(names(again, 2)) == {"masternode1", "masternode2.example.com"}
+    restarted, _ = start_cluster(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
+    assert set(wait_for_hosts(restarted, 2)) == {"masternode1", "masternode2.example.com"}
 
 
-FOUND = [KnownHost("a", "10.0.0.1", True), KnownHost("b", "10.0.0.2", True)]
+DISCOVERED_HOSTS = [KnownHost("a", "10.0.0.1", True), KnownHost("b", "10.0.0.2", True)]
 
 
-def told(*names: str, addresses: tuple[str, ...] = ()) -> HostIdentity:
+def make_identity(*names: str, addresses: tuple[str, ...] = ()) -> HostIdentity:
     return HostIdentity(frozenset(names), frozenset(addresses))
 
 
 @pytest.mark.parametrize(
-    ("hosts", "same"),
+    ("hosts", "duplicates"),
     [
-        (FOUND, {}),
-        ([*FOUND, KnownHost("m", "m", False, told("b"))], {"b": "m"}),
-        ([*FOUND, KnownHost("m", "m", False, told(addresses=("10.0.0.1",)))], {"a": "m"}),
-        ([KnownHost("m", "10.0.0.2", False), *FOUND], {"b": "m"}),
+        (DISCOVERED_HOSTS, {}),
+        ([*DISCOVERED_HOSTS, KnownHost("m", "m", False, make_identity("b"))], {"b": "m"}),
+        ([*DISCOVERED_HOSTS, KnownHost("m", "m", False, make_identity(addresses=("10.0.0.1",)))], {"a": "m"}),
+        ([KnownHost("m", "10.0.0.2", False), *DISCOVERED_HOSTS], {"b": "m"}),
         # The host that was known first is kept, whichever of the two reports the identity.
-        ([FOUND[0], KnownHost("A", "fd00::1", True, told("a"))], {}),
+        ([DISCOVERED_HOSTS[0], KnownHost("A", "fd00::1", True, make_identity("a"))], {}),
         (
             [
-                KnownHost("a", "10.0.0.1", True, told("x", addresses=("fd00::1",))),
+                KnownHost("a", "10.0.0.1", True, make_identity("x", addresses=("fd00::1",))),
                 KnownHost("A", "FD00:0::1", True),
             ],
             {"A": "a"},
         ),
         # Two configured hosts are never merged, nor are two machines that share an address.
-        ([KnownHost("m", "m", False, told("n")), KnownHost("n", "n", False, told("n"))], {}),
+        (
+            [KnownHost("m", "m", False, make_identity("n")), KnownHost("n", "n", False, make_identity("n"))],
+            {},
+        ),
         (
             [
-                KnownHost("m", "m", False, told("m", addresses=("10.0.0.1",))),
-                KnownHost("a", "10.0.0.1", True, told("a")),
+                KnownHost("m", "m", False, make_identity("m", addresses=("10.0.0.1",))),
+                KnownHost("a", "10.0.0.1", True, make_identity("a")),
             ],
             {},
         ),
         # All three are the same machine, so both duplicates map to the host that is kept.
         (
             [
-                KnownHost("x", "1.1.1.1", True, told("x", "y")),
+                KnownHost("x", "1.1.1.1", True, make_identity("x", "y")),
                 KnownHost("y", "2.2.2.2", True),
-                KnownHost("z", "z", False, told("x")),
+                KnownHost("z", "z", False, make_identity("x")),
             ],
             {"x": "z", "y": "z"},
         ),
     ],
 )
-def test_twins(hosts: list[KnownHost], same: dict[str, str]) -> None:
-    assert find_duplicate_hosts(hosts) == same
+def test_duplicate_hosts_are_mapped_to_the_host_that_is_kept(
+    hosts: list[KnownHost], duplicates: dict[str, str]
+) -> None:
+    assert find_duplicate_hosts(hosts) == duplicates
 
 
-BAD = [
+INVALID_HOST_NAMES = [
     "-oProxyCommand=x",
     "",
     "a b",
@@ -284,15 +301,17 @@ BAD = [
 ]
 
 
-@pytest.mark.parametrize("bad", BAD)
-def test_a_name_that_no_host_has_is_a_problem_and_never_a_connection(start: Start, bad: str) -> None:
-    cluster, connected = start(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
-    names(cluster, 1)
+@pytest.mark.parametrize("invalid_name", INVALID_HOST_NAMES)
+def test_invalid_host_name_is_reported_and_never_connected_to(
+    start_cluster: StartCluster, invalid_name: str
+) -> None:
+    cluster, connected = start_cluster(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
+    wait_for_hosts(cluster, 1)
     cluster._watchers.handle_nodes(
-        (NodeFacts("m2", bad or "-", True), NodeFacts(bad or "-", "10.0.0.2", True))
+        (NodeFacts("m2", invalid_name or "-", True), NodeFacts(invalid_name or "-", "10.0.0.2", True))
     )
-    found = cluster.view().hosts[1:]
-    assert found and all(h.link.problem and "will not connect" in h.link.problem.message for h in found)
+    hosts = cluster.view().hosts[1:]
+    assert hosts and all(h.link.problem and "will not connect" in h.link.problem.message for h in hosts)
     assert [host.name for host in connected] == ["masternode1"]
     with pytest.raises(clusters.ConfigError):
         cluster.runner("m2")
@@ -301,23 +320,23 @@ def test_a_name_that_no_host_has_is_a_problem_and_never_a_connection(start: Star
 @pytest.mark.parametrize(
     "name", ["m1", "m1.example.com", "10.0.0.1", "fd00::1", "fe80::1%eth0", "node_1", "M-1"]
 )
-def test_names_of_hosts(name: str) -> None:
+def test_valid_host_names_are_accepted_with_or_without_brackets(name: str) -> None:
     for address in (name, f"[{name}]"):
         assert make_discovered_host(name, address, ClusterConfig("prod")).address == name
 
 
-def test_an_unknown_host_has_no_runner(start: Start) -> None:
-    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+def test_runner_for_an_unknown_host_raises_config_error(start_cluster: StartCluster) -> None:
+    cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     with pytest.raises(clusters.ConfigError, match="no host named 'nobody'"):
         cluster.runner("nobody")
 
 
-def test_a_host_is_known_by_name_from_the_start(tmp_path: Path) -> None:
+def test_runner_is_available_before_the_host_has_connected(tmp_path: Path) -> None:
     """A run that is resumed right after the start needs the runner, and connecting can be slow."""
 
     def connect(host: ConfiguredHost, options: SshOptions) -> Runner:
         time.sleep(0.3)
-        return Nobody(host)
+        return RefusingRunner(host)
 
     cluster = Cluster(
         clusters.make_config_from_ssh("core@192.168.50.10").get_cluster(None), tmp_path, connect=connect
@@ -332,14 +351,14 @@ def test_a_host_is_known_by_name_from_the_start(tmp_path: Path) -> None:
         cluster.close()
 
 
-@pytest.mark.parametrize("written", ["[fd00::1]", "fd00::1", "[FD00:0:0::1]"])
-def test_members_of_an_ipv6_cluster_are_named_by_etcd_env_alone(written: str) -> None:
+@pytest.mark.parametrize("address", ["[fd00::1]", "fd00::1", "[FD00:0:0::1]"])
+def test_ipv6_members_get_their_names_from_etcd_env(address: str) -> None:
     """When etcd is not responding, a restore uses these names to tell which member runs on which host."""
     env = (
         'env export ALL_ETCD_ENDPOINTS="https://[fd00::1]:2379,https://[fd00::2]:2379"',
         'env export NODE_master_0_ETCD_NAME="master-0"',
-        f'env export NODE_master_0_ETCD_URL_HOST="{written}"',
-        f'env export NODE_master_0_IP="{written}"',
+        f'env export NODE_master_0_ETCD_URL_HOST="{address}"',
+        f'env export NODE_master_0_IP="{address}"',
         'env export NODE_master_1_ETCD_NAME="master-1"',
         'env export NODE_master_1_ETCD_URL_HOST="[fd00::2]"',
     )
@@ -350,63 +369,63 @@ def test_members_of_an_ipv6_cluster_are_named_by_etcd_env_alone(written: str) ->
     ]
 
 
-def test_a_host_that_was_replaced_is_not_remembered(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_replaced_host_is_not_saved_in_the_inventory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = Cluster(ClusterConfig("prod"), tmp_path)
-    replaced = host(9, name="masternode9", node="", address="192.168.50.99")
-    seen = healthy(hosts=(host(1), replaced))
-    monkeypatch.setattr(cluster._state, "view", lambda: seen)
-    for one in seen.hosts:
-        cluster._watchers.registry.add(ConfiguredHost(one.name, one.address))
+    replaced = make_host_view(9, name="masternode9", node="", address="192.168.50.99")
+    view = make_healthy_view(hosts=(make_host_view(1), replaced))
+    monkeypatch.setattr(cluster._state, "view", lambda: view)
+    for host_view in view.hosts:
+        cluster._watchers.registry.add(ConfiguredHost(host_view.name, host_view.address))
     cluster._watchers.persist_inventory()
     assert [name for name, _ in load_inventory(get_inventory_path(tmp_path, "prod")).hosts] == ["masternode1"]
     cluster.close()
 
 
-def test_an_older_list_that_comes_late_leaves_no_member_unwatched(
-    start: Start, monkeypatch: pytest.MonkeyPatch
+def test_stale_member_list_arriving_late_leaves_all_members_watched(
+    start_cluster: StartCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
-    watched, go_on = cluster._watchers, threading.Event()
-    watched.handle_member_list(LISTED, True)
-    watch, older = watched._watch_endpoints, MemberList(0xC1, LISTED.members[:2])
+    cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    watchers, released = cluster._watchers, threading.Event()
+    watchers.handle_member_list(MEMBERS, True)
+    watch_endpoints, older = watchers._watch_endpoints, MemberList(0xC1, MEMBERS.members[:2])
 
-    def late(urls: Sequence[str]) -> None:
-        go_on.wait(GIVE_UP)
-        watch(urls)
+    def delayed_watch(urls: Sequence[str]) -> None:
+        released.wait(WAIT_TIMEOUT)
+        watch_endpoints(urls)
 
-    with monkeypatch.context() as stopped:
-        stopped.setattr(watched, "_watch_endpoints", late)
-        telling = threading.Thread(target=watched.handle_member_list, args=(older, True))
-        telling.start()
-        assert cluster.wait(lambda v: v.members.value == older, GIVE_UP).members.value == older
-    watched.handle_member_list(LISTED, True)
-    go_on.set()
-    telling.join()
-    watched.handle_member_list(LISTED, True)
+    with monkeypatch.context() as patch:
+        patch.setattr(watchers, "_watch_endpoints", delayed_watch)
+        update_thread = threading.Thread(target=watchers.handle_member_list, args=(older, True))
+        update_thread.start()
+        assert cluster.wait(lambda v: v.members.value == older, WAIT_TIMEOUT).members.value == older
+    watchers.handle_member_list(MEMBERS, True)
+    released.set()
+    update_thread.join()
+    watchers.handle_member_list(MEMBERS, True)
     assert len(cluster.view().endpoints) == 3
 
 
-def test_the_newest_inventory_is_saved_last(
-    start: Start, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_concurrent_saves_leave_the_newest_inventory_on_disk(
+    start_cluster: StartCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With the API down, the saved inventory is the only source of hosts at the next start."""
-    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
-    names(cluster, 1)
-    write, writing, newer = saved_inventory.save_inventory, threading.Event(), threading.Event()
+    cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    wait_for_hosts(cluster, 1)
+    write, writing, newer_saved = saved_inventory.save_inventory, threading.Event(), threading.Event()
 
-    def late(path: Path, inventory: Inventory) -> None:
+    def delayed_save(path: Path, inventory: Inventory) -> None:
         if inventory.members == older:
             writing.set()
-            newer.wait(0.3)
+            newer_saved.wait(0.3)
         write(path, inventory)
 
-    monkeypatch.setattr(saved_inventory, "save_inventory", late)
-    older = MemberList(0xC1, LISTED.members[:2])
-    telling = threading.Thread(target=cluster._watchers.handle_member_list, args=(older, True))
-    telling.start()
-    assert writing.wait(GIVE_UP)
-    cluster._watchers.handle_member_list(LISTED, True)
-    newer.set()
-    telling.join()
+    monkeypatch.setattr(saved_inventory, "save_inventory", delayed_save)
+    older = MemberList(0xC1, MEMBERS.members[:2])
+    update_thread = threading.Thread(target=cluster._watchers.handle_member_list, args=(older, True))
+    update_thread.start()
+    assert writing.wait(WAIT_TIMEOUT)
+    cluster._watchers.handle_member_list(MEMBERS, True)
+    newer_saved.set()
+    update_thread.join()
     saved = load_inventory(get_inventory_path(tmp_path, "prod")).members
-    assert saved is not None and saved.members == LISTED.members
+    assert saved is not None and saved.members == MEMBERS.members

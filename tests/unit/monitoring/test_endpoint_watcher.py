@@ -22,20 +22,20 @@ from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.monitoring.watchers.late_read import LATE_READ_TIMEOUT, LateRead
 from etcdtui.remote.etcd_pipe import GatewayPipe, PipeResponse
 from etcdtui.remote.runner import Runner, Stream
-from tests.recorded import recorded
-from tests.views import NOW
-from tests.waiting import GIVE_UP, until
+from tests.support.clusters.views import NOW
+from tests.support.recorded_output import load_recording
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 URL = "https://m1:2379"
 
 
-def state_of_one(clock: Callable[[], float] = time.time) -> ClusterState:
+def make_single_endpoint_state(clock: Callable[[], float] = time.time) -> ClusterState:
     state = ClusterState(ClusterSettings("prod", False, False), clock)
     state.set_endpoints([URL])
     return state
 
 
-class Owing:
+class DelayedStream:
     """A stream that withholds its response until ``answer`` is called. ``now`` is the time of arrival."""
 
     host = "m1"
@@ -70,86 +70,86 @@ class Owing:
         self.closed.set()
 
 
-def test_a_jump_of_our_clock_does_not_change_the_window_of_metrics() -> None:
+def test_local_clock_jump_does_not_affect_the_metrics_window() -> None:
     now = [NOW]
-    state = state_of_one(lambda: now[0])
+    state = make_single_endpoint_state(lambda: now[0])
     watcher = EndpointWatcher(
         URL, state, QueryHostSelector(state, lambda: None), lambda *_: None, lambda _: True
     )
     for clock in (NOW, NOW - 3600):
         now[0] = clock
-        owing = Owing()
-        owing.answer(b"etcd_server_leader_changes_seen_total 1\n")
-        watcher._metrics.fetch(GatewayPipe(cast("Runner", owing), ["openssl"], URL), 1.0)
+        stream = DelayedStream()
+        stream.answer(b"etcd_server_leader_changes_seen_total 1\n")
+        watcher._metrics.fetch(GatewayPipe(cast("Runner", stream), ["openssl"], URL), 1.0)
     (endpoint,) = state.view().endpoints
     assert endpoint.metrics.value is not None
     assert endpoint.metrics.value.window is not None and 0 < endpoint.metrics.value.window < 60
 
 
 class TestLateRead:
-    def late(self) -> tuple[Owing, LateRead, list[float]]:
-        owing, told = Owing(), list[float]()
-        pipe = GatewayPipe(cast("Runner", owing), ["openssl"], URL, clock=lambda: owing.now)
+    def start_late_read(self) -> tuple[DelayedStream, LateRead, list[float]]:
+        stream, durations = DelayedStream(), list[float]()
+        pipe = GatewayPipe(cast("Runner", stream), ["openssl"], URL, clock=lambda: stream.now)
         pipe.send_requests([make_linearizable_read_request()], 1.0)
 
-        def on_progress(late: LateRead, seconds: float) -> None:
-            if late.finish():
-                told.append(seconds)
+        def on_progress(late_read: LateRead, seconds: float) -> None:
+            if late_read.finish():
+                durations.append(seconds)
 
-        return owing, LateRead(pipe, on_progress), told
+        return stream, LateRead(pipe, on_progress), durations
 
-    def test_is_timed_by_its_bytes_whenever_somebody_looks(self) -> None:
-        owing, late, told = self.late()
-        assert not late.is_finished
-        owing.now = 101.3
-        owing.answer(b'{"header": {}}')
-        assert owing.closed.wait(GIVE_UP)
-        owing.now = 105.0
-        assert late.is_finished and told == [pytest.approx(1.3)]
+    def test_duration_is_measured_when_the_response_arrives(self) -> None:
+        stream, late_read, durations = self.start_late_read()
+        assert not late_read.is_finished
+        stream.now = 101.3
+        stream.answer(b'{"header": {}}')
+        assert stream.closed.wait(WAIT_TIMEOUT)
+        stream.now = 105.0
+        assert late_read.is_finished and durations == [pytest.approx(1.3)]
 
-    def test_is_over_when_its_time_is_recorded(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_read_stays_pending_until_its_duration_is_recorded(self, monkeypatch: pytest.MonkeyPatch) -> None:
         """Otherwise a newer read could fail in between, and this success would hide the failure."""
-        state, owing = state_of_one(), Owing()
-        asked, go_on = threading.Event(), threading.Event()
+        state, stream = make_single_endpoint_state(), DelayedStream()
+        recording, released = threading.Event(), threading.Event()
 
-        def way_to(host: str) -> None:
-            asked.set()
-            go_on.wait(GIVE_UP)
+        def block_on_round_trip(host: str) -> None:
+            recording.set()
+            released.wait(WAIT_TIMEOUT)
 
-        monkeypatch.setattr(state, "get_min_round_trip", way_to)
+        monkeypatch.setattr(state, "get_min_round_trip", block_on_round_trip)
         selector = QueryHostSelector(state, lambda: None)
         watcher = EndpointWatcher(URL, state, selector, lambda *_: None, lambda _: True)
-        pipe = GatewayPipe(cast("Runner", owing), ["openssl"], URL)
+        pipe = GatewayPipe(cast("Runner", stream), ["openssl"], URL)
         pipe.send_requests([make_linearizable_read_request()], 1.0)
         watcher._hand_off_late_read(pipe, "m1")
-        owing.answer(b'{"header": {}}')
-        assert asked.wait(GIVE_UP) and watcher._has_pending_read
-        go_on.set()
-        assert owing.closed.wait(GIVE_UP) and not watcher._has_pending_read
+        stream.answer(b'{"header": {}}')
+        assert recording.wait(WAIT_TIMEOUT) and watcher._has_pending_read
+        released.set()
+        assert stream.closed.wait(WAIT_TIMEOUT) and not watcher._has_pending_read
         assert state.view().endpoints[0].reads.value is not None
 
-    def test_a_refusal_is_over_and_tells_no_time(self) -> None:
-        owing, late, told = self.late()
-        owing.answer(b'{"error": "etcdserver: request timed out", "code": 14}', b"503 Service Unavailable")
-        assert owing.closed.wait(GIVE_UP)
-        assert late.is_finished and told == []
+    def test_error_response_finishes_the_read_without_a_duration(self) -> None:
+        stream, late_read, durations = self.start_late_read()
+        stream.answer(b'{"error": "etcdserver: request timed out", "code": 14}', b"503 Service Unavailable")
+        assert stream.closed.wait(WAIT_TIMEOUT)
+        assert late_read.is_finished and durations == []
 
-    def test_one_that_is_closed_tells_nothing(self) -> None:
-        owing, late, told = self.late()
-        late.close()
-        owing.answer(b'{"header": {}}')
-        assert late.is_finished and owing.closed.is_set() and told == []
+    def test_closed_read_reports_no_duration(self) -> None:
+        stream, late_read, durations = self.start_late_read()
+        late_read.close()
+        stream.answer(b'{"header": {}}')
+        assert late_read.is_finished and stream.closed.is_set() and durations == []
 
 
-CASES = {
+RECORDING_NAMES = {
     "/v3/maintenance/status": "status",
     "/v3/cluster/member/list": "member-list",
     "/v3/kv/range": "read",
     "/metrics": "metrics",
 }
-ANSWERS = {path: recorded("gateway", "3.5.1", case).raw for path, case in CASES.items()}
-ANSWERS["/version"] = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
-ANSWERS["/etcdtui-ping"] = b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"
+RESPONSES = {path: load_recording("gateway", "3.5.1", case).raw for path, case in RECORDING_NAMES.items()}
+RESPONSES["/version"] = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
+RESPONSES["/etcdtui-ping"] = b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"
 
 
 class BusyPipe:
@@ -157,8 +157,8 @@ class BusyPipe:
 
     endpoint = URL
 
-    def __init__(self, own: float, quorum: float, late: threading.Event) -> None:
-        self._own, self._quorum, self._late = own, quorum, late
+    def __init__(self, own: float, quorum: float, released: threading.Event) -> None:
+        self._own, self._quorum, self._released = own, quorum, released
         self._due: list[PipeResponse] = []
         self._waited = 0.0
         self.is_warm = False
@@ -174,14 +174,14 @@ class BusyPipe:
     def send_requests(self, requests: Sequence[HttpRequest], timeout: float) -> Iterator[PipeResponse]:
         self._waited = 0.0
         for index, request in enumerate(requests):
-            (response,) = ResponseParser().feed(ANSWERS[request.path])
+            (response,) = ResponseParser().feed(RESPONSES[request.path])
             seconds = self._quorum if request == make_linearizable_read_request() else self._own
             self._due.append(PipeResponse(index, response, seconds))
         return self.receive_responses(timeout)
 
     def receive_responses(self, timeout: float) -> Iterator[PipeResponse]:
         if timeout == LATE_READ_TIMEOUT:
-            self._late.wait(GIVE_UP)
+            self._released.wait(WAIT_TIMEOUT)
         while self._due:
             if self._due[0].seconds - self._waited > timeout:
                 self._waited += timeout
@@ -195,12 +195,12 @@ class BusyPipe:
 
 
 @pytest.mark.parametrize(("own", "quorum"), [(1.4, 1.4), (0.001, 1.4)], ids=["member", "quorum"])
-def test_what_is_always_slow_is_not_called_dead_again_and_again(
+def test_consistently_slow_member_is_not_repeatedly_reported_as_down(
     monkeypatch: pytest.MonkeyPatch, own: float, quorum: float
 ) -> None:
     """On busy control plane nodes, that would look like a lost quorum."""
-    state, late = state_of_one(), threading.Event()
-    monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", lambda *_: BusyPipe(own, quorum, late))
+    state, released = make_single_endpoint_state(), threading.Event()
+    monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", lambda *_: BusyPipe(own, quorum, released))
     access = SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
     query_host = SimpleNamespace(host="m1", generation=1, access=access)
     selector = cast(
@@ -208,17 +208,17 @@ def test_what_is_always_slow_is_not_called_dead_again_and_again(
     )
     watcher = EndpointWatcher(URL, state, selector, lambda *_: None, lambda _: True)
 
-    def problem() -> bool:
-        late.clear()
+    def poll_finds_problem() -> bool:
+        released.clear()
         try:
             watcher.poll()
         except EtcdTuiError as error:
             watcher.record_error(error)
         (endpoint,) = state.view().endpoints
-        late.set()
-        until(lambda: not watcher._has_pending_read)
+        released.set()
+        poll_until(lambda: not watcher._has_pending_read)
         return (endpoint.status.problem or endpoint.reads.problem) is not None
 
-    problems = [problem() for _ in range(6)]
+    problems = [poll_finds_problem() for _ in range(6)]
     assert problems[0], "the first poll does not know yet that the member is slow"
     assert not any(problems[2:])

@@ -21,57 +21,57 @@ from etcdtui.monitoring.watchers import endpoint_watcher
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.etcd_pipe import PipeResponse
-from tests.recorded import recorded
-from tests.views import member, status
+from tests.support.clusters.views import make_member, make_member_status
+from tests.support.recorded_output import load_recording
 
 URL = "https://192.168.50.10:2379"
-CASES = {
+RECORDING_NAMES = {
     "/v3/maintenance/status": "status",
     "/v3/cluster/member/list": "member-list",
     "/v3/kv/range": "read",
     "/metrics": "metrics",
 }
-ANSWERS = {path: recorded("gateway", "3.5.1", case).raw for path, case in CASES.items()}
-ANSWERS["/version"] = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
-GONE: dict[str, EtcdTuiError] = {
+RESPONSES = {path: load_recording("gateway", "3.5.1", case).raw for path, case in RECORDING_NAMES.items()}
+RESPONSES["/version"] = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
+PORT_ERRORS: dict[str, EtcdTuiError] = {
     "grpc": NoGateway("no HTTP there"),
     "refused": ConnectionRefused("nothing is listening"),
     "silent": TimedOut("no answer"),
 }
 
 
-class Etcd:
+class FakeEtcd:
     """A member whose ports each serve HTTP, serve only gRPC, refuse connections or time out."""
 
     def __init__(self, **ports: str) -> None:
-        self.ports = {int(name[1:]): what for name, what in ports.items()}
-        self.asked: list[int] = []
+        self.ports = {int(name[1:]): behavior for name, behavior in ports.items()}
+        self.opened_ports: list[int] = []
         self.restarts = 0
 
-    def open(self, voice: object, url: str, port: int) -> Connection:
-        self.asked.append(port)
-        return Connection(self, port)
+    def open(self, query_host: object, url: str, port: int) -> FakeConnection:
+        self.opened_ports.append(port)
+        return FakeConnection(self, port)
 
     def roll_out(self, **ports: str) -> None:
-        self.ports = {int(name[1:]): what for name, what in ports.items()}
-        self.asked.clear()
+        self.ports = {int(name[1:]): behavior for name, behavior in ports.items()}
+        self.opened_ports.clear()
         self.restarts += 1
 
 
-class Connection:
-    def __init__(self, etcd: Etcd, port: int) -> None:
-        self._etcd, self._port, self._of = etcd, port, etcd.restarts
+class FakeConnection:
+    def __init__(self, etcd: FakeEtcd, port: int) -> None:
+        self._etcd, self._port, self._restarts_at_open = etcd, port, etcd.restarts
         self.is_warm, self.is_usable, self.pending_count = False, True, 0
 
     def send_requests(self, requests: Sequence[HttpRequest], timeout: float) -> Iterator[PipeResponse]:
-        what = self._etcd.ports.get(self._port, "refused")
-        if self._of != self._etcd.restarts:
+        behavior = self._etcd.ports.get(self._port, "refused")
+        if self._restarts_at_open != self._etcd.restarts:
             raise ConnectionRefused("the connection ended")
-        if what in GONE:
-            self.pending_count = int(what == "silent")
-            raise GONE[what]
+        if behavior in PORT_ERRORS:
+            self.pending_count = int(behavior == "silent")
+            raise PORT_ERRORS[behavior]
         for index, request in enumerate(requests):
-            (response,) = ResponseParser().feed(ANSWERS[request.path])
+            (response,) = ResponseParser().feed(RESPONSES[request.path])
             self.is_warm = True
             yield PipeResponse(index, response, 0.001 * (index + 1))
 
@@ -82,33 +82,37 @@ class Connection:
         self.is_usable, self.pending_count = False, 0
 
 
-class Watched:
-    def __init__(self, etcd: Etcd, monkeypatch: pytest.MonkeyPatch, named: int | None = None) -> None:
-        self.named, self.by_etcdctl = named, 0
-        self.board = ClusterState(ClusterSettings("prod", False, False))
-        self.board.set_endpoints([URL])
+class WatcherHarness:
+    def __init__(
+        self, etcd: FakeEtcd, monkeypatch: pytest.MonkeyPatch, configured_port: int | None = None
+    ) -> None:
+        self.configured_port, self.etcdctl_calls = configured_port, 0
+        self.state = ClusterState(ClusterSettings("prod", False, False))
+        self.state.set_endpoints([URL])
         monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", etcd.open)
         monkeypatch.setattr(endpoint_watcher, "query_with_etcdctl", self._etcdctl)
-        voice = SimpleNamespace(
+        query_host = SimpleNamespace(
             host="masternode2", generation=1, access=SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
         )
-        selector = SimpleNamespace(get_selected_host=lambda: voice, find_http_port=lambda url: self.named)
-        self.watcher = EndpointWatcher(URL, self.board, cast(Any, selector), lambda *_: None, lambda _: True)
+        selector = SimpleNamespace(
+            get_selected_host=lambda: query_host, find_http_port=lambda url: self.configured_port
+        )
+        self.watcher = EndpointWatcher(URL, self.state, cast(Any, selector), lambda *_: None, lambda _: True)
 
-    def _etcdctl(self, voice: object, url: str) -> EtcdctlReading:
-        self.by_etcdctl += 1
-        return EtcdctlReading(status(1), 0.04, None, None)
+    def _etcdctl(self, query_host: object, url: str) -> EtcdctlReading:
+        self.etcdctl_calls += 1
+        return EtcdctlReading(make_member_status(1), 0.04, None, None)
 
-    def look(self) -> EndpointView:
+    def poll(self) -> EndpointView:
         try:
             self.watcher.poll()
         except EtcdTuiError as error:
             self.watcher.record_error(error)
-        (endpoint,) = self.board.view().endpoints
+        (endpoint,) = self.state.view().endpoints
         return endpoint
 
 
-def test_each_member_has_ports_of_its_own() -> None:
+def test_candidate_ports_depend_on_the_url_and_the_configured_port() -> None:
     assert list_gateway_ports(URL, None) == (2379, 2381)
     assert list_gateway_ports(URL, 2390) == (2379, 2390)
     assert list_gateway_ports("https://127.0.0.1:20001", None) == (20001,)
@@ -117,67 +121,79 @@ def test_each_member_has_ports_of_its_own() -> None:
 @pytest.mark.parametrize(
     ("ports", "port"), [({"p2379": "http"}, 2379), ({"p2379": "grpc", "p2381": "http"}, 2381)]
 )
-def test_the_gateway_is_found_and_its_port_remembered(
+def test_gateway_port_is_detected_once_and_reused(
     monkeypatch: pytest.MonkeyPatch, ports: dict[str, str], port: int
 ) -> None:
-    etcd = Etcd(**ports)
-    watched = Watched(etcd, monkeypatch)
+    etcd = FakeEtcd(**ports)
+    harness = WatcherHarness(etcd, monkeypatch)
     for _ in range(3):
-        seen = watched.look()
-        assert (seen.transport, seen.port, seen.status.problem) == (EndpointTransport.PIPE, port, None)
-    assert etcd.asked == list(etcd.ports)
+        endpoint = harness.poll()
+        assert (endpoint.transport, endpoint.port, endpoint.status.problem) == (
+            EndpointTransport.PIPE,
+            port,
+            None,
+        )
+    assert etcd.opened_ports == list(etcd.ports)
 
 
 @pytest.mark.parametrize("closed", ["refused", "silent"])
-def test_a_closed_http_port_blames_no_member(monkeypatch: pytest.MonkeyPatch, closed: str) -> None:
-    etcd = Etcd(p2379="grpc", p2381=closed)
-    watched = Watched(etcd, monkeypatch)
+def test_closed_http_port_falls_back_to_etcdctl_without_a_member_problem(
+    monkeypatch: pytest.MonkeyPatch, closed: str
+) -> None:
+    etcd = FakeEtcd(p2379="grpc", p2381=closed)
+    harness = WatcherHarness(etcd, monkeypatch)
     for _ in range(3):
-        seen = watched.look()
-        assert (seen.transport, seen.port, seen.status.problem) == (EndpointTransport.ETCDCTL, None, None)
-    assert etcd.asked == [2379, 2381], "the ports are not retried on every poll"
-    watched.named = 2390  # its host's manifest is read later
+        endpoint = harness.poll()
+        assert (endpoint.transport, endpoint.port, endpoint.status.problem) == (
+            EndpointTransport.ETCDCTL,
+            None,
+            None,
+        )
+    assert etcd.opened_ports == [2379, 2381], "the ports are not retried on every poll"
+    harness.configured_port = 2390  # its host's manifest is read later
     etcd.ports[2390] = "http"
-    assert (watched.look().port, watched.by_etcdctl) == (2390, 3)
+    assert (harness.poll().port, harness.etcdctl_calls) == (2390, 3)
 
 
-@pytest.mark.parametrize(("dead", "fault"), [("refused", Fault.REFUSED), ("silent", Fault.SILENT)])
-def test_a_dead_member_is_named_at_once(monkeypatch: pytest.MonkeyPatch, dead: str, fault: Fault) -> None:
-    etcd = Etcd(p2379=dead, p2381=dead)
-    watched = Watched(etcd, monkeypatch)
-    problem = watched.look().status.problem
+@pytest.mark.parametrize(("behavior", "fault"), [("refused", Fault.REFUSED), ("silent", Fault.SILENT)])
+def test_member_that_is_down_is_reported_without_trying_fallbacks(
+    monkeypatch: pytest.MonkeyPatch, behavior: str, fault: Fault
+) -> None:
+    etcd = FakeEtcd(p2379=behavior, p2381=behavior)
+    harness = WatcherHarness(etcd, monkeypatch)
+    problem = harness.poll().status.problem
     assert problem and problem.fault is fault
-    assert (etcd.asked, watched.by_etcdctl) == ([2379], 0)
+    assert (etcd.opened_ports, harness.etcdctl_calls) == ([2379], 0)
 
 
-def test_the_port_moves_with_an_update_and_back(monkeypatch: pytest.MonkeyPatch) -> None:
-    etcd = Etcd(p2379="http")
-    watched = Watched(etcd, monkeypatch)
-    assert watched.look().port == 2379
+def test_gateway_port_is_detected_again_after_each_rollout(monkeypatch: pytest.MonkeyPatch) -> None:
+    etcd = FakeEtcd(p2379="http")
+    harness = WatcherHarness(etcd, monkeypatch)
+    assert harness.poll().port == 2379
     etcd.roll_out(p2379="refused")
-    assert watched.look().status.problem
+    assert harness.poll().status.problem
     for ports, port in (({"p2379": "grpc", "p2381": "http"}, 2381), ({"p2379": "http"}, 2379)):
         etcd.roll_out(**ports)
-        seen = watched.look()
-        assert (seen.port, seen.status.problem) == (port, None)
+        endpoint = harness.poll()
+        assert (endpoint.port, endpoint.status.problem) == (port, None)
 
 
-def test_a_member_that_ends_is_named_by_its_client_port(monkeypatch: pytest.MonkeyPatch) -> None:
-    etcd = Etcd(p2379="grpc", p2381="http")
-    watched = Watched(etcd, monkeypatch)
-    assert watched.look().status.problem is None
+def test_stopped_member_is_reported_from_its_client_port(monkeypatch: pytest.MonkeyPatch) -> None:
+    etcd = FakeEtcd(p2379="grpc", p2381="http")
+    harness = WatcherHarness(etcd, monkeypatch)
+    assert harness.poll().status.problem is None
     etcd.roll_out()
-    problem = watched.look().status.problem
-    assert problem and problem.fault is Fault.REFUSED and etcd.asked == [2379]
+    problem = harness.poll().status.problem
+    assert problem and problem.fault is Fault.REFUSED and etcd.opened_ports == [2379]
 
 
-def test_the_port_is_that_of_the_members_own_host() -> None:
-    board = ClusterState(ClusterSettings("prod", False, False))
-    one, two = member(1), member(2)
-    board.set_members(MemberList(0xC1, (one, two), one.id))
-    selector = QueryHostSelector(board, lambda: None)
-    for known, port in ((one, None), (two, 2381)):
-        board.add_host(known.name, "192.168.50.10")
-        selector.add_candidate(known.name, cast(Any, object()), HostAccess(http_port=port), ())
-    assert [selector.find_http_port(m.client_urls[0]) for m in (one, two)] == [None, 2381]
+def test_http_port_comes_from_the_host_that_runs_the_member() -> None:
+    state = ClusterState(ClusterSettings("prod", False, False))
+    first, second = make_member(1), make_member(2)
+    state.set_members(MemberList(0xC1, (first, second), first.id))
+    selector = QueryHostSelector(state, lambda: None)
+    for etcd_member, port in ((first, None), (second, 2381)):
+        state.add_host(etcd_member.name, "192.168.50.10")
+        selector.add_candidate(etcd_member.name, cast(Any, object()), HostAccess(http_port=port), ())
+    assert [selector.find_http_port(m.client_urls[0]) for m in (first, second)] == [None, 2381]
     assert selector.find_http_port("https://192.168.50.99:2379") is None

@@ -16,7 +16,7 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import CommandResult
 
 
-class ChangingWay:
+class SwitchingTransport:
     """SSH is slow: while the first command waits for it, the API takes over."""
 
     layout = Layout()
@@ -38,14 +38,14 @@ class ChangingWay:
         return CommandResult(tuple(argv), 0, f"etcdtui {title}\nend\n".encode(), b"")
 
 
-def test_a_pod_is_not_taken_for_its_host() -> None:
+def test_facts_read_after_a_switch_to_the_api_are_marked_as_without_host_access() -> None:
     """Otherwise the pod would be mistaken for a host that has no backups."""
     state = ClusterState(ClusterSettings("prod", False, True))
     state.add_host("master1", "10.0.0.1")
     selector = QueryHostSelector(state, lambda: None)
-    way = cast(Any, ChangingWay())
+    transport = cast(Any, SwitchingTransport())
     HostWatcher(
-        ConfiguredHost("master1", "10.0.0.1"), way, state, selector, lambda *_: None, lambda _: ""
+        ConfiguredHost("master1", "10.0.0.1"), transport, state, selector, lambda *_: None, lambda _: ""
     ).poll()
     (host,) = state.view().hosts
     assert host.facts.value is not None and not host.facts.value.has_host_access

@@ -8,9 +8,9 @@ import pytest
 from etcdtui import parallel
 from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.monitoring import profiler
-from tests.views import healthy
+from tests.support.clusters.views import make_healthy_view
 
-CLUSTER = SimpleNamespace(view=healthy, get_read_layout=Mock(side_effect=KeyError("defect")))
+CLUSTER = SimpleNamespace(view=make_healthy_view, get_read_layout=Mock(side_effect=KeyError("defect")))
 
 
 @pytest.fixture
@@ -21,14 +21,14 @@ def log(monkeypatch):
     return parallel.log
 
 
-def test_defect_in_reading_a_host_keeps_the_metrics(log):
+def test_bug_while_reading_a_host_keeps_the_member_metrics(log):
     profile = profiler.take_profile(CLUSTER, (), lambda: 1.0)
     assert [(member.metrics, member.host) for member in profile.members] == [(DiskMetrics(), None)] * 3
     assert all("KeyError" in member.problem.message for member in profile.members)
     assert log.exception.call_count == 3
 
 
-def test_defect_in_sampling_writes_keeps_the_members(log, monkeypatch):
+def test_bug_while_sampling_writes_keeps_the_member_results(log, monkeypatch):
     monkeypatch.setattr(profiler, "_read_host_load", lambda *_: (None, ()))
     monkeypatch.setattr(profiler, "has_heavy_writes", lambda _: True)
     monkeypatch.setattr(profiler, "_watch_and_sample_writes", Mock(side_effect=ValueError))
@@ -36,5 +36,5 @@ def test_defect_in_sampling_writes_keeps_the_members(log, monkeypatch):
     assert (len(profile.members), profile.writes, log.exception.call_count) == (3, None, 1)
 
 
-def test_defect_in_reading_an_audit_log_is_reported_as_unread(log):
+def test_bug_while_reading_an_audit_log_is_reported_as_a_read_error(log):
     assert len(profiler.read_audit(CLUSTER, lambda: 1.0).read_errors) == 3

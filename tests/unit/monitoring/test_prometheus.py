@@ -33,52 +33,52 @@ NOW = 1_800_000_000.0
 CONFIG = ClusterConfig("prod", kubeconfig="kubeconfig")
 
 
-def write_answer(*results: dict[str, object]) -> bytes:
+def make_response(*results: dict[str, object]) -> bytes:
     return json.dumps({"status": "success", "data": {"result": results}}).encode()
 
 
-def write_alert(name: str, since: int, **labels: str) -> dict[str, object]:
+def make_alert(name: str, since: int, **labels: str) -> dict[str, object]:
     return {"metric": {"alertname": name, **labels}, "value": [NOW, str(since)]}
 
 
-def write_series(values: dict[int, object], **labels: str) -> dict[str, object]:
-    return {"metric": labels, "values": [[at, str(value)] for at, value in values.items()]}
+def make_series(values: dict[int, object], **labels: str) -> dict[str, object]:
+    return {"metric": labels, "values": [[timestamp, str(value)] for timestamp, value in values.items()]}
 
 
-def test_alerts_of_one_name_are_one_with_the_first_time_and_worst_severity() -> None:
-    answer = write_answer(
-        write_alert("etcdA", 300, severity="warning", pod="etcd-b"),
-        write_alert("etcdA", 400, severity="critical", pod="etcd-a"),
-        write_alert("etcdB", 200, severity="info", pod="etcd-operator-5d8f"),
+def test_alerts_with_the_same_name_merge_with_earliest_time_and_worst_severity() -> None:
+    response = make_response(
+        make_alert("etcdA", 300, severity="warning", pod="etcd-b"),
+        make_alert("etcdA", 400, severity="critical", pod="etcd-a"),
+        make_alert("etcdB", 200, severity="info", pod="etcd-operator-5d8f"),
     )
-    first, second = parse_alerts(answer)
+    first, second = parse_alerts(response)
     assert first == FiringAlert(200, "etcdB", "info")
     assert second == FiringAlert(300, "etcdA", "critical", ("a", "b"))
 
 
-def test_figure_has_only_numbers_and_only_known_peers() -> None:
-    answer = write_answer(
-        write_series({30: 0.5, 60: "NaN", 90: "+Inf", 120: -1, 0: 0.25}, pod="etcd-a"),
-        write_series({30: "NaN"}, pod="etcd-c"),
-        write_series({30: 0.1}, To="b0"),
-        write_series({30: 0.1}, To="dead"),
+def test_parse_metric_drops_invalid_values_and_unknown_peers() -> None:
+    response = make_response(
+        make_series({30: 0.5, 60: "NaN", 90: "+Inf", 120: -1, 0: 0.25}, pod="etcd-a"),
+        make_series({30: "NaN"}, pod="etcd-c"),
+        make_series({30: 0.1}, To="b0"),
+        make_series({30: 0.1}, To="dead"),
     )
-    found = parse_metric(answer, HOUR, {"b0": "b"})
-    assert found == {"a": Series(30, ((0, 0.25), (30, 0.5))), "b": Series(30, ((30, 0.1),))}
+    series = parse_metric(response, HOUR, {"b0": "b"})
+    assert series == {"a": Series(30, ((0, 0.25), (30, 0.5))), "b": Series(30, ((30, 0.1),))}
 
 
-def test_new_and_reelected_leaders_are_elections_but_the_first_is_not() -> None:
-    a = write_series({0: 1, 30: 1, 60: 1, 210: 4}, pod="etcd-a")
-    b = write_series({60: 2, 90: 2, 150: 2, 180: 3}, pod="etcd-b")
-    found = parse_elections(write_answer(a, b))
-    assert found == [
+def test_new_and_reelected_leaders_count_as_elections_except_the_first_leader() -> None:
+    a = make_series({0: 1, 30: 1, 60: 1, 210: 4}, pod="etcd-a")
+    b = make_series({60: 2, 90: 2, 150: 2, 180: 3}, pod="etcd-b")
+    elections = parse_elections(make_response(a, b))
+    assert elections == [
         TimelineEvent(60, True, "b"),
         TimelineEvent(180, True, "b"),
         TimelineEvent(210, True, "a"),
     ]
 
 
-def test_election_that_was_seen_here_is_marked_once() -> None:
+def test_election_seen_by_both_etcdtui_and_prometheus_is_listed_once() -> None:
     own = MetricHistory(events=(TimelineEvent(1000, True, "a"),))
     recorded = MetricHistory(
         events=(TimelineEvent(500, True, "a"), TimelineEvent(1040, True, "a"), TimelineEvent(1070, True, "b"))
@@ -86,14 +86,14 @@ def test_election_that_was_seen_here_is_marked_once() -> None:
     assert [event.at for event in own.merge_events(recorded)] == [500, 1000, 1070]
 
 
-def test_recorded_points_fill_only_the_times_without_own_ones() -> None:
-    recorded = Series(30, tuple((at, 1) for at in range(0, 300, 30)))
-    own = Series(10, tuple((at, 2) for at in (95, 105, 115, 125, 265)))
-    assert [at for at, _ in recorded.drop_covered(own).points] == [0, 30, 60, 90, 180, 210, 240]
+def test_prometheus_points_only_fill_gaps_in_the_local_series() -> None:
+    recorded = Series(30, tuple((timestamp, 1) for timestamp in range(0, 300, 30)))
+    own = Series(10, tuple((timestamp, 2) for timestamp in (95, 105, 115, 125, 265)))
+    assert [timestamp for timestamp, _ in recorded.drop_covered(own).points] == [0, 30, 60, 90, 180, 210, 240]
 
 
 @pytest.mark.parametrize(
-    "answer",
+    "response",
     [
         b"",
         b"Service Unavailable\x1b[31m",
@@ -101,38 +101,40 @@ def test_recorded_points_fill_only_the_times_without_own_ones() -> None:
         b'{"data": {"result": [{"metric": {"pod": 1}}]}}',
         b'{"data": {"result": [{"metric": {"pod": "\xff"}}]}}',
         b'{"deep": ' + b"[" * 100_000,
-        write_answer(*[write_alert("etcdA", 1)] * (MAX_SERIES + 1)),
+        make_response(*[make_alert("etcdA", 1)] * (MAX_SERIES + 1)),
     ],
     ids=range(7),
 )
-def test_odd_answer_is_refused_as_text(answer: bytes) -> None:
+def test_malformed_response_raises_an_error_without_escape_codes(response: bytes) -> None:
     with pytest.raises(UnexpectedOutput) as raised:
-        parse_alerts(answer)
+        parse_alerts(response)
     assert "\x1b" not in raised.value.message
 
 
-class Watched:
+class WatcherHarness:
     """A watcher that the test polls itself, with pods that respond or raise."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, config: ClusterConfig = CONFIG) -> None:
         self.now = NOW
         self.errors: dict[str, EtcdTuiError] = {}
-        self.figures = write_answer(write_series({30: 1}, pod="etcd-a"))
-        self.asked: list[str] = []
+        self.metrics_response = make_response(make_series({30: 1}, pod="etcd-a"))
+        self.queried_pods: list[str] = []
         self.state = ClusterState(ClusterSettings("prod", False, True), lambda: self.now)
         self.state.set_api_facts(ApiFacts())
         self.watcher = PrometheusWatcher(config, self.state, lambda: pytest.fail("no API is needed"))
         monkeypatch.setattr(PodRunner, "run", lambda runner, argv, **_: self.answer(runner.host, argv))
 
     def answer(self, pod: str, argv: Sequence[str]) -> CommandResult:
-        self.asked.append(pod)
+        self.queried_pods.append(pod)
         if pod in self.errors:
             raise self.errors[pod]
         is_range = any(word.endswith("query_range") for word in argv)
-        return CommandResult((), 0, self.figures if is_range else write_answer(write_alert("etcdA", 1)), b"")
+        return CommandResult(
+            (), 0, self.metrics_response if is_range else make_response(make_alert("etcdA", 1)), b""
+        )
 
-    def ask(self) -> PrometheusData:
-        self.asked.clear()
+    def poll(self) -> PrometheusData:
+        self.queried_pods.clear()
         try:
             self.watcher.poll()
         except EtcdTuiError as error:
@@ -140,42 +142,42 @@ class Watched:
         return self.state.view().prometheus
 
 
-def test_second_replica_answers_for_the_first_and_stays(monkeypatch: pytest.MonkeyPatch) -> None:
-    it = Watched(monkeypatch)
-    it.errors[PODS[0]] = KubeletUnreachable("down")
-    recorded = it.ask()
+def test_watcher_fails_over_to_the_second_replica_and_keeps_using_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = WatcherHarness(monkeypatch)
+    harness.errors[PODS[0]] = KubeletUnreachable("down")
+    recorded = harness.poll()
     assert (
         recorded.list_firing_alerts(NOW)
         and (GraphMetric.FSYNC, "a") in recorded.get_history(120).value.series
     )
     assert not recorded.list_firing_alerts(NOW + ALERTS_MAX_AGE_SECONDS + 1)
-    it.now += ALERT_POLL_INTERVAL
-    it.ask()
-    assert it.asked == [PODS[1]]  # only the alerts are due, not the metrics
+    harness.now += ALERT_POLL_INTERVAL
+    harness.poll()
+    assert harness.queried_pods == [PODS[1]]  # only the alerts are due, not the metrics
 
 
-def test_long_span_is_read_only_when_chosen(monkeypatch: pytest.MonkeyPatch) -> None:
-    it = Watched(monkeypatch)
-    assert set(it.ask().history_by_span) == {HOUR}
-    it.watcher.set_history_span(24 * HOUR)
-    assert set(it.ask().history_by_span) == {HOUR, 24 * HOUR}
+def test_long_history_span_is_queried_only_when_selected(monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = WatcherHarness(monkeypatch)
+    assert set(harness.poll().history_by_span) == {HOUR}
+    harness.watcher.set_history_span(24 * HOUR)
+    assert set(harness.poll().history_by_span) == {HOUR, 24 * HOUR}
 
 
-def test_only_alerts_are_read_while_nothing_is_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
-    it = Watched(monkeypatch)
-    it.watcher.set_history_span(0)
-    assert it.ask().list_firing_alerts(NOW) and len(it.asked) == 1
-    it.watcher.set_history_span(120)
-    assert set(it.ask().history_by_span) == {HOUR}
+def test_only_alerts_are_queried_while_no_graph_is_shown(monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = WatcherHarness(monkeypatch)
+    harness.watcher.set_history_span(0)
+    assert harness.poll().list_firing_alerts(NOW) and len(harness.queried_pods) == 1
+    harness.watcher.set_history_span(120)
+    assert set(harness.poll().history_by_span) == {HOUR}
 
 
-def test_failed_figures_keep_the_alerts_and_the_last_figures(monkeypatch: pytest.MonkeyPatch) -> None:
-    it = Watched(monkeypatch)
-    it.ask()
-    it.now, it.figures = NOW + 2 * ALERT_POLL_INTERVAL, write_answer()
-    recorded = it.ask()
+def test_failed_metrics_query_keeps_the_alerts_and_previous_metrics(monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = WatcherHarness(monkeypatch)
+    harness.poll()
+    harness.now, harness.metrics_response = NOW + 2 * ALERT_POLL_INTERVAL, make_response()
+    recorded = harness.poll()
     assert (
-        recorded.list_firing_alerts(it.now)
+        recorded.list_firing_alerts(harness.now)
         and recorded.history_by_span[HOUR].problem
         and recorded.history_by_span[HOUR].value
     )
@@ -189,20 +191,22 @@ def test_failed_figures_keep_the_alerts_and_the_last_figures(monkeypatch: pytest
         ((PodMissing("no"), KubeletUnreachable("no")), Fault.KUBELET, ALERT_POLL_INTERVAL),
     ],
 )
-def test_failure_is_told_and_ends_the_alerts(
+def test_failure_of_both_replicas_is_reported_and_clears_the_alerts(
     errors: tuple[EtcdTuiError, ...], fault: Fault, period: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    it = Watched(monkeypatch)
-    it.ask()
-    it.errors = dict(zip(PODS, errors, strict=True))
-    recorded = it.ask()
-    assert (recorded.alerts.problem.fault, it.watcher.period) == (fault, period)
+    harness = WatcherHarness(monkeypatch)
+    harness.poll()
+    harness.errors = dict(zip(PODS, errors, strict=True))
+    recorded = harness.poll()
+    assert (recorded.alerts.problem.fault, harness.watcher.period) == (fault, period)
     assert not recorded.list_firing_alerts(NOW)
 
 
 @pytest.mark.parametrize("config", [replace(CONFIG, kubeconfig=None), replace(CONFIG, reach="ssh"), CONFIG])
-def test_nothing_is_asked_without_the_api(config: ClusterConfig, monkeypatch: pytest.MonkeyPatch) -> None:
-    it = Watched(monkeypatch, config)
+def test_prometheus_is_not_queried_without_a_working_api(
+    config: ClusterConfig, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    harness = WatcherHarness(monkeypatch, config)
     if config == CONFIG:
-        it.state.record_api_failure(Problem(Fault.SILENT, "down"))
-    assert it.ask().alerts.problem and not it.asked
+        harness.state.record_api_failure(Problem(Fault.SILENT, "down"))
+    assert harness.poll().alerts.problem and not harness.queried_pods

@@ -12,27 +12,39 @@ from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring import quorum_recheck
 from etcdtui.monitoring.quorum_recheck import QuorumRecheck
-from tests.views import gone, leaderless, with_endpoints
+from tests.support.clusters.views import (
+    make_down_endpoint,
+    make_leaderless_endpoint,
+    make_view_with_endpoints,
+)
 
 
-def test_a_busy_host_has_seen_nothing_before_it_asked(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_host_confirms_a_lost_quorum_only_after_it_has_queried_the_members(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Otherwise two hosts would confirm what only the isolated host observed."""
     monkeypatch.setattr(quorum_recheck, "OBSERVATION_SECONDS", 0.0)
-    seen: list[tuple[str, ...]] = []
+    confirmations: list[tuple[str, ...]] = []
 
     def view() -> Any:
-        endpoints = (gone(1, Fault.SILENT), leaderless(2), gone(3, Fault.SILENT))
-        shown = with_endpoints(*(replace(each, query_host=through) for each in endpoints))
+        endpoints = (
+            make_down_endpoint(1, Fault.SILENT),
+            make_leaderless_endpoint(2),
+            make_down_endpoint(3, Fault.SILENT),
+        )
+        base_view = make_view_with_endpoints(
+            *(replace(endpoint, query_host=queried_via) for endpoint in endpoints)
+        )
         before = ("masternode1",)
         return replace(
-            shown, api=Reading(), query_host_count=3, query_host="masternode2", checked_from=before
+            base_view, api=Reading(), query_host_count=3, query_host="masternode2", checked_from=before
         )
 
-    state = cast(Any, SimpleNamespace(view=view, set_checked_from=seen.append))
+    state = cast(Any, SimpleNamespace(view=view, set_checked_from=confirmations.append))
     recheck = QuorumRecheck(state, cast(Any, SimpleNamespace(select_untried_host=lambda hosts: False)))
-    through = "masternode1"
+    queried_via = "masternode1"
     recheck.poll()
-    assert seen == []
-    through = "masternode2"
+    assert confirmations == []
+    queried_via = "masternode2"
     recheck.poll()
-    assert seen == [("masternode1", "masternode2")]
+    assert confirmations == [("masternode1", "masternode2")]

@@ -8,7 +8,7 @@ from etcdtui.openshift.api_ready import parse_ready
 
 
 @pytest.mark.parametrize(
-    ("status", "said", "ready"),
+    ("status", "output", "ready"),
     [
         (0, "ok", True),
         (0, "ok\nW1218 04:00:00 request.go:700] Waited for 1.1s due to client-side throttling\n", True),
@@ -17,5 +17,5 @@ from etcdtui.openshift.api_ready import parse_ready
         (0, "not asked\n", None),
     ],
 )
-def test_it_is_ready_when_it_says_so(status: int, said: str, ready: bool | None) -> None:
-    assert parse_ready(status, said)[0] is ready
+def test_api_is_ready_only_when_readyz_returns_ok(status: int, output: str, ready: bool | None) -> None:
+    assert parse_ready(status, output)[0] is ready

@@ -19,52 +19,52 @@ from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT_SIGNER, SERVING_SIGNER, 
 
 KEY = ec.generate_private_key(ec.SECP256R1())
 NODE = "masternode4"
-AWAITED = {NODE: ("10.0.0.4",), "masternode5": ()}
+EXPECTED_NODES = {NODE: ("10.0.0.4",), "masternode5": ()}
 
 
-def pkcs10(subject: str = f"system:node:{NODE}", group: str = "system:nodes", *names: str) -> str:
+def make_pkcs10(subject: str = f"system:node:{NODE}", group: str = "system:nodes", *names: str) -> str:
     attributes = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, group)]
     attributes.append(x509.NameAttribute(NameOID.COMMON_NAME, subject))
     builder = x509.CertificateSigningRequestBuilder().subject_name(x509.Name(attributes))
     if names:
-        known: list[x509.GeneralName] = []
+        alt_names: list[x509.GeneralName] = []
         for name in names:
             try:
-                known.append(x509.IPAddress(ipaddress.ip_address(name)))
+                alt_names.append(x509.IPAddress(ipaddress.ip_address(name)))
             except ValueError:
-                known.append(x509.DNSName(name))
-        builder = builder.add_extension(x509.SubjectAlternativeName(known), critical=False)
-    made = builder.sign(KEY, hashes.SHA256())
-    return base64.b64encode(made.public_bytes(serialization.Encoding.PEM)).decode()
+                alt_names.append(x509.DNSName(name))
+        builder = builder.add_extension(x509.SubjectAlternativeName(alt_names), critical=False)
+    csr = builder.sign(KEY, hashes.SHA256())
+    return base64.b64encode(csr.public_bytes(serialization.Encoding.PEM)).decode()
 
 
-def client(**spec: Any) -> dict[str, Any]:
-    asked = {
+def make_client_csr(**spec: Any) -> dict[str, Any]:
+    default_spec = {
         "signerName": CLIENT_SIGNER,
         "username": BOOTSTRAPPER,
         "groups": ["system:serviceaccounts", "system:authenticated"],
         "usages": ["digital signature", "client auth"],
-        "request": pkcs10(),
+        "request": make_pkcs10(),
     }
     meta = {"name": "csr-a", "creationTimestamp": "2026-11-24T10:00:00Z", "resourceVersion": "5"}
-    return {"metadata": meta, "spec": asked | spec, "status": {}}
+    return {"metadata": meta, "spec": default_spec | spec, "status": {}}
 
 
-def serving(*names: str, **spec: Any) -> dict[str, Any]:
-    asked = {
+def make_serving_csr(*names: str, **spec: Any) -> dict[str, Any]:
+    default_spec = {
         "signerName": SERVING_SIGNER,
         "username": f"system:node:{NODE}",
         "groups": ["system:nodes", "system:authenticated"],
         "usages": ["digital signature", "server auth"],
-        "request": pkcs10(f"system:node:{NODE}", "system:nodes", *(names or (NODE, "10.0.0.4"))),
+        "request": make_pkcs10(f"system:node:{NODE}", "system:nodes", *(names or (NODE, "10.0.0.4"))),
     }
-    return {"metadata": {"name": "csr-b"}, "spec": asked | spec, "status": {}}
+    return {"metadata": {"name": "csr-b"}, "spec": default_spec | spec, "status": {}}
 
 
-def read(document: dict[str, Any]) -> csrs.CertificateRequest:
-    found = csrs.parse_csr(document)
-    assert found is not None
-    return found
+def parse_request(document: dict[str, Any]) -> csrs.CertificateRequest:
+    request = csrs.parse_csr(document)
+    assert request is not None
+    return request
 
 
 def test_long_node_name_is_read_without_a_warning(recwarn: pytest.WarningsRecorder) -> None:
@@ -73,83 +73,98 @@ def test_long_node_name_is_read_without_a_warning(recwarn: pytest.WarningsRecord
         common_name = x509.NameAttribute(NameOID.COMMON_NAME, f"system:node:{node}", _validate=False)
     builder = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([common_name]))
     pem = builder.sign(KEY, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
-    assert read(client(request=base64.b64encode(pem).decode())).node == node
+    assert parse_request(make_client_csr(request=base64.b64encode(pem).decode())).node == node
     assert not recwarn.list
 
 
-def test_the_first_certificate_of_a_new_node() -> None:
-    request = read(client(expirationSeconds=86400))
+def test_bootstrapper_request_for_an_expected_node_is_approvable() -> None:
+    request = parse_request(make_client_csr(expirationSeconds=86400))
     assert (request.node, request.names, request.lifetime) == (NODE, (), 86400)
-    verdict = csrs.check_approvable(request, AWAITED)
+    verdict = csrs.check_approvable(request, EXPECTED_NODES)
     assert verdict.allowed
     assert "initial or renewed client certificate of masternode4" in verdict.reason
     assert "its bootstrapper" in verdict.reason
-    sentence = request.describe(request.created + 300 if request.created else 0)
-    assert "node-bootstrapper requests a kubelet client certificate" in sentence
-    assert "for masternode4, valid" in sentence and sentence.endswith("ago. It is pending.")
+    description = request.describe(request.created + 300 if request.created else 0)
+    assert "node-bootstrapper requests a kubelet client certificate" in description
+    assert "for masternode4, valid" in description and description.endswith("ago. It is pending.")
 
 
-def test_a_node_that_renews_its_own() -> None:
-    own = client(username=f"system:node:{NODE}", groups=["system:nodes"])
-    assert csrs.check_approvable(read(own), AWAITED).allowed
+def test_node_renewing_its_own_client_certificate_is_approvable() -> None:
+    renewal = make_client_csr(username=f"system:node:{NODE}", groups=["system:nodes"])
+    assert csrs.check_approvable(parse_request(renewal), EXPECTED_NODES).allowed
 
 
-def test_a_serving_certificate() -> None:
-    request = read(serving())
+def test_serving_request_for_the_nodes_own_names_is_approvable() -> None:
+    request = parse_request(make_serving_csr())
     assert request.names == (NODE, "10.0.0.4")
-    assert csrs.check_approvable(request, AWAITED).allowed
+    assert csrs.check_approvable(request, EXPECTED_NODES).allowed
     assert "with the names masternode4 and 10.0.0.4" in request.describe(0)
 
 
 @pytest.mark.parametrize(
-    ("document", "says"),
+    ("document", "expected_reason"),
     [
-        (client(signerName="kubernetes.io/kube-apiserver-client"), "not a kubelet signer"),
-        (client(signerName=""), "its signer is none"),
-        (client(username="jane"), "jane requested it, not masternode4 or its bootstrapper"),
-        (client(username="system:node:masternode1"), "requested it, not masternode4"),
-        (client(username=f"system:node:{NODE}"), "not in the group system:nodes"),
-        (client(request=pkcs10("system:node:stranger")), "stranger is not expected; expected: masternode4"),
-        (client(request=pkcs10("system:admin")), "“system:admin” is not a node"),
-        (client(request=pkcs10(group="system:masters")), "groups other than system:nodes: system:masters"),
-        (client(request=pkcs10(f"system:node:{NODE}", "system:nodes", "api.prod")), "must not name hosts"),
-        (client(usages=["client auth", "server auth"]), "not only client auth"),
-        (client(usages=[]), "usages are none"),
-        (client(request="!"), "cannot be parsed"),
-        (client(request=base64.b64encode(b"nothing").decode()), "cannot be parsed"),
-        (client(request=None), "cannot be parsed"),
-        (serving(username=BOOTSTRAPPER), "requested it, not masternode4"),
-        (serving(NODE, "10.0.0.9"), "names 10.0.0.9, not known to belong to masternode4"),
-        (serving(NODE, "api.prod"), "names api.prod"),
-        (serving(request=pkcs10()), "names neither masternode4 nor one of its addresses"),
-        (serving(usages=["server auth", "client auth"]), "not only server auth"),
+        (make_client_csr(signerName="kubernetes.io/kube-apiserver-client"), "not a kubelet signer"),
+        (make_client_csr(signerName=""), "its signer is none"),
+        (make_client_csr(username="jane"), "jane requested it, not masternode4 or its bootstrapper"),
+        (make_client_csr(username="system:node:masternode1"), "requested it, not masternode4"),
+        (make_client_csr(username=f"system:node:{NODE}"), "not in the group system:nodes"),
+        (
+            make_client_csr(request=make_pkcs10("system:node:stranger")),
+            "stranger is not expected; expected: masternode4",
+        ),
+        (make_client_csr(request=make_pkcs10("system:admin")), "“system:admin” is not a node"),
+        (
+            make_client_csr(request=make_pkcs10(group="system:masters")),
+            "groups other than system:nodes: system:masters",
+        ),
+        (
+            make_client_csr(request=make_pkcs10(f"system:node:{NODE}", "system:nodes", "api.prod")),
+            "must not name hosts",
+        ),
+        (make_client_csr(usages=["client auth", "server auth"]), "not only client auth"),
+        (make_client_csr(usages=[]), "usages are none"),
+        (make_client_csr(request="!"), "cannot be parsed"),
+        (make_client_csr(request=base64.b64encode(b"nothing").decode()), "cannot be parsed"),
+        (make_client_csr(request=None), "cannot be parsed"),
+        (make_serving_csr(username=BOOTSTRAPPER), "requested it, not masternode4"),
+        (make_serving_csr(NODE, "10.0.0.9"), "names 10.0.0.9, not known to belong to masternode4"),
+        (make_serving_csr(NODE, "api.prod"), "names api.prod"),
+        (make_serving_csr(request=make_pkcs10()), "names neither masternode4 nor one of its addresses"),
+        (make_serving_csr(usages=["server auth", "client auth"]), "not only server auth"),
     ],
 )
-def test_what_is_not_approved(document: dict[str, Any], says: str) -> None:
-    verdict = csrs.check_approvable(read(document), AWAITED)
+def test_invalid_or_unexpected_request_is_refused_with_a_reason(
+    document: dict[str, Any], expected_reason: str
+) -> None:
+    verdict = csrs.check_approvable(parse_request(document), EXPECTED_NODES)
     assert not verdict.allowed
-    assert says in verdict.reason
+    assert expected_reason in verdict.reason
     assert verdict.reason.startswith("etcdtui will not approve csr-")
 
 
-def test_a_signature_of_another_key() -> None:
-    lines = base64.b64decode(pkcs10()).split(b"\n")
+def test_request_with_an_invalid_signature_is_refused() -> None:
+    lines = base64.b64decode(make_pkcs10()).split(b"\n")
     der = bytearray(base64.b64decode(b"".join(line for line in lines if not line.startswith(b"-----"))))
     der[-1] ^= 1
     pem = b"-----BEGIN CERTIFICATE REQUEST-----\n" + base64.b64encode(der)
     pem += b"\n-----END CERTIFICATE REQUEST-----\n"
-    request = read(client(request=base64.b64encode(pem).decode()))
-    assert "cannot be parsed" in csrs.check_approvable(request, AWAITED).reason
+    request = parse_request(make_client_csr(request=base64.b64encode(pem).decode()))
+    assert "cannot be parsed" in csrs.check_approvable(request, EXPECTED_NODES).reason
 
 
-def test_addresses_that_nobody_knows() -> None:
-    request = replace(read(serving()), subject="system:node:masternode5", requestor="system:node:masternode5")
-    assert not csrs.check_approvable(request, AWAITED).allowed
-    assert csrs.check_approvable(replace(request, names=("masternode5",)), AWAITED).allowed
+def test_node_without_known_addresses_may_request_only_its_own_name() -> None:
+    request = replace(
+        parse_request(make_serving_csr()),
+        subject="system:node:masternode5",
+        requestor="system:node:masternode5",
+    )
+    assert not csrs.check_approvable(request, EXPECTED_NODES).allowed
+    assert csrs.check_approvable(replace(request, names=("masternode5",)), EXPECTED_NODES).allowed
 
 
-def test_nobody_is_awaited() -> None:
-    assert "expected: none" in csrs.check_approvable(read(client()), {}).reason
+def test_request_is_refused_when_no_node_is_expected() -> None:
+    assert "expected: none" in csrs.check_approvable(parse_request(make_client_csr()), {}).reason
 
 
 @pytest.mark.parametrize(
@@ -163,14 +178,16 @@ def test_nobody_is_awaited() -> None:
         ({"conditions": None}, CsrState.PENDING),
     ],
 )
-def test_states(status: dict[str, Any], state: CsrState) -> None:
-    request = read(client() | {"status": status})
+def test_state_follows_the_conditions_and_only_pending_requests_are_approvable(
+    status: dict[str, Any], state: CsrState
+) -> None:
+    request = parse_request(make_client_csr() | {"status": status})
     assert request.state is state
-    assert csrs.check_approvable(request, AWAITED).allowed is (state is CsrState.PENDING)
+    assert csrs.check_approvable(request, EXPECTED_NODES).allowed is (state is CsrState.PENDING)
 
 
-def test_an_approval_is_the_whole_object_and_leaves_the_old_one_alone() -> None:
-    document = client()
+def test_build_approval_returns_a_full_copy_without_modifying_the_request() -> None:
+    document = make_client_csr()
     body = csrs.build_approval(document, 1764000000.0, "jane@laptop")
     assert document["status"] == {}
     assert body["metadata"] == document["metadata"] and body["spec"] == document["spec"]
@@ -188,10 +205,12 @@ def test_an_approval_is_the_whole_object_and_leaves_the_old_one_alone() -> None:
     )
 
 
-def test_the_client_request_comes_before_the_serving_one() -> None:
-    found = csrs.parse_csrs([serving(), client(), {}, None, {"metadata": {"name": "odd"}, "spec": 7}])
-    assert [r.name for r in found][-1] == "csr-a"  # the only one with a time
-    assert found[-1].signer == CLIENT_SIGNER
-    same = client()
-    del same["metadata"]["creationTimestamp"]
-    assert [r.name for r in csrs.parse_csrs([serving(), same])] == ["csr-a", "csr-b"]
+def test_requests_are_sorted_by_time_with_client_before_serving_requests() -> None:
+    requests = csrs.parse_csrs(
+        [make_serving_csr(), make_client_csr(), {}, None, {"metadata": {"name": "odd"}, "spec": 7}]
+    )
+    assert [r.name for r in requests][-1] == "csr-a"  # the only one with a time
+    assert requests[-1].signer == CLIENT_SIGNER
+    undated = make_client_csr()
+    del undated["metadata"]["creationTimestamp"]
+    assert [r.name for r in csrs.parse_csrs([make_serving_csr(), undated])] == ["csr-a", "csr-b"]

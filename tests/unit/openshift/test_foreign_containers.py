@@ -13,8 +13,8 @@ from etcdtui.openshift.host.probe_scripts import build_member_script
 from etcdtui.shell import load_script
 from tests.support.containers import ContainerHost
 
-MEMBER = ("openshift-etcd", "etcd-master-0")
-HOSTED = ("hosted", "etcd-0")
+MEMBER_POD = ("openshift-etcd", "etcd-master-0")
+HOSTED_POD = ("hosted", "etcd-0")
 needs_proc = pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="no such /proc here")
 
 
@@ -51,22 +51,22 @@ def start_process(tmp_path):
     ],
     ids=["access", "repair", "diagnosis"],
 )
-def test_script_reports_only_the_container_of_the_member(host, build_script):
-    member = host.start(*MEMBER, "etcd")
-    host.start(*HOSTED, "etcd")
-    host.start(*HOSTED, "etcdctl")
+def test_script_reports_only_the_members_container(host, build_script):
+    member = host.start(*MEMBER_POD, "etcd")
+    host.start(*HOSTED_POD, "etcd")
+    host.start(*HOSTED_POD, "etcdctl")
     lines = host.run(build_script(host.layout)).splitlines()
     assert [line for line in lines if line.startswith("container ")] == [f"container {member}"]
 
 
 def test_etcdctl_container_of_another_pod_is_not_reported_as_a_client(host):
-    host.start(*HOSTED, "etcdctl")
+    host.start(*HOSTED_POD, "etcdctl")
     assert "etcdctl container" not in host.run(host_scripts.build_full_probe_script(host.layout)).splitlines()
-    host.start(*MEMBER, "etcdctl")
+    host.start(*MEMBER_POD, "etcdctl")
     assert "etcdctl container" in host.run(host_scripts.build_full_probe_script(host.layout)).splitlines()
 
 
-def test_replacement_does_not_wait_for_the_etcd_of_another_pod(host):
+def test_member_replacement_ignores_an_etcd_container_in_another_pod(host):
     argv = (
         "sh",
         "-c",
@@ -74,9 +74,9 @@ def test_replacement_does_not_wait_for_the_etcd_of_another_pod(host):
         "state",
         *(f"{host.node.root}/{n}/x" for n in "abcd"),
     )
-    host.start(*HOSTED, "etcd")
+    host.start(*HOSTED_POD, "etcd")
     assert host.run(argv).split() == ["state", "end"]
-    host.start(*MEMBER, "etcd")
+    host.start(*MEMBER_POD, "etcd")
     assert host.run(argv).split() == ["state", "running", "end"]
 
 
@@ -90,15 +90,15 @@ def test_replacement_does_not_wait_for_the_etcd_of_another_pod(host):
     ],
     ids=["member remove", "endpoint health"],
 )
-def test_etcdctl_runs_in_the_pod_of_the_member(host, tmp_path, build_command):
+def test_etcdctl_runs_in_the_members_pod(host, tmp_path, build_command):
     etcdctl = tmp_path / "image" / "etcdctl"
     etcdctl.parent.mkdir()
     etcdctl.write_text('#!/bin/sh\necho "$POD"')
     etcdctl.chmod(0o755)
     Path(host.layout.etcd_env).parent.mkdir(parents=True)
     Path(host.layout.etcd_env).touch()
-    host.start(*MEMBER, "etcdctl", env={"POD": "member"})
-    host.start(*HOSTED, "etcdctl", env={"POD": "hosted"})
+    host.start(*MEMBER_POD, "etcdctl", env={"POD": "member"})
+    host.start(*HOSTED_POD, "etcdctl", env={"POD": "hosted"})
     assert host.run(build_command(host.layout)) == "member\n"
 
 
@@ -108,9 +108,7 @@ def read_measured_pids(host):
 
 
 @needs_proc
-def test_load_is_that_of_the_process_with_the_database_although_crictl_is_silent(
-    host, tmp_path, start_process
-):
+def test_load_script_finds_etcd_by_its_open_database_when_crictl_lists_nothing(host, tmp_path, start_process):
     start_process(tmp_path / "proxy")
     member = start_process(host.node.local_path("/var/lib/etcd/member/snap/db"))
     start_process(tmp_path / "hosted/member/snap/db")
@@ -119,5 +117,5 @@ def test_load_is_that_of_the_process_with_the_database_although_crictl_is_silent
 
 @needs_proc
 def test_load_of_another_etcd_is_not_measured_while_the_member_is_down(host, tmp_path, start_process):
-    host.start(*HOSTED, "etcd", pid=start_process(tmp_path / "hosted/member/snap/db"))
+    host.start(*HOSTED_POD, "etcd", pid=start_process(tmp_path / "hosted/member/snap/db"))
     assert read_measured_pids(host) == []

@@ -14,57 +14,70 @@ from etcdtui.openshift.host.host_clock import (
 )
 
 SECONDS = st.floats(0, 20)
-OURS = 1_790_000_000.0
+LOCAL_TIME = 1_790_000_000.0
 
 
-def offset(first: list[str], last: list[str], asked: RequestTimes | None) -> float | None:
-    return measure_clock_offset(first, last, asked)[0]
+def measure_offset(first: list[str], last: list[str], request_times: RequestTimes | None) -> float | None:
+    return measure_clock_offset(first, last, request_times)[0]
 
 
-def lines(at: float) -> list[str]:
-    return [f"{at:.6f}", f"{int(at)}"]
+def make_date_lines(timestamp: float) -> list[str]:
+    return [f"{timestamp:.6f}", f"{int(timestamp)}"]
 
 
 @given(ahead=st.floats(-1e6, 1e6), way=SECONDS, script=SECONDS, back=SECONDS)
-def test_it_is_right_to_half_of_the_way_or_unknown(
+def test_offset_is_accurate_to_half_the_round_trip_or_unknown(
     ahead: float, way: float, script: float, back: float
 ) -> None:
-    began = OURS + way
-    found, error = measure_clock_offset(
-        lines(began + ahead), lines(began + script + ahead), RequestTimes(OURS, began + script + back)
+    started = LOCAL_TIME + way
+    measured, error = measure_clock_offset(
+        make_date_lines(started + ahead),
+        make_date_lines(started + script + ahead),
+        RequestTimes(LOCAL_TIME, started + script + back),
     )
-    if found is None:
+    if measured is None:
         assert way + back > MAX_EXACT_SPREAD_SECONDS - 1e-4 and abs(ahead) <= way + back + 1 + 1e-4
     else:
         assert way + back <= MAX_EXACT_SPREAD_SECONDS + 1e-4 or abs(ahead) > 1 - 1e-4, (
             "a slow network must not make a correct clock look wrong"
         )
-        assert abs(found - ahead) <= (error or MAX_EXACT_SPREAD_SECONDS / 2) + 1e-4
-        assert found == pytest.approx(ahead, abs=(way + back) / 2 + 1e-4)
+        assert abs(measured - ahead) <= (error or MAX_EXACT_SPREAD_SECONDS / 2) + 1e-4
+        assert measured == pytest.approx(ahead, abs=(way + back) / 2 + 1e-4)
 
 
-def test_a_long_script_does_not_make_it_vague() -> None:
-    assert offset(["1790000090.2"], ["1790000094.2"], RequestTimes(OURS, OURS + 4.4)) == pytest.approx(90.0)
+def test_long_running_script_does_not_reduce_accuracy() -> None:
+    assert measure_offset(
+        ["1790000090.2"], ["1790000094.2"], RequestTimes(LOCAL_TIME, LOCAL_TIME + 4.4)
+    ) == pytest.approx(90.0)
 
 
-def test_an_answer_that_was_cut_counts_by_all_it_took() -> None:
-    assert offset(["1790000090.2"], [], RequestTimes(OURS, OURS + 0.4)) == pytest.approx(90.0)
-    assert measure_clock_offset(["1790000090.2"], [], RequestTimes(OURS, OURS + 4.4)) == pytest.approx(
-        (88.0, 2.2)
+def test_output_without_an_end_time_uses_the_whole_request_as_the_error_margin() -> None:
+    assert measure_offset(["1790000090.2"], [], RequestTimes(LOCAL_TIME, LOCAL_TIME + 0.4)) == pytest.approx(
+        90.0
     )
-    assert offset(["1790000004.2"], [], RequestTimes(OURS, OURS + 4.4)) is None
+    assert measure_clock_offset(
+        ["1790000090.2"], [], RequestTimes(LOCAL_TIME, LOCAL_TIME + 4.4)
+    ) == pytest.approx((88.0, 2.2))
+    assert measure_offset(["1790000004.2"], [], RequestTimes(LOCAL_TIME, LOCAL_TIME + 4.4)) is None
 
 
-def test_who_cannot_tell_fractions_means_the_middle_of_a_second() -> None:
+def test_time_without_fractions_is_rounded_to_the_middle_of_the_second() -> None:
     assert parse_first_time(["1790000000.N", "1790000000"]) == 1_790_000_000.5
 
 
-@pytest.mark.parametrize("said", [[], ["soon"], ["17"], ["1790000000.25 and more"]])
-def test_no_time_is_no_offset(said: list[str]) -> None:
-    assert parse_first_time(said) is None
-    assert offset(said, ["1790000000.0"], RequestTimes(OURS, OURS)) is None
-    assert offset(["1790000000.0"], ["1790000000.0"], None) is None
+@pytest.mark.parametrize("output", [[], ["soon"], ["17"], ["1790000000.25 and more"]])
+def test_offset_is_unknown_without_a_valid_time(output: list[str]) -> None:
+    assert parse_first_time(output) is None
+    assert measure_offset(output, ["1790000000.0"], RequestTimes(LOCAL_TIME, LOCAL_TIME)) is None
+    assert measure_offset(["1790000000.0"], ["1790000000.0"], None) is None
 
 
-def test_a_clock_of_ours_that_is_set_back_meanwhile_blames_no_host() -> None:
-    assert offset(lines(OURS), lines(OURS + 1), RequestTimes(OURS, OURS + 1 - 3600)) is None
+def test_offset_is_unknown_when_the_local_clock_jumps_back_during_the_request() -> None:
+    assert (
+        measure_offset(
+            make_date_lines(LOCAL_TIME),
+            make_date_lines(LOCAL_TIME + 1),
+            RequestTimes(LOCAL_TIME, LOCAL_TIME + 1 - 3600),
+        )
+        is None
+    )

@@ -45,7 +45,7 @@ end
 """
 
 
-def test_counters_become_rates_and_shares():
+def test_counters_are_converted_to_rates_and_ratios():
     load, _ = parse_load(COUNTERS.encode(), "m1")
     assert (load.idle, load.steal, load.memory_free) == (0.375, 0.25, 0.05)
     assert (load.device.name, load.device.written, load.device.write_time) == ("vda4", 1 << 20, 0.04)
@@ -66,7 +66,7 @@ def test_counters_become_rates_and_shares():
     strategies.sampled_from(["", "nan", "-5", "1e999", "\n", "\x00"]),
     strategies.integers(0, 40),
 )
-def test_damaged_output_is_read_or_refused(at, noise, cut):
+def test_corrupt_output_is_parsed_or_raises_unexpected_output(at, noise, cut):
     try:
         load, _ = parse_load((COUNTERS[:at] + noise + COUNTERS[at + cut :]).encode(), "m1")
     except UnexpectedOutput:
@@ -89,15 +89,15 @@ def test_script_reads_the_counters_of_a_real_process(tmp_path):
             crictl.chmod(0o700)
             path = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
             argv = build_load_script(Layout(str(tmp_path), sudo=()), 0.5, 60)
-            done = subprocess.run(argv, env=path, capture_output=True, check=True)
+            result = subprocess.run(argv, env=path, capture_output=True, check=True)
         finally:
             busy.kill()
-    load, _ = parse_load(done.stdout, "here")
+    load, _ = parse_load(result.stdout, "here")
     assert load.etcd.running + load.etcd.waiting > 0
-    assert load.other_processes and busy.pid not in {one.pid for one in load.other_processes}
+    assert load.other_processes and busy.pid not in {process.pid for process in load.other_processes}
 
 
-def write_event(verb, account, second, **more):
+def make_audit_event(verb, account, second, **more):
     event = {
         "kind": "Event",
         "stage": "ResponseComplete",
@@ -111,7 +111,7 @@ def write_event(verb, account, second, **more):
     return json.dumps(event, separators=(",", ":")) + "\n"
 
 
-def test_audit_script_counts_recent_requests_and_passes_on_no_body(tmp_path):
+def test_audit_script_counts_recent_requests_without_leaking_request_bodies(tmp_path):
     layout = Layout(str(tmp_path), sudo=())
     argv = audit_log.build_audit_script(layout)
     assert subprocess.run(argv).returncode == audit_log.MISSING_LOG_EXIT_CODE
@@ -120,17 +120,17 @@ def test_audit_script_counts_recent_requests_and_passes_on_no_body(tmp_path):
     body = {"verb": "list", "username": "hunter2", "namespace": "hunter2"}
     events = [
         'ut line","verb":"list"}\n',
-        write_event("list", "long ago", 0),
-        *(write_event("list", "Jane Doe", 600 + n) for n in range(4)),
-        write_event("update", "sync", 610, requestObject=body),
-        write_event("watch", "kubelet", 610),
-        write_event("list", "unfinished", 610, stage="RequestReceived"),
+        make_audit_event("list", "long ago", 0),
+        *(make_audit_event("list", "Jane Doe", 600 + n) for n in range(4)),
+        make_audit_event("update", "sync", 610, requestObject=body),
+        make_audit_event("watch", "kubelet", 610),
+        make_audit_event("list", "unfinished", 610, stage="RequestReceived"),
     ]
     log.write_text("".join(events))
-    said = subprocess.run(argv, capture_output=True, check=True).stdout
-    audit = audit_log.parse_audit([said], 0)
-    assert b"hunter2" not in said and audit.span == 10
-    assert [(one.account, one.verb, one.resource, one.count, one.seconds) for one in audit.requests] == [
+    output = subprocess.run(argv, capture_output=True, check=True).stdout
+    audit = audit_log.parse_audit([output], 0)
+    assert b"hunter2" not in output and audit.span == 10
+    assert [(row.account, row.verb, row.resource, row.count, row.seconds) for row in audit.requests] == [
         ("Jane Doe", "list", ResourceScope("secrets"), 4, 2.0),
         ("sync", "update", ResourceScope("secrets"), 1, 0.5),
     ]
@@ -142,7 +142,7 @@ def test_other_processes_are_kept_when_etcd_is_not_found():
 
 
 @pytest.mark.parametrize(("layout", "pids"), [(Layout(), [7]), (etcd_pod.build_pod_layout("etcd-m1"), [])])
-def test_processes_are_neighbours_only_if_read_on_the_host_itself(layout, pids):
+def test_other_processes_are_reported_only_when_read_on_the_host_itself(layout, pids):
     cluster = Mock()
     cluster.get_read_layout.return_value = layout
     cluster.runner().run.return_value = CommandResult((), 0, COUNTERS.encode(), b"")

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT_SIGNER, count_pending_csrs
-from tests.views import NOW, api
+from tests.support.clusters.views import NOW, make_api_reading
 
 
 @pytest.mark.parametrize(
@@ -20,10 +20,10 @@ from tests.views import NOW, api
         (30, BOOTSTRAPPER, 4, 1),
     ],
 )
-def test_young_request_counts_only_if_it_may_be_of_the_control_plane(age, requestor, replicas, count):
+def test_recent_request_counts_only_if_it_may_be_from_a_control_plane_node(age, requestor, replicas, count):
     created = f"{datetime.fromtimestamp(NOW - age, UTC):%Y-%m-%dT%H:%M:%SZ}"
     request = {
         "metadata": {"creationTimestamp": created},
         "spec": {"signerName": CLIENT_SIGNER, "username": requestor},
     }
-    assert count_pending_csrs(lambda path: [request], api(replicas=replicas).value, NOW) == count
+    assert count_pending_csrs(lambda path: [request], make_api_reading(replicas=replicas).value, NOW) == count

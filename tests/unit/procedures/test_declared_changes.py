@@ -5,10 +5,10 @@ from pathlib import Path
 
 from etcdtui import procedures
 
-RUNS = {"HostCommand", "HostJob", "LocalWork"}
+RUNNING_ACTIONS = {"HostCommand", "HostJob", "LocalWork"}
 
 
-def running_steps():
+def find_running_steps():
     """Yield the location and keywords of each Step that runs something.
 
     They are read from the source, because no single plan has all steps.
@@ -17,13 +17,13 @@ def running_steps():
         for call in ast.walk(ast.parse(path.read_text("utf-8"))):
             if not isinstance(call, ast.Call) or getattr(call.func, "id", "") != "Step":
                 continue
-            words = {word.arg: word.value for word in call.keywords}
-            actions = ast.walk(words["action"]) if "action" in words else ()
-            if RUNS & {getattr(node, "id", "") for node in actions}:
-                yield f"{path.name}:{call.lineno}", words
+            keywords = {keyword.arg: keyword.value for keyword in call.keywords}
+            actions = ast.walk(keywords["action"]) if "action" in keywords else ()
+            if RUNNING_ACTIONS & {getattr(node, "id", "") for node in actions}:
+                yield f"{path.name}:{call.lineno}", keywords
 
 
-def test_a_step_that_runs_something_declares_what_it_changes():
-    found = dict(running_steps())
-    assert len(found) > 50
-    assert [place for place, words in found.items() if "changes" not in words] == []
+def test_every_step_that_runs_something_declares_its_changes():
+    steps = dict(find_running_steps())
+    assert len(steps) > 50
+    assert [location for location, keywords in steps.items() if "changes" not in keywords] == []

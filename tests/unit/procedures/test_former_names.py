@@ -24,12 +24,12 @@ from etcdtui.remote import background_jobs
 from etcdtui.remote.background_jobs import Job
 from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations
+from tests.support.clusters.views import make_healthy_view
 from tests.support.records import read_released_headers
-from tests.views import healthy
-from tests.waiting import GIVE_UP
+from tests.support.waiting import WAIT_TIMEOUT
 
 HEADERS = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
-OWN = healthy().members.value
+OWN_MEMBERS = make_healthy_view().members.value
 
 
 def move_members(*, ids, addresses):
@@ -38,13 +38,16 @@ def move_members(*, ids, addresses):
 
     members = (
         replace(m, id=m.id + 1000 * ids, client_urls=move(m.client_urls), peer_urls=move(m.peer_urls))
-        for m in OWN.members
+        for m in OWN_MEMBERS.members
     )
-    return MemberList(OWN.cluster_id + ids, tuple(members))
+    return MemberList(OWN_MEMBERS.cluster_id + ids, tuple(members))
 
 
 def open_cluster(state, name, members, former_names=("cluster",), runner=None):
-    view = replace(healthy(), members=replace(healthy().members, value=members) if members else Reading())
+    view = replace(
+        make_healthy_view(),
+        members=replace(make_healthy_view().members, value=members) if members else Reading(),
+    )
     cluster = SimpleNamespace(
         name=name,
         config=ClusterConfig(name, former_names=former_names),
@@ -81,24 +84,24 @@ def assert_refused(operations, run_id):
 def test_run_that_names_members_is_offered_only_on_their_cluster(kind, tmp_path):
     run_id = write_run(tmp_path, find_header(kind))
     assert_refused(open_cluster(tmp_path, "prod", None), run_id)
-    assert_refused(open_cluster(tmp_path, "prod", OWN, former_names=()), run_id)
+    assert_refused(open_cluster(tmp_path, "prod", OWN_MEMBERS, former_names=()), run_id)
     assert_refused(open_cluster(tmp_path, "test", move_members(ids=True, addresses=True)), run_id)
-    assert [run.id for run in open_cluster(tmp_path, "prod", OWN).list_interrupted_runs()] == [run_id]
+    assert [run.id for run in open_cluster(tmp_path, "prod", OWN_MEMBERS).list_interrupted_runs()] == [run_id]
     assert_refused(open_cluster(tmp_path, "test", move_members(ids=True, addresses=True)), run_id)
 
 
-def test_backup_is_known_by_its_job_on_a_host(tmp_path):
+def test_backup_run_is_attributed_by_its_job_on_a_host(tmp_path):
     job = Job("backup-1-take", str(tmp_path / "jobs"), ("true",))
     command = {"at": 1.0, "kind": "command", "step": "take", "host": "masternode2", "argv": ["true"]}
     run_id = write_run(tmp_path, find_header("backup"), command | {"job": job.id, "directory": job.directory})
     with closing(LocalRunner("masternode2")) as runner:
-        operations = open_cluster(tmp_path, "prod", OWN, runner=runner)
+        operations = open_cluster(tmp_path, "prod", OWN_MEMBERS, runner=runner)
         assert_refused(operations, run_id)
-        background_jobs.start_job(runner, job, GIVE_UP)
+        background_jobs.start_job(runner, job, WAIT_TIMEOUT)
         assert [run.id for run in operations.list_interrupted_runs()] == [run_id]
 
 
-def test_equal_addresses_do_not_outweigh_other_member_ids(tmp_path):
+def test_run_with_other_member_ids_is_refused_despite_equal_addresses(tmp_path):
     run_id = write_run(tmp_path, find_header("replace"))
     assert_refused(open_cluster(tmp_path, "twin", move_members(ids=True, addresses=False)), run_id)
 
@@ -111,9 +114,9 @@ def test_run_that_names_other_members_cannot_be_adopted(tmp_path):
     assert_refused(other, run_id)
 
 
-def test_run_that_names_no_member_waits_until_it_is_adopted(tmp_path):
+def test_run_that_names_no_member_is_offered_only_after_adoption(tmp_path):
     run_id = write_run(tmp_path, find_header("prune"))
-    prod, test = open_cluster(tmp_path, "prod", OWN), open_cluster(tmp_path, "test", OWN)
+    prod, test = open_cluster(tmp_path, "prod", OWN_MEMBERS), open_cluster(tmp_path, "test", OWN_MEMBERS)
     assert [run.id for run in prod.list_unattributed_runs()] == [run_id]
     assert_refused(prod, run_id)
     prod.adopt(run_id)
@@ -147,54 +150,54 @@ def write_finished_run(state, header):
 
 
 @pytest.mark.parametrize("kind", ["restore", "quorum-restore", "restore-undone", "backup"])
-def test_equal_addresses_alone_leave_a_run_unclear(kind, tmp_path):
-    stderr = json.dumps({"msg": "fetching snapshot", "endpoint": OWN.members[1].client_urls[0]})
-    ended = {"at": 1.0, "kind": "ended", "step": "take", "status": 0, "stderr": stderr}
-    run_id = write_run(tmp_path, find_header(kind), ended)
+def test_equal_addresses_alone_do_not_attribute_a_run(kind, tmp_path):
+    stderr = json.dumps({"msg": "fetching snapshot", "endpoint": OWN_MEMBERS.members[1].client_urls[0]})
+    end_entry = {"at": 1.0, "kind": "ended", "step": "take", "status": 0, "stderr": stderr}
+    run_id = write_run(tmp_path, find_header(kind), end_entry)
     twin = open_cluster(tmp_path, "twin", move_members(ids=True, addresses=False))
     assert_refused(twin, run_id)
     assert [run.id for run in twin.list_unattributed_runs()] == [run_id]
 
 
-def test_equal_addresses_leave_a_run_unclear_while_no_member_id_is_known(tmp_path):
+def test_equal_addresses_do_not_attribute_a_run_while_member_ids_are_unknown(tmp_path):
     run_id = write_run(tmp_path, find_header("replace"))
-    supposed = MemberList(0, tuple(replace(member, listed=False) for member in OWN.members))
+    supposed = MemberList(0, tuple(replace(member, listed=False) for member in OWN_MEMBERS.members))
     assert_refused(open_cluster(tmp_path, "twin", supposed), run_id)
 
 
 def test_finished_restore_can_be_undone_once_it_is_adopted(tmp_path):
     run_id = write_finished_run(tmp_path, find_header("restore"))
-    prod = open_cluster(tmp_path, "prod", OWN)
+    prod = open_cluster(tmp_path, "prod", OWN_MEMBERS)
     with pytest.raises(NotAllowed) as refusal:
         prod.find_restore_to_undo()
     assert refusal.value.code is Refusal.OTHER_CLUSTER
     assert f"--cluster prod resume {run_id} --adopt" in refusal.value.hint
     assert prod.adopt(run_id)
     assert prod.find_restore_to_undo().id == run_id
-    assert open_cluster(tmp_path, "twin", OWN).find_restore_to_undo() is None
+    assert open_cluster(tmp_path, "twin", OWN_MEMBERS).find_restore_to_undo() is None
 
 
 def test_restore_is_adopted_with_its_undo(tmp_path):
     run_id = write_finished_run(tmp_path, find_header("restore"))
     write_finished_run(tmp_path, find_header("restore-undone"))
-    prod = open_cluster(tmp_path, "prod", OWN)
+    prod = open_cluster(tmp_path, "prod", OWN_MEMBERS)
     prod.adopt(run_id)
     assert len(prod.list_runs()) == 2 and prod.find_restore_to_undo() is None
 
 
-def test_run_known_by_member_ids_stays_when_the_ids_change(tmp_path):
+def test_attributed_run_stays_with_its_cluster_after_the_member_ids_change(tmp_path):
     run_id = write_run(tmp_path, find_header("replace"))
     for name in ("prod", "alias"):
-        assert open_cluster(tmp_path, name, OWN).list_runs()
+        assert open_cluster(tmp_path, name, OWN_MEMBERS).list_runs()
     for name in ("prod", "alias"):
         restored = open_cluster(tmp_path, name, move_members(ids=True, addresses=False))
         assert [run.id for run in restored.list_interrupted_runs()] == [run_id]
         assert list(format_journal(Journal(tmp_path / "journal"), None, cluster=name, as_json=True))
 
 
-def test_cluster_that_still_has_the_recorded_name_keeps_a_run_unless_it_names_others(tmp_path):
+def test_cluster_with_the_recorded_name_keeps_a_run_unless_the_members_differ(tmp_path):
     write_run(tmp_path, find_header("replace"))
-    assert open_cluster(tmp_path, "prod", OWN).list_runs()
+    assert open_cluster(tmp_path, "prod", OWN_MEMBERS).list_runs()
     assert open_cluster(tmp_path, "cluster", None, former_names=()).list_runs()
     assert not open_cluster(tmp_path, "cluster", move_members(ids=True, addresses=True), ()).list_runs()
 
@@ -211,7 +214,7 @@ def test_journal_command_attributes_runs_by_the_saved_members(tmp_path, monkeypa
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     run_id = write_run(get_state_directory(), find_header("replace"))
     (tmp_path / "clusters.toml").write_text("[clusters.prod]")
-    save_inventory(get_inventory_path(get_state_directory(), "prod"), Inventory(members=OWN))
+    save_inventory(get_inventory_path(get_state_directory(), "prod"), Inventory(members=OWN_MEMBERS))
     assert (
         main.main(["journal", "--json", "--config", str(tmp_path / "clusters.toml"), "--cluster", "prod"])
         == 0
@@ -219,11 +222,11 @@ def test_journal_command_attributes_runs_by_the_saved_members(tmp_path, monkeypa
     assert run_id in capsys.readouterr().out
 
 
-def test_rule_recorded_under_a_former_name_does_not_prune_the_present_directory(tmp_path):
+def test_prune_rule_recorded_under_a_former_name_spares_the_current_directory(tmp_path):
     header = find_header("prune")
     rules = json.dumps({"here": "last=2", "hosts": "", "stores": {}})
     run_id = write_run(tmp_path, header | {"parameters": {"rules": rules}})
-    prod = open_cluster(tmp_path, "prod", OWN)
+    prod = open_cluster(tmp_path, "prod", OWN_MEMBERS)
     prod.adopt(run_id)
     recorded = prod.resume(prod.get_interruption(run_id)).decision.rules
     assert recorded.here.count == 2 and recorded.apply_to(BackupLocations("prod", tmp_path)).rule.is_empty

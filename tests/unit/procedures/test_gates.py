@@ -12,17 +12,16 @@ from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_shell_command
 from etcdtui.ui.procedure.details import render_phase_details
 from etcdtui.ui.procedure.facts import render_facts
-from tests.procedures import command_step, procedure
-from tests.replacing import Situation, one_down
-from tests.support.clusters.maintenance import place, placed
+from tests.support.clusters.maintenance_views import make_location_view, make_verified_copy
+from tests.support.clusters.views import NOW
+from tests.support.displayed_runs import join_lines, replay_events
 from tests.support.prechecks import recovery, restore
-from tests.support.procedures.prechecks import PLANS
-from tests.support.procedures.released_records import HEADERS, read
-from tests.support.restore.past import GONE, Asked
-from tests.support.restore.plan import looked, plan
-from tests.support.restore.plan import placed as placed_backup
-from tests.support.shown_runs import join_lines, replay
-from tests.views import NOW
+from tests.support.procedures.fake_replacement import FakeReplacementCluster, make_view_with_member_down
+from tests.support.procedures.fakes import make_command_step, make_procedure
+from tests.support.procedures.precheck_scenarios import SCENARIO_INSTANCES
+from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
+from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
+from tests.support.restore.fake_watch import EXPIRED_EVENT, FakeWatchApi
 
 OWN_WORK = {"create", "deliver", "thin", "measure"}  # no shell command is equivalent to these
 WIDTH, HEIGHT = 78, 12  # what is left for the facts at 80x24 below a long question
@@ -32,16 +31,23 @@ WIDTH, HEIGHT = 78, 12  # what is left for the facts at 80x24 below a long quest
 def plans(tmp_path_factory):
     """Released records cover every kind except recover, and the scenarios cover the current variants."""
     directory = tmp_path_factory.mktemp("journal")
-    recorded = [registry.rebuild_procedure(read(header, directory)) for header in HEADERS]
+    recorded = [
+        registry.rebuild_procedure(read_run_from_header(header, directory)) for header in RELEASED_HEADERS
+    ]
     current = [
-        replace(procedure(*scene.steps), kind="recover" if make is recovery.Recovery else make.__name__)
-        for make, scene in PLANS.items()
+        replace(
+            make_procedure(*scenario.steps),
+            kind="recover" if scenario_class is recovery.Recovery else scenario_class.__name__,
+        )
+        for scenario_class, scenario in SCENARIO_INSTANCES.items()
     ]
     return [*recorded, *current]
 
 
 def wait_at(plan, step, gate):
-    return replay(plan, [StepChanged(step.key, StepState.WAITING, gate.prompt, (UserChoice.PROCEED,), gate)])
+    return replay_events(
+        plan, [StepChanged(step.key, StepState.WAITING, gate.prompt, (UserChoice.PROCEED,), gate)]
+    )
 
 
 def render_gate(run):
@@ -77,16 +83,16 @@ def test_every_gate_of_every_kind_shows_the_command_that_it_starts(plans):
                 assert isinstance(effect.action, LocalWork)
                 expected = effect.title
                 without_command.add(effect.key.split()[0])
-            shown = render_gate(wait_at(built_plan, step, gate))
-            assert "".join(expected.split()) in "".join(shown.split()), (built_plan.kind, step.key)
+            text = render_gate(wait_at(built_plan, step, gate))
+            assert "".join(expected.split()) in "".join(text.split()), (built_plan.kind, step.key)
     assert without_command <= OWN_WORK
 
 
 @pytest.mark.parametrize(
-    "make", [restore.Restore, restore.EtcdOnlyRestore, restore.QuorumRestore, restore.Undo]
+    "scenario_class", [restore.Restore, restore.EtcdOnlyRestore, restore.QuorumRestore, restore.Undo]
 )
-def test_gate_that_stops_the_control_plane_has_every_stop_in_its_details(make):
-    plan = procedure(*PLANS[make].steps)
+def test_details_of_the_stop_gate_list_every_stop_command(scenario_class):
+    plan = make_procedure(*SCENARIO_INSTANCES[scenario_class].steps)
     step = plan.get_step("begin")
     run = wait_at(plan, step, step.gate)
     assert "$ " in render_gate(run) and f"Type {step.gate.phrase} and" in render_gate(run)
@@ -97,17 +103,17 @@ def test_gate_that_stops_the_control_plane_has_every_stop_in_its_details(make):
     )
 
 
-def test_command_stays_on_screen_below_more_facts_than_fit():
+def test_command_stays_visible_when_the_facts_do_not_fit():
     gate = Gate(GateKind.PHRASE, "prod", "Sure?", facts=tuple((f"csr-{n}", "a node") for n in range(30)))
-    step = command_step(gate=gate)
-    lines = render_facts(wait_at(procedure(step), step, gate), WIDTH, HEIGHT)
+    step = make_command_step(gate=gate)
+    lines = render_facts(wait_at(make_procedure(step), step, gate), WIDTH, HEIGHT)
     assert len(lines) == HEIGHT
     assert join_lines(lines).endswith("$ short-thing on masternode2 Type prod and press Enter:")
 
 
-def test_restore_gate_shows_the_age_of_the_backup_at_each_moment():
-    restore_plan = plan(looked(placed_backup()))
-    step, context = restore_plan.get_step("restore"), Asked([GONE], etcd=803)
+def test_restore_gate_keeps_the_age_of_the_backup_up_to_date():
+    restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
+    step, context = restore_plan.get_step("restore"), FakeWatchApi([EXPIRED_EVENT], etcd=803)
     taken = restore_plan.decision.backup.taken
     context.now = lambda: taken + 240
     gate = step.make_gate(context)
@@ -117,8 +123,12 @@ def test_restore_gate_shows_the_age_of_the_backup_at_each_moment():
     assert "10 min old" in render_gate(run)
 
 
-def test_removal_gate_shows_the_age_of_the_backup_at_each_moment():
-    cluster = Situation(replace(one_down(), locations=(place(placed(hours=0.05)),)))
+def test_removal_gate_keeps_the_age_of_the_backup_up_to_date():
+    cluster = FakeReplacementCluster(
+        replace(
+            make_view_with_member_down(), locations=(make_location_view(make_verified_copy(age_hours=0.05)),)
+        )
+    )
     replacement = cluster.plan()
     step = replacement.get_step("remove")
     run = wait_at(replacement, step, step.make_gate(cluster))

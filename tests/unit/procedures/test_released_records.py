@@ -15,12 +15,12 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.reports.run_text import format_journal, format_run_details
-from tests.support.procedures.released_records import HEADERS, read
+from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
 from tests.support.records import record_plan
 
 ADDED_SINCE = {"recover"}
-each_header = pytest.mark.parametrize(
-    "header", HEADERS, ids=lambda header: f"{header['procedure']}-{len(header['steps'])}-steps"
+for_all_headers = pytest.mark.parametrize(
+    "header", RELEASED_HEADERS, ids=lambda header: f"{header['procedure']}-{len(header['steps'])}-steps"
 )
 
 
@@ -36,16 +36,18 @@ def assert_unreadable(run):
 
 @pytest.fixture
 def restore(tmp_path):
-    return read(next(header for header in HEADERS if header["procedure"] == "restore"), tmp_path)
+    return read_run_from_header(
+        next(header for header in RELEASED_HEADERS if header["procedure"] == "restore"), tmp_path
+    )
 
 
 def test_released_records_cover_every_released_kind():
-    assert {header["procedure"] for header in HEADERS} == set(KINDS) - ADDED_SINCE
+    assert {header["procedure"] for header in RELEASED_HEADERS} == set(KINDS) - ADDED_SINCE
 
 
-@each_header
+@for_all_headers
 def test_released_run_resumes_as_planned(header, tmp_path):
-    run = read(header, tmp_path)
+    run = read_run_from_header(header, tmp_path)
     assert (run.kind, run.title, run.schema, run.is_resumable) == (
         header["procedure"],
         header["title"],
@@ -56,28 +58,30 @@ def test_released_run_resumes_as_planned(header, tmp_path):
     assert [(step.key, step.host) for step in steps] == [(s["key"], s["host"]) for s in header["steps"]]
 
 
-@each_header
+@for_all_headers
 def test_migrated_decision_is_the_same_after_being_recorded(header, tmp_path):
-    migrated = registry.rebuild_for_resume(read(header, tmp_path))
+    migrated = registry.rebuild_for_resume(read_run_from_header(header, tmp_path))
     again = registry.rebuild_for_resume(record_plan(migrated))
     assert (again.decision, again.debug_pods) == (migrated.decision, migrated.debug_pods)
 
 
-@each_header
+@for_all_headers
 def test_run_resumes_after_its_scripts_have_changed(header, tmp_path):
     def comment(argv):
-        return [f"# older\n{word}" if "\n" in word else word for word in argv]
+        return [f"# older\n{arg}" if "\n" in arg else arg for arg in argv]
 
     steps = [step | {"argv": comment(step["argv"])} for step in header["steps"]]
-    assert len(list_planned_steps(read(header | {"steps": steps}, tmp_path))) == len(steps)
+    assert len(list_planned_steps(read_run_from_header(header | {"steps": steps}, tmp_path))) == len(steps)
 
 
 @pytest.mark.parametrize("junk", ["", "7", "null", "[]", "{}", '{"decided": 1}'])
 @pytest.mark.parametrize("schema", [1, SCHEMA_VERSION])
-@each_header
-def test_damaged_record_raises_nothing_but_a_refusal(header, schema, junk, tmp_path):
+@for_all_headers
+def test_damaged_record_causes_at_most_a_refusal(header, schema, junk, tmp_path):
     """etcdtui reads the records of interrupted runs at every start, and must not crash on any of them."""
-    run = read(header | {"parameters": dict.fromkeys(header["parameters"], junk), "schema": schema}, tmp_path)
+    run = read_run_from_header(
+        header | {"parameters": dict.fromkeys(header["parameters"], junk), "schema": schema}, tmp_path
+    )
     with suppress(NotAllowed):
         registry.rebuild_for_resume(run)
     assert format_run_details(run)
@@ -107,9 +111,9 @@ def test_step_added_later_is_left_out_of_an_older_run(restore):
     assert later and later.isdisjoint(step.key for step in registry.rebuild_for_resume(older).steps)
 
 
-def test_released_quorum_restore_gets_the_steps_for_the_guard_around_its_redeployment(tmp_path):
-    header = next(h for h in HEADERS if h["procedure"] == "quorum-restore" and len(h["steps"]) == 24)
-    keys = [step.key for step in registry.rebuild_for_resume(read(header, tmp_path)).steps]
+def test_released_quorum_restore_gains_the_quorum_guard_steps_on_resume(tmp_path):
+    header = next(h for h in RELEASED_HEADERS if h["procedure"] == "quorum-restore" and len(h["steps"]) == 24)
+    keys = [step.key for step in registry.rebuild_for_resume(read_run_from_header(header, tmp_path)).steps]
     assert "guard off" not in {step["key"] for step in header["steps"]}
     assert keys[keys.index("guard off") :][:5] == [
         "guard off",
@@ -120,7 +124,7 @@ def test_released_quorum_restore_gets_the_steps_for_the_guard_around_its_redeplo
     ]
 
 
-def test_recorded_etcdctl_command_resumes_without_the_script_that_finds_other_pods():
+def test_recorded_etcdctl_command_resumes_with_the_current_container_lookup():
     released_script = (
         'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
         '"io.kubernetes.container.name=$name" | head -n 1); [ -z "$id" ] || exec "$0" exec "$id" "$@"; done; '
@@ -146,15 +150,15 @@ def assert_contains(present, former, path):
                 assert_contains(present[name], former[name], f"{path}.{name}")
     elif isinstance(former, list):
         assert len(present) == len(former), path
-        for one, other in zip(present, former, strict=True):
-            assert_contains(one, other, path)
+        for present_item, former_item in zip(present, former, strict=True):
+            assert_contains(present_item, former_item, path)
     else:
         assert present == former, path
 
 
-@each_header
+@for_all_headers
 def test_json_of_a_new_run_has_every_parameter_that_was_released(header, tmp_path):
-    procedure = registry.rebuild_for_resume(read(header, tmp_path))
+    procedure = registry.rebuild_for_resume(read_run_from_header(header, tmp_path))
     journal = Journal(tmp_path / "new")
     record, run = journal.open_run(procedure, 1.0)
     record.close()
@@ -171,9 +175,11 @@ def test_json_of_a_new_run_has_every_parameter_that_was_released(header, tmp_pat
 
 
 @pytest.mark.parametrize("junk", [None, 7, [], {}, "x"])
-@each_header
+@for_all_headers
 def test_json_of_a_damaged_run_has_its_parameters_as_stored(header, junk, tmp_path):
-    stored = dict.fromkeys(registry.rebuild_for_resume(read(header, tmp_path)).make_header().parameters, junk)
-    read(header | {"parameters": stored, "schema": SCHEMA_VERSION}, tmp_path)
+    stored = dict.fromkeys(
+        registry.rebuild_for_resume(read_run_from_header(header, tmp_path)).make_header().parameters, junk
+    )
+    read_run_from_header(header | {"parameters": stored, "schema": SCHEMA_VERSION}, tmp_path)
     (line,) = format_journal(Journal(tmp_path), header["id"], as_json=True)
     assert json.loads(line)["parameters"].items() >= stored.items()

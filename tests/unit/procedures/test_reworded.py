@@ -24,17 +24,27 @@ from etcdtui.procedures.restore.change_report import list_changes
 from etcdtui.procedures.restore.steps.final_checks import make_final_check_steps
 from etcdtui.procedures.restore.steps.safety_backup import make_fresh_backup_steps
 from etcdtui.procedures.states import Ending, GateKind, UserChoice
-from tests import procedures
-from tests.procedures import Human, UserAnswer, check_step, procedure, run
-from tests.replacing import Situation, one_down, willing
-from tests.restoring import Restoring, Typist, decided
-from tests.support.backups import plan as test_backup_plan
-from tests.support.restore.crashes import digest
+from tests.support.backups import backup_scenarios
+from tests.support.procedures import fakes
+from tests.support.procedures.fake_replacement import (
+    FakeReplacementCluster,
+    make_confirming_user,
+    make_view_with_member_down,
+)
+from tests.support.procedures.fakes import (
+    FakeUser,
+    UserAnswer,
+    make_check_step,
+    make_procedure,
+    run_procedure,
+)
+from tests.support.restore.fake_restore import FakeRestore, PhraseTypingUser, make_two_node_decision
+from tests.support.restore.fast_io import fake_digests_and_fsync
 
-__all__ = ["digest"]
+__all__ = ["fake_digests_and_fsync"]
 
-OTHER = "Other words."
-WORDED: dict[type, tuple[str, ...]] = {
+REPLACEMENT_TEXT = "Other words."
+MESSAGE_FIELDS: dict[type, tuple[str, ...]] = {
     CheckResult: ("reason",),
     Problem: ("message", "hint"),
     Failure: ("message", "continue_message"),
@@ -50,136 +60,177 @@ WORDED: dict[type, tuple[str, ...]] = {
 
 
 @contextmanager
-def other_words() -> Iterator[None]:
+def reword_all_messages() -> Iterator[None]:
     """Replace every message that is created, shown or recorded within the block."""
     with pytest.MonkeyPatch.context() as patch:
-        for kind, names in WORDED.items():
-            patch.setattr(kind, "__init__", _reworded(kind.__init__, names))  # type: ignore[misc]
+        for kind, names in MESSAGE_FIELDS.items():
+            patch.setattr(kind, "__init__", _wrap_init(kind.__init__, names))  # type: ignore[misc]
         change = RunSession.set_step_state
 
         def recorded(
-            session: RunSession, step: Step, state: Any, sentence: str = "", *more: Any, **named: Any
+            session: RunSession, step: Step, state: Any, message: str = "", *more: Any, **kwargs: Any
         ) -> None:
-            change(session, step, state, OTHER if sentence else "", *more, **named)
+            change(session, step, state, REPLACEMENT_TEXT if message else "", *more, **kwargs)
 
         patch.setattr(RunSession, "set_step_state", recorded)
         yield
 
 
-def _reworded(made: Callable[..., None], names: tuple[str, ...]) -> Callable[..., None]:
-    def init(self: Any, *values: Any, **named: Any) -> None:
-        made(self, *values, **named)
+def _wrap_init(original_init: Callable[..., None], names: tuple[str, ...]) -> Callable[..., None]:
+    def init(self: Any, *values: Any, **kwargs: Any) -> None:
+        original_init(self, *values, **kwargs)
         for name in names:
             if getattr(self, name):
-                object.__setattr__(self, name, OTHER)
+                object.__setattr__(self, name, REPLACEMENT_TEXT)
 
     return init
 
 
-def same(decide: Callable[[Path], object], folder: Path) -> object:
+def assert_independent_of_wording(decide: Callable[[Path], object], directory: Path) -> object:
     """Check that the outcome is the same with both wordings, and return it."""
-    plain = decide(folder / "plain")
-    with other_words():
-        reworded = decide(folder / "reworded")
+    plain = decide(directory / "plain")
+    with reword_all_messages():
+        reworded = decide(directory / "reworded")
     assert reworded == plain
     return plain
 
 
-def told(human: Human) -> list[tuple[str, str, tuple[UserChoice, ...]]]:
+def list_step_changes(user: FakeUser) -> list[tuple[str, str, tuple[UserChoice, ...]]]:
     """Return every state of every step, with the choices that were offered."""
-    return [(e.step, e.state.value, e.choices) for e in human.events if isinstance(e, procedures.StepChanged)]
+    return [(e.step, e.state.value, e.choices) for e in user.events if isinstance(e, fakes.StepChanged)]
 
 
 HALFWAY = ("manifests", "data")
 
 
 @pytest.mark.parametrize("fail", ["", *HALFWAY])
-def test_a_restore_and_its_undoing(tmp_path: Path, fail: str) -> None:
-    def decide(folder: Path) -> object:
-        hosts = Restoring(folder)
-        hosts.jobs.fail = fail
-        made = hosts.procedure
-        human = Typist(made)
+def test_restore_and_undo_do_not_depend_on_message_text(tmp_path: Path, fail: str) -> None:
+    def decide(directory: Path) -> object:
+        hosts = FakeRestore(directory)
+        hosts.jobs.fail_at = fail
+        plan = hosts.procedure
+        user = PhraseTypingUser(plan)
         if fail in HALFWAY:
-            human.stuck = ["", "", "", ""]  # a failure is not tried again
-        finished, _ = hosts.run(made, human=human)
-        run_ = hosts.journal.read_run(made.id)
+            user.failures = ["", "", "", ""]  # a failure is not tried again
+        finished, _ = hosts.run(plan, user=user)
+        run_ = hosts.journal.read_run(plan.id)
         changed = [(c.host, c.undo, c.moved_to, c.is_certain, c.undo_order) for c in list_changes(run_)]
-        restored = dict(hosts.one.paths), dict(hosts.two.paths)
+        restored = dict(hosts.recovery_node.paths), dict(hosts.other_node.paths)
         if finished.ending is not Ending.DONE:
-            hosts.journal.abandon(made.id, "So.", 1.0)
-        back = undo_plan.plan_undo(
-            hosts.journal.read_run(made.id), procedure_id="undo-1", stamp="20260921-160000"
+            hosts.journal.abandon(plan.id, "So.", 1.0)
+        undo_procedure = undo_plan.plan_undo(
+            hosts.journal.read_run(plan.id), procedure_id="undo-1", stamp="20260921-160000"
         )
-        back = replace(back, steps=tuple(s for s in back.steps if s.key != "quorum"), lockless=True)
-        undone, again = hosts.run(back)
+        undo_procedure = replace(
+            undo_procedure, steps=tuple(s for s in undo_procedure.steps if s.key != "quorum"), lockless=True
+        )
+        undone, again = hosts.run(undo_procedure)
         return (
-            *(finished.ending, told(human), hosts.one.did, hosts.two.did, restored, changed),
-            *([(s.key, s.host, s.argv) for s in back.steps], undone.ending, told(again), hosts.old),
+            *(
+                finished.ending,
+                list_step_changes(user),
+                hosts.recovery_node.changes,
+                hosts.other_node.changes,
+                restored,
+                changed,
+            ),
+            *(
+                [(s.key, s.host, s.argv) for s in undo_procedure.steps],
+                undone.ending,
+                list_step_changes(again),
+                hosts.is_unchanged,
+            ),
         )
 
-    found = cast(tuple[Any, ...], same(decide, tmp_path))
-    assert found[0] is (Ending.FAILED if fail in HALFWAY else Ending.DONE)
-    assert found[-3] is Ending.DONE and found[-1] is True, "everything is as before"
+    outcome = cast(tuple[Any, ...], assert_independent_of_wording(decide, tmp_path))
+    assert outcome[0] is (Ending.FAILED if fail in HALFWAY else Ending.DONE)
+    assert outcome[-3] is Ending.DONE and outcome[-1] is True, "everything is as before"
 
 
 @pytest.mark.parametrize("crashing", [False, True])
-def test_a_replacement(tmp_path: Path, crashing: bool) -> None:
-    def decide(folder: Path) -> object:
-        context, journal, human = Situation(one_down(crashing=crashing)), Journal(folder), willing()
-        made = context.plan()
-        finished, _ = run(made, journal, context=context, human=human)
-        steps = [(s.key, s.host, s.argv, s.gate.kind, s.gate.phrase) for s in made.steps]
-        owed = len(guard_reminder.find_guard_reminders(journal.list_runs("prod")))
-        return finished.ending, steps, told(human), context.ran, context.api_.wrote, owed
+def test_replacement_does_not_depend_on_message_text(tmp_path: Path, crashing: bool) -> None:
+    def decide(directory: Path) -> object:
+        context, journal, user = (
+            FakeReplacementCluster(make_view_with_member_down(crashing=crashing)),
+            Journal(directory),
+            make_confirming_user(),
+        )
+        plan = context.plan()
+        finished, _ = run_procedure(plan, journal, context=context, user=user)
+        steps = [(s.key, s.host, s.argv, s.gate.kind, s.gate.phrase) for s in plan.steps]
+        reminder_count = len(guard_reminder.find_guard_reminders(journal.list_runs("prod")))
+        return (
+            finished.ending,
+            steps,
+            list_step_changes(user),
+            context.write_commands,
+            context.fake_api.writes,
+            reminder_count,
+        )
 
-    found = cast(tuple[Any, ...], same(decide, tmp_path))
-    assert found[0] is Ending.DONE and found[3]
+    outcome = cast(tuple[Any, ...], assert_independent_of_wording(decide, tmp_path))
+    assert outcome[0] is Ending.DONE and outcome[3]
 
 
-@pytest.mark.parametrize("files", [(*test_backup_plan.OLD, *test_backup_plan.GOOD), test_backup_plan.OLD])
-def test_a_backup(tmp_path: Path, files: tuple[str, ...]) -> None:
-    def decide(folder: Path) -> object:
-        runner = test_backup_plan.runner_with(test_backup_plan.listing(*files))
-        ending, _, human = test_backup_plan.taken(folder, runner, UserAnswer(UserChoice.STOP))
-        return ending, told(human), list(dict.fromkeys(runner.ran))  # a check is repeated as time allows
+@pytest.mark.parametrize(
+    "files",
+    [
+        (*backup_scenarios.OLD_BACKUP_LINES, *backup_scenarios.NEW_BACKUP_LINES),
+        backup_scenarios.OLD_BACKUP_LINES,
+    ],
+)
+def test_backup_does_not_depend_on_message_text(tmp_path: Path, files: tuple[str, ...]) -> None:
+    def decide(directory: Path) -> object:
+        runner = backup_scenarios.make_backup_runner(backup_scenarios.format_file_listing(*files))
+        ending, _, user = backup_scenarios.run_backup_on_host(directory, runner, UserAnswer(UserChoice.STOP))
+        return (
+            ending,
+            list_step_changes(user),
+            list(dict.fromkeys(runner.commands)),
+        )  # a check is repeated as time allows
 
-    found = cast(tuple[Any, ...], same(decide, tmp_path))
-    assert found[0] is (Ending.DONE if files != test_backup_plan.OLD else Ending.FAILED)
+    outcome = cast(tuple[Any, ...], assert_independent_of_wording(decide, tmp_path))
+    assert outcome[0] is (Ending.DONE if files != backup_scenarios.OLD_BACKUP_LINES else Ending.FAILED)
 
 
-def test_what_a_restore_asks_for_what_it_found_before(tmp_path: Path) -> None:
+def test_restore_prompts_do_not_depend_on_the_messages_of_earlier_steps(tmp_path: Path) -> None:
     """Whether clients hold stale watches, and whether a fresh backup is missing."""
 
-    def decide(folder: Path) -> object:
-        asked = []
+    def decide(directory: Path) -> object:
+        gates = []
         for revision in (6, 1_000_000_006):
-            world = procedures.FakeWorld()
-            world.ended = {
+            fake_context = fakes.FakeContext()
+            fake_context.step_results = {
                 "etcd": CheckResult(True, "It answers at revision 7.", {"revision": revision}),
                 "safe": CheckResult(True, "It is kept.", {"revision": 900}),
                 "past": CheckResult(True, "A watch was answered with 410 Gone.", {"answer": "GONE"}),
                 "fresh": CheckResult(True, "Passed over: no room.", {"not_needed": True}),
             }
-            steps = (*make_final_check_steps(decided()), *make_fresh_backup_steps(decided()))
-            context = cast(StepContext, world)
-            asked += [
+            steps = (
+                *make_final_check_steps(make_two_node_decision()),
+                *make_fresh_backup_steps(make_two_node_decision()),
+            )
+            context = cast(StepContext, fake_context)
+            gates += [
                 (s.key, s.make_gate(context).kind) for s in steps if s.key == "watchers" and s.make_gate
             ]
-        return asked
+        return gates
 
-    assert same(decide, tmp_path) == [("watchers", GateKind.CONFIRM), ("watchers", GateKind.NONE)]
+    assert assert_independent_of_wording(decide, tmp_path) == [
+        ("watchers", GateKind.CONFIRM),
+        ("watchers", GateKind.NONE),
+    ]
 
 
-def test_a_step_that_reads_a_sentence_is_noticed(tmp_path: Path) -> None:
+def test_rewording_detects_a_step_that_parses_a_message(tmp_path: Path) -> None:
     def reads(context: StepContext) -> CheckResult:
         return CheckResult("revision 5" in context.get_step_message("first"), "It was read.")
 
-    def decide(folder: Path) -> object:
-        first = check_step(key="first", prechecks=(procedures.yes("It is at revision 5."),))
-        made = procedure(first, check_step(key="second", prechecks=(reads,)))
-        finished, human = run(made, Journal(folder), UserAnswer(UserChoice.STOP))
-        return finished.ending, told(human)
+    def decide(directory: Path) -> object:
+        first = make_check_step(key="first", prechecks=(fakes.make_passing_check("It is at revision 5."),))
+        plan = make_procedure(first, make_check_step(key="second", prechecks=(reads,)))
+        finished, user = run_procedure(plan, Journal(directory), UserAnswer(UserChoice.STOP))
+        return finished.ending, list_step_changes(user)
 
     with pytest.raises(AssertionError):
-        same(decide, tmp_path)
+        assert_independent_of_wording(decide, tmp_path)

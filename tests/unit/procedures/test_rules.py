@@ -17,10 +17,19 @@ from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.states import Ending
-from tests.procedures import FakeJobs, FakeWorld, check_step, command_step, job_step, plan_of, procedure, run
-from tests.views import api, healthy
+from tests.support.clusters.views import make_api_reading, make_healthy_view
+from tests.support.procedures.fakes import (
+    FakeContext,
+    FakeJobs,
+    make_check_step,
+    make_command_step,
+    make_job_step,
+    make_plan_without_history,
+    make_procedure,
+    run_procedure,
+)
 
-READING = {"fetch", "maintenance"}
+READ_ONLY_KINDS = {"fetch", "maintenance"}
 
 
 def import_kind(kind):
@@ -29,9 +38,9 @@ def import_kind(kind):
 
 def find_request(kind):
     (request,) = (
-        found
-        for found in vars(import_kind(kind)).values()
-        if isinstance(found, type) and vars(found).get("kind") == kind
+        candidate
+        for candidate in vars(import_kind(kind)).values()
+        if isinstance(candidate, type) and vars(candidate).get("kind") == kind
     )
     return request
 
@@ -42,31 +51,35 @@ def test_kind_has_a_request_and_a_typed_decision(kind):
     assert hasattr(get_type_hints(import_kind(kind).build)["decision"], "__dataclass_fields__")
 
 
-@pytest.mark.parametrize("kind", sorted(set(KINDS) - READING))
+@pytest.mark.parametrize("kind", sorted(set(KINDS) - READ_ONLY_KINDS))
 def test_request_is_refused_before_planning_when_read_only(kind):
     request = object.__new__(find_request(kind))  # without arguments: planning it would fail
     with pytest.raises(NotAllowed) as refusal:
-        plan_of(request, FakeWorld(healthy(read_only=True)))
+        make_plan_without_history(request, FakeContext(make_healthy_view(read_only=True)))
     assert refusal.value.code is Refusal.READ_ONLY
 
 
-@pytest.mark.parametrize("step", [command_step(), job_step()])
+@pytest.mark.parametrize("step", [make_command_step(), make_job_step()])
 @pytest.mark.parametrize("kind", [*KINDS, "forgotten"])
 def test_engine_runs_no_command_when_read_only(kind, step, tmp_path):
-    context, jobs = FakeWorld(healthy(read_only=True)), FakeJobs()
-    finished, _ = run(replace(procedure(step), kind=kind), Journal(tmp_path), context=context, jobs=jobs)
+    context, jobs = FakeContext(make_healthy_view(read_only=True)), FakeJobs()
+    finished, _ = run_procedure(
+        replace(make_procedure(step), kind=kind), Journal(tmp_path), context=context, jobs=jobs
+    )
     assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.READ_ONLY)
-    assert not jobs.begun and not context.runner("masternode2").ran
+    assert not jobs.started and not context.runner("masternode2").commands
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_engine_runs_only_reading_kinds_when_read_only(kind, tmp_path):
-    made = replace(procedure(check_step()), kind=kind)
-    finished, _ = run(made, Journal(tmp_path), context=FakeWorld(healthy(read_only=True)))
-    assert (finished.ending is Ending.DONE) is (kind in READING)
+def test_engine_runs_only_read_only_kinds_in_read_only_mode(kind, tmp_path):
+    plan = replace(make_procedure(make_check_step()), kind=kind)
+    finished, _ = run_procedure(
+        plan, Journal(tmp_path), context=FakeContext(make_healthy_view(read_only=True))
+    )
+    assert (finished.ending is Ending.DONE) is (kind in READ_ONLY_KINDS)
 
 
-def test_every_refusal_below_the_screen_has_a_code():
+def test_every_refusal_outside_the_ui_and_the_lab_has_a_code():
     package = Path(etcdtui.__path__[0])
     without = [
         f"{path.relative_to(package)}:{call.lineno}"
@@ -74,23 +87,23 @@ def test_every_refusal_below_the_screen_has_a_code():
         if path.relative_to(package).parts[0] not in {"lab", "drill", "ui"}
         for call in ast.walk(ast.parse(path.read_text("utf-8")))
         if isinstance(call, ast.Call) and getattr(call.func, "id", "") == "NotAllowed"
-        if "code" not in {word.arg for word in call.keywords}
+        if "code" not in {keyword.arg for keyword in call.keywords}
     ]
     assert not without
 
 
-def test_manual_lists_every_code_of_a_refusal():
+def test_manual_lists_every_refusal_code():
     page = (Path(etcdtui.__path__[0]) / "manual" / "json.md").read_text("utf-8").partition("## Refusals")[2]
     assert [code for code in Refusal if f"`{code}`" not in page and code is not Refusal.UNSPECIFIED] == []
 
 
-def test_plan_is_not_made_with_two_steps_of_one_key():
+def test_plan_with_duplicate_step_keys_is_rejected():
     with pytest.raises(ValueError, match="share a key"):
-        procedure(check_step(), check_step())
+        make_procedure(make_check_step(), make_check_step())
 
 
-def test_each_stuck_node_is_accepted_by_a_step_of_its_own():
-    facts = healthy().api.value
+def test_each_stuck_node_gets_its_own_acceptance_step():
+    facts = make_healthy_view().api.value
     nodes = tuple(replace(node, update=NodeUpdate.FAILED) for node in facts.nodes)
-    risks = list_restart_risks(healthy(api=api(nodes=nodes)))
-    assert len(procedure(*map(make_accept_risk_step, risks)).steps) == 3
+    risks = list_restart_risks(make_healthy_view(api=make_api_reading(nodes=nodes)))
+    assert len(make_procedure(*map(make_accept_risk_step, risks)).steps) == 3

@@ -10,33 +10,33 @@ import pytest
 import etcdtui.shell
 from etcdtui.shell import load_script
 
-FOLDER = Path(etcdtui.shell.__file__).parent
-FILES = sorted(FOLDER.rglob("*.sh"))
+SCRIPTS_DIRECTORY = Path(etcdtui.shell.__file__).parent
+FILES = sorted(SCRIPTS_DIRECTORY.rglob("*.sh"))
 INCLUDED = {
     (file.parent / name).resolve()
     for file in FILES
     for name in re.findall(r"^\. (\S+)$", file.read_text("utf-8"), re.MULTILINE)
 }
-WHOLE = [file for file in FILES if file not in INCLUDED]
+TOP_LEVEL_SCRIPTS = [file for file in FILES if file not in INCLUDED]
 
 
 @pytest.mark.parametrize("shell", ["dash", "bash", "busybox sh"])
-def test_a_shell_takes_it(shell):
-    words = shell.split()
-    if not shutil.which(words[0]):
-        pytest.skip(f"no {words[0]} on this machine")
-    for file in WHOLE:
-        text = load_script(str(file.relative_to(FOLDER).with_suffix("")))
+def test_every_script_passes_the_syntax_check_of_each_shell(shell):
+    argv = shell.split()
+    if not shutil.which(argv[0]):
+        pytest.skip(f"no {argv[0]} on this machine")
+    for file in TOP_LEVEL_SCRIPTS:
+        text = load_script(str(file.relative_to(SCRIPTS_DIRECTORY).with_suffix("")))
         assert text.strip() and not re.search(r"^\. \.", text, re.MULTILINE), "includes are inlined"
-        told = subprocess.run([*words, "-n"], input=text, text=True, capture_output=True)
-        assert (told.returncode, told.stderr) == (0, ""), file
+        completed = subprocess.run([*argv, "-n"], input=text, text=True, capture_output=True)
+        assert (completed.returncode, completed.stderr) == (0, ""), file
 
 
 @pytest.mark.skipif(not shutil.which("shellcheck"), reason="shellcheck is not installed")
-def test_shellcheck_has_nothing_to_say():
-    told = subprocess.run(
-        ["shellcheck", "-x", "-P", "SCRIPTDIR", "-S", "warning", "-f", "gcc", *WHOLE],
+def test_shellcheck_reports_no_warnings():
+    completed = subprocess.run(
+        ["shellcheck", "-x", "-P", "SCRIPTDIR", "-S", "warning", "-f", "gcc", *TOP_LEVEL_SCRIPTS],
         text=True,
         capture_output=True,
     )
-    assert told.stdout + told.stderr == ""
+    assert completed.stdout + completed.stderr == ""

@@ -55,12 +55,12 @@ def make_wait_for_etcd_step(decision: RestoreDecision) -> Step:
     )
 
 
-def make_wait_for_api_step(decision: RestoreTargets, why: str) -> Step:
+def make_wait_for_api_step(decision: RestoreTargets, explanation: str) -> Step:
     host = decision.recovery.host
     return Step(
         key="api",
         title="Wait for the API",
-        explanation=why,
+        explanation=explanation,
         host=host,
         goal=Goal(
             _check_api_is_up(decision),

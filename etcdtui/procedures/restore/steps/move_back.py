@@ -46,7 +46,7 @@ def get_partial_copy_path(target: str) -> str:
 def make_move_back_step(
     key: str,
     title: str,
-    why: str,
+    explanation: str,
     node: ControlPlaneNode,
     target: str,
     candidates: tuple[str, ...],
@@ -66,7 +66,7 @@ def make_move_back_step(
     return Step(
         key=key,
         title=title,
-        explanation=why,
+        explanation=explanation,
         action=job if large else HostCommand(argv),
         host=node.host,
         prechecks=prechecks,

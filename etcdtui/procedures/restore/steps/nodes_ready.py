@@ -36,12 +36,14 @@ def make_node_ready_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     A node requests its client certificate first, and then its serving certificate.
     """
     if not decision.api:
-        why = (
+        explanation = (
             "No kubeconfig is configured. Run oc get nodes and oc get csr, then oc adm certificate approve "
             f"NAME for each request from your nodes. {_NOT_READY_ADVICE}"
         )
         gate = Gate(GateKind.CONFIRM, prompt="Are all nodes Ready, and is no request pending?")
-        return (Step(key="nodes", title="Approve the nodes' certificates", explanation=why, gate=gate),)
+        return (
+            Step(key="nodes", title="Approve the nodes' certificates", explanation=explanation, gate=gate),
+        )
     approver = make_known_node_approver()
     return (
         Step(

@@ -85,12 +85,14 @@ def format_affected_hosts(decision: RestoreTargets) -> str:
     return join_with_and([node.host for node in (*decision.reachable_others, decision.recovery)])
 
 
-def make_start_confirmation_step(title: str, why: str, gate: Gate, *prechecks: Check) -> Step:
+def make_start_confirmation_step(title: str, explanation: str, gate: Gate, *prechecks: Check) -> Step:
     """Return a step that only asks for confirmation.
 
     It is a separate step because a step whose work is already done would skip its gate.
     """
-    return Step(key="begin", title=title, explanation=why, gate=gate, prechecks=prechecks, skippable=False)
+    return Step(
+        key="begin", title=title, explanation=explanation, gate=gate, prechecks=prechecks, skippable=False
+    )
 
 
 def make_confirm_stop_step(decision: RestoreTargets, components: str) -> Step:

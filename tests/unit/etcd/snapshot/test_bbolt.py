@@ -22,32 +22,40 @@ from etcdtui.etcd.snapshot.bbolt import (
 from etcdtui.etcd.snapshot.bbolt_check import StructureReport, check_structure, list_leaf_pages
 from etcdtui.etcd.snapshot.bbolt_pages import parse_joined_leaves, parse_leaf, parse_varint
 from etcdtui.etcd.snapshot.revisions import LiveKeyCounter, flag_live_entries, parse_revision, parse_user_keys
-from tests.recorded import VERSIONS
-from tests.snapshotfiles import PAGE, REAL, header, sealed, with_meta, with_page, written
+from tests.support.backups.snapshot_files import (
+    PAGE_SIZE,
+    REAL_SNAPSHOTS,
+    append_digest,
+    read_page_header,
+    with_meta,
+    with_page,
+    write_snapshot_file,
+)
+from tests.support.recorded_output import RECORDED_VERSIONS
 
-GOOD = REAL[VERSIONS[-1]]
+INTACT_SNAPSHOT = REAL_SNAPSHOTS[RECORDED_VERSIONS[-1]]
 
 
 @pytest.fixture
 def path(tmp_path: Path) -> Path:
-    return written(tmp_path, GOOD)
+    return write_snapshot_file(tmp_path, INTACT_SNAPSHOT)
 
 
-def walk(path: Path, data: bytes = GOOD) -> StructureReport:
+def check_file_structure(path: Path, data: bytes = INTACT_SNAPSHOT) -> StructureReport:
     path.write_bytes(data)
     with PagedFile(path) as file:
-        found, problems = read_meta_pages(file)
-        assert found, problems
-        return check_structure(file, found[0], {}, lambda pages: None)
+        metas, problems = read_meta_pages(file)
+        assert metas, problems
+        return check_structure(file, metas[0], {}, lambda pages: None)
 
 
-def first_problem(path: Path, data: bytes) -> str:
-    found = walk(path, data)
-    assert found.problem_count and len(found.problems) <= found.problem_count
-    return found.problems[0]
+def get_first_problem(path: Path, data: bytes) -> str:
+    report = check_file_structure(path, data)
+    assert report.problem_count and len(report.problems) <= report.problem_count
+    return report.problems[0]
 
 
-def in_use(path: Path) -> dict[str, list[int]]:
+def classify_pages(path: Path) -> dict[str, list[int]]:
     """Return the page numbers by role: the key bucket's branch and leaves, the free pages, and the root."""
     with PagedFile(path) as file:
         meta = read_meta_pages(file)[0][0]
@@ -60,131 +68,153 @@ def in_use(path: Path) -> dict[str, list[int]]:
         return {"branch": [keys.root], "leaves": list(keys.leaves), "free": free, "root": [meta.root]}
 
 
-def test_a_sound_file(path: Path) -> None:
-    found = walk(path)
-    assert not found.problems and found.reached_pages + found.free_pages == found.pages
-    assert {b"key", b"meta", b"members"} <= found.buckets.keys()
-    assert header(GOOD, in_use(path)["branch"][0])[1] == BRANCH
+def test_intact_file_has_no_problems_and_every_page_is_accounted_for(path: Path) -> None:
+    report = check_file_structure(path)
+    assert not report.problems and report.reached_pages + report.free_pages == report.pages
+    assert {b"key", b"meta", b"members"} <= report.buckets.keys()
+    assert read_page_header(INTACT_SNAPSHOT, classify_pages(path)["branch"][0])[1] == BRANCH
 
 
 @pytest.mark.parametrize(
-    ("number", "said"),
+    ("number", "expected"),
     [
         (812, "Page {0} says it is page 812: zeroed or overwritten."),
         (0, "Page {0} says it is page 0: zeroed or overwritten."),
     ],
 )
-def test_a_page_that_is_another(path: Path, number: int, said: str) -> None:
-    page = in_use(path)["leaves"][1]
-    assert first_problem(path, with_page(GOOD, page, struct.pack("<Q", number))) == said.format(page)
+def test_page_with_the_wrong_page_number_is_reported_as_overwritten(
+    path: Path, number: int, expected: str
+) -> None:
+    page = classify_pages(path)["leaves"][1]
+    assert get_first_problem(
+        path, with_page(INTACT_SNAPSHOT, page, struct.pack("<Q", number))
+    ) == expected.format(page)
 
 
-def test_types_of_pages(path: Path) -> None:
-    page = in_use(path)["leaves"][0]
-    said = first_problem(path, with_page(GOOD, page, struct.pack("<H", FREELIST), 8))
-    assert said.startswith(f"Page {page} is a free list") and "a branch page or a leaf page" in said
-    said = first_problem(path, with_page(GOOD, page, struct.pack("<H", 0x77), 8))
-    assert "of the unknown type 0x77" in said
+def test_page_of_a_wrong_or_unknown_type_is_reported(path: Path) -> None:
+    page = classify_pages(path)["leaves"][0]
+    problem = get_first_problem(path, with_page(INTACT_SNAPSHOT, page, struct.pack("<H", FREELIST), 8))
+    assert problem.startswith(f"Page {page} is a free list") and "a branch page or a leaf page" in problem
+    problem = get_first_problem(path, with_page(INTACT_SNAPSHOT, page, struct.pack("<H", 0x77), 8))
+    assert "of the unknown type 0x77" in problem
 
 
-def test_counts_overflow_and_bounds(path: Path) -> None:
-    page = in_use(path)["leaves"][0]
-    assert "claims 65535 elements" in first_problem(path, with_page(GOOD, page, b"\xff\xff", 10))
-    assert "is an empty leaf" in first_problem(path, with_page(GOOD, page, b"\0\0", 10))
-    assert "4294967295 overflow pages" in first_problem(path, with_page(GOOD, page, b"\xff" * 4, 12))
-    neighbour = min(number for number in in_use(path)["leaves"] if number + 1 in in_use(path)["leaves"])
-    said_all = walk(path, with_page(GOOD, neighbour, struct.pack("<I", 1), 12)).problems
-    assert any("to something else" in said for said in said_all)
-    said = first_problem(path, with_page(GOOD, page, struct.pack("<I", 5000), HEADER_BYTES + 4))
-    assert said == f"Element 0 of page {page} lies outside the page."
-    said = first_problem(path, with_page(GOOD, page, b"\xff" * 4, HEADER_BYTES + 12))
-    assert said == f"Element 0 of page {page} lies outside the page."
-    assert "contains a nested bucket" in first_problem(path, with_page(GOOD, page, b"\x01", HEADER_BYTES))
+def test_invalid_element_counts_overflows_and_offsets_are_reported(path: Path) -> None:
+    page = classify_pages(path)["leaves"][0]
+    assert "claims 65535 elements" in get_first_problem(
+        path, with_page(INTACT_SNAPSHOT, page, b"\xff\xff", 10)
+    )
+    assert "is an empty leaf" in get_first_problem(path, with_page(INTACT_SNAPSHOT, page, b"\0\0", 10))
+    assert "4294967295 overflow pages" in get_first_problem(
+        path, with_page(INTACT_SNAPSHOT, page, b"\xff" * 4, 12)
+    )
+    neighbour = min(
+        number for number in classify_pages(path)["leaves"] if number + 1 in classify_pages(path)["leaves"]
+    )
+    problems = check_file_structure(
+        path, with_page(INTACT_SNAPSHOT, neighbour, struct.pack("<I", 1), 12)
+    ).problems
+    assert any("to something else" in problem for problem in problems)
+    problem = get_first_problem(
+        path, with_page(INTACT_SNAPSHOT, page, struct.pack("<I", 5000), HEADER_BYTES + 4)
+    )
+    assert problem == f"Element 0 of page {page} lies outside the page."
+    problem = get_first_problem(path, with_page(INTACT_SNAPSHOT, page, b"\xff" * 4, HEADER_BYTES + 12))
+    assert problem == f"Element 0 of page {page} lies outside the page."
+    assert "contains a nested bucket" in get_first_problem(
+        path, with_page(INTACT_SNAPSHOT, page, b"\x01", HEADER_BYTES)
+    )
 
 
-def test_order_of_keys(path: Path) -> None:
-    page = in_use(path)["leaves"][1]
-    count = header(GOOD, page)[2]
-    begin = page * PAGE + HEADER_BYTES
-    second = begin + HEADER_BYTES
-    at = second - page * PAGE + struct.unpack_from("<I", GOOD, second + 4)[0]
+def test_keys_out_of_order_are_reported(path: Path) -> None:
+    page = classify_pages(path)["leaves"][1]
+    count = read_page_header(INTACT_SNAPSHOT, page)[2]
+    start = page * PAGE_SIZE + HEADER_BYTES
+    second = start + HEADER_BYTES
+    offset = second - page * PAGE_SIZE + struct.unpack_from("<I", INTACT_SNAPSHOT, second + 4)[0]
     assert (
-        first_problem(path, with_page(GOOD, page, bytes(17), at))
+        get_first_problem(path, with_page(INTACT_SNAPSHOT, page, bytes(17), offset))
         == f"Element 1 of page {page} is out of order."
     )
-    first = begin - page * PAGE + struct.unpack_from("<I", GOOD, begin + 4)[0]
-    said = first_problem(path, with_page(GOOD, page, bytes(17), first))
-    assert said == f"Page {page} holds keys outside the range that its parent page allows."
+    first = start - page * PAGE_SIZE + struct.unpack_from("<I", INTACT_SNAPSHOT, start + 4)[0]
+    problem = get_first_problem(path, with_page(INTACT_SNAPSHOT, page, bytes(17), first))
+    assert problem == f"Page {page} holds keys outside the range that its parent page allows."
     assert count > 1
 
 
-def test_branches(path: Path) -> None:
-    found = in_use(path)
-    (page,), leaf_pages = found["branch"], found["leaves"]
-    at = HEADER_BYTES + HEADER_BYTES + 8  # the second child
-    said = first_problem(path, with_page(GOOD, page, struct.pack("<Q", leaf_pages[0]), at))
-    assert said == f"Page {leaf_pages[0]} is reached twice, the second time from page {page}."
-    said = first_problem(path, with_page(GOOD, page, struct.pack("<Q", page), at))
-    assert "is reached twice" in said
-    said = first_problem(path, with_page(GOOD, page, struct.pack("<Q", 1 << 63), at))
-    assert f"page {page} points to page {1 << 63}, but the database has pages 2 to 11." in said.replace(
+def test_branch_with_duplicate_invalid_or_no_children_is_reported(path: Path) -> None:
+    pages = classify_pages(path)
+    (page,), leaf_pages = pages["branch"], pages["leaves"]
+    offset = HEADER_BYTES + HEADER_BYTES + 8  # the second child
+    problem = get_first_problem(
+        path, with_page(INTACT_SNAPSHOT, page, struct.pack("<Q", leaf_pages[0]), offset)
+    )
+    assert problem == f"Page {leaf_pages[0]} is reached twice, the second time from page {page}."
+    problem = get_first_problem(path, with_page(INTACT_SNAPSHOT, page, struct.pack("<Q", page), offset))
+    assert "is reached twice" in problem
+    problem = get_first_problem(path, with_page(INTACT_SNAPSHOT, page, struct.pack("<Q", 1 << 63), offset))
+    assert f"page {page} points to page {1 << 63}, but the database has pages 2 to 11." in problem.replace(
         "Page", "page"
     )
-    assert "without children" in first_problem(path, with_page(GOOD, page, b"\0\0", 10))
+    assert "without children" in get_first_problem(path, with_page(INTACT_SNAPSHOT, page, b"\0\0", 10))
 
 
-def test_meta_pages(path: Path) -> None:
-    path.write_bytes(with_page(GOOD, 0, b"\0", HEADER_BYTES + 48))
+def test_damaged_meta_pages_are_rejected(path: Path) -> None:
+    path.write_bytes(with_page(INTACT_SNAPSHOT, 0, b"\0", HEADER_BYTES + 48))
     with PagedFile(path) as file:
-        found, problems = read_meta_pages(file)
-    assert [meta.page for meta in found] == [1]
+        metas, problems = read_meta_pages(file)
+    assert [meta.page for meta in metas] == [1]
     assert problems == ["Meta page 0 does not match its checksum, so it has been modified."]
-    path.write_bytes(with_page(with_page(GOOD, 0, bytes(PAGE)), 1, b"\0" * 8, HEADER_BYTES))
+    path.write_bytes(with_page(with_page(INTACT_SNAPSHOT, 0, bytes(PAGE_SIZE)), 1, b"\0" * 8, HEADER_BYTES))
     with PagedFile(path) as file:
-        found, problems = read_meta_pages(file)
-    assert not found
+        metas, problems = read_meta_pages(file)
+    assert not metas
     assert problems == ["Meta page 0 is all zeros.", "Meta page 1 does not start like a bbolt database."]
     for field, value in (("root", 99), ("page_size", 4097), ("freelist", 99), ("high_water", 0)):
-        path.write_bytes(with_meta(GOOD, **{field: value}))
+        path.write_bytes(with_meta(INTACT_SNAPSHOT, **{field: value}))
         with PagedFile(path) as file:
             assert not read_meta_pages(file)[0], field
     assert fnv64a(b"a") == 0xAF63DC4C8601EC8C
 
 
-def test_a_high_water_beyond_everything_costs_no_memory(path: Path) -> None:
-    found = walk(path, with_meta(GOOD, high_water=1 << 60))
-    assert found.pages == 1 << 60 and not found.problems
+def test_huge_high_water_mark_does_not_exhaust_memory(path: Path) -> None:
+    report = check_file_structure(path, with_meta(INTACT_SNAPSHOT, high_water=1 << 60))
+    assert report.pages == 1 << 60 and not report.problems
 
 
-def with_freelist(pages: list[int], wrong: list[int] | None = None, long: bool = False) -> bytes:
+def with_freelist(
+    pages: list[int], listed_pages: list[int] | None = None, long_format: bool = False
+) -> bytes:
     """Return a snapshot that stores its free list in the first of its free pages."""
-    at, free = pages[0], wrong if wrong is not None else pages[1:]
-    numbers = [len(free), *free] if long else free
-    page = struct.pack(f"<QHHI{len(numbers)}Q", at, FREELIST, 0xFFFF if long else len(free), 0, *numbers)
-    return with_page(with_meta(GOOD, freelist=at), at, page)
+    list_page, free = pages[0], listed_pages if listed_pages is not None else pages[1:]
+    numbers = [len(free), *free] if long_format else free
+    page = struct.pack(
+        f"<QHHI{len(numbers)}Q", list_page, FREELIST, 0xFFFF if long_format else len(free), 0, *numbers
+    )
+    return with_page(with_meta(INTACT_SNAPSHOT, freelist=list_page), list_page, page)
 
 
-def test_a_stored_free_list(path: Path) -> None:
-    found = in_use(path)
-    free, used = found["free"], found["leaves"][0]
+def test_stored_free_list_is_checked_against_the_pages_in_use(path: Path) -> None:
+    pages = classify_pages(path)
+    free, used = pages["free"], pages["leaves"][0]
     assert len(free) > 2
-    assert GOOD[HEADER_BYTES + 32 : HEADER_BYTES + 40] == struct.pack("<Q", NO_FREELIST)
-    sound = walk(path, with_freelist(free))
-    assert sound.has_freelist and not sound.problems and sound.free_pages == len(free) - 1
-    assert not walk(path, with_freelist(free, long=True)).problems
-    said = first_problem(path, with_freelist(free, sorted([*free[1:], used])))
-    assert said == f"The free list includes pages that are in use: {used}."
-    said = first_problem(path, with_freelist(free, free[2:]))
-    assert said == f"1 page neither in use nor free, starting with page {free[1]}."
-    assert "names a page twice" in first_problem(path, with_freelist(free, [free[1], free[1]]))
-    assert "do not exist" in first_problem(path, with_freelist(free, [*free[1:], 1 << 40]))
-    leaf_as_list = with_meta(GOOD, freelist=free[0])
-    assert "free list" in first_problem(
+    assert INTACT_SNAPSHOT[HEADER_BYTES + 32 : HEADER_BYTES + 40] == struct.pack("<Q", NO_FREELIST)
+    report = check_file_structure(path, with_freelist(free))
+    assert report.has_freelist and not report.problems and report.free_pages == len(free) - 1
+    assert not check_file_structure(path, with_freelist(free, long_format=True)).problems
+    problem = get_first_problem(path, with_freelist(free, sorted([*free[1:], used])))
+    assert problem == f"The free list includes pages that are in use: {used}."
+    problem = get_first_problem(path, with_freelist(free, free[2:]))
+    assert problem == f"1 page neither in use nor free, starting with page {free[1]}."
+    assert "names a page twice" in get_first_problem(path, with_freelist(free, [free[1], free[1]]))
+    assert "do not exist" in get_first_problem(path, with_freelist(free, [*free[1:], 1 << 40]))
+    leaf_as_list = with_meta(INTACT_SNAPSHOT, freelist=free[0])
+    assert "free list" in get_first_problem(
         path, with_page(leaf_as_list, free[0], struct.pack("<QH", free[0], LEAF))
     )
 
 
-def large_leaf(value: bytes, overflow: int, key: bytes = b"/a/large/key") -> bytes:
+def make_large_leaf(value: bytes, overflow: int, key: bytes = b"/a/large/key") -> bytes:
     """Return a leaf with a single entry that spans many pages."""
     name = struct.pack(">Q", 7) + b"_" + bytes(8)
     stored = b"\x0a" + bytes([len(key)]) + key + value
@@ -192,58 +222,64 @@ def large_leaf(value: bytes, overflow: int, key: bytes = b"/a/large/key") -> byt
     return struct.pack("<QHHI", 2, LEAF, 1, overflow) + element + name + stored
 
 
-def test_of_a_very_large_page_only_the_beginning_is_read(path: Path) -> None:
-    page = large_leaf(bytes(200_000), 49)
-    path.write_bytes(bytes(2 * PAGE) + page.ljust(50 * PAGE, b"\0"))
+def test_only_the_start_of_a_very_large_leaf_is_read(path: Path) -> None:
+    page = make_large_leaf(bytes(200_000), 49)
+    path.write_bytes(bytes(2 * PAGE_SIZE) + page.ljust(50 * PAGE_SIZE, b"\0"))
     with PagedFile(path) as file:
         head, data = file.read_page(2)
-        assert len(data) == PAGE
-        found = parse_leaf(file, head, data, 2)
-    assert not found.whole and parse_user_keys(found) == [b"/a/large/key"]
-    assert found.value_sizes[0] == 200_000 + 14 and len(found.data) < 1000
+        assert len(data) == PAGE_SIZE
+        leaf = parse_leaf(file, head, data, 2)
+    assert not leaf.whole and parse_user_keys(leaf) == [b"/a/large/key"]
+    assert leaf.value_sizes[0] == 200_000 + 14 and len(leaf.data) < 1000
 
 
-def test_plain_pages_joined_are_the_pages(path: Path) -> None:
-    numbers = in_use(path)["leaves"]
+def test_parsing_joined_leaves_gives_the_same_keys_as_parsing_them_separately(path: Path) -> None:
+    numbers = classify_pages(path)["leaves"]
     with PagedFile(path) as file:
-        alone = [parse_leaf(file, *file.read_page(number), number) for number in numbers]
+        separate = [parse_leaf(file, *file.read_page(number), number) for number in numbers]
         pages = [file.read_page(number) for number in numbers]
-    together = parse_joined_leaves([(head.elements, data) for head, data in pages], PAGE)
-    assert together is not None
-    assert together.keys == [key for found in alone for key in found.keys]
-    assert parse_user_keys(together) == [key for found in alone for key in parse_user_keys(found)]
-    assert together.edges[-1] == len(together.keys) and len(together.edges) == len(numbers)
+    joined = parse_joined_leaves([(head.elements, data) for head, data in pages], PAGE_SIZE)
+    assert joined is not None
+    assert joined.keys == [key for leaf in separate for key in leaf.keys]
+    assert parse_user_keys(joined) == [key for leaf in separate for key in parse_user_keys(leaf)]
+    assert joined.edges[-1] == len(joined.keys) and len(joined.edges) == len(numbers)
     broken = pages[0][1][: HEADER_BYTES + 4] + b"\xff" + pages[0][1][HEADER_BYTES + 5 :]
     assert (
-        parse_joined_leaves([(pages[0][0].elements, broken), (pages[1][0].elements, pages[1][1])], PAGE)
+        parse_joined_leaves([(pages[0][0].elements, broken), (pages[1][0].elements, pages[1][1])], PAGE_SIZE)
         is None
     )
 
 
-def test_shares_count_what_one_pass_counts(path: Path) -> None:
-    numbers = in_use(path)["leaves"]
+def test_counting_live_keys_in_shards_matches_a_single_pass(path: Path) -> None:
+    numbers = classify_pages(path)["leaves"]
     with PagedFile(path) as file:
-        found = [parse_leaf(file, *file.read_page(number), number) for number in numbers]
-    whole, first = LiveKeyCounter(), LiveKeyCounter(limit=10)
-    for page in found:
-        whole.count_page(page)
-        first.count_page(page)
-    assert first.shard_count > 1
-    total = first.live_keys
-    for share in range(1, first.shard_count):
-        counter = LiveKeyCounter(share, first.shard_count)
-        for page in found:
+        leaves = [parse_leaf(file, *file.read_page(number), number) for number in numbers]
+    unsharded, first_shard = LiveKeyCounter(), LiveKeyCounter(limit=10)
+    for page in leaves:
+        unsharded.count_page(page)
+        first_shard.count_page(page)
+    assert first_shard.shard_count > 1
+    total = first_shard.live_keys
+    for shard in range(1, first_shard.shard_count):
+        counter = LiveKeyCounter(shard, first_shard.shard_count)
+        for page in leaves:
             counter.count_page(page)
         total += counter.live_keys
-    assert total == whole.live_keys == 74
-    count = sum(len(page.keys) for page in found)
-    marks = [flag_live_entries(lambda: reversed(found), count, limit) for limit in (1000, 10)]
+    assert total == unsharded.live_keys == 74
+    count = sum(len(page.keys) for page in leaves)
+    marks = [flag_live_entries(lambda: reversed(leaves), count, limit) for limit in (1000, 10)]
     assert marks[0] == marks[1] and sum(marks[0]) == 74
 
 
-def test_cycles_end(path: Path) -> None:
+def test_page_that_points_to_itself_is_reported_instead_of_looping(path: Path) -> None:
     page = struct.pack("<QHHIIIQ", 2, BRANCH, 1, 0, HEADER_BYTES, 1, 2) + b"a"
-    path.write_bytes(with_meta(sealed(GOOD[: 2 * PAGE] + page.ljust(PAGE, b"\0")), root=2, high_water=3))
+    path.write_bytes(
+        with_meta(
+            append_digest(INTACT_SNAPSHOT[: 2 * PAGE_SIZE] + page.ljust(PAGE_SIZE, b"\0")),
+            root=2,
+            high_water=3,
+        )
+    )
     with PagedFile(path) as file:
         meta = read_meta_pages(file)[0][0]
         assert check_structure(file, meta, {}, lambda pages: None).problems
@@ -251,7 +287,7 @@ def test_cycles_end(path: Path) -> None:
             list_leaf_pages(file, meta, 2)
 
 
-def test_numbers() -> None:
+def test_varints_and_revisions_are_parsed_and_malformed_input_is_rejected() -> None:
     assert parse_varint(b"\xac\x02", 0) == (300, 2)
     for bad in (b"", b"\x80", b"\xff" * 11):
         with pytest.raises(DamagedDatabase):

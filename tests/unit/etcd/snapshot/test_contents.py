@@ -13,16 +13,21 @@ from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
 from etcdtui.etcd.snapshot.diff import compare_entries, compare_snapshots
 from etcdtui.etcd.snapshot.samples import read_samples
 from etcdtui.model.backups.contents import ObjectName, parse_object_name, singularize
-from tests.recorded import VERSIONS
-from tests.snapshotfiles import RAISED, REAL, with_page, written
+from tests.support.backups.snapshot_files import (
+    BUMPED_SNAPSHOT,
+    REAL_SNAPSHOTS,
+    with_page,
+    write_snapshot_file,
+)
+from tests.support.recorded_output import RECORDED_VERSIONS
 
 
-@pytest.fixture(params=VERSIONS)
+@pytest.fixture(params=RECORDED_VERSIONS)
 def path(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
-    return written(tmp_path, REAL[request.param])
+    return write_snapshot_file(tmp_path, REAL_SNAPSHOTS[request.param])
 
 
-def test_live_keys_come_once_in_the_order_of_their_changes(path: Path) -> None:
+def test_live_keys_are_listed_once_each_in_revision_order(path: Path) -> None:
     with SnapshotReader(path) as contents:
         entries = list(contents.iter_live_keys())
     assert [entry.revision for entry in entries] == sorted(entry.revision for entry in entries)
@@ -33,8 +38,8 @@ def test_live_keys_come_once_in_the_order_of_their_changes(path: Path) -> None:
         assert list(contents.iter_live_keys()) == entries
 
 
-def test_the_mark_of_a_raised_revision_is_no_key(tmp_path: Path) -> None:
-    path = written(tmp_path, RAISED)
+def test_revision_bump_marker_is_not_listed_as_a_key(tmp_path: Path) -> None:
+    path = write_snapshot_file(tmp_path, BUMPED_SNAPSHOT)
     with SnapshotReader(path) as contents:
         assert [entry.text for entry in contents.iter_live_keys()] == ["/k/1", "/k/3", "/k/4", "/k/5"]
         assert contents.summarize().keys == 4
@@ -43,7 +48,7 @@ def test_the_mark_of_a_raised_revision_is_no_key(tmp_path: Path) -> None:
     assert [sample.text for sample in read_samples(path, 10)] == ["/k/1", "/k/3", "/k/4", "/k/5"]
 
 
-def test_summary(path: Path) -> None:
+def test_summary_counts_keys_by_kind_namespace_and_prefix(path: Path) -> None:
     with SnapshotReader(path) as contents:
         summary = contents.summarize()
     assert (summary.keys, summary.tombstones) == (74, 1)
@@ -61,20 +66,20 @@ def test_summary(path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "wanted",
+    "query",
     ["deployment prod/web", "deploy prod/web", "Deployments web", "/kubernetes.io/deployments/prod/web"],
 )
-def test_find(path: Path, wanted: str) -> None:
+def test_object_is_found_by_kind_and_name_or_by_full_key(path: Path, query: str) -> None:
     with SnapshotReader(path) as contents:
-        (found,) = contents.find_keys(wanted)
-        assert found.text == "/kubernetes.io/deployments/prod/web"
+        (match,) = contents.find_keys(query)
+        assert match.text == "/kubernetes.io/deployments/prod/web"
         assert not contents.find_keys("deployment stage/web")
         assert not contents.find_keys("pod prod/web")
         assert not contents.find_keys("")
-        assert [e.text for e in contents.find_keys("ns prod")] == ["/kubernetes.io/namespaces/prod"]
+        assert [entry.text for entry in contents.find_keys("ns prod")] == ["/kubernetes.io/namespaces/prod"]
 
 
-def test_compare(path: Path) -> None:
+def test_comparison_lists_added_changed_and_removed_keys(path: Path) -> None:
     assert compare_snapshots(path, path).is_identical and compare_snapshots(path, path).unchanged == 74
     before = [
         LiveKey(b"a", (2, 0), 1),
@@ -88,25 +93,25 @@ def test_compare(path: Path) -> None:
         LiveKey(b"d", (5, 1), 1),
         LiveKey(b"c", (9, 0), 1),
     ]
-    found = compare_entries(before, after)
-    assert [change.key for change in found.added] == ["x"]
-    assert [(c.key, c.before, c.after) for c in found.changed] == [
+    diff = compare_entries(before, after)
+    assert [change.key for change in diff.added] == ["x"]
+    assert [(change.key, change.before, change.after) for change in diff.changed] == [
         ("c", (4, 0), (9, 0)),
         ("d", (5, 0), (5, 1)),
     ]
-    assert [change.key for change in found.removed] == ["b"]  # another key at the same revision
-    assert found.unchanged == 1 and not found.is_identical
+    assert [change.key for change in diff.removed] == ["b"]  # another key at the same revision
+    assert diff.unchanged == 1 and not diff.is_identical
     with pytest.raises(NotAllowed, match="More than 3 keys differ"):
         compare_entries(before, after, max_keys=3)
 
 
-def test_cancelled_and_damaged(path: Path) -> None:
+def test_reader_raises_when_cancelled_or_when_the_file_is_damaged(path: Path) -> None:
     with SnapshotReader(path, cancelled=lambda: True) as contents, pytest.raises(Cancelled):
         contents.summarize()
     path.write_bytes(b"nothing")
     with pytest.raises(DamagedDatabase):
         SnapshotReader(path)
-    path.write_bytes(with_page(REAL[VERSIONS[0]].replace(b"key", b"kez"), 3, b""))
+    path.write_bytes(with_page(REAL_SNAPSHOTS[RECORDED_VERSIONS[0]].replace(b"key", b"kez"), 3, b""))
     with pytest.raises(DamagedDatabase, match="no key bucket"):
         SnapshotReader(path)
 
@@ -131,31 +136,33 @@ def test_cancelled_and_damaged(path: Path) -> None:
         ("/", ObjectName("", "", "", "")),
     ],
 )  # fmt: skip
-def test_names_of_keys(key: str, name: ObjectName) -> None:
+def test_key_is_parsed_into_group_kind_namespace_and_name(key: str, name: ObjectName) -> None:
     assert parse_object_name(key) == name
 
 
-def test_kinds_in_one_and_many() -> None:
-    for one, many in {
+def test_singular_and_plural_kinds_normalize_to_the_same_name() -> None:
+    for singular, plural in {
         "pod": "pods", "ingress": "ingresses", "networkpolicy": "networkpolicies",
         "storageclass": "storageclasses", "endpoints": "endpoints",
     }.items():  # fmt: skip
-        assert singularize(one) == singularize(many)
+        assert singularize(singular) == singularize(plural)
     assert str(parse_object_name("/registry/pods/prod/\x1b[31m")) == "pods prod/\\x1b[31m"
 
 
-@pytest.mark.parametrize("version", REAL)
-def test_samples_are_what_is_stored_at_the_last_change_of_their_keys(version: str, tmp_path: Path) -> None:
-    path = written(tmp_path, REAL[version])
+@pytest.mark.parametrize("version", REAL_SNAPSHOTS)
+def test_samples_match_the_latest_revision_of_their_keys(version: str, tmp_path: Path) -> None:
+    path = write_snapshot_file(tmp_path, REAL_SNAPSHOTS[version])
     with SnapshotReader(path) as contents:
         live = {entry.key: entry.revision[0] for entry in contents.iter_live_keys()}
-    everything = read_samples(path, 10_000)
-    assert {sample.key: sample.modified for sample in everything} == live
-    assert [sample.key for sample in everything] == sorted(live)
-    assert all(0 < sample.created <= sample.modified and sample.version for sample in everything)
-    some = read_samples(path, 5, seed=3)
-    assert 5 <= len(some) <= 8 and set(some) <= set(everything)
-    assert {min(live), max(live), max(live, key=lambda key: live[key])} & {s.key for s in some} >= {
+    all_samples = read_samples(path, 10_000)
+    assert {sample.key: sample.modified for sample in all_samples} == live
+    assert [sample.key for sample in all_samples] == sorted(live)
+    assert all(0 < sample.created <= sample.modified and sample.version for sample in all_samples)
+    few_samples = read_samples(path, 5, seed=3)
+    assert 5 <= len(few_samples) <= 8 and set(few_samples) <= set(all_samples)
+    assert {min(live), max(live), max(live, key=lambda key: live[key])} & {
+        sample.key for sample in few_samples
+    } >= {
         min(live),
         max(live),
     }

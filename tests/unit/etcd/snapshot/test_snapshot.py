@@ -27,145 +27,154 @@ from etcdtui.model.backups.verification import (
     describe_revision_lag,
 )
 from etcdtui.model.membership.members import Member
-from tests.recorded import VERSIONS
-from tests.snapshotfiles import PAGE, RAISED, REAL, mutated, resealed, with_entry, with_page, written
+from tests.support.backups.snapshot_files import (
+    BUMPED_SNAPSHOT,
+    PAGE_SIZE,
+    REAL_SNAPSHOTS,
+    damage_randomly,
+    recompute_digest,
+    with_entry,
+    with_page,
+    write_snapshot_file,
+)
+from tests.support.recorded_output import RECORDED_VERSIONS
 
 # The hash, revision and entry count that etcdctl 3.4.23 and etcdutl 3.5.1 print for these files.
-KNOWN = {"3.4.23": (1550294841, 9, 90), "3.5.1": (4054916499, 9, 92)}
-RAISED_HASH = 2551957299
-FILES = [*REAL.values(), RAISED]
+ETCDCTL_STATUS = {"3.4.23": (1550294841, 9, 90), "3.5.1": (4054916499, 9, 92)}
+BUMPED_SNAPSHOT_HASH = 2551957299
+INTACT_SNAPSHOTS = [*REAL_SNAPSHOTS.values(), BUMPED_SNAPSHOT]
 
 
-@pytest.fixture(params=VERSIONS)
+@pytest.fixture(params=RECORDED_VERSIONS)
 def version(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
 
 @pytest.fixture
 def path(version: str, tmp_path: Path) -> Path:
-    return written(tmp_path, REAL[version])
+    return write_snapshot_file(tmp_path, REAL_SNAPSHOTS[version])
 
 
-def failures(proof: SnapshotVerification) -> dict[str, str]:
-    return {check.name: check.message for check in proof.failed_checks}
+def get_failures(result: SnapshotVerification) -> dict[str, str]:
+    return {check.name: check.message for check in result.failed_checks}
 
 
-def test_a_real_snapshot_is_good(path: Path, version: str) -> None:
-    proof = verify_snapshot(path, etcd_hash=True)
-    assert proof.is_good and not proof.failed_checks
-    assert [check.name for check in proof.checks] == [
+def test_real_snapshot_passes_and_its_facts_match_etcdctl(path: Path, version: str) -> None:
+    result = verify_snapshot(path, etcd_hash=True)
+    assert result.is_good and not result.failed_checks
+    assert [check.name for check in result.checks] == [
         *("length", "digest", "meta pages", "structure", "cluster", "unchanged")
     ]
-    facts = proof.facts
+    facts = result.facts
     assert facts is not None
-    assert (facts.etcd_hash, facts.revision, facts.entries) == KNOWN[version]
+    assert (facts.etcd_hash, facts.revision, facts.entries) == ETCDCTL_STATUS[version]
     assert (facts.live_keys, facts.tombstones, facts.revision_bumped) == (74, 1, False)
     assert [member.name for member in facts.members] == ["m1"]
     assert facts.cluster_version == f"{version[:3]}.0"
     assert facts.voters == ((facts.members[0].id,) if version > "3.5" else ())
-    assert "is good" in proof.format_verdict(DASHBOARD_HINTS) and "74 live keys" in proof.format_verdict(
+    assert "is good" in result.format_verdict(DASHBOARD_HINTS) and "74 live keys" in result.format_verdict(
         DASHBOARD_HINTS
     )
 
 
-def test_after_a_raised_revision_its_mark_is_no_key_and_no_damage(tmp_path: Path) -> None:
-    proof = verify_snapshot(written(tmp_path, RAISED), etcd_hash=True)
-    assert proof.is_good, proof.format_verdict(DASHBOARD_HINTS)
-    facts = proof.facts
+def test_snapshot_with_a_bumped_revision_passes_and_the_marker_is_not_counted(tmp_path: Path) -> None:
+    result = verify_snapshot(write_snapshot_file(tmp_path, BUMPED_SNAPSHOT), etcd_hash=True)
+    assert result.is_good, result.format_verdict(DASHBOARD_HINTS)
+    facts = result.facts
     # Revision, entries and hash are what etcdutl 3.5.16 prints; `etcdctl get` finds four keys.
-    assert facts is not None and facts.etcd_hash == RAISED_HASH
+    assert facts is not None and facts.etcd_hash == BUMPED_SNAPSHOT_HASH
     assert (facts.revision, facts.entries, facts.revisions) == (1_000_000_007, 13, 5)
     assert (facts.live_keys, facts.tombstones, facts.revision_bumped) == (4, 0, True)
-    said = dict(facts.descriptions)
-    assert "a restore has bumped the revision" in said["history"]
-    assert said["keys"] == "4 live (as etcdctl 3.6 and newer counts), 13 entries (up to 3.5)"
-    assert "4 live keys" in proof.format_verdict(DASHBOARD_HINTS)
+    descriptions = dict(facts.descriptions)
+    assert "a restore has bumped the revision" in descriptions["history"]
+    assert descriptions["keys"] == "4 live (as etcdctl 3.6 and newer counts), 13 entries (up to 3.5)"
+    assert "4 live keys" in result.format_verdict(DASHBOARD_HINTS)
 
 
-def test_an_empty_entry_is_the_mark_of_a_raise_only_where_it_can_be(tmp_path: Path) -> None:
-    mark = 1_000_000_007
+def test_empty_entry_is_accepted_only_as_the_revision_bump_marker(tmp_path: Path) -> None:
+    marker_revision = 1_000_000_007
 
-    def said(data: bytes) -> str:
-        return " ".join(failures(verify_snapshot(written(tmp_path, data))).values())
+    def describe_failures(data: bytes) -> str:
+        return " ".join(get_failures(verify_snapshot(write_snapshot_file(tmp_path, data))).values())
 
     for revision in (2, 4, 5, 6):  # the revisions of the live keys
-        told = said(with_entry(RAISED, revision, size=0))
-        assert f"revisions {revision} and 1,000,000,007 are empty" in told, told
-        no_key = with_entry(RAISED, revision, at=REVISION_BYTES + 1, content=b"\x00")
-        assert "key bucket has an empty key." in said(no_key)
-        no_key = with_entry(RAISED, revision, at=REVISION_BYTES + 1, content=b"\x80\x00")
-        assert "key bucket has an empty key." in said(no_key)
-    later = with_entry(RAISED, mark, content=(mark + 1).to_bytes(8, "big"))
-    assert "The entry of revision 1,000,000,008 is empty" in said(later)
-    second = with_entry(RAISED, mark, at=16, content=b"\x01")
-    assert "does not start with a key" in said(second)
-    assert said(RAISED) == ""
+        message = describe_failures(with_entry(BUMPED_SNAPSHOT, revision, size=0))
+        assert f"revisions {revision} and 1,000,000,007 are empty" in message, message
+        no_key = with_entry(BUMPED_SNAPSHOT, revision, offset=REVISION_BYTES + 1, content=b"\x00")
+        assert "key bucket has an empty key." in describe_failures(no_key)
+        no_key = with_entry(BUMPED_SNAPSHOT, revision, offset=REVISION_BYTES + 1, content=b"\x80\x00")
+        assert "key bucket has an empty key." in describe_failures(no_key)
+    later = with_entry(BUMPED_SNAPSHOT, marker_revision, content=(marker_revision + 1).to_bytes(8, "big"))
+    assert "The entry of revision 1,000,000,008 is empty" in describe_failures(later)
+    second = with_entry(BUMPED_SNAPSHOT, marker_revision, offset=16, content=b"\x01")
+    assert "does not start with a key" in describe_failures(second)
+    assert describe_failures(BUMPED_SNAPSHOT) == ""
 
 
-def test_a_tombstone_is_no_mark_of_a_raise(path: Path, version: str) -> None:
-    path.write_bytes(with_entry(REAL[version], 9, size=0, mark=b"t"))
-    assert "does not start with a key" in " ".join(failures(verify_snapshot(path)).values())
+def test_empty_tombstone_is_not_mistaken_for_a_revision_bump_marker(path: Path, version: str) -> None:
+    path.write_bytes(with_entry(REAL_SNAPSHOTS[version], 9, size=0, mark=b"t"))
+    assert "does not start with a key" in " ".join(get_failures(verify_snapshot(path)).values())
 
 
-def test_progress_grows_to_its_end_and_cancel_ends_it(path: Path) -> None:
-    seen: list[tuple[int, int]] = []
-    verify_snapshot(path, progress=lambda done, total: seen.append((done, total)))
-    assert seen == sorted(seen) and seen[-1][0] == seen[-1][1]
+def test_verification_reports_progress_to_the_end_and_can_be_cancelled(path: Path) -> None:
+    updates: list[tuple[int, int]] = []
+    verify_snapshot(path, progress=lambda done, total: updates.append((done, total)))
+    assert updates == sorted(updates) and updates[-1][0] == updates[-1][1]
     with pytest.raises(Cancelled, match="stopped"):
         verify_snapshot(path, cancelled=lambda: True)
 
 
-def test_digest(path: Path, version: str) -> None:
-    good = REAL[version]
-    path.write_bytes(good[:-1] + bytes([good[-1] ^ 1]))
-    assert failures(verify_snapshot(path)) == {
+def test_wrong_or_missing_digest_fails_verification(path: Path, version: str) -> None:
+    intact = REAL_SNAPSHOTS[version]
+    path.write_bytes(intact[:-1] + bytes([intact[-1] ^ 1]))
+    assert get_failures(verify_snapshot(path)) == {
         "digest": "The sha256 after the database does not match. "
         "The snapshot was modified after it was taken."
     }
-    path.write_bytes(good[:-32])
-    said = failures(verify_snapshot(path))
-    assert said["length"] == "The last 32 bytes, the digest, are missing."
-    assert said["digest"].startswith("The sha256 at the end of the snapshot is missing")
+    path.write_bytes(intact[:-32])
+    messages = get_failures(verify_snapshot(path))
+    assert messages["length"] == "The last 32 bytes, the digest, are missing."
+    assert messages["digest"].startswith("The sha256 at the end of the snapshot is missing")
 
 
-def test_length(path: Path, version: str) -> None:
-    good = REAL[version]
-    path.write_bytes(good[: len(good) // 2])
-    assert failures(verify_snapshot(path))["length"].startswith("The end of the file is missing: ")
-    path.write_bytes(resealed(good + bytes(PAGE)))
-    assert failures(verify_snapshot(path))["length"].startswith("The file has 4,096 bytes more than")
+def test_truncated_padded_or_empty_file_fails_the_length_check(path: Path, version: str) -> None:
+    intact = REAL_SNAPSHOTS[version]
+    path.write_bytes(intact[: len(intact) // 2])
+    assert get_failures(verify_snapshot(path))["length"].startswith("The end of the file is missing: ")
+    path.write_bytes(recompute_digest(intact + bytes(PAGE_SIZE)))
+    assert get_failures(verify_snapshot(path))["length"].startswith("The file has 4,096 bytes more than")
     path.write_bytes(b"")
-    assert failures(verify_snapshot(path))["length"] == "The file is empty."
+    assert get_failures(verify_snapshot(path))["length"] == "The file is empty."
     path.write_bytes(b"<html>404 Not Found</html>")
-    proof = verify_snapshot(path)
-    assert not proof.is_good and proof.facts is None
-    assert {check.name: check.outcome for check in proof.checks}["structure"] is CheckOutcome.NOT_APPLICABLE
+    result = verify_snapshot(path)
+    assert not result.is_good and result.facts is None
+    assert {check.name: check.outcome for check in result.checks}["structure"] is CheckOutcome.NOT_APPLICABLE
 
 
-def test_a_file_of_zeros(path: Path) -> None:
-    path.write_bytes(bytes(10 * PAGE + 32))
-    assert failures(verify_snapshot(path))["meta pages"] == "Meta page 0 is all zeros."
+def test_file_of_zeros_fails_the_meta_page_check(path: Path) -> None:
+    path.write_bytes(bytes(10 * PAGE_SIZE + 32))
+    assert get_failures(verify_snapshot(path))["meta pages"] == "Meta page 0 is all zeros."
 
 
-def test_a_snapshot_with_zeros_for_its_digest_is_not_good(path: Path, version: str) -> None:
-    path.write_bytes(REAL[version][:-32] + bytes(64 * PAGE))
-    said = failures(verify_snapshot(path))
-    assert "more than its database" in said["length"] and "digest" in said
+def test_snapshot_with_zero_padding_instead_of_a_digest_fails(path: Path, version: str) -> None:
+    path.write_bytes(REAL_SNAPSHOTS[version][:-32] + bytes(64 * PAGE_SIZE))
+    messages = get_failures(verify_snapshot(path))
+    assert "more than its database" in messages["length"] and "digest" in messages
 
 
-def test_a_file_that_is_written_to_while_it_is_read(path: Path) -> None:
+def test_file_modified_during_verification_fails(path: Path) -> None:
     def touch(done: int, total: int) -> None:
         os.utime(path, (1, 1))
 
-    assert "unchanged" in failures(verify_snapshot(path, progress=touch))
+    assert "unchanged" in get_failures(verify_snapshot(path, progress=touch))
 
 
-def test_a_file_that_shrinks_while_it_is_read(path: Path) -> None:
-    proof = verify_snapshot(path, progress=lambda done, total: os.truncate(path, PAGE))
-    assert not proof.is_good
+def test_file_truncated_during_verification_fails(path: Path) -> None:
+    result = verify_snapshot(path, progress=lambda done, total: os.truncate(path, PAGE_SIZE))
+    assert not result.is_good
 
 
-def test_what_cannot_be_read(tmp_path: Path) -> None:
+def test_missing_file_directory_or_pipe_raises_unreadable_database(tmp_path: Path) -> None:
     with pytest.raises(UnreadableDatabase, match="No such file"):
         verify_snapshot(tmp_path / "none.db")
     with pytest.raises(UnreadableDatabase, match="is not a file"):
@@ -176,45 +185,50 @@ def test_what_cannot_be_read(tmp_path: Path) -> None:
         verify_snapshot(pipe)
 
 
-def test_a_database_of_something_else(path: Path, version: str) -> None:
+def test_members_bucket_is_required_but_the_cluster_bucket_is_optional(path: Path, version: str) -> None:
     """Renaming a bucket leaves a valid bbolt file, so only the cluster check can notice it."""
-    named = b"cluster", b"clusteq"  # still in order
-    path.write_bytes(resealed(REAL[version].replace(*named)))
+    renaming = b"cluster", b"clusteq"  # still in order
+    path.write_bytes(recompute_digest(REAL_SNAPSHOTS[version].replace(*renaming)))
     assert verify_snapshot(path).is_good  # the cluster version is optional
-    path.write_bytes(resealed(REAL[version].replace(b"members", b"membert")))
-    assert "no bucket members" in failures(verify_snapshot(path))["cluster"]
+    path.write_bytes(recompute_digest(REAL_SNAPSHOTS[version].replace(b"members", b"membert")))
+    assert "no bucket members" in get_failures(verify_snapshot(path))["cluster"]
 
 
-@given(seed=st.integers(0, 1 << 48), good=st.sampled_from(FILES), times=st.integers(1, 3))
+@given(seed=st.integers(0, 1 << 48), good=st.sampled_from(INTACT_SNAPSHOTS), times=st.integers(1, 3))
 @settings(max_examples=300)
-def test_no_damaged_file_is_called_good(seed: int, good: bytes, times: int) -> None:
-    pick, bad = random.Random(seed), good
+def test_randomly_damaged_snapshot_never_passes(seed: int, good: bytes, times: int) -> None:
+    rng, damaged = random.Random(seed), good
     for _ in range(times):
-        bad = mutated(bad, pick) if len(bad) >= PAGE else bad
-    with tempfile.TemporaryDirectory() as folder:
-        path = written(Path(folder), bad)
-        proof = verify_snapshot(path)
-        assert proof.is_good == (bad == good)
-        if bad != good:
-            assert proof.failed_checks and all(check.message.endswith(".") for check in proof.failed_checks)
-            assert "NOT good" in proof.format_verdict(DASHBOARD_HINTS)
+        damaged = damage_randomly(damaged, rng) if len(damaged) >= PAGE_SIZE else damaged
+    with tempfile.TemporaryDirectory() as directory:
+        path = write_snapshot_file(Path(directory), damaged)
+        result = verify_snapshot(path)
+        assert result.is_good == (damaged == good)
+        if damaged != good:
+            assert result.failed_checks and all(check.message.endswith(".") for check in result.failed_checks)
+            assert "NOT good" in result.format_verdict(DASHBOARD_HINTS)
 
 
-@given(seed=st.integers(0, 1 << 48), good=st.sampled_from(FILES), times=st.integers(1, 3))
+@given(seed=st.integers(0, 1 << 48), good=st.sampled_from(INTACT_SNAPSHOTS), times=st.integers(1, 3))
 @settings(max_examples=300)
-def test_with_a_fitting_digest_nothing_but_our_errors_come_out(seed: int, good: bytes, times: int) -> None:
-    pick, bad = random.Random(seed), good
+def test_random_damage_with_a_valid_digest_raises_only_etcdtui_errors(
+    seed: int, good: bytes, times: int
+) -> None:
+    rng, damaged = random.Random(seed), good
     for _ in range(times):
-        bad = mutated(bad, pick) if len(bad) >= PAGE else bad
-    with tempfile.TemporaryDirectory() as folder:
-        path, other = written(Path(folder), resealed(bad)), written(Path(folder), good, "good.db")
-        proof = verify_snapshot(path, etcd_hash=True)
-        assert proof.format_verdict(DASHBOARD_HINTS) and {"length", "digest"} <= {
-            check.name for check in proof.checks
+        damaged = damage_randomly(damaged, rng) if len(damaged) >= PAGE_SIZE else damaged
+    with tempfile.TemporaryDirectory() as directory:
+        path, other = (
+            write_snapshot_file(Path(directory), recompute_digest(damaged)),
+            write_snapshot_file(Path(directory), good, "good.db"),
+        )
+        result = verify_snapshot(path, etcd_hash=True)
+        assert result.format_verdict(DASHBOARD_HINTS) and {"length", "digest"} <= {
+            check.name for check in result.checks
         }
         try:
-            if proof.facts is None or proof.facts.etcd_hash is None:  # its structure is broken
-                assert not proof.is_good
+            if result.facts is None or result.facts.etcd_hash is None:  # its structure is broken
+                assert not result.is_good
                 return
             with SnapshotReader(path) as contents:
                 contents.summarize()
@@ -224,12 +238,12 @@ def test_with_a_fitting_digest_nothing_but_our_errors_come_out(seed: int, good: 
             assert error.message.endswith(".")
 
 
-@given(data=st.binary(max_size=3 * PAGE))
+@given(data=st.binary(max_size=3 * PAGE_SIZE))
 @example(data=b"BZh")
 @settings(max_examples=50)
-def test_any_bytes(data: bytes) -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        path = written(Path(folder), data)
+def test_arbitrary_bytes_fail_verification_or_are_rejected_as_compressed(data: bytes) -> None:
+    with tempfile.TemporaryDirectory() as directory:
+        path = write_snapshot_file(Path(directory), data)
         if data.startswith(tuple(COMPRESSION_FORMATS)):
             with pytest.raises(CompressedFile, match="is compressed with"):
                 verify_snapshot(path)
@@ -237,45 +251,45 @@ def test_any_bytes(data: bytes) -> None:
             assert not verify_snapshot(path).is_good
 
 
-def test_every_page_zeroed_is_found_by_the_structure(path: Path, version: str) -> None:
+def test_structure_check_detects_every_zeroed_page_that_is_in_use(path: Path, version: str) -> None:
     """The digest is recomputed, so it cannot reveal the damage. A free page may hold anything."""
-    good = REAL[version]
-    whole = verify_snapshot(path)
-    assert whole.facts is not None
-    found = 0
-    for number in range(whole.facts.pages):
-        path.write_bytes(with_page(good, number, bytes(PAGE)))
-        proof = verify_snapshot(path)
-        if not proof.is_good:
-            found += 1
-            said = " ".join(failures(proof).values())
-            assert f"Page {number} says it is page 0: zeroed or overwritten." in said or number < 2
-    assert found == whole.facts.pages - whole.facts.free_pages
+    intact = REAL_SNAPSHOTS[version]
+    baseline = verify_snapshot(path)
+    assert baseline.facts is not None
+    detected = 0
+    for number in range(baseline.facts.pages):
+        path.write_bytes(with_page(intact, number, bytes(PAGE_SIZE)))
+        result = verify_snapshot(path)
+        if not result.is_good:
+            detected += 1
+            message = " ".join(get_failures(result).values())
+            assert f"Page {number} says it is page 0: zeroed or overwritten." in message or number < 2
+    assert detected == baseline.facts.pages - baseline.facts.free_pages
 
 
-def test_an_alarm_that_was_active_is_a_detail_of_its_check() -> None:
+def test_active_alarm_is_a_detail_of_the_passing_cluster_check() -> None:
     facts = SnapshotFacts(
         1, 1, 1, 4096, members=(Member(1, "m1"),), alarms=(SnapshotAlarm(1, "NOSPACE"),), term=4
     )
     structure = StructureReport(buckets=dict.fromkeys((b"key", b"meta", b"members")))  # type: ignore[arg-type]
-    found = _check_cluster(structure, facts, [])
-    assert found.ok and found.details == ("The alarm NOSPACE on m1 was active when it was taken.",)
+    check = _check_cluster(structure, facts, [])
+    assert check.ok and check.details == ("The alarm NOSPACE on m1 was active when it was taken.",)
     assert ("alarms", "NOSPACE on m1") in facts.descriptions and ("raft", "term 4") in facts.descriptions
 
 
-def test_behind() -> None:
+def test_revision_lag_is_described_as_behind_current_or_ahead() -> None:
     assert describe_revision_lag(9, 9 + 283).startswith("283 revisions behind: ")
     assert describe_revision_lag(9, 10).startswith("1 revision behind: ")
     assert "Nothing has been written" in describe_revision_lag(9, 9)
     assert "AHEAD" in describe_revision_lag(9, 8)
 
 
-def test_nothing_checked_is_nothing_proven() -> None:
-    proof = SnapshotVerification("x.db", 0, "", ())
-    assert not proof.is_good and proof.format_verdict(DASHBOARD_HINTS) == "x.db is not verified."
+def test_result_without_any_checks_is_not_verified() -> None:
+    result = SnapshotVerification("x.db", 0, "", ())
+    assert not result.is_good and result.format_verdict(DASHBOARD_HINTS) == "x.db is not verified."
 
 
-def test_hash_of_a_damaged_file(path: Path, version: str) -> None:
-    path.write_bytes(REAL[version][:PAGE])
+def test_truncated_snapshot_has_no_etcd_hash(path: Path, version: str) -> None:
+    path.write_bytes(REAL_SNAPSHOTS[version][:PAGE_SIZE])
     facts = verify_snapshot(path, etcd_hash=True).facts
     assert facts is not None and facts.etcd_hash is None

@@ -16,22 +16,24 @@ from etcdtui.lab.object_store import LabApiError, LabObjectStore
 from etcdtui.lab.operators.machines import FINALIZER
 
 
-def served(path: str) -> resources.ServedResource:
+def make_stored_resource(path: str) -> resources.ServedResource:
     """Return the resource served from the object store alone, so that it needs no running lab."""
     resource = resources.RESOURCES_BY_PATH[path]
     return replace(resource, list_objects=partial(resources.list_stored_objects, resource.name))
 
 
-ETCDS = served("/apis/operator.openshift.io/v1/etcds")
-NODES = served("/api/v1/nodes")
-SECRETS = served("/api/v1/namespaces/openshift-etcd/secrets")
+ETCDS = make_stored_resource("/apis/operator.openshift.io/v1/etcds")
+NODES = make_stored_resource("/api/v1/nodes")
+SECRETS = make_stored_resource("/api/v1/namespaces/openshift-etcd/secrets")
 PODS = resources.RESOURCES_BY_PATH["/api/v1/namespaces/openshift-etcd/pods"]
-MACHINES = served("/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines")
-CSRS = served("/apis/certificates.k8s.io/v1/certificatesigningrequests")
+MACHINES = make_stored_resource(
+    "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
+)
+CSRS = make_stored_resource("/apis/certificates.k8s.io/v1/certificatesigningrequests")
 
 
 @pytest.fixture
-def world() -> Any:
+def api_context() -> Any:
     store = LabObjectStore()
     store.create(ETCDS.name, {"metadata": {"name": "cluster"}, "spec": {"forceRedeploymentReason": ""}})
     store.create(NODES.name, {"metadata": {"name": "masternode1"}, "spec": {"taints": []}})
@@ -40,7 +42,7 @@ def world() -> Any:
     return SimpleNamespace(store=store)
 
 
-def machine(name: str = "lab-master-3", **metadata: Any) -> Document:
+def make_machine(name: str = "lab-master-3", **metadata: Any) -> Document:
     role = {"machine.openshift.io/cluster-api-machine-role": "master"}
     return {
         "kind": "Machine",
@@ -50,8 +52,10 @@ def machine(name: str = "lab-master-3", **metadata: Any) -> Document:
     }
 
 
-def change(context: Any, resource: resources.ServedResource, name: str, body: Any, **more: Any) -> Document:
-    options = {"part": "", "media": writes.MERGE_PATCH_TYPE, "dry": False, **more}
+def patch_object(
+    context: Any, resource: resources.ServedResource, name: str, body: Any, **overrides: Any
+) -> Document:
+    options = {"part": "", "media": writes.MERGE_PATCH_TYPE, "dry": False, **overrides}
     return writes.update_object(
         context, resource, name, options["part"], body, options["media"], dry_run=options["dry"]
     )
@@ -66,40 +70,47 @@ def change(context: Any, resource: resources.ServedResource, name: str, body: An
         ({"a": 1}, {"a": {"b": {"c": None}}}, {"a": {"b": {}}}),
     ],
 )
-def test_merge_patches(before: Any, patch: Any, after: Any) -> None:
+def test_merge_patch_merges_objects_replaces_lists_and_removes_nulls(
+    before: Any, patch: Any, after: Any
+) -> None:
     assert writes.apply_merge_patch(before, patch) == after
 
 
-def test_the_guard_goes_off_and_on_again(world: Any) -> None:
+def test_patches_turn_the_quorum_guard_off_and_on_and_raise_the_resource_version(api_context: Any) -> None:
     off = {
         "spec": {"unsupportedConfigOverrides": {"useUnsupportedUnsafeNonHANonProductionUnstableEtcd": True}}
     }
-    first = change(world, ETCDS, "cluster", off)
+    first = patch_object(api_context, ETCDS, "cluster", off)
     assert first["spec"]["unsupportedConfigOverrides"] and first["spec"]["forceRedeploymentReason"] == ""
-    second = change(world, ETCDS, "cluster", {"spec": {"unsupportedConfigOverrides": None}})
+    second = patch_object(api_context, ETCDS, "cluster", {"spec": {"unsupportedConfigOverrides": None}})
     assert "unsupportedConfigOverrides" not in second["spec"]
-    versions = [int(d["metadata"]["resourceVersion"]) for d in (first, second)]
+    versions = [int(document["metadata"]["resourceVersion"]) for document in (first, second)]
     assert versions[0] < versions[1]
     assert second["metadata"]["generation"] == 3
 
 
-def test_what_changes_nothing_makes_no_version(world: Any) -> None:
-    before = writes.get_object(world, ETCDS, "cluster")["metadata"]
-    after = change(world, ETCDS, "cluster", {"spec": {"forceRedeploymentReason": ""}})["metadata"]
+def test_patch_that_changes_nothing_keeps_the_resource_version(api_context: Any) -> None:
+    before = writes.get_object(api_context, ETCDS, "cluster")["metadata"]
+    after = patch_object(api_context, ETCDS, "cluster", {"spec": {"forceRedeploymentReason": ""}})["metadata"]
     assert before == after
 
 
-def test_a_dry_run_changes_nothing(world: Any) -> None:
-    told = change(world, ETCDS, "cluster", {"spec": {"forceRedeploymentReason": "x"}}, dry=True)
-    assert told["spec"]["forceRedeploymentReason"] == "x"
-    assert writes.get_object(world, ETCDS, "cluster")["spec"]["forceRedeploymentReason"] == ""
-    writes.create_object(world, MACHINES, machine(), dry_run=True)
-    writes.delete_object(world, SECRETS, "etcd-peer-masternode1", None, dry_run=True)
-    assert world.store.list_names(MACHINES.name) == () and len(world.store.list_names(SECRETS.name)) == 1
+def test_dry_run_changes_nothing(api_context: Any) -> None:
+    response = patch_object(
+        api_context, ETCDS, "cluster", {"spec": {"forceRedeploymentReason": "x"}}, dry=True
+    )
+    assert response["spec"]["forceRedeploymentReason"] == "x"
+    assert writes.get_object(api_context, ETCDS, "cluster")["spec"]["forceRedeploymentReason"] == ""
+    writes.create_object(api_context, MACHINES, make_machine(), dry_run=True)
+    writes.delete_object(api_context, SECRETS, "etcd-peer-masternode1", None, dry_run=True)
+    assert (
+        api_context.store.list_names(MACHINES.name) == ()
+        and len(api_context.store.list_names(SECRETS.name)) == 1
+    )
 
 
 @pytest.mark.parametrize(
-    ("resource", "name", "body", "media", "code", "words"),
+    ("resource", "name", "body", "media", "code", "message"),
     [
         (ETCDS, "other", {}, writes.MERGE_PATCH_TYPE, 404, 'etcds.operator.openshift.io "other" not found'),
         (
@@ -147,73 +158,80 @@ def test_a_dry_run_changes_nothing(world: Any) -> None:
         (PODS, "etcd-masternode1", {}, writes.MERGE_PATCH_TYPE, 405, "does not allow this method"),
     ],
 )
-def test_changes_that_are_refused(
-    world: Any, resource: Any, name: str, body: Any, media: str, code: int, words: str
+def test_invalid_update_is_rejected_with_the_matching_http_status(
+    api_context: Any, resource: Any, name: str, body: Any, media: str, code: int, message: str
 ) -> None:
-    with pytest.raises(LabApiError, match=words) as refused:
-        change(world, resource, name, body, media=media)
-    assert refused.value.code == code
+    with pytest.raises(LabApiError, match=message) as caught:
+        patch_object(api_context, resource, name, body, media=media)
+    assert caught.value.code == code
 
 
 @pytest.mark.parametrize(
-    ("body", "code", "words"),
+    ("body", "code", "message"),
     [
-        (machine() | {"spec": {}}, 422, "spec.providerSpec.value: Required value"),
-        (machine(""), 422, "metadata.name: Required value"),
-        (machine(resourceVersion="5"), 400, "resourceVersion should not be set"),
-        (machine() | {"kind": "Node"}, 400, "cannot be handled as a Machine"),
+        (make_machine() | {"spec": {}}, 422, "spec.providerSpec.value: Required value"),
+        (make_machine(""), 422, "metadata.name: Required value"),
+        (make_machine(resourceVersion="5"), 400, "resourceVersion should not be set"),
+        (make_machine() | {"kind": "Node"}, 400, "cannot be handled as a Machine"),
         ("text", 400, "unrecognized"),
     ],
 )
-def test_machines_that_are_refused(world: Any, body: Any, code: int, words: str) -> None:
-    with pytest.raises(LabApiError, match=words) as refused:
-        writes.create_object(world, MACHINES, body, dry_run=False)
-    assert refused.value.code == code
+def test_invalid_machine_is_rejected_with_the_matching_http_status(
+    api_context: Any, body: Any, code: int, message: str
+) -> None:
+    with pytest.raises(LabApiError, match=message) as caught:
+        writes.create_object(api_context, MACHINES, body, dry_run=False)
+    assert caught.value.code == code
 
 
-def test_a_machine_is_made_once_and_stays_until_its_finalizer_goes(world: Any) -> None:
-    made = writes.create_object(world, MACHINES, machine() | {"status": {"phase": "Running"}}, dry_run=False)
-    assert made["metadata"]["finalizers"] == [FINALIZER] and "status" not in made
-    with pytest.raises(LabApiError, match="already exists") as refused:
-        writes.create_object(world, MACHINES, machine(), dry_run=False)
-    assert refused.value.code == HTTPStatus.CONFLICT
-    told = writes.delete_object(world, MACHINES, "lab-master-3", None, dry_run=False)
-    assert told["kind"] == "Machine" and told["metadata"]["deletionTimestamp"]
-    assert world.store.list_names(MACHINES.name) == ("lab-master-3",)
-
-
-def test_a_secret_goes_at_once_unless_it_is_another(world: Any) -> None:
-    with pytest.raises(LabApiError, match="Precondition failed") as refused:
-        writes.delete_object(
-            world, SECRETS, "etcd-peer-masternode1", {"preconditions": {"uid": "x"}}, dry_run=False
-        )
-    assert refused.value.code == HTTPStatus.CONFLICT
-    told = writes.delete_object(
-        world, SECRETS, "etcd-peer-masternode1", {"kind": "DeleteOptions"}, dry_run=False
+def test_machine_cannot_be_created_twice_and_its_finalizer_delays_deletion(api_context: Any) -> None:
+    created = writes.create_object(
+        api_context, MACHINES, make_machine() | {"status": {"phase": "Running"}}, dry_run=False
     )
-    assert (told["kind"], told["status"]) == ("Status", "Success")
+    assert created["metadata"]["finalizers"] == [FINALIZER] and "status" not in created
+    with pytest.raises(LabApiError, match="already exists") as caught:
+        writes.create_object(api_context, MACHINES, make_machine(), dry_run=False)
+    assert caught.value.code == HTTPStatus.CONFLICT
+    response = writes.delete_object(api_context, MACHINES, "lab-master-3", None, dry_run=False)
+    assert response["kind"] == "Machine" and response["metadata"]["deletionTimestamp"]
+    assert api_context.store.list_names(MACHINES.name) == ("lab-master-3",)
+
+
+def test_secret_is_deleted_immediately_unless_the_uid_precondition_fails(api_context: Any) -> None:
+    with pytest.raises(LabApiError, match="Precondition failed") as caught:
+        writes.delete_object(
+            api_context, SECRETS, "etcd-peer-masternode1", {"preconditions": {"uid": "x"}}, dry_run=False
+        )
+    assert caught.value.code == HTTPStatus.CONFLICT
+    response = writes.delete_object(
+        api_context, SECRETS, "etcd-peer-masternode1", {"kind": "DeleteOptions"}, dry_run=False
+    )
+    assert (response["kind"], response["status"]) == ("Status", "Success")
     with pytest.raises(LabApiError, match="not found"):
-        writes.delete_object(world, SECRETS, "etcd-peer-masternode1", None, dry_run=False)
+        writes.delete_object(api_context, SECRETS, "etcd-peer-masternode1", None, dry_run=False)
 
 
-def test_a_node_keeps_only_the_taints_that_were_given_to_it(world: Any) -> None:
-    given = [{"key": "mine", "effect": "NoSchedule"}]
-    told = [*given, {"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]
-    change(world, NODES, "masternode1", {"spec": {"unschedulable": True, "taints": told}})
-    assert writes.get_object(world, NODES, "masternode1")["spec"] == {"unschedulable": True, "taints": given}
+def test_node_update_stores_user_taints_but_drops_the_unreachable_taint(api_context: Any) -> None:
+    user_taints = [{"key": "mine", "effect": "NoSchedule"}]
+    all_taints = [*user_taints, {"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]
+    patch_object(api_context, NODES, "masternode1", {"spec": {"unschedulable": True, "taints": all_taints}})
+    assert writes.get_object(api_context, NODES, "masternode1")["spec"] == {
+        "unschedulable": True,
+        "taints": user_taints,
+    }
 
 
-def test_a_csr_is_approved_under_its_own_path_only(world: Any) -> None:
+def test_csr_can_be_approved_only_through_the_approval_subresource(api_context: Any) -> None:
     approved = {"type": "Approved", "status": "True", "reason": "seen", "message": ""}
-    csr = writes.get_object(world, CSRS, "csr-1")
+    csr = writes.get_object(api_context, CSRS, "csr-1")
     csr["status"] = {"conditions": [approved], "certificate": "forged"}
     with pytest.raises(LabApiError, match="does not allow this method"):
-        change(world, CSRS, "csr-1", csr, media=None)
-    told = change(world, CSRS, "csr-1", csr, media=None, part="approval")
-    assert "certificate" not in told["status"]
-    assert told["status"]["conditions"][0]["type"] == "Approved"
+        patch_object(api_context, CSRS, "csr-1", csr, media=None)
+    response = patch_object(api_context, CSRS, "csr-1", csr, media=None, part="approval")
+    assert "certificate" not in response["status"]
+    assert response["status"]["conditions"][0]["type"] == "Approved"
     with pytest.raises(LabApiError, match="mutually exclusive"):
         both = {"status": {"conditions": [approved, {**approved, "type": "Denied"}]}}
-        change(world, CSRS, "csr-1", both, part="approval")
+        patch_object(api_context, CSRS, "csr-1", both, part="approval")
     with pytest.raises(LabApiError, match="could not find"):
-        change(world, CSRS, "csr-1", csr, media=None, part="status")
+        patch_object(api_context, CSRS, "csr-1", csr, media=None, part="status")

@@ -21,7 +21,7 @@ from etcdtui.openshift.api_objects import parse_nodes, parse_pools
 NAMES = ("masternode1", "masternode2", "masternode3")
 
 
-class Lab:
+class FakeLab:
     """The parts of a lab that the pools need."""
 
     def __init__(self) -> None:
@@ -31,74 +31,78 @@ class Lab:
         for name in NAMES:
             register_node(self.store, name)
 
-    def do(self, action: str, node: str = "") -> None:
+    def run_action(self, action: str, node: str = "") -> None:
         nowhere = Path("/nonexistent")
         host = SimpleNamespace(node=SimpleNamespace(name=node, local_path=lambda path: nowhere / path[1:]))
         ACTIONS[action].run(self, *([host] if node else []))
 
-    def nodes(self) -> list[dict[str, Any]]:
+    def list_nodes(self) -> list[dict[str, Any]]:
         ready = {"conditions": [build_condition("Ready", True, "", "", self.metadata_factory.created_at)]}
         return [{**node, "status": ready} for node in self.store.list(NODES)]
 
-    def pools(self) -> tuple[PoolFacts, ...]:
+    def list_pools(self) -> tuple[PoolFacts, ...]:
         return parse_pools(machine_config_pools.list_pools(self))  # type: ignore[arg-type]
 
-    def seen(self, name: str) -> tuple[bool, NodeUpdate]:
-        return next((n.cordoned, n.update) for n in parse_nodes(self.nodes()) if n.name == name)
+    def get_node_state(self, name: str) -> tuple[bool, NodeUpdate]:
+        return next((n.cordoned, n.update) for n in parse_nodes(self.list_nodes()) if n.name == name)
 
 
 @pytest.fixture
-def lab(monkeypatch: pytest.MonkeyPatch) -> Lab:
-    made = Lab()
-    monkeypatch.setattr(objects, "list_nodes", lambda context: made.nodes())
-    return made
+def lab(monkeypatch: pytest.MonkeyPatch) -> FakeLab:
+    fake_lab = FakeLab()
+    monkeypatch.setattr(objects, "list_nodes", lambda context: fake_lab.list_nodes())
+    return fake_lab
 
 
-def test_nothing_is_done_at_first(lab: Lab) -> None:
-    assert lab.pools() == (PoolFacts("master", 3, 3),)
-    assert {lab.seen(name) for name in NAMES} == {(False, NodeUpdate.NONE)}
+def test_new_pool_is_up_to_date_and_no_node_is_cordoned(lab: FakeLab) -> None:
+    assert lab.list_pools() == (PoolFacts("master", 3, 3),)
+    assert {lab.get_node_state(name) for name in NAMES} == {(False, NodeUpdate.NONE)}
 
 
-def test_a_pool_calls_itself_updating_for_a_cordoned_node(lab: Lab) -> None:
-    lab.do("cordon", "masternode2")
-    assert lab.pools() == (PoolFacts("master", 3, 3, updating=True),)
-    assert lab.seen("masternode2") == (True, NodeUpdate.NONE)
-    lab.do("uncordon", "masternode2")
-    assert lab.pools() == (PoolFacts("master", 3, 3),) and not lab.seen("masternode2")[0]
+def test_pool_reports_updating_while_a_node_is_cordoned(lab: FakeLab) -> None:
+    lab.run_action("cordon", "masternode2")
+    assert lab.list_pools() == (PoolFacts("master", 3, 3, updating=True),)
+    assert lab.get_node_state("masternode2") == (True, NodeUpdate.NONE)
+    lab.run_action("uncordon", "masternode2")
+    assert lab.list_pools() == (PoolFacts("master", 3, 3),) and not lab.get_node_state("masternode2")[0]
 
 
-def test_a_rollout_drains_one_node_and_ends(lab: Lab) -> None:
-    lab.do("pool-rollout", "masternode2")
-    assert lab.pools() == (PoolFacts("master", 3, 0, updating=True),)
-    assert lab.seen("masternode2") == (True, NodeUpdate.RUNNING)
-    assert lab.seen("masternode1") == (False, NodeUpdate.NONE)
-    lab.store.update(POOLS, "master", lambda one: {**one, "spec": {**one["spec"], "paused": True}})
-    assert lab.pools() == (PoolFacts("master", 3, 0, paused=True),)
-    lab.do("pool-updated")
-    assert lab.pools() == (PoolFacts("master", 3, 3, paused=True),)
-    assert lab.seen("masternode2") == (False, NodeUpdate.NONE)
+def test_pool_rollout_cordons_a_node_until_the_update_finishes(lab: FakeLab) -> None:
+    lab.run_action("pool-rollout", "masternode2")
+    assert lab.list_pools() == (PoolFacts("master", 3, 0, updating=True),)
+    assert lab.get_node_state("masternode2") == (True, NodeUpdate.RUNNING)
+    assert lab.get_node_state("masternode1") == (False, NodeUpdate.NONE)
+    lab.store.update(POOLS, "master", lambda pool: {**pool, "spec": {**pool["spec"], "paused": True}})
+    assert lab.list_pools() == (PoolFacts("master", 3, 0, paused=True),)
+    lab.run_action("pool-updated")
+    assert lab.list_pools() == (PoolFacts("master", 3, 3, paused=True),)
+    assert lab.get_node_state("masternode2") == (False, NodeUpdate.NONE)
 
 
-def test_an_arbiter_has_a_pool_of_its_own(lab: Lab) -> None:
-    lab.do("arbiter", "masternode3")
-    assert lab.pools() == (PoolFacts("arbiter", 1, 1), PoolFacts("master", 2, 2))
-    assert lab.seen("masternode3") == (False, NodeUpdate.NONE)
-    lab.do("pool-rollout", "masternode1")
-    lab.do("pool-updated")
-    assert lab.pools() == (PoolFacts("arbiter", 1, 1), PoolFacts("master", 2, 2))
+def test_arbiter_node_has_its_own_pool(lab: FakeLab) -> None:
+    lab.run_action("arbiter", "masternode3")
+    assert lab.list_pools() == (PoolFacts("arbiter", 1, 1), PoolFacts("master", 2, 2))
+    assert lab.get_node_state("masternode3") == (False, NodeUpdate.NONE)
+    lab.run_action("pool-rollout", "masternode1")
+    lab.run_action("pool-updated")
+    assert lab.list_pools() == (PoolFacts("arbiter", 1, 1), PoolFacts("master", 2, 2))
 
 
-def test_a_host_that_is_no_node(lab: Lab) -> None:
+def test_cordoning_an_unknown_node_is_refused(lab: FakeLab) -> None:
     with pytest.raises(NotAllowed, match="no node masternode9"):
-        lab.do("cordon", "masternode9")
+        lab.run_action("cordon", "masternode9")
 
 
-def test_a_new_configuration_that_the_status_does_not_know_yet(lab: Lab) -> None:
-    def pool(had: str) -> PoolFacts:
-        (made,) = (one for one in machine_config_pools.list_pools(lab) if one["metadata"]["name"] == "master")  # type: ignore[arg-type]
-        (found,) = parse_pools([{**made, "status": {**made["status"], "configuration": {"name": had}}}])
-        return found
+def test_pool_is_updating_while_its_status_lags_behind_a_new_configuration(lab: FakeLab) -> None:
+    def parse_pool_with(configuration: str) -> PoolFacts:
+        (document,) = (
+            item for item in machine_config_pools.list_pools(lab) if item["metadata"]["name"] == "master"
+        )  # type: ignore[arg-type]
+        (facts,) = parse_pools(
+            [{**document, "status": {**document["status"], "configuration": {"name": configuration}}}]
+        )
+        return facts
 
-    wanted = lab.store.list(POOLS)[0]["spec"]["configuration"]["name"]
-    assert pool(wanted) == PoolFacts("master", 3, 3)
-    assert pool("rendered-master-before") == PoolFacts("master", 3, 3, updating=True)
+    desired = lab.store.list(POOLS)[0]["spec"]["configuration"]["name"]
+    assert parse_pool_with(desired) == PoolFacts("master", 3, 3)
+    assert parse_pool_with("rendered-master-before") == PoolFacts("master", 3, 3, updating=True)

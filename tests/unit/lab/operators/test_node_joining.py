@@ -55,7 +55,7 @@ def test_rebuilt_host_becomes_ready_when_the_old_node_was_deleted_first(joining)
     assert joining.becomes_ready()
 
 
-def test_rebuilt_host_under_the_old_node_needs_its_deletion_and_a_kubelet_restart(joining):
+def test_rebuilt_host_is_ready_only_after_node_deletion_and_a_kubelet_restart(joining):
     assert not joining.becomes_ready()
     joining.host.kubelet.set_stopped(False)
     assert not joining.becomes_ready()
@@ -65,6 +65,6 @@ def test_rebuilt_host_under_the_old_node_needs_its_deletion_and_a_kubelet_restar
     assert joining.becomes_ready()
 
 
-def test_host_with_expired_certificates_becomes_ready_under_its_own_node(joining):
+def test_host_with_expired_certificates_becomes_ready_without_node_deletion(joining):
     joining.host.is_new_install = False
     assert joining.becomes_ready()

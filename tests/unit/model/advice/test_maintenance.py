@@ -41,75 +41,93 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member import maintenance
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, StepState, UserChoice
-from tests.procedures import FakeRunner, FakeWorld, Human, run
-from tests.support.clusters.maintenance import good, operators, place, placed
+from tests.support.clusters.maintenance_views import (
+    make_location_view,
+    make_maintenance_ready_view,
+    make_operators,
+    make_verified_copy,
+)
+from tests.support.clusters.views import (
+    NOW,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_leaderless_endpoint,
+    make_member,
+    make_member_status,
+)
+from tests.support.procedures.fakes import FakeContext, FakeRunner, FakeUser, run_procedure
 from tests.support.records import rebuild_from_record
-from tests.views import NOW, api, endpoint, gone, healthy, host, leaderless, member, status
 
-ID = "maintenance-20260921-101112-ab12"
-ONE, TWO, THREE = 0xA1, 0xA2, 0xA3
+RUN_ID = "maintenance-20260921-101112-ab12"
+NODE1_ID, NODE2_ID, NODE3_ID = 0xA1, 0xA2, 0xA3
 NEXUS = Location(LocationKind.STORE, "nexus")
 ACCESS = ClientAccess("/ca", "/cert", "/key", etcdctl="/usr/bin/etcdctl")
-DOWN = Problem(Fault.REFUSED, "connection refused")
+CONNECTION_REFUSED = Problem(Fault.REFUSED, "connection refused")
 
 
-def nodes(*unready: int) -> tuple[NodeFacts, ...]:
+def make_nodes(*unready: int) -> tuple[NodeFacts, ...]:
     return tuple(NodeFacts(f"masternode{n}", "192.168.50.1", n not in unready) for n in (1, 2, 3))
 
 
-def pods(*unready: int) -> tuple[PodFacts, ...]:
-    return tuple(pod(n, 3 if n in unready else 4) for n in (1, 2, 3))
+def make_pods(*unready: int) -> tuple[PodFacts, ...]:
+    return tuple(make_pod(n, 3 if n in unready else 4) for n in (1, 2, 3))
 
 
-def pod(number: int, ready: int = 4) -> PodFacts:
+def make_pod(number: int, ready: int = 4) -> PodFacts:
     return PodFacts(f"etcd-masternode{number}", f"masternode{number}", ready, 4, "Running")
 
 
-def seen(**changes: object) -> Reading[ApiFacts]:
-    return api(**({"operators": operators()} | changes))
+def make_api_with_operators(**changes: object) -> Reading[ApiFacts]:
+    return make_api_reading(**({"operators": make_operators()} | changes))
 
 
 def with_endpoint(number: int, changed: EndpointView, view: ClusterView | None = None) -> ClusterView:
-    view = view or good()
-    ends = tuple(changed if e.member_id == 0xA0 + number else e for e in view.endpoints)
-    return replace(view, endpoints=ends)
+    view = view or make_maintenance_ready_view()
+    endpoints = tuple(changed if e.member_id == 0xA0 + number else e for e in view.endpoints)
+    return replace(view, endpoints=endpoints)
 
 
-def lagging(number: int, by: int) -> EndpointView:
-    return endpoint(number, status=Reading(status(number, raft_applied=1000 - by), NOW - 0.5))
-
-
-def leading(number: int) -> ClusterView:
-    """Return a view in which every member reports this member as the leader."""
-    ends = tuple(
-        endpoint(n, status=Reading(status(n, leader_id=0xA0 + number), NOW - 0.5)) for n in (1, 2, 3)
+def make_lagging_endpoint(number: int, by: int) -> EndpointView:
+    return make_endpoint(
+        number, status=Reading(make_member_status(number, raft_applied=1000 - by), NOW - 0.5)
     )
-    return good(endpoints=ends)
 
 
-def busy(number: int, job: str) -> HostView:
-    facts = host(number).facts.value
+def make_view_with_leader(number: int) -> ClusterView:
+    """Return a view in which every member reports this member as the leader."""
+    endpoints = tuple(
+        make_endpoint(n, status=Reading(make_member_status(n, leader_id=0xA0 + number), NOW - 0.5))
+        for n in (1, 2, 3)
+    )
+    return make_maintenance_ready_view(endpoints=endpoints)
+
+
+def make_host_with_job(number: int, job: str) -> HostView:
+    facts = make_host_view(number).facts.value
     assert facts is not None
-    return host(number, facts=Reading(replace(facts, running_jobs=(job,)), NOW - 3))
+    return make_host_view(number, facts=Reading(replace(facts, running_jobs=(job,)), NOW - 3))
 
 
-def hosts(*changed: HostView) -> tuple[HostView, ...]:
-    by_name = {h.name: h for h in (*(host(n) for n in (1, 2, 3)), *changed)}
+def make_hosts(*changed: HostView) -> tuple[HostView, ...]:
+    by_name = {h.name: h for h in (*(make_host_view(n) for n in (1, 2, 3)), *changed)}
     return tuple(by_name.values())
 
 
-def nos(answer: MaintenanceVerdict) -> str:
-    assert not answer.allowed
-    return " ".join(answer.get_messages(Weight.BLOCKER))
+def get_blocker_text(verdict: MaintenanceVerdict) -> str:
+    assert not verdict.allowed
+    return " ".join(verdict.get_messages(Weight.BLOCKER))
 
 
-class TestMayTakeDown:
-    def test_a_follower_of_a_healthy_cluster_with_every_reason(self) -> None:
-        answer = check_take_down(good(), TWO)
-        assert answer.allowed and answer.message == "masternode2 can go down now."
-        assert {reason.weight for reason in answer.reasons} == {Weight.OK}
-        told = " ".join(answer.get_messages(Weight.OK))
-        for part in (
+class TestTakeDownCheck:
+    def test_follower_of_a_healthy_cluster_can_go_down_and_every_check_is_listed(self) -> None:
+        verdict = check_take_down(make_maintenance_ready_view(), NODE2_ID)
+        assert verdict.allowed and verdict.message == "masternode2 can go down now."
+        assert {reason.weight for reason in verdict.reasons} == {Weight.OK}
+        text = " ".join(verdict.get_messages(Weight.OK))
+        for expected in (
             "Quorum holds: 2 of 3 members healthy without masternode2, 2 needed",
             "masternode1 (0 entries behind) and masternode3 (0 entries behind) are healthy",
             "masternode1 is the leader, not masternode2",
@@ -119,454 +137,566 @@ class TestMayTakeDown:
             "The last verified backup off the cluster is 2 h old (here)",
             "No backup is running",
         ):
-            assert part in told
+            assert expected in text
 
-    def test_the_leader_may_go_but_should_hand_over_first(self) -> None:
-        answer = check_take_down(good(), ONE)
-        assert answer.allowed
-        assert answer.message.startswith("masternode1 can go down now. Note: masternode1 is the leader")
-        assert "Move leadership to masternode2 first" in answer.message
+    def test_leader_can_go_down_with_advice_to_move_the_leadership_first(self) -> None:
+        verdict = check_take_down(make_maintenance_ready_view(), NODE1_ID)
+        assert verdict.allowed
+        assert verdict.message.startswith("masternode1 can go down now. Note: masternode1 is the leader")
+        assert "Move leadership to masternode2 first" in verdict.message
 
-    def test_nobody_of_that_id(self) -> None:
-        answer = check_take_down(good(), 0xBEEF)
-        assert answer.message.startswith("Do not take beef down:") and not answer.allowed
+    def test_unknown_member_id_is_refused(self) -> None:
+        verdict = check_take_down(make_maintenance_ready_view(), 0xBEEF)
+        assert verdict.message.startswith("Do not take beef down:") and not verdict.allowed
 
     @pytest.mark.parametrize("fault", [Fault.REFUSED, Fault.SILENT, Fault.UNREACHABLE])
-    def test_one_that_is_down_already(self, fault: Fault) -> None:
-        view = with_endpoint(2, gone(2, fault))
-        answer = check_take_down(view, TWO)
-        assert not answer.allowed and "Take no other node down until it is healthy" in answer.message
-        other = check_take_down(view, THREE)
+    def test_no_member_can_go_down_while_a_member_is_already_down(self, fault: Fault) -> None:
+        view = with_endpoint(2, make_down_endpoint(2, fault))
+        verdict = check_take_down(view, NODE2_ID)
+        assert not verdict.allowed and "Take no other node down until it is healthy" in verdict.message
+        other = check_take_down(view, NODE3_ID)
         assert other.message.startswith("Do not take masternode3 down: quorum would be lost")
-        (way,) = (reason.next_step for reason in other.reasons if reason.code is Refusal.MEMBER_UNHEALTHY)
-        assert way is not None and (way.kind, way.member_id) == (NextStepKind.DIAGNOSE, 0xA2)
+        (next_step,) = (
+            reason.next_step for reason in other.reasons if reason.code is Refusal.MEMBER_UNHEALTHY
+        )
+        assert next_step is not None and (next_step.kind, next_step.member_id) == (
+            NextStepKind.DIAGNOSE,
+            0xA2,
+        )
 
-    def test_a_single_member(self) -> None:
-        view = good(members=Reading(MemberList(0xC1, (member(1),), ONE), NOW - 1), endpoints=(endpoint(1),))
-        assert "is the only member: the whole cluster stops" in nos(check_take_down(view, ONE))
+    def test_only_member_of_a_cluster_cannot_go_down(self) -> None:
+        view = make_maintenance_ready_view(
+            members=Reading(MemberList(0xC1, (make_member(1),), NODE1_ID), NOW - 1),
+            endpoints=(make_endpoint(1),),
+        )
+        assert "is the only member: the whole cluster stops" in get_blocker_text(
+            check_take_down(view, NODE1_ID)
+        )
 
     @pytest.mark.parametrize(
-        ("changes", "part"),
+        ("changes", "expected"),
         [
-            ({"api": seen(operators=operators("kube-apiserver"))}, "kube-apiserver operator is rolling out"),
-            ({"api": seen(operators=operators("machine-config"))}, "machine-config operator is rolling out"),
             (
-                {"api": seen(operators=operators()[1:])},
+                {"api": make_api_with_operators(operators=make_operators("kube-apiserver"))},
+                "kube-apiserver operator is rolling out",
+            ),
+            (
+                {"api": make_api_with_operators(operators=make_operators("machine-config"))},
+                "machine-config operator is rolling out",
+            ),
+            (
+                {"api": make_api_with_operators(operators=make_operators()[1:])},
                 "rollout state of etcd could not be read",
             ),
-            ({"api": seen(nodes=nodes(3))}, "node masternode3 is not Ready"),
-            ({"api": seen(nodes=nodes()[:2])}, "has no node masternode3"),
-            ({"api": seen(pods=pods(1))}, "etcd pod on masternode1 is 3/4 ready"),
-            ({"api": seen(pods=())}, "etcd pod on masternode1 is not known"),
-            ({"api": replace(seen(), problem=DOWN)}, "the API is not responding: connection refused"),
-            ({"api": replace(seen(), read_at=NOW - 60)}, "the API is not responding"),
+            ({"api": make_api_with_operators(nodes=make_nodes(3))}, "node masternode3 is not Ready"),
+            ({"api": make_api_with_operators(nodes=make_nodes()[:2])}, "has no node masternode3"),
+            ({"api": make_api_with_operators(pods=make_pods(1))}, "etcd pod on masternode1 is 3/4 ready"),
+            ({"api": make_api_with_operators(pods=())}, "etcd pod on masternode1 is not known"),
+            (
+                {"api": replace(make_api_with_operators(), problem=CONNECTION_REFUSED)},
+                "the API is not responding: connection refused",
+            ),
+            ({"api": replace(make_api_with_operators(), read_at=NOW - 60)}, "the API is not responding"),
             ({"api": Reading()}, "the API has not responded yet"),
             ({"locations": ()}, "No verified backup is stored off the cluster. Take one first"),
-            ({"locations": (place(placed(30)),)}, "30 h old (here), but the limit is 24 h"),
             (
-                {"locations": (place(replace(placed(), manifest=None)),)},
+                {"locations": (make_location_view(make_verified_copy(30)),)},
+                "30 h old (here), but the limit is 24 h",
+            ),
+            (
+                {"locations": (make_location_view(replace(make_verified_copy(), manifest=None)),)},
                 "No verified backup is stored off the cluster",
             ),
             (
-                {"locations": (place(placed(place=NEXUS), where=NEXUS, problem=DOWN),)},
+                {
+                    "locations": (
+                        make_location_view(
+                            make_verified_copy(location=NEXUS), location=NEXUS, problem=CONNECTION_REFUSED
+                        ),
+                    )
+                },
                 "only on nexus. nexus cannot be listed now",
             ),
             (
                 {"backups_in_progress": frozenset({("masternode1", "2026-09-21_020000")})},
                 "running on masternode1",
             ),
-            ({"hosts": hosts(busy(3, "backup-1"))}, "running on masternode3"),
-            ({"hosts": hosts(busy(2, "restore-1"))}, "An etcdtui job is running on masternode2 (restore-1)"),
-            ({"hosts": hosts(host(2, facts=Reading()))}, "host of masternode2 is unreachable"),
+            ({"hosts": make_hosts(make_host_with_job(3, "backup-1"))}, "running on masternode3"),
             (
-                {"members": Reading(MemberList(0xC1, tuple(member(n) for n in (1, 2, 3))), NOW - 60)},
+                {"hosts": make_hosts(make_host_with_job(2, "restore-1"))},
+                "An etcdtui job is running on masternode2 (restore-1)",
+            ),
+            ({"hosts": make_hosts(make_host_view(2, facts=Reading()))}, "host of masternode2 is unreachable"),
+            (
+                {"members": Reading(MemberList(0xC1, tuple(make_member(n) for n in (1, 2, 3))), NOW - 60)},
                 "The member list is 1 min old",
             ),
         ],
     )
-    def test_what_forbids_it(self, changes: dict[str, object], part: str) -> None:
-        answer = check_take_down(good(**changes), TWO)
-        assert part in nos(answer)
-        assert answer.message.startswith("Do not take masternode2 down: ")
+    def test_rollouts_unready_nodes_jobs_and_missing_backups_block_maintenance(
+        self, changes: dict[str, object], expected: str
+    ) -> None:
+        verdict = check_take_down(make_maintenance_ready_view(**changes), NODE2_ID)
+        assert expected in get_blocker_text(verdict)
+        assert verdict.message.startswith("Do not take masternode2 down: ")
 
     @pytest.mark.parametrize(
-        ("changed", "part"),
+        ("changed", "expected"),
         [
-            (endpoint(3, status=Reading(status(3), NOW - 30)), "masternode3 has not responded yet"),
-            (endpoint(3, reads=Reading(None, NOW - 30)), "masternode3 cannot reach the quorum"),
-            (leaderless(3), "masternode3 has no leader"),
-            (lagging(3, 1001), "masternode3 is 1,001 entries behind"),
             (
-                endpoint(3, status=Reading(status(3, errors=("memberID:1 alarm:NOSPACE ",)), NOW - 0.5)),
+                make_endpoint(3, status=Reading(make_member_status(3), NOW - 30)),
+                "masternode3 has not responded yet",
+            ),
+            (make_endpoint(3, reads=Reading(None, NOW - 30)), "masternode3 cannot reach the quorum"),
+            (make_leaderless_endpoint(3), "masternode3 has no leader"),
+            (make_lagging_endpoint(3, 1001), "masternode3 is 1,001 entries behind"),
+            (
+                make_endpoint(
+                    3, status=Reading(make_member_status(3, errors=("memberID:1 alarm:NOSPACE ",)), NOW - 0.5)
+                ),
                 "NOSPACE alarm is active",
             ),
             (
-                endpoint(3, status=Reading(status(3, leader_id=THREE), NOW - 0.5)),
+                make_endpoint(3, status=Reading(make_member_status(3, leader_id=NODE3_ID), NOW - 0.5)),
                 "report different leaders",
             ),
         ],
     )
-    def test_what_another_member_forbids(self, changed: EndpointView, part: str) -> None:
-        assert part in nos(check_take_down(with_endpoint(3, changed), TWO))
+    def test_problem_on_another_member_blocks_maintenance(self, changed: EndpointView, expected: str) -> None:
+        assert expected in get_blocker_text(check_take_down(with_endpoint(3, changed), NODE2_ID))
 
-    def test_its_own_trouble_is_only_minded(self) -> None:
-        view = good(api=seen(nodes=nodes(2), pods=pods(2), operators=operators("dns")))
-        answer = check_take_down(with_endpoint(2, lagging(2, 9000), view), TWO)
-        assert answer.allowed
-        minded = " ".join(answer.get_messages(Weight.WARNING))
-        assert "node masternode2 is not Ready already" in minded and "3/4 ready already" in minded
-        assert "dns" in minded and "(2 more reasons.)" in answer.message
-
-    def test_without_an_api_it_is_never_all_green(self) -> None:
-        answer = check_take_down(good(api=Reading(), api_configured=False), TWO)
-        assert answer.allowed and "Note: rollouts and nodes" in answer.message
-
-    def test_a_slow_one_beside_it_is_minded(self) -> None:
-        slow = endpoint(3, serializable=LatencySeries((0.3,) * 10))
-        answer = check_take_down(with_endpoint(3, slow), TWO)
-        assert answer.allowed and "masternode3 is slow" in answer.message
-
-    def test_a_learner_may_go_and_is_minded_beside_others(self) -> None:
-        listed = MemberList(0xC1, (*(member(n) for n in (1, 2, 3)), member(4, learner=True)), ONE)
-        ready = seen(
-            nodes=(*nodes(), NodeFacts("masternode4", "", True)),
-            pods=(*pods(), pod(4)),
+    def test_problems_on_the_target_member_are_only_warnings(self) -> None:
+        view = make_maintenance_ready_view(
+            api=make_api_with_operators(
+                nodes=make_nodes(2), pods=make_pods(2), operators=make_operators("dns")
+            )
         )
-        fourth = endpoint(4, status=Reading(status(4, learner=True), NOW - 0.5))
-        view = good(
+        verdict = check_take_down(with_endpoint(2, make_lagging_endpoint(2, 9000), view), NODE2_ID)
+        assert verdict.allowed
+        warning = " ".join(verdict.get_messages(Weight.WARNING))
+        assert "node masternode2 is not Ready already" in warning and "3/4 ready already" in warning
+        assert "dns" in warning and "(2 more reasons.)" in verdict.message
+
+    def test_verdict_has_a_warning_when_no_api_is_configured(self) -> None:
+        verdict = check_take_down(make_maintenance_ready_view(api=Reading(), api_configured=False), NODE2_ID)
+        assert verdict.allowed and "Note: rollouts and nodes" in verdict.message
+
+    def test_slow_remaining_member_is_only_a_warning(self) -> None:
+        slow = make_endpoint(3, serializable=LatencySeries((0.3,) * 10))
+        verdict = check_take_down(with_endpoint(3, slow), NODE2_ID)
+        assert verdict.allowed and "masternode3 is slow" in verdict.message
+
+    def test_learner_can_go_down_and_is_only_a_warning_for_other_members(self) -> None:
+        listed = MemberList(
+            0xC1, (*(make_member(n) for n in (1, 2, 3)), make_member(4, learner=True)), NODE1_ID
+        )
+        ready = make_api_with_operators(
+            nodes=(*make_nodes(), NodeFacts("masternode4", "", True)),
+            pods=(*make_pods(), make_pod(4)),
+        )
+        fourth = make_endpoint(4, status=Reading(make_member_status(4, learner=True), NOW - 0.5))
+        view = make_maintenance_ready_view(
             members=Reading(listed, NOW - 1),
-            endpoints=(*healthy().endpoints, fourth),
-            hosts=hosts(host(4)),
+            endpoints=(*make_healthy_view().endpoints, fourth),
+            hosts=make_hosts(make_host_view(4)),
             api=ready,
         )
         own = check_take_down(view, 0xA4)
         assert own.allowed and "the quorum does not change" in " ".join(own.get_messages(Weight.OK))
-        other = check_take_down(view, TWO)
+        other = check_take_down(view, NODE2_ID)
         assert other.allowed and "masternode4 is a learner" in other.message
 
-    def test_a_learner_beside_a_single_member_is_not_called_the_only_one(self) -> None:
+    def test_learner_next_to_a_single_voter_can_go_down_but_the_voter_cannot(self) -> None:
         """After a restore the others come back as learners."""
-        listed = MemberList(0xC1, (member(1), member(2, learner=True)), ONE)
-        second = endpoint(2, status=Reading(status(2, learner=True), NOW - 0.5))
-        view = good(members=Reading(listed, NOW - 1), endpoints=(endpoint(1), second))
-        assert "the quorum does not change" in " ".join(check_take_down(view, TWO).get_messages(Weight.OK))
-        assert "is the only member" in nos(check_take_down(view, ONE))
-
-    def test_no_backup_is_ruled_out_on_a_host_that_was_not_seen(self) -> None:
-        answer = check_take_down(good(hosts=hosts(host(3, facts=Reading()))), TWO)
-        assert "masternode3 is unreachable, so it was not checked for running backups" in " ".join(
-            answer.get_messages(Weight.WARNING)
+        listed = MemberList(0xC1, (make_member(1), make_member(2, learner=True)), NODE1_ID)
+        second = make_endpoint(2, status=Reading(make_member_status(2, learner=True), NOW - 0.5))
+        view = make_maintenance_ready_view(
+            members=Reading(listed, NOW - 1), endpoints=(make_endpoint(1), second)
         )
-        assert not any("No backup is running" in said for said in answer.get_messages(Weight.OK))
+        assert "the quorum does not change" in " ".join(
+            check_take_down(view, NODE2_ID).get_messages(Weight.OK)
+        )
+        assert "is the only member" in get_blocker_text(check_take_down(view, NODE1_ID))
 
-    def test_a_backup_from_the_future_will_not_do(self) -> None:
-        assert "dated in the future" in nos(check_take_down(good(locations=(place(placed(-48)),)), TWO))
-        both = check_take_down(good(locations=(place(placed(-48), placed(30)),)), TWO)
-        assert "30 h old (here), but the limit is 24 h" in nos(both)
+    def test_unreachable_host_gives_a_warning_that_a_backup_may_be_running(self) -> None:
+        verdict = check_take_down(
+            make_maintenance_ready_view(hosts=make_hosts(make_host_view(3, facts=Reading()))), NODE2_ID
+        )
+        assert "masternode3 is unreachable, so it was not checked for running backups" in " ".join(
+            verdict.get_messages(Weight.WARNING)
+        )
+        assert not any("No backup is running" in message for message in verdict.get_messages(Weight.OK))
 
-    def test_a_backup_taken_by_force_will_not_do(self) -> None:
-        clean = placed()
+    def test_backup_dated_in_the_future_does_not_count(self) -> None:
+        assert "dated in the future" in get_blocker_text(
+            check_take_down(
+                make_maintenance_ready_view(locations=(make_location_view(make_verified_copy(-48)),)),
+                NODE2_ID,
+            )
+        )
+        both = check_take_down(
+            make_maintenance_ready_view(
+                locations=(make_location_view(make_verified_copy(-48), make_verified_copy(30)),)
+            ),
+            NODE2_ID,
+        )
+        assert "30 h old (here), but the limit is 24 h" in get_blocker_text(both)
+
+    def test_forced_backup_does_not_count(self) -> None:
+        clean = make_verified_copy()
         names = ((f.name, f.name.replace(".", "__POSSIBLY_DIRTY__.", 1)) for f in clean.file_set.files)
         files = [ListedFile("here", "/b", new, 512 + 32, NOW) for _, new in names]
-        told = clean.manifest
-        assert told is not None and told.resources is not None
-        told = replace(
-            told,
-            snapshot=replace(told.snapshot, name=files[0].name),
-            resources=replace(told.resources, name=files[1].name),
+        manifest = clean.manifest
+        assert manifest is not None and manifest.resources is not None
+        manifest = replace(
+            manifest,
+            snapshot=replace(manifest.snapshot, name=files[0].name),
+            resources=replace(manifest.resources, name=files[1].name),
         )
-        (found,) = group_files_into_sets(files)
-        dirty = BackupCopy(LOCAL_MACHINE, found, told)
-        assert dirty.is_verified and found.dirty
-        assert "No verified backup is stored off the cluster" in nos(
-            check_take_down(good(locations=(place(dirty),)), TWO)
+        (file_set,) = group_files_into_sets(files)
+        dirty = BackupCopy(LOCAL_MACHINE, file_set, manifest)
+        assert dirty.is_verified and file_set.dirty
+        assert "No verified backup is stored off the cluster" in get_blocker_text(
+            check_take_down(make_maintenance_ready_view(locations=(make_location_view(dirty),)), NODE2_ID)
         )
 
-    def test_an_older_backup_will_do_where_that_is_allowed(self) -> None:
-        assert check_take_down(good(locations=(place(placed(30)),), max_backup_age=48 * 3600.0), TWO).allowed
+    def test_older_backup_counts_when_the_age_limit_is_raised(self) -> None:
+        assert check_take_down(
+            make_maintenance_ready_view(
+                locations=(make_location_view(make_verified_copy(30)),), max_backup_age=48 * 3600.0
+            ),
+            NODE2_ID,
+        ).allowed
 
 
-def changed(number: int, **changes: object) -> dict[str, object]:
+def change_node(number: int, **changes: object) -> dict[str, object]:
     """Return the API facts with one node changed."""
-    one = replace(nodes()[number - 1], **changes)  # type: ignore[arg-type]
-    return {"nodes": tuple(one if n.name == one.name else n for n in nodes())}
+    changed_node = replace(make_nodes()[number - 1], **changes)  # type: ignore[arg-type]
+    return {"nodes": tuple(changed_node if n.name == changed_node.name else n for n in make_nodes())}
 
 
-def pool(updated: int = 3, **changes: object) -> PoolFacts:
+def make_pool(updated: int = 3, **changes: object) -> PoolFacts:
     return replace(PoolFacts("master", 3, updated), **changes)  # type: ignore[arg-type]
 
 
-class TestOnTheWayDown:
+class TestCordonedAndUpdatingNodes:
     """Nodes that still respond but are about to go down."""
 
     @pytest.mark.parametrize(
-        ("facts", "part"),
+        ("facts", "expected"),
         [
-            (changed(3, cordoned=True), "masternode3 is cordoned. Finish its maintenance, then run `oc adm"),
-            (changed(3, update=NodeUpdate.RUNNING), "masternode3 is being updated by the machine-config"),
-            (changed(3, update=NodeUpdate.FAILED), "masternode3 could not be updated and may be drained"),
-            (changed(3, deleting=True), "masternode3 is being deleted. Wait"),
-            ({"pools": (pool(1),)}, "The master machine config pool is updating (1 of 3 nodes done). Wait"),
-            ({"pools": (pool(updating=True),)}, "is about to update its nodes"),
-            (changed(2, cordoned=True) | {"pools": (pool(0),)}, "Uncordon masternode2, then wait"),
+            (
+                change_node(3, cordoned=True),
+                "masternode3 is cordoned. Finish its maintenance, then run `oc adm",
+            ),
+            (change_node(3, update=NodeUpdate.RUNNING), "masternode3 is being updated by the machine-config"),
+            (change_node(3, update=NodeUpdate.FAILED), "masternode3 could not be updated and may be drained"),
+            (change_node(3, deleting=True), "masternode3 is being deleted. Wait"),
+            (
+                {"pools": (make_pool(1),)},
+                "The master machine config pool is updating (1 of 3 nodes done). Wait",
+            ),
+            ({"pools": (make_pool(updating=True),)}, "is about to update its nodes"),
+            (change_node(2, cordoned=True) | {"pools": (make_pool(0),)}, "Uncordon masternode2, then wait"),
         ],
     )
-    def test_another_one_forbids(self, facts: dict[str, object], part: str) -> None:
-        answer = check_take_down(good(api=seen(**facts)), TWO)
-        assert answer.get_messages(Weight.BLOCKER) == (
-            next(said for said in answer.get_messages(Weight.BLOCKER) if part in said),
+    def test_other_node_being_cordoned_updated_or_deleted_blocks_maintenance(
+        self, facts: dict[str, object], expected: str
+    ) -> None:
+        verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(**facts)), NODE2_ID)
+        assert verdict.get_messages(Weight.BLOCKER) == (
+            next(message for message in verdict.get_messages(Weight.BLOCKER) if expected in message),
         )
-        assert answer.message.startswith("Do not take masternode2 down: ")
+        assert verdict.message.startswith("Do not take masternode2 down: ")
 
     @pytest.mark.parametrize(
-        ("facts", "minded"),
+        ("facts", "warning"),
         [
-            (changed(2, cordoned=True), ""),
+            (change_node(2, cordoned=True), ""),
             # A pool also reports "updating" for a node that is only cordoned.
-            (changed(2, cordoned=True) | {"pools": (pool(updating=True),)}, ""),
-            (changed(2, deleting=True), "masternode2 is being deleted"),
+            (change_node(2, cordoned=True) | {"pools": (make_pool(updating=True),)}, ""),
+            (change_node(2, deleting=True), "masternode2 is being deleted"),
             (
-                changed(2, cordoned=True, update=NodeUpdate.RUNNING) | {"pools": (pool(0),)},
+                change_node(2, cordoned=True, update=NodeUpdate.RUNNING) | {"pools": (make_pool(0),)},
                 "will reboot it",
             ),
-            (changed(2, update=NodeUpdate.FAILED) | {"pools": (pool(2, degraded=True),)}, "will try again"),
             (
-                {"pools": (pool(1, paused=True),)},
+                change_node(2, update=NodeUpdate.FAILED) | {"pools": (make_pool(2, degraded=True),)},
+                "will try again",
+            ),
+            (
+                {"pools": (make_pool(1, paused=True),)},
                 "An update is pending in the paused master machine config pool",
             ),
-            ({"pools": (pool(degraded=True),)}, "pool is degraded"),
+            ({"pools": (make_pool(degraded=True),)}, "pool is degraded"),
             ({"pools": None}, "unknown whether the machine-config operator is about to update"),
             # Between the last rollout of an operator and the first node that is drained.
             ({"updating": True}, "OpenShift is being updated to 4.16.3"),
         ],
     )
-    def test_the_one_itself_may_go(self, facts: dict[str, object], minded: str) -> None:
-        answer = check_take_down(good(api=seen(**facts)), TWO)
-        assert answer.allowed, answer.message
-        assert minded in " ".join(answer.get_messages(Weight.WARNING)) and bool(minded) == (
-            "Note: " in answer.message
+    def test_cordon_or_update_of_the_target_node_is_at_most_a_warning(
+        self, facts: dict[str, object], warning: str
+    ) -> None:
+        verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(**facts)), NODE2_ID)
+        assert verdict.allowed, verdict.message
+        assert warning in " ".join(verdict.get_messages(Weight.WARNING)) and bool(warning) == (
+            "Note: " in verdict.message
         )
 
-    def test_of_all_only_the_cordoned_one_may_go(self) -> None:
-        answer = check_take_down_any(good(api=seen(**changed(3, cordoned=True))))
-        assert answer.allowed and answer.message == (
+    def test_only_the_cordoned_node_can_go_down(self) -> None:
+        verdict = check_take_down_any(
+            make_maintenance_ready_view(api=make_api_with_operators(**change_node(3, cordoned=True)))
+        )
+        assert verdict.allowed and verdict.message == (
             "One member can go down now: masternode3. Do not take masternode1 down: masternode3 is cordoned. "
             "Finish its maintenance, then run `oc adm uncordon masternode3`. The same applies to masternode2."
         )
 
-    def test_no_one_may_follow_before_the_last_one_is_uncordoned(self) -> None:
-        answer = check_take_down_any(good(api=seen(**changed(3, cordoned=True))), done=(THREE,))
-        assert answer.message.startswith("No member can go down now: masternode3 is cordoned.")
-        assert "oc adm uncordon masternode3" in answer.message
-
-
-class TestHeir:
-    def test_the_quickest_that_is_not_behind(self) -> None:
-        quick = endpoint(3, linearizable=LatencySeries((0.001,) * 10))
-        found = choose_next_leader(with_endpoint(3, quick), ONE)
-        assert found is not None and found.member.id == THREE
-        found = choose_next_leader(
-            with_endpoint(3, replace(lagging(3, 5000), linearizable=quick.linearizable)), ONE
+    def test_no_member_can_go_down_until_the_previous_node_is_uncordoned(self) -> None:
+        verdict = check_take_down_any(
+            make_maintenance_ready_view(api=make_api_with_operators(**change_node(3, cordoned=True))),
+            done=(NODE3_ID,),
         )
-        assert found is not None and found.member.id == TWO
-
-    def test_nobody_when_none_is_well(self) -> None:
-        view = good(endpoints=(endpoint(1), gone(2), leaderless(3)))
-        assert choose_next_leader(view, ONE) is None
+        assert verdict.message.startswith("No member can go down now: masternode3 is cordoned.")
+        assert "oc adm uncordon masternode3" in verdict.message
 
 
-class TestOneOfAll:
-    def test_names_who_may_and_the_leader_last(self) -> None:
-        answer = check_take_down_any(good())
-        assert answer.allowed
+class TestNextLeader:
+    def test_fastest_member_that_is_not_lagging_is_chosen(self) -> None:
+        quick = make_endpoint(3, linearizable=LatencySeries((0.001,) * 10))
+        candidate = choose_next_leader(with_endpoint(3, quick), NODE1_ID)
+        assert candidate is not None and candidate.member.id == NODE3_ID
+        candidate = choose_next_leader(
+            with_endpoint(3, replace(make_lagging_endpoint(3, 5000), linearizable=quick.linearizable)),
+            NODE1_ID,
+        )
+        assert candidate is not None and candidate.member.id == NODE2_ID
+
+    def test_no_leader_is_chosen_when_no_other_member_is_healthy(self) -> None:
+        view = make_maintenance_ready_view(
+            endpoints=(make_endpoint(1), make_down_endpoint(2), make_leaderless_endpoint(3))
+        )
+        assert choose_next_leader(view, NODE1_ID) is None
+
+
+class TestTakeDownAnyMember:
+    def test_verdict_lists_the_allowed_members_with_the_leader_last(self) -> None:
+        verdict = check_take_down_any(make_maintenance_ready_view())
+        assert verdict.allowed
         assert (
-            answer.message
+            verdict.message
             == "One member can go down now: masternode2 or masternode3; masternode1 last (leader)."
         )
 
-    def test_names_who_may_not(self) -> None:
-        answer = check_take_down_any(with_endpoint(3, lagging(3, 5000)))
-        assert answer.allowed and answer.message.startswith("One member can go down now: masternode3. ")
-        assert "Do not take masternode1 down: masternode3" in answer.message
-        assert [reason.weight for reason in answer.reasons] == [Weight.BLOCKER, Weight.BLOCKER, Weight.OK]
+    def test_verdict_names_the_members_that_must_stay_up(self) -> None:
+        verdict = check_take_down_any(with_endpoint(3, make_lagging_endpoint(3, 5000)))
+        assert verdict.allowed and verdict.message.startswith("One member can go down now: masternode3. ")
+        assert "Do not take masternode1 down: masternode3" in verdict.message
+        assert [reason.weight for reason in verdict.reasons] == [Weight.BLOCKER, Weight.BLOCKER, Weight.OK]
 
-    def test_says_what_forbids_all(self) -> None:
-        answer = check_take_down_any(good(locations=()))
-        assert answer.message.startswith(
+    def test_verdict_gives_the_reason_that_blocks_all_members(self) -> None:
+        verdict = check_take_down_any(make_maintenance_ready_view(locations=()))
+        assert verdict.message.startswith(
             "No member can go down now: no verified backup is stored off the cluster"
         )
-        assert not answer.allowed
+        assert not verdict.allowed
 
-    def test_what_must_be_minded_with_each(self) -> None:
-        answer = check_take_down_any(good(api=Reading(), api_configured=False))
-        assert answer.allowed and "Note: rollouts and nodes" in answer.message
-        assert {reason.weight for reason in answer.reasons} == {Weight.WARNING}
+    def test_verdict_includes_a_warning_that_applies_to_all_members(self) -> None:
+        verdict = check_take_down_any(make_maintenance_ready_view(api=Reading(), api_configured=False))
+        assert verdict.allowed and "Note: rollouts and nodes" in verdict.message
+        assert {reason.weight for reason in verdict.reasons} == {Weight.WARNING}
 
-    def test_says_who_is_down_already(self) -> None:
-        answer = check_take_down_any(away(3))
-        assert not answer.allowed
-        assert answer.message.startswith("No member can go down now: masternode3 is down")
+    def test_verdict_names_the_member_that_is_already_down(self) -> None:
+        verdict = check_take_down_any(with_member_down(3))
+        assert not verdict.allowed
+        assert verdict.message.startswith("No member can go down now: masternode3 is down")
 
-    def test_those_that_had_their_turn_are_left_out(self) -> None:
-        answer = check_take_down_any(good(), done=(TWO,))
-        assert "masternode2" not in answer.message and "masternode3" in answer.message
-        assert not check_take_down_any(good(), done=(ONE, TWO, THREE)).allowed
+    def test_members_that_finished_maintenance_are_left_out(self) -> None:
+        verdict = check_take_down_any(make_maintenance_ready_view(), done=(NODE2_ID,))
+        assert "masternode2" not in verdict.message and "masternode3" in verdict.message
+        assert not check_take_down_any(
+            make_maintenance_ready_view(), done=(NODE1_ID, NODE2_ID, NODE3_ID)
+        ).allowed
 
-    def test_nothing_known(self) -> None:
+    def test_no_member_can_go_down_before_any_data_has_arrived(self) -> None:
         assert not check_take_down_any(ClusterView("prod", NOW)).allowed
 
 
 # -- every mix of states
 
-STATES: dict[str, tuple[Callable[[int], EndpointView], bool]] = {
-    "healthy": (endpoint, True),
-    "slow": (lambda n: endpoint(n, serializable=LatencySeries((0.3,) * 10)), True),
-    "lagging": (lambda n: lagging(n, 2000), False),
-    "refused": (gone, False),
-    "silent": (lambda n: gone(n, Fault.SILENT), False),
-    "tls": (lambda n: gone(n, Fault.TLS), False),
-    "not queried": (lambda n: gone(n, Fault.NOT_QUERIED), False),
-    "stale": (lambda n: endpoint(n, status=Reading(status(n), NOW - 20)), False),
-    "no reads": (lambda n: endpoint(n, reads=Reading(None, NOW - 20)), False),
-    "leaderless": (leaderless, False),
-    "never queried": (lambda n: EndpointView(endpoint(n).url), False),
+MEMBER_STATES: dict[str, tuple[Callable[[int], EndpointView], bool]] = {
+    "healthy": (make_endpoint, True),
+    "slow": (lambda n: make_endpoint(n, serializable=LatencySeries((0.3,) * 10)), True),
+    "lagging": (lambda n: make_lagging_endpoint(n, 2000), False),
+    "refused": (make_down_endpoint, False),
+    "silent": (lambda n: make_down_endpoint(n, Fault.SILENT), False),
+    "tls": (lambda n: make_down_endpoint(n, Fault.TLS), False),
+    "not queried": (lambda n: make_down_endpoint(n, Fault.NOT_QUERIED), False),
+    "stale": (lambda n: make_endpoint(n, status=Reading(make_member_status(n), NOW - 20)), False),
+    "no reads": (lambda n: make_endpoint(n, reads=Reading(None, NOW - 20)), False),
+    "leaderless": (make_leaderless_endpoint, False),
+    "never queried": (lambda n: EndpointView(make_endpoint(n).url), False),
     "alarm": (
-        lambda n: endpoint(n, status=Reading(status(n, errors=("alarm:CORRUPT",)), NOW - 0.5)),
+        lambda n: make_endpoint(
+            n, status=Reading(make_member_status(n, errors=("alarm:CORRUPT",)), NOW - 0.5)
+        ),
         False,
     ),
-    "foreign": (lambda n: endpoint(n, status=Reading(status(n, cluster_id=0xBAD), NOW - 0.5)), False),
+    "foreign": (
+        lambda n: make_endpoint(n, status=Reading(make_member_status(n, cluster_id=0xBAD), NOW - 0.5)),
+        False,
+    ),
 }
-STALE: dict[str, dict[str, object]] = {
+STALE_SOURCES: dict[str, dict[str, object]] = {
     "": {},
     "members": {"members": "stale"},
-    "api": {"api": Reading(None, None, DOWN)},
+    "api": {"api": Reading(None, None, CONNECTION_REFUSED)},
     "backup": {"locations": ()},
     "hosts": {"hosts": "stale"},
-    "old backup": {"locations": (place(placed(30)),)},
+    "old backup": {"locations": (make_location_view(make_verified_copy(30)),)},
 }
 
 
-def locked(silent: float = 3.0, over: str = "") -> ClusterView:
-    seen = host(2)
-    assert seen.facts.value is not None
+def make_locked_view(silent_seconds: float = 3.0, end_reason: str = "") -> ClusterView:
+    host_view = make_host_view(2)
+    assert host_view.facts.value is not None
     lock = Lock(
-        "replace-x", "ann@laptop", "Replace masternode3 in prod", "prod", 300.0, silent, end_reason=over
+        "replace-x",
+        "ann@laptop",
+        "Replace masternode3 in prod",
+        "prod",
+        300.0,
+        silent_seconds,
+        end_reason=end_reason,
     )
-    return good(
-        hosts=hosts(replace(seen, facts=Reading(replace(seen.facts.value, lock=lock), seen.facts.read_at)))
+    return make_maintenance_ready_view(
+        hosts=make_hosts(
+            replace(
+                host_view, facts=Reading(replace(host_view.facts.value, lock=lock), host_view.facts.read_at)
+            )
+        )
     )
 
 
-def test_nobody_goes_while_the_cluster_is_being_changed() -> None:
-    answer = check_take_down(locked(), 0xA1)
-    assert not answer.allowed
-    assert "A procedure is running: ann@laptop is running “Replace masternode3 in prod” on prod" in nos(
-        answer
+def test_no_member_can_go_down_while_a_procedure_holds_the_lock() -> None:
+    verdict = check_take_down(make_locked_view(), 0xA1)
+    assert not verdict.allowed
+    assert (
+        "A procedure is running: ann@laptop is running “Replace masternode3 in prod” on prod"
+        in get_blocker_text(verdict)
     )
 
 
-@pytest.mark.parametrize(("silent", "over"), [(900.0, ""), (3.0, "it was stopped")])
-def test_what_may_be_half_done_is_minded(silent: float, over: str) -> None:
-    answer = check_take_down(locked(silent, over), 0xA1)
-    assert answer.allowed
+@pytest.mark.parametrize(("silent_seconds", "end_reason"), [(900.0, ""), (3.0, "it was stopped")])
+def test_interrupted_procedure_is_only_a_warning(silent_seconds: float, end_reason: str) -> None:
+    verdict = check_take_down(make_locked_view(silent_seconds, end_reason), 0xA1)
+    assert verdict.allowed
     assert any(
-        "A procedure was interrupted: ann@laptop" in words for words in answer.get_messages(Weight.WARNING)
+        "A procedure was interrupted: ann@laptop" in message
+        for message in verdict.get_messages(Weight.WARNING)
     )
 
 
-def test_a_node_without_a_member_is_minded() -> None:
-    more = (*nodes(), NodeFacts("masternode4", "", True), NodeFacts("masternode5", "", True))
-    answer = check_take_down(good(api=seen(nodes=more)), 0xA1)
-    assert answer.allowed
-    assert "No etcd member runs on masternode4 and masternode5." in answer.get_messages(Weight.WARNING)
-    assert not any("etcd pods are ready" in words for words in answer.get_messages(Weight.OK))
+def test_node_without_an_etcd_member_is_only_a_warning() -> None:
+    more = (*make_nodes(), NodeFacts("masternode4", "", True), NodeFacts("masternode5", "", True))
+    verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(nodes=more)), 0xA1)
+    assert verdict.allowed
+    assert "No etcd member runs on masternode4 and masternode5." in verdict.get_messages(Weight.WARNING)
+    assert not any("etcd pods are ready" in message for message in verdict.get_messages(Weight.OK))
 
 
-def everyone(states: list[str], learners: int, stale: str) -> ClusterView:
+def make_view_from_states(states: list[str], learners: int, stale: str) -> ClusterView:
     numbers = range(1, len(states) + 1)
-    members = tuple(member(n, learner=n > len(states) - learners) for n in numbers)
+    members = tuple(make_member(n, learner=n > len(states) - learners) for n in numbers)
     names = [f"masternode{n}" for n in numbers]
     base: dict[str, object] = {
-        "members": Reading(MemberList(0xC1, members, ONE), NOW - 1),
-        "endpoints": tuple(STATES[state][0](n) for n, state in zip(numbers, states, strict=True)),
-        "hosts": tuple(host(n) for n in numbers),
-        "api": seen(
+        "members": Reading(MemberList(0xC1, members, NODE1_ID), NOW - 1),
+        "endpoints": tuple(MEMBER_STATES[state][0](n) for n, state in zip(numbers, states, strict=True)),
+        "hosts": tuple(make_host_view(n) for n in numbers),
+        "api": make_api_with_operators(
             nodes=tuple(NodeFacts(name, "", True) for name in names),
-            pods=tuple(pod(n) for n in numbers),
+            pods=tuple(make_pod(n) for n in numbers),
         ),
-        "locations": (place(placed()),),
+        "locations": (make_location_view(make_verified_copy()),),
     }
-    changes = dict(STALE[stale])
+    changes = dict(STALE_SOURCES[stale])
     if changes.get("members"):
-        changes["members"] = Reading(MemberList(0xC1, members, ONE), NOW - 20)
+        changes["members"] = Reading(MemberList(0xC1, members, NODE1_ID), NOW - 20)
     if changes.get("hosts"):
-        changes["hosts"] = tuple(host(n, facts=Reading(host(n).facts.value, NOW - 60)) for n in numbers)
-    return healthy(**(base | changes))
+        changes["hosts"] = tuple(
+            make_host_view(n, facts=Reading(make_host_view(n).facts.value, NOW - 60)) for n in numbers
+        )
+    return make_healthy_view(**(base | changes))
 
 
 @settings(max_examples=300)
 @given(
-    st.lists(st.sampled_from([*STATES, *["healthy"] * 12]), min_size=1, max_size=9),
+    st.lists(st.sampled_from([*MEMBER_STATES, *["healthy"] * 12]), min_size=1, max_size=9),
     st.integers(0, 2),
-    st.sampled_from([*STALE, *[""] * 5]),
+    st.sampled_from([*STALE_SOURCES, *[""] * 5]),
     st.data(),
 )
-def test_never_allowed_without_a_sure_quorum_of_the_rest(
+def test_maintenance_is_allowed_only_if_the_other_members_surely_keep_quorum(
     states: list[str], learners: int, stale: str, data: st.DataObject
 ) -> None:
     learners = min(learners, len(states) - 1)
     target = data.draw(st.integers(0, len(states) - 1))
-    view = everyone(states, learners, stale)
-    answer = check_take_down(view, 0xA1 + target)
+    view = make_view_from_states(states, learners, stale)
+    verdict = check_take_down(view, 0xA1 + target)
     voters = len(states) - learners
     rest = [state for n, state in enumerate(states) if n < voters and n != target]
-    sure = [state for state in rest if STATES[state][1]]
-    assert answer.message and all(reason.message for reason in answer.reasons)
-    assert answer.allowed == all(reason.weight is not Weight.BLOCKER for reason in answer.reasons)
-    if answer.allowed:
-        assert len(sure) >= voters // 2 + 1
-        assert sure == rest and not stale
-    one = check_take_down_any(view)
-    each = [check_take_down(view, 0xA1 + n).allowed for n in range(voters)]
-    assert one.allowed == any(each)
+    surely_healthy = [state for state in rest if MEMBER_STATES[state][1]]
+    assert verdict.message and all(reason.message for reason in verdict.reasons)
+    assert verdict.allowed == all(reason.weight is not Weight.BLOCKER for reason in verdict.reasons)
+    if verdict.allowed:
+        assert len(surely_healthy) >= voters // 2 + 1
+        assert surely_healthy == rest and not stale
+    any_verdict = check_take_down_any(view)
+    allowed_by_member = [check_take_down(view, 0xA1 + n).allowed for n in range(voters)]
+    assert any_verdict.allowed == any(allowed_by_member)
     # Conversely, a healthy cluster must not be refused.
     if stale == "" and set(states) == {"healthy"} and voters >= 3:
-        assert answer.allowed
+        assert verdict.allowed
 
 
 # -- the procedure
 
 
-def etcdctl() -> tuple[str, ClientAccess]:
+def find_etcdctl() -> tuple[str, ClientAccess]:
     return "masternode2", ACCESS
 
 
-def plan(number: int = 2, view: ClusterView | None = None) -> Procedure:
-    return maintenance.plan_maintenance(view or good(), 0xA0 + number, etcdctl, procedure_id=ID)
+def make_plan(number: int = 2, view: ClusterView | None = None) -> Procedure:
+    return maintenance.plan_maintenance(
+        view or make_maintenance_ready_view(), 0xA0 + number, find_etcdctl, procedure_id=RUN_ID
+    )
 
 
-class Emptied(FakeWorld):
+class FakeContextWithoutBackups(FakeContext):
     """A context whose backups have been deleted, which only a refreshed listing reveals."""
 
     def refresh_backup_listings(self, timeout: float) -> ClusterView:
-        return replace(self.shown, locations=(place(),))
+        return replace(self.current_view, locations=(make_location_view(),))
 
 
-def test_backups_are_looked_for_anew_before_anybody_may_go() -> None:
-    check = plan().steps[0].prechecks[0]
-    assert check(FakeWorld(good(), FakeRunner())).allowed  # type: ignore[arg-type]
-    seen = check(Emptied(good(), FakeRunner()))  # type: ignore[arg-type]
-    assert not seen.allowed and "no verified backup is stored off the cluster" in seen.reason
-    next_one = plan().steps[-1].prechecks[0]
-    assert "No member can go down now" in next_one(Emptied(good(), FakeRunner())).reason  # type: ignore[arg-type]
+def test_backups_are_listed_again_before_a_member_may_go_down() -> None:
+    check = make_plan().steps[0].prechecks[0]
+    assert check(FakeContext(make_maintenance_ready_view(), FakeRunner())).allowed  # type: ignore[arg-type]
+    verdict = check(FakeContextWithoutBackups(make_maintenance_ready_view(), FakeRunner()))  # type: ignore[arg-type]
+    assert not verdict.allowed and "no verified backup is stored off the cluster" in verdict.reason
+    final_check = make_plan().steps[-1].prechecks[0]
+    assert (
+        "No member can go down now"
+        in final_check(FakeContextWithoutBackups(make_maintenance_ready_view(), FakeRunner())).reason
+    )  # type: ignore[arg-type]
 
 
-def later(view: ClusterView, seconds: float) -> ClusterView:
+def advance_view(view: ClusterView, seconds: float) -> ClusterView:
     """Return the same view ``seconds`` later, with all readings as fresh as before."""
 
     def shift(reading: Reading[object]) -> Reading[object]:
-        at = None if reading.read_at is None else reading.read_at + seconds
-        return replace(reading, read_at=at)
+        read_at = None if reading.read_at is None else reading.read_at + seconds
+        return replace(reading, read_at=read_at)
 
     return replace(
         view,
@@ -579,7 +709,7 @@ def later(view: ClusterView, seconds: float) -> ClusterView:
     )
 
 
-class Scripted(FakeWorld):
+class FakeScriptedContext(FakeContext):
     """A context that shows the next view on each refresh, then repeats the last one as time advances."""
 
     def __init__(self, *views: ClusterView, runner: FakeRunner | None = None) -> None:
@@ -589,227 +719,321 @@ class Scripted(FakeWorld):
     def refresh_view(self, timeout: float) -> ClusterView:
         super().refresh_view(timeout)
         if self.script:
-            self.shown = self.script.pop(0)
+            self.current_view = self.script.pop(0)
         else:
-            self.shown = later(self.shown, 2.0)
-        return self.shown
+            self.current_view = advance_view(self.current_view, 2.0)
+        return self.current_view
 
 
-def away(number: int = 2, view: ClusterView | None = None) -> ClusterView:
-    return with_endpoint(number, gone(number), view)
+def with_member_down(number: int = 2, view: ClusterView | None = None) -> ClusterView:
+    return with_endpoint(number, make_down_endpoint(number), view)
 
 
-class TestProcedure:
-    def test_a_follower_goes_and_comes_back(self, tmp_path: Path) -> None:
-        made = plan()
-        assert [step.key for step in made.steps] == ["check", "down", "back", "next"]
-        assert made.reasons[0] == "masternode2 can go down now."
-        down = made.get_step("down")
+class TestMaintenanceProcedure:
+    def test_procedure_watches_a_follower_go_down_and_come_back(self, tmp_path: Path) -> None:
+        procedure = make_plan()
+        assert [step.key for step in procedure.steps] == ["check", "down", "back", "next"]
+        assert procedure.reasons[0] == "masternode2 can go down now."
+        down = procedure.get_step("down")
         assert isinstance(down.action, ManualTask) and not down.argv
-        typed = [one.command for one in down.manual_commands]
-        assert typed[1].startswith("oc adm drain masternode2") and typed[-1] == "sudo systemctl reboot"
-        assert made.get_step("back").manual_commands[0].command == "oc adm uncordon masternode2"
-        context = Scripted(good(), good(), good(), good(), later(away(), 20), later(good(), 46))
-        finished, human = run(made, Journal(tmp_path), context=context)
+        commands = [manual.command for manual in down.manual_commands]
+        assert commands[1].startswith("oc adm drain masternode2") and commands[-1] == "sudo systemctl reboot"
+        assert procedure.get_step("back").manual_commands[0].command == "oc adm uncordon masternode2"
+        context = FakeScriptedContext(
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            advance_view(with_member_down(), 20),
+            advance_view(make_maintenance_ready_view(), 46),
+        )
+        finished, user = run_procedure(procedure, Journal(tmp_path), context=context)
         assert finished.ending is Ending.DONE, finished.message
         # It went down 14 s before NOW and is healthy again 46 s after NOW.
         assert "masternode2 is back after 1 min." in finished.message
         assert "One member can go down now: masternode3; masternode1 last (leader)." in finished.message
-        back_in = next(e for e in human.events if getattr(e, "step", "") == "back" and "pod 4/4" in str(e))
-        assert "node Ready" in str(back_in) and "It was down for 1 min." in str(back_in)
-        assert not context.runners["masternode2"].ran  # type: ignore[attr-defined]
+        back_event = next(e for e in user.events if getattr(e, "step", "") == "back" and "pod 4/4" in str(e))
+        assert "node Ready" in str(back_event) and "It was down for 1 min." in str(back_event)
+        assert not context.runners["masternode2"].commands  # type: ignore[attr-defined]
 
-    def test_it_is_not_back_before_it_stays_well(self, tmp_path: Path) -> None:
-        back_then = (later(good(), 30), later(good(), 34), later(away(), 35), later(good(), 40))
-        context = Scripted(good(), good(), good(), away(), away(), *back_then)
-        finished, _ = run(plan(), Journal(tmp_path), context=context)
+    def test_member_counts_as_back_only_after_it_stays_healthy(self, tmp_path: Path) -> None:
+        flapping_views = (
+            advance_view(make_maintenance_ready_view(), 30),
+            advance_view(make_maintenance_ready_view(), 34),
+            advance_view(with_member_down(), 35),
+            advance_view(make_maintenance_ready_view(), 40),
+        )
+        context = FakeScriptedContext(
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            with_member_down(),
+            with_member_down(),
+            *flapping_views,
+        )
+        finished, _ = run_procedure(make_plan(), Journal(tmp_path), context=context)
         assert finished.ending is Ending.DONE
         assert "back after 54 s" in finished.message
 
     @pytest.mark.parametrize(
-        ("changes", "said"),
+        ("changes", "expected"),
         [
-            ({"api": seen(pods=pods(2))}, "its pod is not ready (3/4"),
-            ({"api": seen(nodes=nodes(2))}, "its node is not Ready yet"),
+            ({"api": make_api_with_operators(pods=make_pods(2))}, "its pod is not ready (3/4"),
+            ({"api": make_api_with_operators(nodes=make_nodes(2))}, "its node is not Ready yet"),
         ],
     )
-    def test_pod_and_node_are_waited_for(self, tmp_path: Path, changes: dict[str, object], said: str) -> None:
-        context = Scripted(good(), good(), good(), away(), good(**changes), good(**changes), good())
-        finished, human = run(plan(), Journal(tmp_path), context=context)
+    def test_procedure_waits_for_the_pod_and_the_node_to_be_ready(
+        self, tmp_path: Path, changes: dict[str, object], expected: str
+    ) -> None:
+        context = FakeScriptedContext(
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            with_member_down(),
+            make_maintenance_ready_view(**changes),
+            make_maintenance_ready_view(**changes),
+            make_maintenance_ready_view(),
+        )
+        finished, user = run_procedure(make_plan(), Journal(tmp_path), context=context)
         assert finished.ending is Ending.DONE
-        assert any(said in words for words in human.awaited + _verdicts(tmp_path))
+        assert any(expected in message for message in user.awaited + _read_verdict_reasons(tmp_path))
 
-    def test_refused_with_all_reasons(self, tmp_path: Path) -> None:
-        view = good(locations=(), api=seen(operators=operators("etcd")))
-        made = plan(2, view)
-        assert made.reasons[0].startswith("Do not take masternode2 down")
-        assert "operator is rolling out" in made.reasons[0] and "(1 more reason.)" in made.reasons[0]
-        assert made.reasons[1].startswith("No: No verified backup is stored off the cluster")
-        finished, human = run(made, Journal(tmp_path), context=FakeWorld(view))
+    def test_refused_procedure_lists_all_reasons_and_asks_no_question(self, tmp_path: Path) -> None:
+        view = make_maintenance_ready_view(
+            locations=(), api=make_api_with_operators(operators=make_operators("etcd"))
+        )
+        procedure = make_plan(2, view)
+        assert procedure.reasons[0].startswith("Do not take masternode2 down")
+        assert (
+            "operator is rolling out" in procedure.reasons[0] and "(1 more reason.)" in procedure.reasons[0]
+        )
+        assert procedure.reasons[1].startswith("No: No verified backup is stored off the cluster")
+        finished, user = run_procedure(procedure, Journal(tmp_path), context=FakeContext(view))
         assert finished.ending is Ending.REFUSED
         assert "rolling out" in finished.message and "No verified backup" in finished.message
-        assert human.questions == []
+        assert user.questions == []
 
-    def test_a_member_nobody_knows(self) -> None:
+    def test_planning_for_an_unknown_member_is_refused(self) -> None:
         with pytest.raises(NotAllowed, match="no known member beef"):
-            maintenance.plan_maintenance(good(), 0xBEEF, etcdctl, procedure_id=ID)
+            maintenance.plan_maintenance(
+                make_maintenance_ready_view(), 0xBEEF, find_etcdctl, procedure_id=RUN_ID
+            )
 
-    def test_the_leadership_is_moved_first(self, tmp_path: Path) -> None:
-        made = plan(1)
-        move = made.get_step("move")
-        assert [step.key for step in made.steps][:3] == ["check", "move", "down"]
+    def test_leadership_is_moved_before_the_leader_goes_down(self, tmp_path: Path) -> None:
+        procedure = make_plan(1)
+        move = procedure.get_step("move")
+        assert [step.key for step in procedure.steps][:3] == ["check", "move", "down"]
         assert move.argv[-2:] == ("move-leader", "a2") and move.host == "masternode2"
         assert "--endpoints=https://192.168.50.10:2379" in move.argv
-        context = FakeWorld(good(), FakeRunner())
+        context = FakeContext(make_maintenance_ready_view(), FakeRunner())
         runner = context.runners["masternode2"]
 
         def moved() -> None:
-            context.shown = leading(2)
+            context.current_view = make_view_with_leader(2)
 
-        runner.on("move-leader", out="Leadership transferred from a1 to a2\n", does=moved)
-        human = Human(UserAnswer(UserChoice.PROCEED))
-        human.on.append((_at("down"), lambda engine: engine.leave()))
-        finished, _ = run(made, Journal(tmp_path), context=context, human=human)
+        runner.on("move-leader", out="Leadership transferred from a1 to a2\n", side_effect=moved)
+        user = FakeUser(UserAnswer(UserChoice.PROCEED))
+        user.reactions.append((_is_progress_of("down"), lambda engine: engine.leave()))
+        finished, _ = run_procedure(procedure, Journal(tmp_path), context=context, user=user)
         assert finished.ending is Ending.STOPPED
-        assert runner.ran == [move.argv]
-        assert ("move", StepState.DONE) in human.states
+        assert runner.commands == [move.argv]
+        assert ("move", StepState.DONE) in user.states
 
-    def test_in_a_container_etcdctl_is_given_its_environment_as_flags(self) -> None:
+    def test_move_leader_in_a_container_passes_the_environment_as_flags(self) -> None:
         """Older versions of etcdctl report a conflict with their own environment in move-leader."""
         inside = ClientAccess(container="abc")
-        made = maintenance.plan_maintenance(good(), ONE, lambda: ("masternode3", inside), procedure_id=ID)
-        argv = made.get_step("move").argv
+        procedure = maintenance.plan_maintenance(
+            make_maintenance_ready_view(), NODE1_ID, lambda: ("masternode3", inside), procedure_id=RUN_ID
+        )
+        argv = procedure.get_step("move").argv
         assert argv[:6] == ("sudo", "-n", "crictl", "exec", "abc", "sh")
-        said = subprocess.run(
+        output = subprocess.run(
             ["sh", "-c", argv[7].replace("exec env", "exec echo"), *argv[8:]],
             env={"ETCDCTL_CACERT": "/a b", "ETCDCTL_KEY": "/k", "PATH": "/usr/bin:/bin"},
             capture_output=True,
             text=True,
             check=True,
         ).stdout.strip()
-        assert " etcdctl --cacert=/a b --key=/k --endpoints=https://192.168.50.10:2379 " in said
-        assert said.endswith(" move-leader a2")
+        assert " etcdctl --cacert=/a b --key=/k --endpoints=https://192.168.50.10:2379 " in output
+        assert output.endswith(" move-leader a2")
 
-    def test_no_is_an_answer_and_nothing_is_moved(self, tmp_path: Path) -> None:
-        context = FakeWorld(good(), FakeRunner())
-        human = Human(UserAnswer(UserChoice.NO))
-        human.on.append((_at("down"), lambda engine: engine.cancel()))
-        finished, _ = run(plan(1), Journal(tmp_path), context=context, human=human)
-        assert ("move", StepState.SKIPPED) in human.states
-        assert finished.ending is Ending.CANCELLED and context.runners["masternode2"].ran == []  # type: ignore[attr-defined]
+    def test_declining_the_leadership_move_skips_the_step(self, tmp_path: Path) -> None:
+        context = FakeContext(make_maintenance_ready_view(), FakeRunner())
+        user = FakeUser(UserAnswer(UserChoice.NO))
+        user.reactions.append((_is_progress_of("down"), lambda engine: engine.cancel()))
+        finished, _ = run_procedure(make_plan(1), Journal(tmp_path), context=context, user=user)
+        assert ("move", StepState.SKIPPED) in user.states
+        assert finished.ending is Ending.CANCELLED and context.runners["masternode2"].commands == []  # type: ignore[attr-defined]
 
-    def test_one_that_leads_no_more_needs_no_move(self, tmp_path: Path) -> None:
-        human = Human()
-        human.on.append((_at("down"), lambda engine: engine.leave()))
-        run(plan(1), Journal(tmp_path), context=FakeWorld(leading(3)), human=human)
-        assert ("move", StepState.DONE) in human.states
+    def test_move_step_is_done_if_the_member_is_no_longer_the_leader(self, tmp_path: Path) -> None:
+        user = FakeUser()
+        user.reactions.append((_is_progress_of("down"), lambda engine: engine.leave()))
+        run_procedure(
+            make_plan(1), Journal(tmp_path), context=FakeContext(make_view_with_leader(3)), user=user
+        )
+        assert ("move", StepState.DONE) in user.states
 
-    def test_no_move_without_etcdctl_or_when_read_only(self) -> None:
-        def nowhere() -> tuple[str, ClientAccess]:
+    def test_plan_has_no_move_step_without_etcdctl_or_in_read_only_mode(self) -> None:
+        def find_no_etcdctl() -> tuple[str, ClientAccess]:
             raise Unreachable("No control plane host with etcdctl can be reached.")
 
-        made = maintenance.plan_maintenance(good(), ONE, nowhere, procedure_id=ID)
-        assert "move" not in [s.key for s in made.steps] and "No control plane host" in made.reasons[-1]
-        made = plan(1, good(read_only=True))
-        assert "move" not in [s.key for s in made.steps] and "read-only" in made.reasons[-1]
+        procedure = maintenance.plan_maintenance(
+            make_maintenance_ready_view(), NODE1_ID, find_no_etcdctl, procedure_id=RUN_ID
+        )
+        assert (
+            "move" not in [s.key for s in procedure.steps]
+            and "No control plane host" in procedure.reasons[-1]
+        )
+        procedure = make_plan(1, make_maintenance_ready_view(read_only=True))
+        assert "move" not in [s.key for s in procedure.steps] and "read-only" in procedure.reasons[-1]
 
-    def test_one_that_goes_while_it_is_being_checked_is_watched(self, tmp_path: Path) -> None:
+    def test_member_that_goes_down_during_the_precheck_is_still_watched(self, tmp_path: Path) -> None:
         """It goes down between the poll that finds it healthy and the precheck of the step."""
-        context = Scripted(good(), good(), good(), away(), away(), later(good(), 30))
-        finished, human = run(plan(), Journal(tmp_path), context=context)
-        assert finished.ending is Ending.DONE and human.questions
+        context = FakeScriptedContext(
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            with_member_down(),
+            with_member_down(),
+            advance_view(make_maintenance_ready_view(), 30),
+        )
+        finished, user = run_procedure(make_plan(), Journal(tmp_path), context=context)
+        assert finished.ending is Ending.DONE and user.questions
 
-    def test_another_one_failing_is_said_before_it_goes(self, tmp_path: Path) -> None:
-        context = Scripted(good(), good(), good(), good(), away(3))
-        human = Human()
-        human.on.append((_says("Do not take masternode2 down"), lambda engine: engine.cancel()))
-        finished, _ = run(plan(), Journal(tmp_path), context=context, human=human)
+    def test_user_is_warned_if_another_member_fails_before_the_target_goes_down(self, tmp_path: Path) -> None:
+        context = FakeScriptedContext(
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            with_member_down(3),
+        )
+        user = FakeUser()
+        user.reactions.append(
+            (_is_waiting_for("Do not take masternode2 down"), lambda engine: engine.cancel())
+        )
+        finished, _ = run_procedure(make_plan(), Journal(tmp_path), context=context, user=user)
         assert finished.ending is Ending.CANCELLED
-        assert any("masternode3" in words or "quorum would be lost" in words for words in human.awaited)
+        assert any("masternode3" in message or "quorum would be lost" in message for message in user.awaited)
 
-    def test_another_one_failing_is_said_while_it_is_away(self, tmp_path: Path) -> None:
-        both = away(3, away(2))
-        context = Scripted(good(), good(), good(), away(), both)
-        human = Human()
-        human.on.append((_says("Start masternode2 now"), lambda engine: engine.leave()))
-        finished, _ = run(plan(), Journal(tmp_path), context=context, human=human)
+    def test_user_is_warned_if_another_member_fails_while_the_target_is_down(self, tmp_path: Path) -> None:
+        both = with_member_down(3, with_member_down(2))
+        context = FakeScriptedContext(
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            make_maintenance_ready_view(),
+            with_member_down(),
+            both,
+        )
+        user = FakeUser()
+        user.reactions.append((_is_waiting_for("Start masternode2 now"), lambda engine: engine.leave()))
+        finished, _ = run_procedure(make_plan(), Journal(tmp_path), context=context, user=user)
         assert finished.ending is Ending.STOPPED
-        assert any("masternode3 is down" in words for words in human.awaited)
+        assert any("masternode3 is down" in message for message in user.awaited)
 
-    def test_resumed_while_it_is_away(self, tmp_path: Path) -> None:
-        human = Human()
-        human.on.append((_at("back"), lambda engine: engine.leave()))
+    def test_run_resumed_while_the_member_is_down_waits_for_its_return(self, tmp_path: Path) -> None:
+        user = FakeUser()
+        user.reactions.append((_is_progress_of("back"), lambda engine: engine.leave()))
         journal = Journal(tmp_path)
-        finished, _ = run(plan(), journal, context=Scripted(good(), good(), good(), away()), human=human)
+        finished, _ = run_procedure(
+            make_plan(),
+            journal,
+            context=FakeScriptedContext(
+                make_maintenance_ready_view(),
+                make_maintenance_ready_view(),
+                make_maintenance_ready_view(),
+                with_member_down(),
+            ),
+            user=user,
+        )
         assert finished.ending is Ending.STOPPED
-        again = rebuild_for_resume(journal.read_run(ID))
-        context = Scripted(later(away(), 60), later(away(), 61), later(good(), 106))
-        finished, human = run(again, journal, context=context)
+        again = rebuild_for_resume(journal.read_run(RUN_ID))
+        context = FakeScriptedContext(
+            advance_view(with_member_down(), 60),
+            advance_view(with_member_down(), 61),
+            advance_view(make_maintenance_ready_view(), 106),
+        )
+        finished, user = run_procedure(again, journal, context=context)
         assert finished.ending is Ending.DONE, finished.message
         assert "masternode2 is back after 2 min." in finished.message
-        assert ("down", StepState.VERIFYING) not in human.states
+        assert ("down", StepState.VERIFYING) not in user.states
 
-    def test_resumed_when_it_is_back_already(self, tmp_path: Path) -> None:
-        human = Human()
-        human.on.append((_at("back"), lambda engine: engine.leave()))
+    def test_run_resumed_after_the_member_is_back_finishes(self, tmp_path: Path) -> None:
+        user = FakeUser()
+        user.reactions.append((_is_progress_of("back"), lambda engine: engine.leave()))
         journal = Journal(tmp_path)
-        run(plan(1), journal, context=Scripted(*[leading(3)] * 4, away(1, leading(3))), human=human)
-        finished, human = run(rebuild_for_resume(journal.read_run(ID)), journal, context=Scripted(good()))
+        run_procedure(
+            make_plan(1),
+            journal,
+            context=FakeScriptedContext(
+                *[make_view_with_leader(3)] * 4, with_member_down(1, make_view_with_leader(3))
+            ),
+            user=user,
+        )
+        finished, user = run_procedure(
+            rebuild_for_resume(journal.read_run(RUN_ID)),
+            journal,
+            context=FakeScriptedContext(make_maintenance_ready_view()),
+        )
         assert finished.ending is Ending.DONE
         assert finished.message.startswith("masternode1 is back. One member can go")
 
     def test_plan_is_rebuilt_from_its_record(self) -> None:
-        made = plan(1)
-        again = rebuild_from_record(made)
-        assert [(s.key, s.argv, s.host) for s in again.steps] == [(s.key, s.argv, s.host) for s in made.steps]
+        procedure = make_plan(1)
+        again = rebuild_from_record(procedure)
+        assert [(s.key, s.argv, s.host) for s in again.steps] == [
+            (s.key, s.argv, s.host) for s in procedure.steps
+        ]
 
 
-def test_back_needs_more_than_an_answer() -> None:
-    assert check_member_recovered(good(), TWO).allowed
-    for changed in (
-        lagging(2, 2000),
-        leaderless(2),
-        gone(2),
-        endpoint(2, status=Reading(status(2), NOW - 20)),
+def test_member_is_not_recovered_while_it_is_lagging_leaderless_or_stale() -> None:
+    assert check_member_recovered(make_maintenance_ready_view(), NODE2_ID).allowed
+    for endpoint_view in (
+        make_lagging_endpoint(2, 2000),
+        make_leaderless_endpoint(2),
+        make_down_endpoint(2),
+        make_endpoint(2, status=Reading(make_member_status(2), NOW - 20)),
     ):
-        assert not check_member_recovered(with_endpoint(2, changed), TWO).allowed
-    silent_api = good(api=Reading(None, None, DOWN))
+        assert not check_member_recovered(with_endpoint(2, endpoint_view), NODE2_ID).allowed
+    silent_api = make_maintenance_ready_view(api=Reading(None, None, CONNECTION_REFUSED))
     assert (
-        "the API is not responding" in check_member_recovered(silent_api, TWO).reason
-        and check_member_recovered(silent_api, TWO).allowed
+        "the API is not responding" in check_member_recovered(silent_api, NODE2_ID).reason
+        and check_member_recovered(silent_api, NODE2_ID).allowed
     )
 
 
-def test_what_is_said_of_the_others() -> None:
-    assert describe_other_unhealthy_members(away(2), TWO) == ""
-    assert "Start masternode2 now" in describe_other_unhealthy_members(away(3, away(2)), TWO)
+def test_advice_to_start_the_member_appears_only_if_another_member_is_down() -> None:
+    assert describe_other_unhealthy_members(with_member_down(2), NODE2_ID) == ""
+    assert "Start masternode2 now" in describe_other_unhealthy_members(
+        with_member_down(3, with_member_down(2)), NODE2_ID
+    )
 
 
-def test_a_single_late_answer_is_no_reboot() -> None:
+def test_single_missed_response_does_not_count_as_going_down() -> None:
     """While a node is being drained, its etcd may miss a response."""
-    silent = gone(2, Fault.SILENT)
+    silent = make_down_endpoint(2, Fault.SILENT)
     late = replace(silent, status=replace(silent.status, failing_since=NOW - 2))
-    assert member_return.find_down_member(with_endpoint(2, silent), TWO) is not None
-    assert member_return.find_down_member(with_endpoint(2, late), TWO) is None
+    assert member_return.find_down_member(with_endpoint(2, silent), NODE2_ID) is not None
+    assert member_return.find_down_member(with_endpoint(2, late), NODE2_ID) is None
 
 
-def _at(key: str) -> Callable[[Event], bool]:
+def _is_progress_of(key: str) -> Callable[[Event], bool]:
     return lambda event: isinstance(event, Progress) and event.step == key
 
 
-def _says(words: str) -> Callable[[Event], bool]:
-    return lambda event: isinstance(event, Progress) and words in event.awaiting
+def _is_waiting_for(text: str) -> Callable[[Event], bool]:
+    return lambda event: isinstance(event, Progress) and text in event.awaiting
 
 
-def _verdicts(directory: Path) -> list[str]:
+def _read_verdict_reasons(directory: Path) -> list[str]:
     return [
         entry.get_text("reason")
-        for entry in Journal(directory).read_run(ID).entries
+        for entry in Journal(directory).read_run(RUN_ID).entries
         if entry.kind == "verdict"
     ]
 
 
-def test_etcdctl_is_run_where_it_is_on_the_chosen_host_if_it_can_be() -> None:
+def test_etcdctl_runs_on_the_query_host_if_that_host_has_etcdctl() -> None:
     selector = QueryHostSelector(
         ClusterState(ClusterSettings("prod", False, False), lambda: NOW), lambda: None
     )
@@ -828,25 +1052,27 @@ def test_etcdctl_is_run_where_it_is_on_the_chosen_host_if_it_can_be() -> None:
     assert selector.find_etcdctl()[0] == selector.get_selected_host().host == "a"
 
 
-def test_etcdctl_is_run_where_the_member_is_well_if_it_can_be(monkeypatch: pytest.MonkeyPatch) -> None:
-    board = ClusterState(ClusterSettings("prod", False, False), lambda: NOW)
-    selector = QueryHostSelector(board, lambda: None)
+def test_etcdctl_runs_on_a_host_with_a_healthy_member_if_possible(monkeypatch: pytest.MonkeyPatch) -> None:
+    state = ClusterState(ClusterSettings("prod", False, False), lambda: NOW)
+    selector = QueryHostSelector(state, lambda: None)
     for name in ("masternode1", "masternode2"):
         selector.add_candidate(name, FakeRunner(), HostAccess(container="abc"), ())
     assert selector.find_etcdctl()[0] == selector.get_selected_host().host == "masternode1"
-    sick = healthy(endpoints=(gone(1), endpoint(2), endpoint(3)))
-    monkeypatch.setattr(board, "view", lambda: sick)
+    degraded = make_healthy_view(endpoints=(make_down_endpoint(1), make_endpoint(2), make_endpoint(3)))
+    monkeypatch.setattr(state, "view", lambda: degraded)
     assert selector.find_etcdctl()[0] == "masternode2", "its container is there to run it"
     assert selector.find_etcdctl("masternode2")[0] == "masternode1"
 
 
-def test_a_control_plane_that_pacemaker_keeps_is_not_judged_by_quorum() -> None:
-    view = good(api=seen(topology="DualReplica"))
-    answer = check_take_down(view, 0xA1)
-    assert not answer.allowed and "pacemaker" in answer.message
-    assert [reason for reason in answer.reasons if "uorum" in reason.message] == []
+def test_maintenance_is_refused_on_a_control_plane_managed_by_pacemaker() -> None:
+    view = make_maintenance_ready_view(api=make_api_with_operators(topology="DualReplica"))
+    verdict = check_take_down(view, 0xA1)
+    assert not verdict.allowed and "pacemaker" in verdict.message
+    assert [reason for reason in verdict.reasons if "uorum" in reason.message] == []
     quorum = assess_cluster_health(view).quorum
     assert describe_fault_tolerance(view, quorum) == "fencing handles a failure"
     assert describe_fault_tolerance(view, replace(quorum, healthy=1)) == "tolerates 0 failures"
-    (calm,) = [found for found in collect_findings(view, assess_cluster_health(view)) if found.key == "good"]
-    assert calm.evidence == "Fencing handles a failure."
+    (all_clear,) = [
+        finding for finding in collect_findings(view, assess_cluster_health(view)) if finding.key == "good"
+    ]
+    assert all_clear.evidence == "Fencing handles a failure."

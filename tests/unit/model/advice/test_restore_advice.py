@@ -28,102 +28,165 @@ from etcdtui.procedures.restore import survey, survey_data
 from etcdtui.procedures.restore.survey import survey_hosts
 from etcdtui.procedures.restore.survey_data import find_member_on_host, find_survivors
 from etcdtui.remote.etcd_data import DatabaseOnDisk
-from tests.procedures import FakeRunner, FakeWorld
-from tests.support.clusters.survivors import backup, survivor
-from tests.views import NOW, endpoint, gone, healthy, host, leaderless, member, status, with_endpoints
+from tests.support.clusters.restore_candidates import make_aged_backup, make_survivor
+from tests.support.clusters.views import (
+    NOW,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_leaderless_endpoint,
+    make_member,
+    make_member_status,
+    make_view_with_endpoints,
+)
+from tests.support.procedures.fakes import FakeContext, FakeRunner
 
 
-def lost() -> ClusterView:
+def make_view_without_quorum() -> ClusterView:
     """Return a view in which masternode1 and masternode2 are down and masternode3 has no leader."""
-    return with_endpoints(gone(1), gone(2), leaderless(3))
+    return make_view_with_endpoints(make_down_endpoint(1), make_down_endpoint(2), make_leaderless_endpoint(3))
 
 
-def test_a_cluster_that_answers_needs_no_restore_and_its_failed_member_is_replaced() -> None:
-    told = advise_restore(
-        with_endpoints(endpoint(1), endpoint(2), gone(3)), [survivor(1, running=True)], [backup()]
+def test_cluster_with_quorum_needs_no_restore_and_its_failed_member_is_replaced() -> None:
+    advice = advise_restore(
+        make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3)),
+        [make_survivor(1, running=True)],
+        [make_aged_backup()],
     )
-    assert told.need is RestoreNeed.NO and told.reason.startswith("etcd has quorum. A restore would lose ")
-    first = told.alternatives[0]
+    assert advice.need is RestoreNeed.NO and advice.reason.startswith(
+        "etcd has quorum. A restore would lose "
+    )
+    first = advice.alternatives[0]
     assert (first.title, first.kind, first.member_id) == (
         "Repair or replace masternode3",
         AlternativeKind.REPLACE,
         0xA3,
     )
-    assert dict(told.facts)["API"] == "responding"
+    assert dict(advice.facts)["API"] == "responding"
 
 
-def test_an_api_that_answers_with_an_error_is_quoted() -> None:
+def test_api_error_is_quoted_in_the_facts() -> None:
     problem = Problem(
         Fault.UNEXPECTED_RESPONSE, "The API answers with error 500: etcdserver: request timed out."
     )
-    told = advise_restore(healthy(api=Reading(problem=problem)), [survivor(1, running=True)], [backup()])
-    assert dict(told.facts)["API"] == f"not responding: {problem.message}"
+    advice = advise_restore(
+        make_healthy_view(api=Reading(problem=problem)),
+        [make_survivor(1, running=True)],
+        [make_aged_backup()],
+    )
+    assert dict(advice.facts)["API"] == f"not responding: {problem.message}"
 
 
-def test_the_answer_names_what_the_best_backup_would_lose() -> None:
-    found = [survivor(n, 1400, running=True, last_write_time=NOW - 30) for n in (1, 2, 3)]
-    told = advise_restore(healthy(), found, [backup(7200, 500), backup(3600, 1000)])
-    assert told.answer == "NO. etcd is healthy. A restore would lose 400 revisions (1 h)."
-    assert len(told.backup_descriptions) == 2 and "900 revisions" in told.backup_descriptions[0]
-    assert "No backup of this cluster is known." in advise_restore(healthy(), found, []).reason
-    other = advise_restore(healthy(), found, [backup(3600, 5000, "other")])
+def test_advice_names_what_restoring_the_best_backup_would_lose() -> None:
+    survivors = [make_survivor(n, 1400, running=True, last_write_time=NOW - 30) for n in (1, 2, 3)]
+    advice = advise_restore(
+        make_healthy_view(), survivors, [make_aged_backup(7200, 500), make_aged_backup(3600, 1000)]
+    )
+    assert advice.answer == "NO. etcd is healthy. A restore would lose 400 revisions (1 h)."
+    assert len(advice.backup_descriptions) == 2 and "900 revisions" in advice.backup_descriptions[0]
+    assert "No backup of this cluster is known." in advise_restore(make_healthy_view(), survivors, []).reason
+    other = advise_restore(make_healthy_view(), survivors, [make_aged_backup(3600, 5000, "other")])
     assert "No backup of this cluster is known." in other.reason
 
 
-def test_a_quorum_restore_is_offered_only_where_the_quorum_is_known_to_be_lost() -> None:
-    found = [survivor(1, 1400, running=True)]
-    for view in (with_endpoints(endpoint(1), gone(2), gone(3)), healthy(endpoints=(), api=Reading())):
-        told = advise_restore(view, found, [backup(3600, 1000)], frozenset({"masternode1"}))
-        assert told.need is not RestoreNeed.YES and AlternativeKind.QUORUM not in kinds(told)
-    assert AlternativeKind.QUORUM in kinds(advise_restore(lost(), found, [], frozenset({"masternode1"})))
-    assert AlternativeKind.QUORUM not in kinds(advise_restore(lost(), found, [], frozenset())), (
-        "no host has the script"
+def test_quorum_restore_is_offered_only_when_quorum_is_known_to_be_lost() -> None:
+    survivors = [make_survivor(1, 1400, running=True)]
+    for view in (
+        make_view_with_endpoints(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)),
+        make_healthy_view(endpoints=(), api=Reading()),
+    ):
+        advice = advise_restore(view, survivors, [make_aged_backup(3600, 1000)], frozenset({"masternode1"}))
+        assert advice.need is not RestoreNeed.YES and AlternativeKind.QUORUM not in list_alternative_kinds(
+            advice
+        )
+    assert AlternativeKind.QUORUM in list_alternative_kinds(
+        advise_restore(make_view_without_quorum(), survivors, [], frozenset({"masternode1"}))
+    )
+    assert AlternativeKind.QUORUM not in list_alternative_kinds(
+        advise_restore(make_view_without_quorum(), survivors, [], frozenset())
+    ), "no host has the script"
+
+
+def list_alternative_kinds(advice: RestoreAdvice) -> list[AlternativeKind | None]:
+    return [alternative.kind for alternative in advice.alternatives]
+
+
+def get_start_alternative(advice: RestoreAdvice) -> Alternative:
+    (alternative,) = (
+        alternative for alternative in advice.alternatives if alternative.kind is AlternativeKind.START
+    )
+    return alternative
+
+
+def test_stopped_member_with_intact_data_is_started_instead_of_restoring() -> None:
+    advice = advise_restore(
+        make_view_without_quorum(), [make_survivor(1), make_survivor(3, running=True)], [make_aged_backup()]
+    )
+    assert advice.answer.startswith("NO. Quorum can ") and "without a restore or data loss" in advice.answer
+    assert get_start_alternative(advice).title == "Start etcd on masternode1"
+    without = advise_restore(
+        make_view_without_quorum(),
+        [make_survivor(1, position=None), make_survivor(3, running=True)],
+        [make_aged_backup()],
+    )
+    assert without.need is RestoreNeed.YES and AlternativeKind.START not in list_alternative_kinds(without)
+
+
+def test_unreadable_data_makes_the_need_for_a_restore_unknown() -> None:
+    """The cause may be a slow connection or a full disk, so enough data for quorum may still be there."""
+    unread = make_survivor(1, position=None, unreadable=True, error="It did not answer in time.")
+    advice = advise_restore(
+        make_view_without_quorum(), [unread, make_survivor(3, running=True)], [make_aged_backup()]
+    )
+    assert advice.answer == "NOT KNOWN. The data of masternode1 could not be read, but may be intact."
+    assert (
+        get_start_alternative(advice).title == "Check etcd on masternode1"
+        and get_start_alternative(advice).member_id == 0xA1
+    )
+    view = make_healthy_view(endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)))
+    advice = advise_restore(view, [unread, make_survivor(3)], [make_aged_backup()])
+    assert advice.need is RestoreNeed.UNKNOWN and advice.alternatives[1].title == "Start etcd on masternode3"
+
+
+def test_advice_does_not_start_a_member_that_is_waiting_for_its_peers() -> None:
+    """When started without quorum, etcd keeps its port open but does not respond until its peers are up."""
+    view = make_healthy_view(
+        endpoints=(
+            make_down_endpoint(1, Fault.SILENT),
+            make_down_endpoint(2, Fault.SILENT),
+            make_down_endpoint(3, Fault.REFUSED),
+        )
+    )
+    partly_unreachable = replace(view, hosts=(make_host_view(1), make_unreachable_host(2), make_host_view(3)))
+    advice = advise_restore(partly_unreachable, [make_survivor(1), make_survivor(3)], [make_aged_backup()])
+    assert advice.need is RestoreNeed.NO
+    assert (
+        get_start_alternative(advice).member_id == 0xA3
+        and get_start_alternative(advice).title == "Start etcd on masternode3"
+    )
+    assert get_start_alternative(advice).reason.startswith(
+        "The data is intact. masternode1 is waiting for it"
     )
 
 
-def kinds(told: RestoreAdvice) -> list[AlternativeKind | None]:
-    return [way.kind for way in told.alternatives]
-
-
-def start(told: RestoreAdvice) -> Alternative:
-    (way,) = (way for way in told.alternatives if way.kind is AlternativeKind.START)
-    return way
-
-
-def test_stopped_members_whose_data_is_there_are_to_be_started() -> None:
-    told = advise_restore(lost(), [survivor(1), survivor(3, running=True)], [backup()])
-    assert told.answer.startswith("NO. Quorum can ") and "without a restore or data loss" in told.answer
-    assert start(told).title == "Start etcd on masternode1"
-    without = advise_restore(lost(), [survivor(1, position=None), survivor(3, running=True)], [backup()])
-    assert without.need is RestoreNeed.YES and AlternativeKind.START not in kinds(without)
-
-
-def test_data_that_could_not_be_read_is_no_reason_for_a_restore() -> None:
-    """The cause may be a slow connection or a full disk, so enough data for quorum may still be there."""
-    unread = survivor(1, position=None, unreadable=True, error="It did not answer in time.")
-    told = advise_restore(lost(), [unread, survivor(3, running=True)], [backup()])
-    assert told.answer == "NOT KNOWN. The data of masternode1 could not be read, but may be intact."
-    assert start(told).title == "Check etcd on masternode1" and start(told).member_id == 0xA1
-    view = healthy(endpoints=(gone(1), gone(2), gone(3)))
-    told = advise_restore(view, [unread, survivor(3)], [backup()])
-    assert told.need is RestoreNeed.UNKNOWN and told.alternatives[1].title == "Start etcd on masternode3"
-
-
-def test_a_member_that_only_waits_for_its_peers_is_not_to_be_started() -> None:
-    """When started without quorum, etcd keeps its port open but does not respond until its peers are up."""
-    view = healthy(endpoints=(gone(1, Fault.SILENT), gone(2, Fault.SILENT), gone(3, Fault.REFUSED)))
-    away = replace(view, hosts=(host(1), unreachable(2), host(3)))
-    told = advise_restore(away, [survivor(1), survivor(3)], [backup()])
-    assert told.need is RestoreNeed.NO
-    assert start(told).member_id == 0xA3 and start(told).title == "Start etcd on masternode3"
-    assert start(told).reason.startswith("The data is intact. masternode1 is waiting for it")
-
-
-def test_a_member_that_waits_counts_also_while_its_disk_cannot_be_read() -> None:
-    view = healthy(endpoints=(gone(1, Fault.SILENT), gone(2, Fault.SILENT), gone(3, Fault.REFUSED)))
-    away = replace(view, hosts=(host(1), unreachable(2), host(3)))
-    told = advise_restore(away, [survivor(1, position=None, error="It is being written."), survivor(3)], [])
-    assert told.need is RestoreNeed.NO and start(told).title == "Start etcd on masternode3"
+def test_waiting_member_counts_toward_quorum_even_if_its_disk_is_unreadable() -> None:
+    view = make_healthy_view(
+        endpoints=(
+            make_down_endpoint(1, Fault.SILENT),
+            make_down_endpoint(2, Fault.SILENT),
+            make_down_endpoint(3, Fault.REFUSED),
+        )
+    )
+    partly_unreachable = replace(view, hosts=(make_host_view(1), make_unreachable_host(2), make_host_view(3)))
+    advice = advise_restore(
+        partly_unreachable,
+        [make_survivor(1, position=None, error="It is being written."), make_survivor(3)],
+        [],
+    )
+    assert (
+        advice.need is RestoreNeed.NO and get_start_alternative(advice).title == "Start etcd on masternode3"
+    )
 
 
 @pytest.mark.parametrize(
@@ -142,157 +205,232 @@ def test_a_member_that_waits_counts_also_while_its_disk_cannot_be_read() -> None
         (1, 0, 1, 1),
     ],
 )
-def test_no_more_members_are_started_than_a_quorum_lacks(
+def test_advice_starts_only_as_many_members_as_quorum_needs(
     voters: int, running: int, stopped: int, started: int
 ) -> None:
     """``running`` voters have no leader, ``stopped`` voters still have their data, and the rest lost it."""
     numbers = range(1, voters + 1)
-    members = MemberList(0xC1, tuple(member(n) for n in numbers), 0xA1)
-    endpoints = tuple(leaderless(n) if n <= running else gone(n) for n in numbers)
-    view = healthy(
-        members=Reading(members, NOW - 1), endpoints=endpoints, hosts=tuple(host(n) for n in numbers)
+    members = MemberList(0xC1, tuple(make_member(n) for n in numbers), 0xA1)
+    endpoints = tuple(make_leaderless_endpoint(n) if n <= running else make_down_endpoint(n) for n in numbers)
+    view = make_healthy_view(
+        members=Reading(members, NOW - 1),
+        endpoints=endpoints,
+        hosts=tuple(make_host_view(n) for n in numbers),
     )
-    found = [survivor(n, running=n <= running) for n in numbers if n <= running + stopped]
-    told = advise_restore(view, found, [])
-    named = [way.title.count("masternode") for way in told.alternatives if way.kind is AlternativeKind.START]
+    survivors = [make_survivor(n, running=n <= running) for n in numbers if n <= running + stopped]
+    advice = advise_restore(view, survivors, [])
+    named = [
+        alternative.title.count("masternode")
+        for alternative in advice.alternatives
+        if alternative.kind is AlternativeKind.START
+    ]
     assert named == ([started] if started else [])
-    assert told.need is (RestoreNeed.NO if started else RestoreNeed.YES)
+    assert advice.need is (RestoreNeed.NO if started else RestoreNeed.YES)
 
 
-def test_the_newest_data_is_started_first() -> None:
-    found = [survivor(1, 800), survivor(2, 900), survivor(3, 900, running=True)]
-    assert start(advise_restore(lost(), found, [])).title == "Start etcd on masternode2"
-    view = healthy(endpoints=(gone(1), gone(2), gone(3)))
-    found = [survivor(1, 800), survivor(2, 900), survivor(3, 850)]
-    assert start(advise_restore(view, found, [])).title == "Start etcd on masternode2 and masternode3"
-
-
-def test_a_learner_that_answers_is_no_part_of_the_quorum() -> None:
-    members = MemberList(0xC1, (*(member(n) for n in (1, 2, 3)), member(4, learner=True)), 0xA1)
-    view = healthy(
-        members=Reading(members, NOW - 1), endpoints=(leaderless(1), gone(2), gone(3), leaderless(4))
+def test_members_with_the_newest_data_are_started_first() -> None:
+    survivors = [make_survivor(1, 800), make_survivor(2, 900), make_survivor(3, 900, running=True)]
+    assert (
+        get_start_alternative(advise_restore(make_view_without_quorum(), survivors, [])).title
+        == "Start etcd on masternode2"
     )
-    found = [survivor(1, running=True), survivor(4, running=True), survivor(2, 900), survivor(3, 800)]
-    assert start(advise_restore(view, found, [])).title == "Start etcd on masternode2"
+    view = make_healthy_view(endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)))
+    survivors = [make_survivor(1, 800), make_survivor(2, 900), make_survivor(3, 850)]
+    assert (
+        get_start_alternative(advise_restore(view, survivors, [])).title
+        == "Start etcd on masternode2 and masternode3"
+    )
 
 
-def test_members_that_would_be_a_quorum_if_they_answered_are_looked_at_first() -> None:
-    view = healthy(endpoints=(gone(1, Fault.SILENT), gone(2, Fault.SILENT), gone(3)))
-    told = advise_restore(view, [survivor(1), survivor(2)], [])
-    assert told.need is RestoreNeed.NO and start(told).member_id == 0xA1
-    assert start(told).title == "Find the cause on masternode1 and masternode2"
+def test_responding_learner_does_not_count_toward_quorum() -> None:
+    members = MemberList(0xC1, (*(make_member(n) for n in (1, 2, 3)), make_member(4, learner=True)), 0xA1)
+    view = make_healthy_view(
+        members=Reading(members, NOW - 1),
+        endpoints=(
+            make_leaderless_endpoint(1),
+            make_down_endpoint(2),
+            make_down_endpoint(3),
+            make_leaderless_endpoint(4),
+        ),
+    )
+    survivors = [
+        make_survivor(1, running=True),
+        make_survivor(4, running=True),
+        make_survivor(2, 900),
+        make_survivor(3, 800),
+    ]
+    assert get_start_alternative(advise_restore(view, survivors, [])).title == "Start etcd on masternode2"
 
 
-def test_a_restore_waits_for_hosts_that_can_come_back() -> None:
+def test_unresponsive_members_that_could_form_quorum_are_diagnosed_first() -> None:
+    view = make_healthy_view(
+        endpoints=(
+            make_down_endpoint(1, Fault.SILENT),
+            make_down_endpoint(2, Fault.SILENT),
+            make_down_endpoint(3),
+        )
+    )
+    advice = advise_restore(view, [make_survivor(1), make_survivor(2)], [])
+    assert advice.need is RestoreNeed.NO and get_start_alternative(advice).member_id == 0xA1
+    assert get_start_alternative(advice).title == "Find the cause on masternode1 and masternode2"
+
+
+def test_restore_is_advised_only_if_the_unreachable_hosts_cannot_return() -> None:
     """Their data may be intact, and either of them would form quorum with the running member."""
-    view = healthy(endpoints=(leaderless(1), gone(2, Fault.SILENT), gone(3, Fault.SILENT)))
-    away = replace(view, hosts=(host(1), unreachable(2), unreachable(3)))
-    told = advise_restore(away, [survivor(1, running=True)], [backup()])
-    assert told.answer == "ONLY IF masternode2 and masternode3 are gone for good."
-    assert told.need is RestoreNeed.ONLY_IF and told.recommends_restore
-    assert told.alternatives[0].title == "Bring back masternode2 or masternode3, if you can"
+    view = make_healthy_view(
+        endpoints=(
+            make_leaderless_endpoint(1),
+            make_down_endpoint(2, Fault.SILENT),
+            make_down_endpoint(3, Fault.SILENT),
+        )
+    )
+    partly_unreachable = replace(
+        view, hosts=(make_host_view(1), make_unreachable_host(2), make_unreachable_host(3))
+    )
+    advice = advise_restore(partly_unreachable, [make_survivor(1, running=True)], [make_aged_backup()])
+    assert advice.answer == "ONLY IF masternode2 and masternode3 are gone for good."
+    assert advice.need is RestoreNeed.ONLY_IF and advice.recommends_restore
+    assert advice.alternatives[0].title == "Bring back masternode2 or masternode3, if you can"
 
 
-def test_restore_depends_on_either_host_when_quorum_needs_both() -> None:
-    view = healthy(endpoints=(gone(1), gone(2, Fault.SILENT), gone(3, Fault.SILENT)))
-    view = replace(view, hosts=(host(1), unreachable(2), unreachable(3)))
-    advice = advise_restore(view, [replace(survivor(1), position=None, has_no_data=True)], [backup()])
+def test_restore_is_needed_if_either_of_two_hosts_required_for_quorum_is_lost() -> None:
+    view = make_healthy_view(
+        endpoints=(
+            make_down_endpoint(1),
+            make_down_endpoint(2, Fault.SILENT),
+            make_down_endpoint(3, Fault.SILENT),
+        )
+    )
+    view = replace(view, hosts=(make_host_view(1), make_unreachable_host(2), make_unreachable_host(3)))
+    advice = advise_restore(
+        view, [replace(make_survivor(1), position=None, has_no_data=True)], [make_aged_backup()]
+    )
     assert advice.answer == "ONLY IF masternode2 or masternode3 is gone for good."
     assert advice.alternatives[0].title == "Bring back masternode2 and masternode3, if you can"
 
 
-def test_only_a_host_that_answers_through_the_api_needs_ssh_first() -> None:
+def test_missing_ssh_is_reported_only_for_a_host_that_is_reachable_through_the_api() -> None:
     """A lost host only has to be confirmed as off, or a cluster that lost its hosts could not be restored."""
-    gone_host = replace(unreachable(2), access_method=AccessMethod.API)
-    assert describe_missing_ssh(replace(lost(), hosts=(host(1), gone_host, host(3)))) == ""
+    gone_host = replace(make_unreachable_host(2), access_method=AccessMethod.API)
+    assert (
+        describe_missing_ssh(
+            replace(make_view_without_quorum(), hosts=(make_host_view(1), gone_host, make_host_view(3)))
+        )
+        == ""
+    )
     assert "masternode2" in describe_missing_ssh(
-        replace(lost(), hosts=(host(1), replace(host(2), access_method=AccessMethod.API)))
+        replace(
+            make_view_without_quorum(),
+            hosts=(make_host_view(1), replace(make_host_view(2), access_method=AccessMethod.API)),
+        )
     )
 
 
-def unreachable(number: int) -> HostView:
-    return replace(host(number), link=Reading(None, None, Problem(Fault.SILENT, "No answer."), NOW - 60))
+def make_unreachable_host(number: int) -> HostView:
+    return replace(
+        make_host_view(number), link=Reading(None, None, Problem(Fault.SILENT, "No answer."), NOW - 60)
+    )
 
 
-def test_members_that_run_without_a_leader_ask_for_no_restore() -> None:
+def test_running_members_without_a_leader_need_no_restore() -> None:
     """The cause may be a firewall or an expired peer certificate. All data is still there."""
-    for endpoints in ((leaderless(1), leaderless(2), leaderless(3)), (leaderless(1), leaderless(2), gone(3))):
-        found = [survivor(1, running=True), survivor(2, running=True)]
-        told = advise_restore(with_endpoints(*endpoints), found, [backup()])
-        assert told.answer.startswith("NO. Quorum can ") and "without a restore or data loss" in told.answer
-        assert start(told).title.startswith("Find the cause on masternode1")
-        assert "Check the network between the members" in start(told).reason
+    for endpoints in (
+        (make_leaderless_endpoint(1), make_leaderless_endpoint(2), make_leaderless_endpoint(3)),
+        (make_leaderless_endpoint(1), make_leaderless_endpoint(2), make_down_endpoint(3)),
+    ):
+        survivors = [make_survivor(1, running=True), make_survivor(2, running=True)]
+        advice = advise_restore(make_view_with_endpoints(*endpoints), survivors, [make_aged_backup()])
+        assert (
+            advice.answer.startswith("NO. Quorum can ") and "without a restore or data loss" in advice.answer
+        )
+        assert get_start_alternative(advice).title.startswith("Find the cause on masternode1")
+        assert "Check the network between the members" in get_start_alternative(advice).reason
 
 
-def test_a_member_that_responds_counts_also_where_its_host_is_unknown() -> None:
-    view = replace(with_endpoints(leaderless(1), leaderless(2), gone(3)), hosts=(host(1),))
-    told = advise_restore(view, [survivor(1, running=True), survivor(2, position=None, error="No host.")], [])
-    assert told.need is RestoreNeed.NO
+def test_responding_member_counts_toward_quorum_even_if_its_host_is_unknown() -> None:
+    view = replace(
+        make_view_with_endpoints(
+            make_leaderless_endpoint(1), make_leaderless_endpoint(2), make_down_endpoint(3)
+        ),
+        hosts=(make_host_view(1),),
+    )
+    advice = advise_restore(
+        view, [make_survivor(1, running=True), make_survivor(2, position=None, error="No host.")], []
+    )
+    assert advice.need is RestoreNeed.NO
 
 
-VOTERS: dict[str, Callable[[int], EndpointView]] = {
-    "runs": leaderless,
-    "waits": lambda n: gone(n, Fault.SILENT),
-    "stopped": gone,
-    "empty": gone,
-    "away": lambda n: gone(n, Fault.SILENT),
+VOTER_STATES: dict[str, Callable[[int], EndpointView]] = {
+    "runs": make_leaderless_endpoint,
+    "waits": lambda n: make_down_endpoint(n, Fault.SILENT),
+    "stopped": make_down_endpoint,
+    "empty": make_down_endpoint,
+    "away": lambda n: make_down_endpoint(n, Fault.SILENT),
 }
 
 
-@given(st.lists(st.sampled_from(sorted(VOTERS)), min_size=1, max_size=5))
-def test_no_restore_is_advised_while_the_data_of_a_quorum_is_within_reach(kinds: list[str]) -> None:
+@given(st.lists(st.sampled_from(sorted(VOTER_STATES)), min_size=1, max_size=5))
+def test_no_restore_is_advised_while_a_majority_of_members_has_reachable_data(kinds: list[str]) -> None:
     numbers = range(1, len(kinds) + 1)
-    view = healthy(
-        members=Reading(MemberList(0xC1, tuple(member(n) for n in numbers), 0xA1), NOW - 1),
-        endpoints=tuple(VOTERS[kind](n) for n, kind in zip(numbers, kinds, strict=True)),
-        hosts=tuple(unreachable(n) if kinds[n - 1] == "away" else host(n) for n in numbers),
+    view = make_healthy_view(
+        members=Reading(MemberList(0xC1, tuple(make_member(n) for n in numbers), 0xA1), NOW - 1),
+        endpoints=tuple(VOTER_STATES[state](n) for n, state in zip(numbers, kinds, strict=True)),
+        hosts=tuple(
+            make_unreachable_host(n) if kinds[n - 1] == "away" else make_host_view(n) for n in numbers
+        ),
         query_host=next((f"masternode{n}" for n in numbers if kinds[n - 1] != "away"), ""),
         api=Reading(),
     )
-    found = [
-        survivor(n, running=kind == "runs")
-        for n, kind in zip(numbers, kinds, strict=True)
-        if kind in ("runs", "waits", "stopped")
+    survivors = [
+        make_survivor(n, running=state == "runs")
+        for n, state in zip(numbers, kinds, strict=True)
+        if state in ("runs", "waits", "stopped")
     ]
-    told = advise_restore(view, found, [backup()])
-    assert (told.need is RestoreNeed.NO) == (2 * len(found) > len(kinds))
-    if told.need is RestoreNeed.NO:
-        assert start(told).member_id is not None
+    advice = advise_restore(view, survivors, [make_aged_backup()])
+    assert (advice.need is RestoreNeed.NO) == (2 * len(survivors) > len(kinds))
+    if advice.need is RestoreNeed.NO:
+        assert get_start_alternative(advice).member_id is not None
 
 
-def test_where_the_quorum_cannot_be_checked_nothing_is_advised_but_to_look() -> None:
-    view = healthy(endpoints=(), hosts=tuple(host(n) for n in (1, 2, 3)), api=Reading())
-    told = advise_restore(view, [survivor(1)], [backup()])
-    assert told.need is RestoreNeed.UNKNOWN and told.answer.startswith("NOT KNOWN. ")
+def test_need_for_a_restore_is_unknown_when_quorum_cannot_be_checked() -> None:
+    view = make_healthy_view(endpoints=(), hosts=tuple(make_host_view(n) for n in (1, 2, 3)), api=Reading())
+    advice = advise_restore(view, [make_survivor(1)], [make_aged_backup()])
+    assert advice.need is RestoreNeed.UNKNOWN and advice.answer.startswith("NOT KNOWN. ")
 
 
-def test_without_any_data_and_any_backup_nothing_is_promised() -> None:
-    told = advise_restore(lost(), [survivor(1, position=None, error="No.")], [])
+def test_advice_without_data_or_backups_offers_no_recovery_source() -> None:
+    advice = advise_restore(make_view_without_quorum(), [make_survivor(1, position=None, error="No.")], [])
     assert (
-        told.need is RestoreNeed.YES
-        and told.backup_descriptions == ("No backup is known.",)
-        and told.newest_survivor is None
+        advice.need is RestoreNeed.YES
+        and advice.backup_descriptions == ("No backup is known.",)
+        and advice.newest_survivor is None
     )
 
 
-def test_backups_are_told_also_when_no_host_has_any_data() -> None:
+def test_backups_are_listed_even_when_no_host_has_data() -> None:
     """Every control plane node is lost."""
-    told = advise_restore(lost(), [survivor(1, position=None, error="No answer.")], [backup()])
-    (said,) = told.backup_descriptions
-    assert said.startswith("Backup ") and "loss unknown" in said
+    advice = advise_restore(
+        make_view_without_quorum(),
+        [make_survivor(1, position=None, error="No answer.")],
+        [make_aged_backup()],
+    )
+    (description,) = advice.backup_descriptions
+    assert description.startswith("Backup ") and "loss unknown" in description
 
 
-def test_living_members_and_disks_are_read_together(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_survey_combines_the_status_of_running_members_with_data_on_disk(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     view = replace(
-        lost(),
+        make_view_without_quorum(),
         endpoints=(
-            gone(1),
-            gone(2),
-            endpoint(
+            make_down_endpoint(1),
+            make_down_endpoint(2),
+            make_endpoint(
                 3,
                 status=replace(
-                    endpoint(3).status,
-                    value=status(3, leader_id=0, raft_term=37, raft_applied=950, revision=850),
+                    make_endpoint(3).status,
+                    value=make_member_status(3, leader_id=0, raft_term=37, raft_applied=950, revision=850),
                 ),
             ),
         ),
@@ -303,77 +441,97 @@ def test_living_members_and_disks_are_read_together(monkeypatch: pytest.MonkeyPa
         "masternode3": DatabaseOnDisk(DataPosition(940, 845, 7, (0xA1, 0xA2, 0xA3)), 8192, NOW - 90),
     }
 
-    def read(runner: FakeRunner, sudo: tuple[str, ...], folder: str) -> DatabaseOnDisk:
-        assert folder == "/var/lib/etcd" and sudo == ("sudo", "-n")
-        found = disks[runner.host]
-        if isinstance(found, Exception):
-            raise found
-        return found
+    def read_position(runner: FakeRunner, sudo: tuple[str, ...], directory: str) -> DatabaseOnDisk:
+        assert directory == "/var/lib/etcd" and sudo == ("sudo", "-n")
+        result = disks[runner.host]
+        if isinstance(result, Exception):
+            raise result
+        return result
 
-    monkeypatch.setattr(survey_data, "read_database_position", read)
-    context = FakeWorld(view, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3)))
-    _, (one, two, three) = find_survivors(context)
-    assert not one.running and one.position == DataPosition(960, 860, 7, (0xA1, 0xA2, 0xA3))
-    assert two.position is None and two.error == "masternode2 does not answer." and two.unreadable
-    assert three.running and three.current_term == 37
-    assert three.position == DataPosition(950, 850, 7, (0xA1, 0xA2, 0xA3))
-    assert one.last_write_time == pytest.approx(NOW - 100.01)  # by our clock
-    assert find_newest_survivor((one, two, three)) is one
+    monkeypatch.setattr(survey_data, "read_database_position", read_position)
+    context = FakeContext(view, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3)))
+    _, (first, second, third) = find_survivors(context)
+    assert not first.running and first.position == DataPosition(960, 860, 7, (0xA1, 0xA2, 0xA3))
+    assert second.position is None and second.error == "masternode2 does not answer." and second.unreadable
+    assert third.running and third.current_term == 37
+    assert third.position == DataPosition(950, 850, 7, (0xA1, 0xA2, 0xA3))
+    assert first.last_write_time == pytest.approx(NOW - 100.01)  # by our clock
+    assert find_newest_survivor((first, second, third)) is first
 
 
-def test_what_is_lost_is_counted_by_the_answers_that_the_data_was_ranked_by(
+def test_survey_ranks_the_data_and_counts_the_loss_from_the_same_view(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """On a cluster that is still accepting writes, every reading has a different revision."""
 
-    class Writing(FakeWorld):
+    class FakeWritingCluster(FakeContext):
         def view(self) -> ClusterView:
-            self.looked += 1
-            grown = status(1, revision=900 + self.looked)
-            return replace(healthy(), endpoints=(endpoint(1, status=Reading(grown, NOW)), gone(2), gone(3)))
+            self.refresh_count += 1
+            grown = make_member_status(1, revision=900 + self.refresh_count)
+            return replace(
+                make_healthy_view(),
+                endpoints=(
+                    make_endpoint(1, status=Reading(grown, NOW)),
+                    make_down_endpoint(2),
+                    make_down_endpoint(3),
+                ),
+            )
 
-    def read(runner: FakeRunner, sudo: tuple[str, ...], folder: str) -> DatabaseOnDisk:
+    def read_position(runner: FakeRunner, sudo: tuple[str, ...], directory: str) -> DatabaseOnDisk:
         raise NotFound("There is no database.")
 
-    monkeypatch.setattr(survey_data, "read_database_position", read)
+    monkeypatch.setattr(survey_data, "read_database_position", read_position)
     monkeypatch.setattr(survey, "fetch_host_report", lambda context, host: None)
-    found = survey_hosts(Writing(None, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3))))
-    newest, told = find_newest_survivor(found.survivors), found.view.endpoints[0].status.value
-    assert newest is not None and newest.position is not None and told is not None
-    assert newest.position.revision == told.revision
+    result = survey_hosts(FakeWritingCluster(None, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3))))
+    newest, member_status = find_newest_survivor(result.survivors), result.view.endpoints[0].status.value
+    assert newest is not None and newest.position is not None and member_status is not None
+    assert newest.position.revision == member_status.revision
 
 
-def test_data_of_another_cluster_is_known_by_its_members(monkeypatch: pytest.MonkeyPatch) -> None:
-    def read(runner: FakeRunner, sudo: tuple[str, ...], folder: str) -> DatabaseOnDisk:
+def test_data_of_another_cluster_is_recognized_by_its_member_ids(monkeypatch: pytest.MonkeyPatch) -> None:
+    def read_position(runner: FakeRunner, sudo: tuple[str, ...], directory: str) -> DatabaseOnDisk:
         if runner.host == "masternode2":
             raise NotFound("There is no database of etcd in /var/lib/etcd on masternode2.")
         ids = (0xA1, 0xA2) if runner.host == "masternode1" else (0xB1,)
         return DatabaseOnDisk(DataPosition(1, 1, 1, ids), 4096, NOW)
 
-    monkeypatch.setattr(survey_data, "read_database_position", read)
-    view = replace(healthy(), endpoints=(gone(1), gone(2), gone(3)))
-    _, (one, two, three) = find_survivors(FakeWorld(view, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3))))
-    assert not one.foreign and three.foreign
-    assert two.position is None and "no database" in two.error
-    assert two.has_no_data and not two.unreadable
+    monkeypatch.setattr(survey_data, "read_database_position", read_position)
+    view = replace(
+        make_healthy_view(), endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+    )
+    _, (first, second, third) = find_survivors(
+        FakeContext(view, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3)))
+    )
+    assert not first.foreign and third.foreign
+    assert second.position is None and "no database" in second.error
+    assert second.has_no_data and not second.unreadable
 
 
-def test_a_member_is_found_by_its_address_where_the_host_is_called_otherwise() -> None:
-    alias = replace(host(2), name="second", node="", facts=Reading())
-    view = healthy(hosts=(host(1), alias, host(3)))
-    found = find_member_on_host(view, alias)
-    assert found is not None and found.name == "masternode2"
-    twice = healthy(hosts=(host(1), alias, replace(host(3), address=alias.address)))
-    assert find_member_on_host(twice, alias) is None
+def test_member_is_matched_by_address_when_its_host_has_another_name() -> None:
+    alias = replace(make_host_view(2), name="second", node="", facts=Reading())
+    view = make_healthy_view(hosts=(make_host_view(1), alias, make_host_view(3)))
+    matched = find_member_on_host(view, alias)
+    assert matched is not None and matched.name == "masternode2"
+    ambiguous = make_healthy_view(
+        hosts=(make_host_view(1), alias, replace(make_host_view(3), address=alias.address))
+    )
+    assert find_member_on_host(ambiguous, alias) is None
 
 
-def test_advice_under_nospace_is_to_free_space_and_to_replace_only_a_failed_member() -> None:
+def test_advice_under_nospace_is_to_free_space_and_replace_only_a_failed_member() -> None:
     alarm = ("memberID:161 alarm:NOSPACE ",)
-    full = [endpoint(n, status=Reading(status(n, errors=alarm), NOW - 0.5)) for n in (1, 2, 3)]
-    told = advise_restore(with_endpoints(*full), [], [])
-    assert told.need is RestoreNeed.NO
-    assert [way.description for way in told.alternatives] == [
+    full = [
+        make_endpoint(n, status=Reading(make_member_status(n, errors=alarm), NOW - 0.5)) for n in (1, 2, 3)
+    ]
+    advice = advise_restore(make_view_with_endpoints(*full), [], [])
+    assert advice.need is RestoreNeed.NO
+    assert [alternative.description for alternative in advice.alternatives] == [
         "Free space in the database. Press F on masternode1 to clear the NOSPACE alarm."
     ]
-    ways = advise_restore(with_endpoints(*full[:2], gone(3)), [], []).alternatives
-    assert [way.title for way in ways] == ["Repair or replace masternode3", "Free space in the database"]
+    alternatives = advise_restore(
+        make_view_with_endpoints(*full[:2], make_down_endpoint(3)), [], []
+    ).alternatives
+    assert [alternative.title for alternative in alternatives] == [
+        "Repair or replace masternode3",
+        "Free space in the database",
+    ]

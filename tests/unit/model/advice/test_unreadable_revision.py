@@ -12,8 +12,8 @@ from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.api_objects import ETCD_PATH, collect_api_facts
 from etcdtui.openshift.operator_activity import build_endpoints_path
-from tests.support.clusters.maintenance import good, operators
-from tests.views import api
+from tests.support.clusters.maintenance_views import make_maintenance_ready_view, make_operators
+from tests.support.clusters.views import make_api_reading
 
 REVISION = 7
 FOLLOWER_ID = 0xA2
@@ -38,12 +38,12 @@ def check_maintenance(
         return config_map
 
     facts = collect_api_facts(lambda *_: (), get)
-    reading = api(
-        operators=operators(*progressing),
+    reading = make_api_reading(
+        operators=make_operators(*progressing),
         revision_voters=facts.revision_voters,
         revision_voters_error=facts.revision_voters_error,
     )
-    return check_take_down(good(api=reading), FOLLOWER_ID)
+    return check_take_down(make_maintenance_ready_view(api=reading), FOLLOWER_ID)
 
 
 @pytest.mark.parametrize(
@@ -96,4 +96,6 @@ def test_running_rollout_is_reported_instead_of_the_unreadable_config_map() -> N
 
 
 def test_cluster_without_an_api_still_allows_maintenance() -> None:
-    assert check_take_down(good(api=Reading(), api_configured=False), FOLLOWER_ID).allowed
+    assert check_take_down(
+        make_maintenance_ready_view(api=Reading(), api_configured=False), FOLLOWER_ID
+    ).allowed

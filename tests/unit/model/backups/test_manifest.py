@@ -16,20 +16,20 @@ from etcdtui.model.backups.manifest import (
     manifest_from_json,
     manifest_to_json,
 )
-from tests.support.backups.manifest import FULL, WHEN
+from tests.support.backups.sample_manifest import FULL_MANIFEST, TAKEN_AT
 
 
-def test_there_and_back() -> None:
-    told = json.loads(json.dumps(manifest_to_json(FULL)))
-    assert manifest_from_json(told) == FULL
-    assert told["schema"] == 1 and told["cluster"]["members"][0]["id"] == "6fc1e7c9db35841d"
-    assert FULL.is_good and FULL.z_stream == "4.16.3"
-    bare = Manifest("0", WHEN, WHEN, FULL.snapshot, None, "", (), 0, 0, 0, 0, ())
+def test_manifest_survives_a_json_round_trip() -> None:
+    document = json.loads(json.dumps(manifest_to_json(FULL_MANIFEST)))
+    assert manifest_from_json(document) == FULL_MANIFEST
+    assert document["schema"] == 1 and document["cluster"]["members"][0]["id"] == "6fc1e7c9db35841d"
+    assert FULL_MANIFEST.is_good and FULL_MANIFEST.z_stream == "4.16.3"
+    bare = Manifest("0", TAKEN_AT, TAKEN_AT, FULL_MANIFEST.snapshot, None, "", (), 0, 0, 0, 0, ())
     assert manifest_from_json(json.loads(json.dumps(manifest_to_json(bare)))) == bare and not bare.is_good
 
 
 @pytest.mark.parametrize(
-    ("place", "value", "said"),
+    ("field_path", "value", "expected"),
     [
         (["schema"], 2, "has schema 2"),
         (["schema"], "1", "schema must be a whole number"),
@@ -53,22 +53,24 @@ def test_there_and_back() -> None:
         (["keys", "dead"], 1, "keys.dead is not a known field"),
     ],
 )
-def test_what_is_wrong_is_named(place: list[str | int], value: object, said: str) -> None:
-    told = copy.deepcopy(manifest_to_json(FULL))
-    at: Any = told
-    for step in place[:-1]:
-        at = at[step]
-    at[place[-1]] = value
+def test_invalid_field_is_named_in_the_error(
+    field_path: list[str | int], value: object, expected: str
+) -> None:
+    document = copy.deepcopy(manifest_to_json(FULL_MANIFEST))
+    parent: Any = document
+    for step in field_path[:-1]:
+        parent = parent[step]
+    parent[field_path[-1]] = value
     with pytest.raises(BadManifest) as error:
-        manifest_from_json(told)
-    assert said in error.value.message
+        manifest_from_json(document)
+    assert expected in error.value.message
 
 
-def test_missing() -> None:
-    told = manifest_to_json(FULL)
-    for key in told:
+def test_missing_field_is_named_in_the_error() -> None:
+    document = manifest_to_json(FULL_MANIFEST)
+    for key in document:
         with pytest.raises(BadManifest, match=f"{key} is missing"):
-            manifest_from_json({name: value for name, value in told.items() if name != key})
+            manifest_from_json({name: value for name, value in document.items() if name != key})
 
 
 _JSON = st.recursive(
@@ -78,10 +80,10 @@ _JSON = st.recursive(
 )
 
 
-@given(key=st.sampled_from(sorted(manifest_to_json(FULL))), value=_JSON, whole=st.booleans())
+@given(key=st.sampled_from(sorted(manifest_to_json(FULL_MANIFEST))), value=_JSON, whole=st.booleans())
 @settings(max_examples=200)
-def test_nothing_but_our_error_comes_out(key: str, value: object, whole: bool) -> None:
+def test_arbitrary_json_raises_only_bad_manifest(key: str, value: object, whole: bool) -> None:
     try:
-        manifest_from_json(value if whole else {**manifest_to_json(FULL), key: value})
+        manifest_from_json(value if whole else {**manifest_to_json(FULL_MANIFEST), key: value})
     except BadManifest as error:
         assert error.message.endswith(".")

@@ -15,17 +15,30 @@ from etcdtui.model.backups.verification import IDENTITY_CHECK, Check, CheckOutco
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.backup.prune_steps import _determine_origin
-from tests.shelved import TAKEN
+from tests.support.backups.local_backups import TAKEN_AT
 
-THEN = Member(1, "m1", ("https://10.0.0.1:2380",), ("https://10.0.0.1:2379",))
-RESTORED = replace(THEN, id=7)
+ORIGINAL = Member(1, "m1", ("https://10.0.0.1:2380",), ("https://10.0.0.1:2379",))
+RESTORED = replace(ORIGINAL, id=7)
 MOVED = Member(7, "m1", ("https://10.0.0.9:2380",))
 # Not from a member list, so its ID is a placeholder
-SILENT = Member(1, "", client_urls=THEN.client_urls, listed=False)
-SILENT_ELSEWHERE = replace(SILENT, client_urls=("https://10.0.0.9:2379",))
-FACTS = SnapshotFacts(1, 1, 1, 4096, members=(THEN,), removed=(3,), openshift=ClusterVersion("a"))
+INFERRED = Member(1, "", client_urls=ORIGINAL.client_urls, listed=False)
+INFERRED_ELSEWHERE = replace(INFERRED, client_urls=("https://10.0.0.9:2379",))
+FACTS = SnapshotFacts(1, 1, 1, 4096, members=(ORIGINAL,), removed=(3,), openshift=ClusterVersion("a"))
 MANIFEST = Manifest(
-    "1", TAKEN, TAKEN, ManifestFile("s", 1, ""), None, "prod", (THEN,), 1, 1, 1, 1, (), "c1", openshift_id="a"
+    "1",
+    TAKEN_AT,
+    TAKEN_AT,
+    ManifestFile("s", 1, ""),
+    None,
+    "prod",
+    (ORIGINAL,),
+    1,
+    1,
+    1,
+    1,
+    (),
+    "c1",
+    openshift_id="a",
 )
 UNCONFIRMED = replace(MANIFEST, checks=(Check(IDENTITY_CHECK, CheckOutcome.FAILED, ""),))
 
@@ -33,18 +46,20 @@ UNCONFIRMED = replace(MANIFEST, checks=(Check(IDENTITY_CHECK, CheckOutcome.FAILE
 @pytest.mark.parametrize(
     ("members", "origin"),
     [
-        ((THEN,), Origin.THIS),
-        ((THEN, Member(2, "m2")), Origin.THIS),
+        ((ORIGINAL,), Origin.THIS),
+        ((ORIGINAL, Member(2, "m2")), Origin.THIS),
         ((Member(3, "removed since"),), Origin.THIS),
-        ((SILENT,), Origin.THIS),
+        ((INFERRED,), Origin.THIS),
         ((RESTORED,), Origin.BEFORE_RESTORE),
         ((MOVED,), Origin.OTHER),
         ((Member(2, "m2"),), Origin.OTHER),
-        ((SILENT_ELSEWHERE,), Origin.UNKNOWN),
+        ((INFERRED_ELSEWHERE,), Origin.UNKNOWN),
         ((), Origin.UNKNOWN),
     ],
 )
-def test_a_snapshot_is_identified_by_its_members(members: tuple[Member, ...], origin: Origin) -> None:
+def test_origin_of_a_snapshot_is_identified_by_its_members(
+    members: tuple[Member, ...], origin: Origin
+) -> None:
     assert identify_origin(FACTS, RunningCluster("prod", members)).origin is origin
     assert identify_origin(FACTS, RunningCluster("prod", members, ClusterVersion("b"))).origin is Origin.OTHER
 
@@ -52,37 +67,37 @@ def test_a_snapshot_is_identified_by_its_members(members: tuple[Member, ...], or
 @pytest.mark.parametrize(
     ("manifest", "cluster", "origin"),
     [
-        (MANIFEST, RunningCluster("prod", (THEN,), etcd_id="c1"), Origin.THIS),
-        (MANIFEST, RunningCluster("prod", (THEN,), etcd_id="c2"), Origin.BEFORE_RESTORE),
+        (MANIFEST, RunningCluster("prod", (ORIGINAL,), etcd_id="c1"), Origin.THIS),
+        (MANIFEST, RunningCluster("prod", (ORIGINAL,), etcd_id="c2"), Origin.BEFORE_RESTORE),
         (MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c2"), Origin.BEFORE_RESTORE),
         (MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c1"), Origin.THIS),  # replaced in place
         (MANIFEST, RunningCluster("prod", (MOVED,), etcd_id="c1"), Origin.THIS),  # replaced by new machines
         (UNCONFIRMED, RunningCluster("prod", (MOVED,), etcd_id="c1"), Origin.UNKNOWN),
         (MANIFEST, RunningCluster("prod", (MOVED,), etcd_id="c2"), Origin.UNKNOWN),
         (MANIFEST, RunningCluster("test", (MOVED,), etcd_id="c2"), Origin.OTHER),
-        (MANIFEST, RunningCluster("prod", (THEN,), ClusterVersion("b"), "c1"), Origin.OTHER),
+        (MANIFEST, RunningCluster("prod", (ORIGINAL,), ClusterVersion("b"), "c1"), Origin.OTHER),
         (MANIFEST, RunningCluster("prod"), Origin.THIS),
         (UNCONFIRMED, RunningCluster("prod"), Origin.UNKNOWN),
-        (replace(MANIFEST, cluster=""), RunningCluster("prod", (THEN,)), Origin.UNKNOWN),
-        (None, RunningCluster("prod", (THEN,)), Origin.UNKNOWN),
+        (replace(MANIFEST, cluster=""), RunningCluster("prod", (ORIGINAL,)), Origin.UNKNOWN),
+        (None, RunningCluster("prod", (ORIGINAL,)), Origin.UNKNOWN),
     ],
 )
-def test_a_manifest_adds_the_name_and_etcds_id(
+def test_origin_of_a_manifest_also_depends_on_the_cluster_name_and_etcd_id(
     manifest: Manifest | None, cluster: RunningCluster, origin: Origin
 ) -> None:
     assert identify_origin(manifest, cluster).origin is origin
 
 
-def test_a_backup_from_before_a_restore_may_be_restored() -> None:
-    found = identify_origin(MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c2"))
-    assert found.is_foreign is False and found.check.ok
+def test_backup_from_before_a_restore_is_not_foreign() -> None:
+    verdict = identify_origin(MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c2"))
+    assert verdict.is_foreign is False and verdict.check.ok
 
 
-def test_retention_counts_a_backup_only_with_the_same_known_etcd_id() -> None:
-    members = ((), (THEN,), (RESTORED,), (MOVED,), (SILENT,))
+def test_retention_counts_a_backup_only_if_its_etcd_id_is_known_and_matches() -> None:
+    members = ((), (ORIGINAL,), (RESTORED,), (MOVED,), (INFERRED,))
     counted = set()
-    for then, now, name, live in product(("", "c1"), ("", "c1", "c2"), ("prod", "test"), members):
-        copy = BackupCopy(LOCAL_MACHINE, BackupSet("", "", "", ()), replace(MANIFEST, cluster_id=then))
-        if _determine_origin(copy, RunningCluster(name, live, etcd_id=now)) is Origin.THIS:
-            counted.add((then, now))
+    for backup_id, running_id, name, live in product(("", "c1"), ("", "c1", "c2"), ("prod", "test"), members):
+        copy = BackupCopy(LOCAL_MACHINE, BackupSet("", "", "", ()), replace(MANIFEST, cluster_id=backup_id))
+        if _determine_origin(copy, RunningCluster(name, live, etcd_id=running_id)) is Origin.THIS:
+            counted.add((backup_id, running_id))
     assert counted == {("c1", "c1")}

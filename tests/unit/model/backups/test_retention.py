@@ -17,7 +17,7 @@ from etcdtui.model.backups.retention import (
     apply_retention_rule,
     parse_retention_rule,
 )
-from tests.support.records import store
+from tests.support.records import serialize_decision
 
 NOW = datetime(2026, 11, 23, 12, tzinfo=UTC).timestamp()
 DAY = 86400.0
@@ -32,7 +32,7 @@ DAY = 86400.0
         ("last=2,days=1.5", RetentionRule(count=2, days=1.5)),
     ],
 )
-def test_a_rule_in_words(text: str, rule: RetentionRule) -> None:
+def test_rule_is_parsed_from_text(text: str, rule: RetentionRule) -> None:
     assert parse_retention_rule(text) == rule
 
 
@@ -47,12 +47,12 @@ rules = st.builds(RetentionRule, st.none() | counts, days, counts, counts, count
 @example(RetentionRule(days=0.25))
 @example(RetentionRule(days=1e-7))
 @example(RetentionRule(days=1e23))
-def test_a_rule_is_the_same_after_it_was_written_down(rule: RetentionRule) -> None:
-    assert msgspec.convert(store(rule), RetentionRule) == rule
+def test_rule_survives_a_journal_round_trip(rule: RetentionRule) -> None:
+    assert msgspec.convert(serialize_decision(rule), RetentionRule) == rule
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "expected"),
     [
         ("", "'' is not a valid rule"),
         ("²", "'²' is not a valid rule"),
@@ -67,12 +67,12 @@ def test_a_rule_is_the_same_after_it_was_written_down(rule: RetentionRule) -> No
         ("hourly=3", "'hourly' is not a retention setting; choose from last, days"),
     ],
 )
-def test_words_that_are_no_rule(text: str, said: str) -> None:
-    with pytest.raises(ValueError, match=said):
+def test_invalid_rule_text_is_rejected_with_the_reason(text: str, expected: str) -> None:
+    with pytest.raises(ValueError, match=expected):
         parse_retention_rule(text)
 
 
-def daily(count: int, **changes: object) -> list[RetentionCandidate]:
+def make_daily_backups(count: int, **changes: object) -> list[RetentionCandidate]:
     """Return one verified backup for noon of each of the last ``count`` days."""
     return [
         replace(RetentionCandidate(i, NOW - i * DAY, Origin.THIS, verified=True), **changes)
@@ -80,12 +80,12 @@ def daily(count: int, **changes: object) -> list[RetentionCandidate]:
     ]
 
 
-def kept(sets, rule):
-    return [r.backup.key for r in apply_retention_rule(sets, rule, NOW).keep]
+def list_kept_keys(candidates, rule):
+    return [entry.backup.key for entry in apply_retention_rule(candidates, rule, NOW).keep]
 
 
 @pytest.mark.parametrize(
-    ("rule", "stays"),
+    ("rule", "expected"),
     [
         (RetentionRule(), range(40)),
         (RetentionRule(count=3), [0, 1, 2]),
@@ -97,53 +97,57 @@ def kept(sets, rule):
         (RetentionRule(count=2, daily=3, weekly=2, monthly=2), [0, 1, 2, 23]),
     ],
 )
-def test_what_each_part_keeps(rule: RetentionRule, stays) -> None:
-    assert kept(daily(40), rule) == list(stays)
+def test_each_part_of_a_rule_keeps_the_expected_backups(rule: RetentionRule, expected) -> None:
+    assert list_kept_keys(make_daily_backups(40), rule) == list(expected)
 
 
-def test_reasons_are_told_for_both() -> None:
-    ruling = apply_retention_rule(daily(3), RetentionRule(count=1, weekly=1), NOW)
-    assert ruling.keep[0].reasons == (
+def test_reasons_are_given_for_kept_and_deleted_backups() -> None:
+    result = apply_retention_rule(make_daily_backups(3), RetentionRule(count=1, weekly=1), NOW)
+    assert result.keep[0].reasons == (
         "is the last verified backup",
         "is one of the 1 newest verified",
         "is the newest of its week",
     )
-    assert ruling.delete[0].reasons == ("is not among the 1 newest or the 1 weekly",)
+    assert result.delete[0].reasons == ("is not among the 1 newest or the 1 weekly",)
 
 
-def test_the_last_proven_one_stays_however_old() -> None:
+def test_last_verified_backup_is_kept_however_old_it_is() -> None:
     old = RetentionCandidate("old", NOW - 900 * DAY, Origin.THIS, verified=True)
-    newer = [replace(b, verified=False) for b in daily(5)]
-    assert kept([*newer, old], RetentionRule(count=1)) == [0, 1, 2, 3, 4, "old"]
+    newer = [replace(candidate, verified=False) for candidate in make_daily_backups(5)]
+    assert list_kept_keys([*newer, old], RetentionRule(count=1)) == [0, 1, 2, 3, 4, "old"]
 
 
-def test_without_a_proven_one_nothing_goes() -> None:
-    assert kept(daily(5, verified=False), RetentionRule(count=1)) == [0, 1, 2, 3, 4]
+def test_nothing_is_deleted_without_a_verified_backup() -> None:
+    assert list_kept_keys(make_daily_backups(5, verified=False), RetentionRule(count=1)) == [0, 1, 2, 3, 4]
 
 
-def test_unproven_ones_take_no_place_and_go() -> None:
-    sets = daily(4)
-    sets[1] = replace(sets[1], verified=False)
-    assert kept(sets, RetentionRule(count=2)) == [0, 2]
-    sets[2] = replace(sets[2], complete=False)
-    ruling = apply_retention_rule(sets, RetentionRule(count=2), NOW)
-    assert [r.backup.key for r in ruling.keep] == [0, 3]
-    assert "is incomplete" in ruling.delete[1].reasons[0]
+def test_unverified_and_incomplete_backups_are_deleted_and_do_not_count() -> None:
+    candidates = make_daily_backups(4)
+    candidates[1] = replace(candidates[1], verified=False)
+    assert list_kept_keys(candidates, RetentionRule(count=2)) == [0, 2]
+    candidates[2] = replace(candidates[2], complete=False)
+    result = apply_retention_rule(candidates, RetentionRule(count=2), NOW)
+    assert [entry.backup.key for entry in result.keep] == [0, 3]
+    assert "is incomplete" in result.delete[1].reasons[0]
 
 
-def test_a_dirty_one_takes_no_place_of_a_clean_one() -> None:
-    sets = daily(3)
-    sets[0] = replace(sets[0], dirty=True)
+def test_dirty_backup_does_not_displace_a_clean_backup() -> None:
+    candidates = make_daily_backups(3)
+    candidates[0] = replace(candidates[0], dirty=True)
     # The dirty one is newer than the last clean one
-    assert kept(sets, RetentionRule(count=1)) == [0, 1]
+    assert list_kept_keys(candidates, RetentionRule(count=1)) == [0, 1]
     later = apply_retention_rule(
-        [*daily(1), replace(sets[0], key="dirty", taken_at=NOW - DAY)], RetentionRule(count=2), NOW
+        [*make_daily_backups(1), replace(candidates[0], key="dirty", taken_at=NOW - DAY)],
+        RetentionRule(count=2),
+        NOW,
     )
-    assert [r.reasons for r in later.delete] == [("is possibly dirty, and newer clean ones are kept",)]
+    assert [entry.reasons for entry in later.delete] == [
+        ("is possibly dirty, and newer clean ones are kept",)
+    ]
 
 
 @pytest.mark.parametrize(
-    ("change", "why"),
+    ("change", "reason"),
     [
         ({"origin": Origin.OTHER}, "is from another cluster"),
         ({"origin": Origin.BEFORE_RESTORE}, "is from before a restore"),
@@ -155,30 +159,30 @@ def test_a_dirty_one_takes_no_place_of_a_clean_one() -> None:
         ({"failed_rehearsal": True}, "failed a rehearsal"),
     ],
 )
-def test_what_always_stays_and_fills_no_place(change, why) -> None:
-    odd = replace(RetentionCandidate("odd", NOW - 90 * DAY, Origin.THIS, verified=True), **change)
-    ruling = apply_retention_rule([odd, *daily(3)], RetentionRule(count=2), NOW)
-    reasons = {r.backup.key: r.reasons for r in ruling.keep}
-    assert reasons["odd"] == (why,)
+def test_protected_backup_is_kept_and_does_not_count_toward_the_limit(change, reason) -> None:
+    protected = replace(RetentionCandidate("odd", NOW - 90 * DAY, Origin.THIS, verified=True), **change)
+    result = apply_retention_rule([protected, *make_daily_backups(3)], RetentionRule(count=2), NOW)
+    reasons = {entry.backup.key: entry.reasons for entry in result.keep}
+    assert reasons["odd"] == (reason,)
     assert set(reasons) == {"odd", 0, 1}
 
 
-def test_copies_of_one_backup_use_up_one_place() -> None:
+def test_copies_of_the_same_backup_count_once() -> None:
     """A restore leaves a second copy in the backup directory of its host."""
-    sets = [replace(b, backup_id=b.key) for b in daily(4)]
-    copies = [replace(sets[number], key=f"copy of {number}") for number in (0, 3)]
-    ruling = apply_retention_rule([*sets, *copies], RetentionRule(count=2), NOW)
-    assert [r.backup.key for r in ruling.keep] == [0, "copy of 0", 1]
-    assert ruling.keep[1].reasons == ("is another copy of one that is kept",)
-    assert [r.backup.key for r in ruling.delete] == [2, 3, "copy of 3"]
+    candidates = [replace(candidate, backup_id=candidate.key) for candidate in make_daily_backups(4)]
+    copies = [replace(candidates[number], key=f"copy of {number}") for number in (0, 3)]
+    result = apply_retention_rule([*candidates, *copies], RetentionRule(count=2), NOW)
+    assert [entry.backup.key for entry in result.keep] == [0, "copy of 0", 1]
+    assert result.keep[1].reasons == ("is another copy of one that is kept",)
+    assert [entry.backup.key for entry in result.delete] == [2, 3, "copy of 3"]
 
 
-def test_a_rule_of_less_than_nothing() -> None:
+def test_rule_with_a_negative_count_is_rejected() -> None:
     with pytest.raises(ValueError, match="count of a retention rule"):
         RetentionRule(count=-1)
 
 
-SETS = st.lists(
+CANDIDATE_LISTS = st.lists(
     st.builds(
         RetentionCandidate,
         key=st.none(),
@@ -190,7 +194,7 @@ SETS = st.lists(
         busy=st.sampled_from([False, False, False, True]),
     ),
     max_size=25,
-).map(lambda sets: [replace(b, key=i) for i, b in enumerate(sets)])
+).map(lambda candidates: [replace(candidate, key=i) for i, candidate in enumerate(candidates)])
 COUNTS = st.integers(0, 6)
 RULES = st.builds(
     RetentionRule,
@@ -202,27 +206,32 @@ RULES = st.builds(
 )
 
 
-@given(SETS, RULES, st.randoms(use_true_random=False))
-def test_what_no_rule_may_do(sets, rule, random) -> None:
-    ruling = apply_retention_rule(sets, rule, NOW)
-    gone = [r.backup for r in ruling.delete]
-    stays = [r.backup for r in ruling.keep]
-    assert sorted(b.key for b in [*gone, *stays]) == [b.key for b in sets]  # each once
-    assert all(r.reasons for r in [*ruling.keep, *ruling.delete])
-    for backup in gone:
+@given(CANDIDATE_LISTS, RULES, st.randoms(use_true_random=False))
+def test_no_rule_deletes_a_protected_backup_or_the_newest_verified_backup(sets, rule, random) -> None:
+    result = apply_retention_rule(sets, rule, NOW)
+    deleted = [entry.backup for entry in result.delete]
+    remaining = [entry.backup for entry in result.keep]
+    assert sorted(candidate.key for candidate in [*deleted, *remaining]) == [
+        candidate.key for candidate in sets
+    ]  # each once
+    assert all(entry.reasons for entry in [*result.keep, *result.delete])
+    for backup in deleted:
         assert backup.origin is Origin.THIS and backup.recognised and not backup.busy
         assert backup.taken_at is not None and backup.taken_at <= NOW
         # A newer verified backup of this cluster is always kept.
         assert any(
-            b.verified and b.complete and b.origin is Origin.THIS and b.taken_at >= backup.taken_at
-            for b in stays
+            candidate.verified
+            and candidate.complete
+            and candidate.origin is Origin.THIS
+            and candidate.taken_at >= backup.taken_at
+            for candidate in remaining
         )
     if rule.is_empty:
-        assert not gone
+        assert not deleted
     # Applying the rule again deletes nothing more, and the order of the input does not matter.
-    assert not apply_retention_rule(stays, rule, NOW).delete
-    if len({b.taken_at for b in sets}) == len(sets):
+    assert not apply_retention_rule(remaining, rule, NOW).delete
+    if len({candidate.taken_at for candidate in sets}) == len(sets):
         shuffled = random.sample(sets, len(sets))
-        assert {r.backup.key for r in apply_retention_rule(shuffled, rule, NOW).delete} == {
-            b.key for b in gone
+        assert {entry.backup.key for entry in apply_retention_rule(shuffled, rule, NOW).delete} == {
+            candidate.key for candidate in deleted
         }

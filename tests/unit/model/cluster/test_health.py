@@ -16,31 +16,42 @@ from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from tests.views import NOW, api, endpoint, gone, healthy, host, leaderless, member, status, with_endpoints
+from tests.support.clusters.views import (
+    NOW,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_leaderless_endpoint,
+    make_member,
+    make_member_status,
+    make_view_with_endpoints,
+)
 
-SILENCE = Problem(Fault.SILENT, "masternode1 gives no answer.")
+NO_ANSWER = Problem(Fault.SILENT, "masternode1 gives no answer.")
 
 
-def states(view: ClusterView) -> list[MemberState]:
+def list_member_states(view: ClusterView) -> list[MemberState]:
     return [row.state for row in assess_cluster_health(view).members]
 
 
-def listed(*members: object) -> Reading[MemberList]:
+def make_member_list(*members: object) -> Reading[MemberList]:
     return Reading(MemberList(0xC1, members, 0xA1), NOW - 1)  # type: ignore[arg-type]
 
 
-def out_of_reach(view: ClusterView) -> ClusterView:
+def without_ssh(view: ClusterView) -> ClusterView:
     """Return the view with no host reachable over SSH and no response from etcd so far."""
     return replace(
         view,
-        hosts=tuple(host(n, link=Reading(None, None, SILENCE, NOW - 20)) for n in (1, 2, 3)),
+        hosts=tuple(make_host_view(n, link=Reading(None, None, NO_ANSWER, NOW - 20)) for n in (1, 2, 3)),
         endpoints=tuple(EndpointView(e.url, e.member_id) for e in view.endpoints),
         query_host="",
     )
 
 
-def test_healthy() -> None:
-    health = assess_cluster_health(healthy())
+def test_three_healthy_members_make_a_healthy_cluster() -> None:
+    health = assess_cluster_health(make_healthy_view())
     assert (health.level, health.level.label) == (HealthLevel.HEALTHY, "HEALTHY")
     assert health.summary == "3/3 members healthy." and health.quorum.fault_tolerance == 1
     assert health.leader is not None and health.leader.member.name == "masternode1"
@@ -48,8 +59,10 @@ def test_healthy() -> None:
     assert health.source == "etcd" and health.age == 0.5
 
 
-def test_one_down() -> None:
-    health = assess_cluster_health(with_endpoints(endpoint(1), endpoint(2), gone(3)))
+def test_cluster_is_degraded_when_a_member_of_three_is_down() -> None:
+    health = assess_cluster_health(
+        make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
+    )
     assert health.level is HealthLevel.DEGRADED and health.quorum.fault_tolerance == 0
     assert health.summary == "masternode3 is down. Quorum holds: 2 of 3 healthy, 2 needed."
     row = health.find_member(0xA3)
@@ -57,60 +70,66 @@ def test_one_down() -> None:
     assert row.status is not None and row.age == 14 and row.role == "" and row.lag is None
 
 
-def nodes(count: int) -> Reading[ApiFacts]:
+def make_api_with_nodes(count: int) -> Reading[ApiFacts]:
     names = tuple(NodeFacts(f"masternode{n}", f"192.168.50.1{n}", n == 1) for n in range(1, count + 1))
-    return api(nodes=names)
+    return make_api_reading(nodes=names)
 
 
-def voters(count: int, **changes: object) -> ClusterView:
+def make_view_with_voters(count: int, **changes: object) -> ClusterView:
     """Return a cluster of ``count`` voters that are all healthy."""
     numbers = range(1, count + 1)
-    return healthy(
-        members=listed(*(member(n) for n in numbers)),
-        endpoints=tuple(endpoint(n) for n in numbers),
+    return make_healthy_view(
+        members=make_member_list(*(make_member(n) for n in numbers)),
+        endpoints=tuple(make_endpoint(n) for n in numbers),
         **changes,
     )
 
 
 @pytest.mark.parametrize("count", [1, 2])
-def test_fewer_voters_than_control_plane_nodes_are_not_healthy(count: int) -> None:
+def test_cluster_with_fewer_voters_than_control_plane_nodes_is_degraded(count: int) -> None:
     """After a restore with two nodes off, the remaining member is healthy but no failure is tolerated."""
-    view = voters(count, api=nodes(3))
+    view = make_view_with_voters(count, api=make_api_with_nodes(3))
     health = assess_cluster_health(view)
     assert health.level is HealthLevel.DEGRADED and health.quorum.fault_tolerance == 0
     assert health.summary.endswith("healthy, but the control plane has 3 nodes.")
     assert health.all_voters_healthy and health.expected_members == 3
     # The node count is remembered after the API stops responding.
     assert (
-        assess_cluster_health(replace(view, api=replace(nodes(3), read_at=NOW - 600))).level
+        assess_cluster_health(replace(view, api=replace(make_api_with_nodes(3), read_at=NOW - 600))).level
         is HealthLevel.DEGRADED
     )
 
 
 @pytest.mark.parametrize("count", [1, 2, 3])
-def test_as_many_voters_as_control_plane_nodes_are_healthy(count: int) -> None:
-    view = voters(count, api=nodes(count))
+def test_cluster_with_a_voter_on_every_control_plane_node_is_healthy(count: int) -> None:
+    view = make_view_with_voters(count, api=make_api_with_nodes(count))
     assert (
         assess_cluster_health(view).level is HealthLevel.HEALTHY
         and assess_cluster_health(view).expected_members == 0
     )
 
 
-def test_without_an_api_the_named_hosts_count_where_no_voter_can_be_lost() -> None:
-    alone = voters(1, api=Reading(), api_configured=False)
+def test_without_an_api_extra_hosts_mean_degraded_only_if_no_failure_is_tolerated() -> None:
+    alone = make_view_with_voters(1, api=Reading(), api_configured=False)
     assert (
         assess_cluster_health(alone).level is HealthLevel.DEGRADED
         and assess_cluster_health(alone).expected_members == 3
     )
-    assert assess_cluster_health(replace(alone, hosts=(host(1),))).level is HealthLevel.HEALTHY
+    assert assess_cluster_health(replace(alone, hosts=(make_host_view(1),))).level is HealthLevel.HEALTHY
     # A replaced host may still be configured, which must not make three of three look degraded.
-    three = voters(3, api=Reading(), api_configured=False)
-    assert assess_cluster_health(replace(three, hosts=(*three.hosts, host(4)))).level is HealthLevel.HEALTHY
+    three = make_view_with_voters(3, api=Reading(), api_configured=False)
+    assert (
+        assess_cluster_health(replace(three, hosts=(*three.hosts, make_host_view(4)))).level
+        is HealthLevel.HEALTHY
+    )
 
 
-def test_fewer_members_than_nodes_by_the_operators_word() -> None:
-    word = OperatorMemberReport(1, 1, "1 members are available")
-    view = replace(out_of_reach(voters(1)), api=api(nodes=nodes(3).value.nodes, member_report=word))  # type: ignore[union-attr]
+def test_cluster_is_degraded_when_the_operator_reports_fewer_members_than_nodes() -> None:
+    report = OperatorMemberReport(1, 1, "1 members are available")
+    view = replace(
+        without_ssh(make_view_with_voters(1)),
+        api=make_api_reading(nodes=make_api_with_nodes(3).value.nodes, member_report=report),
+    )  # type: ignore[union-attr]
     assert (
         assess_cluster_health(view).source == "operator"
         and assess_cluster_health(view).level is HealthLevel.DEGRADED
@@ -118,47 +137,60 @@ def test_fewer_members_than_nodes_by_the_operators_word() -> None:
 
 
 @given(st.integers(1, 5), st.integers(0, 7))
-def test_healthy_means_a_voter_for_every_node(count: int, known: int) -> None:
-    health = assess_cluster_health(voters(count, api=nodes(known), hosts=(host(1),)))
+def test_cluster_is_healthy_only_with_a_voter_for_every_node(count: int, known: int) -> None:
+    health = assess_cluster_health(
+        make_view_with_voters(count, api=make_api_with_nodes(known), hosts=(make_host_view(1),))
+    )
     assert (health.level is HealthLevel.HEALTHY) == (known <= count) and health.all_voters_healthy
 
 
-def test_two_down() -> None:
-    health = assess_cluster_health(with_endpoints(leaderless(1), gone(2), gone(3)))
+def test_quorum_is_lost_when_two_members_of_three_are_down() -> None:
+    health = assess_cluster_health(
+        make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+    )
     assert health.level is HealthLevel.NO_QUORUM and health.quorum.healthy == 0
     assert "0 of 3 members healthy, 2 needed: masternode1 has no leader" in health.summary
 
 
-def test_two_down_and_the_third_has_not_noticed_yet() -> None:
+def test_quorum_is_lost_even_if_the_last_member_still_reports_a_leader() -> None:
     late = Problem(Fault.NO_QUORUM_READ, "No read was confirmed.")
-    view = with_endpoints(endpoint(1, reads=Reading(None, None, late, NOW - 1)), gone(2), gone(3))
+    view = make_view_with_endpoints(
+        make_endpoint(1, reads=Reading(None, None, late, NOW - 1)),
+        make_down_endpoint(2),
+        make_down_endpoint(3),
+    )
     assert assess_cluster_health(view).level is HealthLevel.NO_QUORUM
-    assert states(view)[0] is MemberState.ISOLATED
+    assert list_member_states(view)[0] is MemberState.ISOLATED
 
 
-def test_one_confirmed_read_proves_a_quorum_we_cannot_see() -> None:
-    view = with_endpoints(endpoint(1), gone(2, Fault.SILENT), gone(3, Fault.SILENT))
+def test_successful_linearizable_read_proves_quorum_despite_unresponsive_members() -> None:
+    view = make_view_with_endpoints(
+        make_endpoint(1), make_down_endpoint(2, Fault.SILENT), make_down_endpoint(3, Fault.SILENT)
+    )
     health = assess_cluster_health(view)
     assert health.level is HealthLevel.DEGRADED and "still serves quorum reads" in health.summary
 
 
-def test_all_silent_while_our_host_answers() -> None:
-    view = with_endpoints(*(gone(n, Fault.SILENT) for n in (1, 2, 3)))
+def test_quorum_is_lost_when_no_member_responds_but_the_hosts_do() -> None:
+    view = make_view_with_endpoints(*(make_down_endpoint(n, Fault.SILENT) for n in (1, 2, 3)))
     health = assess_cluster_health(view)
     assert health.level is HealthLevel.NO_QUORUM and "is not responding" in health.summary
 
 
-def test_all_silent_and_our_host_too() -> None:
-    view = with_endpoints(*(gone(n, Fault.SILENT) for n in (1, 2, 3)))
-    dead = replace(
-        view, hosts=tuple(host(n, link=Reading(0.001, NOW - 20, SILENCE, NOW - 20)) for n in (1, 2, 3))
+def test_health_is_unknown_when_neither_members_nor_hosts_respond() -> None:
+    view = make_view_with_endpoints(*(make_down_endpoint(n, Fault.SILENT) for n in (1, 2, 3)))
+    unreachable = replace(
+        view,
+        hosts=tuple(make_host_view(n, link=Reading(0.001, NOW - 20, NO_ANSWER, NOW - 20)) for n in (1, 2, 3)),
     )
-    assert assess_cluster_health(replace(dead, api=Reading())).level is HealthLevel.UNKNOWN
-    assert "No host is reachable over SSH" in assess_cluster_health(replace(dead, api=Reading())).summary
+    assert assess_cluster_health(replace(unreachable, api=Reading())).level is HealthLevel.UNKNOWN
+    assert (
+        "No host is reachable over SSH" in assess_cluster_health(replace(unreachable, api=Reading())).summary
+    )
 
 
 @pytest.mark.parametrize(
-    ("word", "level"),
+    ("report", "level"),
     [
         (OperatorMemberReport(3, 3, "3 members are available"), HealthLevel.HEALTHY),
         (
@@ -169,42 +201,50 @@ def test_all_silent_and_our_host_too() -> None:
         (OperatorMemberReport(1, 3, "1 of 3 members are available"), HealthLevel.UNKNOWN),
     ],
 )
-def test_no_ssh_but_the_api(word: OperatorMemberReport, level: HealthLevel) -> None:
-    health = assess_cluster_health(replace(out_of_reach(healthy()), api=api(member_report=word)))
+def test_health_comes_from_the_operator_when_ssh_is_unavailable(
+    report: OperatorMemberReport, level: HealthLevel
+) -> None:
+    health = assess_cluster_health(
+        replace(without_ssh(make_healthy_view()), api=make_api_reading(member_report=report))
+    )
     assert health.level is level and health.source == "operator"
     assert "etcd itself was not queried" in health.summary
 
 
-def test_the_operators_word_never_beats_etcds_own() -> None:
-    health = assess_cluster_health(with_endpoints(leaderless(1), gone(2), gone(3)))
+def test_status_from_etcd_takes_precedence_over_the_operator_report() -> None:
+    health = assess_cluster_health(
+        make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+    )
     assert health.level is HealthLevel.NO_QUORUM and health.source == "etcd"
 
 
-def test_no_ssh_and_an_old_api_answer() -> None:
-    old = replace(api(), read_at=NOW - 120)
-    assert assess_cluster_health(replace(out_of_reach(healthy()), api=old)).level is HealthLevel.UNKNOWN
+def test_health_is_unknown_without_ssh_and_with_a_stale_api_response() -> None:
+    old = replace(make_api_reading(), read_at=NOW - 120)
+    assert (
+        assess_cluster_health(replace(without_ssh(make_healthy_view()), api=old)).level is HealthLevel.UNKNOWN
+    )
 
 
-def test_nothing_at_all() -> None:
+def test_health_is_unknown_before_any_response() -> None:
     health = assess_cluster_health(ClusterView("new", NOW))
     assert (health.level, health.summary) == (HealthLevel.UNKNOWN, "No response yet.")
     assert health.members == () and health.age is None and health.leader is None
 
 
-def test_facts_grow_old() -> None:
-    health = assess_cluster_health(replace(healthy(), now=NOW + 60, api=Reading()))
+def test_health_becomes_unknown_when_the_readings_are_stale() -> None:
+    health = assess_cluster_health(replace(make_healthy_view(), now=NOW + 60, api=Reading()))
     assert health.level is HealthLevel.UNKNOWN and health.age == pytest.approx(60.5)
     assert not any(row.is_healthy for row in health.members)
 
 
-def test_a_learner_does_not_count() -> None:
-    new = member(4, learner=True)
+def test_learner_does_not_count_toward_quorum() -> None:
+    new = make_member(4, learner=True)
     view = replace(
-        healthy(),
-        members=listed(*(member(n) for n in (1, 2, 3)), new),
+        make_healthy_view(),
+        members=make_member_list(*(make_member(n) for n in (1, 2, 3)), new),
         endpoints=(
-            *(endpoint(n) for n in (1, 2, 3)),
-            endpoint(4, status=Reading(status(4, learner=True), NOW)),
+            *(make_endpoint(n) for n in (1, 2, 3)),
+            make_endpoint(4, status=Reading(make_member_status(4, learner=True), NOW)),
         ),
     )
     health = assess_cluster_health(view)
@@ -212,20 +252,22 @@ def test_a_learner_does_not_count() -> None:
     assert health.members[-1].state is MemberState.LEARNER and health.members[-1].role == "learner"
 
 
-def test_an_unstarted_voter_counts() -> None:
-    new = member(4, name="", client_urls=())
-    view = replace(healthy(), members=listed(*(member(n) for n in (1, 2, 3)), new))
+def test_unstarted_voter_counts_toward_the_cluster_size() -> None:
+    new = make_member(4, name="", client_urls=())
+    view = replace(make_healthy_view(), members=make_member_list(*(make_member(n) for n in (1, 2, 3)), new))
     health = assess_cluster_health(view)
     assert health.quorum.voters == 4 and health.quorum.fault_tolerance == 0
     assert health.level is HealthLevel.DEGRADED and "never started" in health.summary
     assert health.members[-1].state is MemberState.UNSTARTED
 
 
-def test_an_unstarted_voter_does_not_hide_a_lost_quorum() -> None:
-    new = member(4, name="", client_urls=())
+def test_unstarted_voter_does_not_hide_a_lost_quorum() -> None:
+    new = make_member(4, name="", client_urls=())
     view = replace(
-        with_endpoints(leaderless(1), leaderless(2), gone(3)),
-        members=listed(*(member(n) for n in (1, 2, 3)), new),
+        make_view_with_endpoints(
+            make_leaderless_endpoint(1), make_leaderless_endpoint(2), make_down_endpoint(3)
+        ),
+        members=make_member_list(*(make_member(n) for n in (1, 2, 3)), new),
     )
     assert assess_cluster_health(view).level is HealthLevel.NO_QUORUM
 
@@ -234,15 +276,15 @@ def test_an_unstarted_voter_does_not_hide_a_lost_quorum() -> None:
     ("alarm", "alarmed"),
     [("memberID:161 alarm:NOSPACE ", 3), ("memberID:161 alarm:CORRUPT ", 1), ("alarm:CORRUPT ", 3)],
 )
-def test_an_alarm_is_told_by_every_member_and_concerns_one_or_all(alarm: str, alarmed: int) -> None:
+def test_alarm_applies_to_all_members_unless_corrupt_names_a_single_member(alarm: str, alarmed: int) -> None:
     """A full database stops all writes. Corruption concerns a single member, if etcd knows which."""
-    told = status(1, errors=(alarm,))
-    view = with_endpoints(
-        *(endpoint(n, status=Reading(replace(told, member_id=0xA0 + n), NOW)) for n in (1, 2, 3))
+    base_status = make_member_status(1, errors=(alarm,))
+    view = make_view_with_endpoints(
+        *(make_endpoint(n, status=Reading(replace(base_status, member_id=0xA0 + n), NOW)) for n in (1, 2, 3))
     )
     health = assess_cluster_health(view)
     assert health.level is HealthLevel.DEGRADED
-    assert states(view) == [MemberState.ALARM] * alarmed + [MemberState.HEALTHY] * (3 - alarmed)
+    assert list_member_states(view) == [MemberState.ALARM] * alarmed + [MemberState.HEALTHY] * (3 - alarmed)
     assert "has an alarm" in health.summary
 
 
@@ -257,167 +299,212 @@ def test_an_alarm_is_told_by_every_member_and_concerns_one_or_all(alarm: str, al
         (Fault.NO_TOOLS, MemberState.UNKNOWN),
     ],
 )
-def test_faults_have_their_words(fault: Fault, state: MemberState) -> None:
-    assert states(with_endpoints(endpoint(1), endpoint(2), gone(3, fault)))[2] is state
+def test_connection_fault_maps_to_a_member_state(fault: Fault, state: MemberState) -> None:
+    assert (
+        list_member_states(
+            make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3, fault))
+        )[2]
+        is state
+    )
 
 
-def test_slow_is_well_and_said() -> None:
-    slow = endpoint(3, serializable=LatencySeries((0.001,) * 5 + (0.4,) * MEDIAN_WINDOW_SAMPLES))
-    view = with_endpoints(endpoint(1), endpoint(2), slow)
-    assert states(view)[2] is MemberState.SLOW and assess_cluster_health(view).level is HealthLevel.HEALTHY
+def test_slow_member_is_marked_slow_but_the_cluster_stays_healthy() -> None:
+    slow = make_endpoint(3, serializable=LatencySeries((0.001,) * 5 + (0.4,) * MEDIAN_WINDOW_SAMPLES))
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), slow)
+    assert (
+        list_member_states(view)[2] is MemberState.SLOW
+        and assess_cluster_health(view).level is HealthLevel.HEALTHY
+    )
 
 
-def test_one_slow_answer_is_no_slow_member() -> None:
+def test_latency_is_slow_only_after_several_slow_responses() -> None:
     assert not is_latency_slow(LatencySeries((0.001, 0.001, 0.001, 0.9)))
     assert not is_latency_slow(LatencySeries((0.9, 0.9)))
     assert not is_latency_slow(LatencySeries((None, None, None, None, 0.9)))
     assert is_latency_slow(LatencySeries((0.9, 0.9, 0.9)))
 
 
-def test_a_slow_quorum_is_not_a_slow_member() -> None:
-    late = endpoint(1, reads=Reading(ReadTimes(0.8, 0.001), NOW), linearizable=LatencySeries((0.8,) * 9))
-    assert states(with_endpoints(late, endpoint(2), endpoint(3)))[0] is MemberState.HEALTHY
+def test_slow_linearizable_reads_alone_do_not_mark_a_member_slow() -> None:
+    late = make_endpoint(1, reads=Reading(ReadTimes(0.8, 0.001), NOW), linearizable=LatencySeries((0.8,) * 9))
+    assert (
+        list_member_states(make_view_with_endpoints(late, make_endpoint(2), make_endpoint(3)))[0]
+        is MemberState.HEALTHY
+    )
 
 
-def test_lag_is_counted_behind_the_leader() -> None:
-    behind = endpoint(3, status=Reading(status(3, raft_applied=988), NOW))
-    rows = assess_cluster_health(with_endpoints(endpoint(1), endpoint(2), behind)).members
+def test_lag_is_the_number_of_entries_behind_the_leader() -> None:
+    behind = make_endpoint(3, status=Reading(make_member_status(3, raft_applied=988), NOW))
+    rows = assess_cluster_health(make_view_with_endpoints(make_endpoint(1), make_endpoint(2), behind)).members
     assert [row.lag for row in rows] == [0, 0, 12]
 
 
-VIEW = st.sampled_from(["healthy", "gone", "silent", "leaderless", "unknown", "alarm"])
+MEMBER_KINDS = st.sampled_from(["healthy", "gone", "silent", "leaderless", "unknown", "alarm"])
 
 
-def test_an_old_word_of_the_operator_does_not_hide_members_that_deny_a_quorum() -> None:
-    odd = gone(3, Fault.UNEXPECTED_RESPONSE, "strange words")
+def test_stale_operator_report_does_not_override_members_without_a_leader() -> None:
+    odd = make_down_endpoint(3, Fault.UNEXPECTED_RESPONSE, "strange words")
     assert (
-        assess_cluster_health(with_endpoints(leaderless(1), leaderless(2), odd)).level
+        assess_cluster_health(
+            make_view_with_endpoints(make_leaderless_endpoint(1), make_leaderless_endpoint(2), odd)
+        ).level
         is HealthLevel.NO_QUORUM
     )
     unknown = EndpointView("https://192.168.50.11:2379"), EndpointView("https://192.168.50.12:2379")
-    health = assess_cluster_health(with_endpoints(leaderless(1), *unknown))
+    health = assess_cluster_health(make_view_with_endpoints(make_leaderless_endpoint(1), *unknown))
     assert health.level is HealthLevel.UNKNOWN and "masternode1 has no leader" in health.summary
 
 
-def test_the_first_answers_do_not_raise_a_false_alarm() -> None:
+def test_health_is_unknown_until_the_first_read_has_been_tried() -> None:
     """Each member has reported its status, but no read has been tried yet."""
-    view = with_endpoints(*(endpoint(n, reads=Reading()) for n in (1, 2, 3)))
+    view = make_view_with_endpoints(*(make_endpoint(n, reads=Reading()) for n in (1, 2, 3)))
     assert assess_cluster_health(replace(view, api=Reading())).level is HealthLevel.UNKNOWN
 
 
-@given(st.lists(VIEW, min_size=1, max_size=9))
-def test_every_mix_of_members(kinds: list[str]) -> None:
+@given(st.lists(MEMBER_KINDS, min_size=1, max_size=9))
+def test_healthy_and_no_quorum_are_reported_only_when_true_for_any_mix_of_members(kinds: list[str]) -> None:
 
-    def made(kind: str, number: int) -> EndpointView:
+    def make_endpoint_of_kind(kind: str, number: int) -> EndpointView:
         match kind:
             case "healthy":
-                return endpoint(number)
+                return make_endpoint(number)
             case "gone":
-                return gone(number)
+                return make_down_endpoint(number)
             case "silent":
-                return gone(number, Fault.SILENT)
+                return make_down_endpoint(number, Fault.SILENT)
             case "leaderless":
-                return leaderless(number)
+                return make_leaderless_endpoint(number)
             case "alarm":
-                return endpoint(number, status=Reading(status(number, errors=("alarm:NOSPACE",)), NOW))
+                return make_endpoint(
+                    number, status=Reading(make_member_status(number, errors=("alarm:NOSPACE",)), NOW)
+                )
         return EndpointView(f"https://192.168.50.{number + 9}:2379")
 
     numbers = range(1, len(kinds) + 1)
     view = replace(
-        healthy(),
-        members=listed(*(member(n) for n in numbers)),
-        endpoints=tuple(made(kind, n) for kind, n in zip(kinds, numbers, strict=True)),
+        make_healthy_view(),
+        members=make_member_list(*(make_member(n) for n in numbers)),
+        endpoints=tuple(make_endpoint_of_kind(kind, n) for kind, n in zip(kinds, numbers, strict=True)),
         api=Reading(),
     )
     health = assess_cluster_health(view)
-    well, alarmed = kinds.count("healthy"), kinds.count("alarm")
-    assert health.quorum.healthy == well + alarmed and len(health.members) == len(kinds)
+    healthy_count, alarmed = kinds.count("healthy"), kinds.count("alarm")
+    assert health.quorum.healthy == healthy_count + alarmed and len(health.members) == len(kinds)
     assert health.summary.endswith(".")
     if health.level is HealthLevel.HEALTHY:
-        assert well == len(kinds)
+        assert healthy_count == len(kinds)
     if health.level is HealthLevel.NO_QUORUM:
         failed = len(kinds) - kinds.count("unknown") - alarmed
-        assert well == alarmed == 0 and failed > len(kinds) - health.quorum.needed
+        assert healthy_count == alarmed == 0 and failed > len(kinds) - health.quorum.needed
     if "leaderless" in kinds:  # the operator's stale report is not used then
-        assert assess_cluster_health(replace(view, api=api())).source == "etcd"
-    if well + alarmed >= health.quorum.needed:
+        assert assess_cluster_health(replace(view, api=make_api_reading())).source == "etcd"
+    if healthy_count + alarmed >= health.quorum.needed:
         assert health.level in (HealthLevel.HEALTHY, HealthLevel.DEGRADED)
 
 
-class TestWhatProvesNothing:
+class TestAccessFailures:
     """A failure of etcdtui's own access must never be reported as a lost quorum."""
 
-    def test_certificates_that_fit_nowhere(self) -> None:
-        view = replace(with_endpoints(*(gone(n, Fault.TLS) for n in (1, 2, 3))), api=Reading())
+    def test_health_is_unknown_when_every_tls_handshake_fails(self) -> None:
+        view = replace(
+            make_view_with_endpoints(*(make_down_endpoint(n, Fault.TLS) for n in (1, 2, 3))), api=Reading()
+        )
         health = assess_cluster_health(view)
         assert health.level is HealthLevel.UNKNOWN and "fails the TLS handshake" in health.summary
 
-    def test_missing_tools(self) -> None:
-        view = replace(with_endpoints(*(gone(n, Fault.NO_TOOLS) for n in (1, 2, 3))), api=Reading())
+    def test_health_is_unknown_when_the_hosts_lack_the_required_tools(self) -> None:
+        view = replace(
+            make_view_with_endpoints(*(make_down_endpoint(n, Fault.NO_TOOLS) for n in (1, 2, 3))),
+            api=Reading(),
+        )
         assert assess_cluster_health(view).level is HealthLevel.UNKNOWN
 
-    @pytest.mark.parametrize("own", [leaderless(1), gone(1)])
-    def test_a_host_that_is_cut_off_itself(self, own: EndpointView) -> None:
+    @pytest.mark.parametrize("own_endpoint", [make_leaderless_endpoint(1), make_down_endpoint(1)])
+    def test_lost_quorum_seen_from_an_isolated_host_needs_a_second_host_to_confirm(
+        self, own_endpoint: EndpointView
+    ) -> None:
         """The query host's member has no quorum. The others do not respond, but their hosts are up."""
-        view = with_endpoints(own, gone(2, Fault.SILENT), gone(3, Fault.SILENT))
+        view = make_view_with_endpoints(
+            own_endpoint, make_down_endpoint(2, Fault.SILENT), make_down_endpoint(3, Fault.SILENT)
+        )
         cut_off = replace(view, api=Reading(), query_host_count=3, checked_from=("masternode1",))
         health = assess_cluster_health(cut_off)
         assert health.level is HealthLevel.UNKNOWN and "seen from masternode1 only" in health.summary
         agreed = replace(cut_off, checked_from=("masternode1", "masternode2"))
         assert assess_cluster_health(agreed).level is HealthLevel.NO_QUORUM
 
-    def test_masters_that_are_off_altogether(self) -> None:
+    def test_quorum_is_lost_when_two_nodes_are_powered_off(self) -> None:
         """Two nodes respond to neither etcd requests nor SSH, and the third member has no leader."""
-        off = {n: host(n, link=Reading(0.001, NOW - 60, SILENCE, NOW - 60)) for n in (2, 3)}
-        view = with_endpoints(leaderless(1), gone(2, Fault.SILENT), gone(3, Fault.UNREACHABLE))
+        off = {n: make_host_view(n, link=Reading(0.001, NOW - 60, NO_ANSWER, NOW - 60)) for n in (2, 3)}
+        view = make_view_with_endpoints(
+            make_leaderless_endpoint(1),
+            make_down_endpoint(2, Fault.SILENT),
+            make_down_endpoint(3, Fault.UNREACHABLE),
+        )
         assert (
-            assess_cluster_health(replace(view, hosts=(host(1), off[2], off[3]), query_host_count=1)).level
+            assess_cluster_health(
+                replace(view, hosts=(make_host_view(1), off[2], off[3]), query_host_count=1)
+            ).level
             is HealthLevel.NO_QUORUM
         )
 
 
-def test_another_cluster_at_a_members_address_is_no_member() -> None:
-    alone = status(3, cluster_id=0xBAD, leader_id=0xA3)
+def test_different_etcd_at_the_address_of_a_member_is_reported_as_foreign() -> None:
+    foreign_status = make_member_status(3, cluster_id=0xBAD, leader_id=0xA3)
     health = assess_cluster_health(
-        with_endpoints(endpoint(1), endpoint(2), endpoint(3, status=Reading(alone, NOW)))
+        make_view_with_endpoints(
+            make_endpoint(1), make_endpoint(2), make_endpoint(3, status=Reading(foreign_status, NOW))
+        )
     )
     assert health.level is HealthLevel.DEGRADED and health.members[2].state is MemberState.FOREIGN
-    replaced = status(3, member_id=0xFF)
-    view = with_endpoints(endpoint(1), endpoint(2), endpoint(3, status=Reading(replaced, NOW)))
-    told = str(assess_cluster_health(view).members[2].problem)
-    assert "masternode3 is not at its address: the member responding there is ff, not a3" in told
+    replaced = make_member_status(3, member_id=0xFF)
+    view = make_view_with_endpoints(
+        make_endpoint(1), make_endpoint(2), make_endpoint(3, status=Reading(replaced, NOW))
+    )
+    problem = str(assess_cluster_health(view).members[2].problem)
+    assert "masternode3 is not at its address: the member responding there is ff, not a3" in problem
 
 
-def test_an_alarm_takes_no_votes_away() -> None:
+def test_alarm_does_not_reduce_the_number_of_healthy_voters() -> None:
     alarm = ("memberID:161 alarm:NOSPACE ",)
-    view = with_endpoints(*(endpoint(n, status=Reading(status(n, errors=alarm), NOW)) for n in (1, 2, 3)))
+    view = make_view_with_endpoints(
+        *(make_endpoint(n, status=Reading(make_member_status(n, errors=alarm), NOW)) for n in (1, 2, 3))
+    )
     health = assess_cluster_health(view)
     assert health.level is HealthLevel.DEGRADED
     assert (health.quorum.healthy, health.quorum.fault_tolerance) == (3, 1)
 
 
-def test_the_load_of_the_cluster_is_no_lag() -> None:
+def test_writes_between_two_status_readings_are_not_counted_as_lag() -> None:
     """The leader reported its index a second after the follower, with 500 writes in between."""
-    leader = endpoint(1, raft_index_history=((NOW - 1.5, 1000), (NOW - 0.5, 1500)))
-    follower = endpoint(2, status=Reading(status(2, raft_applied=1000), NOW - 1.4))
-    health = assess_cluster_health(with_endpoints(leader, follower, endpoint(3)))
+    leader = make_endpoint(1, raft_index_history=((NOW - 1.5, 1000), (NOW - 0.5, 1500)))
+    follower = make_endpoint(2, status=Reading(make_member_status(2, raft_applied=1000), NOW - 1.4))
+    health = assess_cluster_health(make_view_with_endpoints(leader, follower, make_endpoint(3)))
     assert health.members[1].lag == 0
 
 
-def test_since_when_a_member_was_down_before_the_first_look() -> None:
+def test_downtime_from_before_monitoring_is_taken_from_the_operator() -> None:
     """Without the operator's condition, only a lower bound is known."""
-    never = replace(gone(3), status=replace(gone(3).status, value=None, read_at=None))
-    view = with_endpoints(endpoint(1), endpoint(2), never)
+    never_responded = replace(
+        make_down_endpoint(3), status=replace(make_down_endpoint(3).status, value=None, read_at=None)
+    )
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), never_responded)
     row = assess_cluster_health(view).members[2]
     assert row.predates_monitoring and row.format_problem_duration(NOW) == "at least 14 s"
     degraded = OperatorCondition("EtcdMembersDegraded", "True", "UnhealthyMembers", "", NOW - 900)
-    told = assess_cluster_health(replace(view, api=api(conditions=(degraded,)))).members[2]
-    assert not told.predates_monitoring and told.format_problem_duration(NOW) == "15 min"
+    row_with_operator = assess_cluster_health(
+        replace(view, api=make_api_reading(conditions=(degraded,)))
+    ).members[2]
+    assert (
+        not row_with_operator.predates_monitoring
+        and row_with_operator.format_problem_duration(NOW) == "15 min"
+    )
 
 
-def test_downtime_is_not_shortened_by_the_operators_late_report() -> None:
-    never = replace(gone(3), status=replace(gone(3).status, value=None, read_at=None))
-    view = with_endpoints(endpoint(1), endpoint(2), never)
+def test_downtime_is_not_shortened_by_a_late_operator_report() -> None:
+    never_responded = replace(
+        make_down_endpoint(3), status=replace(make_down_endpoint(3).status, value=None, read_at=None)
+    )
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), never_responded)
     degraded = OperatorCondition("EtcdMembersDegraded", "True", "UnhealthyMembers", "", NOW - 3)
-    row = assess_cluster_health(replace(view, api=api(conditions=(degraded,)))).members[2]
+    row = assess_cluster_health(replace(view, api=make_api_reading(conditions=(degraded,)))).members[2]
     assert (row.since, row.predates_monitoring) == (NOW - 14, True)

@@ -8,7 +8,7 @@ from etcdtui.model.cluster.hostnames import is_same_host
 
 
 @pytest.mark.parametrize(
-    ("one", "other", "same"),
+    ("name", "other_name", "expected"),
     [
         ("master-0.prod.example", "master-0.prod.example", True),
         ("master-0", "master-0.prod.example", True),
@@ -20,5 +20,7 @@ from etcdtui.model.cluster.hostnames import is_same_host
         ("", "master-0", False),
     ],
 )
-def test_short_names_count_only_where_one_of_them_has_no_domain(one: str, other: str, same: bool) -> None:
-    assert is_same_host(one, other) is same and is_same_host(other, one) is same
+def test_host_names_match_by_short_name_only_if_either_has_no_domain(
+    name: str, other_name: str, expected: bool
+) -> None:
+    assert is_same_host(name, other_name) is expected and is_same_host(other_name, name) is expected

@@ -10,89 +10,93 @@ from etcdtui.model.cluster.quorum import Quorum, check_member_removal, compute_q
 from etcdtui.model.membership.members import Member
 
 
-def members(voters: int, learners: int = 0) -> list[Member]:
+def make_members(voters: int, learners: int = 0) -> list[Member]:
     named = [Member(i + 1, f"m{i + 1}") for i in range(voters)]
     return named + [Member(100 + i, f"l{i + 1}", learner=True) for i in range(learners)]
 
 
 @pytest.mark.parametrize(
-    ("voters", "needed", "bears"),
+    ("voters", "needed", "tolerated"),
     [(1, 1, 0), (2, 2, 0), (3, 2, 1), (4, 3, 1), (5, 3, 2), (6, 4, 2), (7, 4, 3), (8, 5, 3), (9, 5, 4)],
 )
-def test_the_table_of_the_documentation(voters: int, needed: int, bears: int) -> None:
+def test_quorum_size_and_fault_tolerance_match_the_etcd_documentation(
+    voters: int, needed: int, tolerated: int
+) -> None:
     quorum = Quorum(voters, voters)
-    assert (quorum.needed, quorum.fault_tolerance, quorum.has_majority) == (needed, bears, True)
+    assert (quorum.needed, quorum.fault_tolerance, quorum.has_majority) == (needed, tolerated, True)
     assert Quorum(voters, needed).has_majority and not Quorum(voters, needed - 1).has_majority
 
 
-def test_nobody_is_no_quorum() -> None:
+def test_cluster_without_voters_has_no_quorum() -> None:
     assert not Quorum(0, 0).has_majority and Quorum(0, 0).fault_tolerance == 0
 
 
-VOTERS = st.integers(min_value=1, max_value=9)
+VOTER_COUNTS = st.integers(min_value=1, max_value=9)
 
 
-@given(VOTERS, st.integers(min_value=0, max_value=3), st.data())
-def test_every_mix_of_states(voters: int, learners: int, data: st.DataObject) -> None:
-    everyone = members(voters, learners)
-    ids = [m.id for m in everyone]
+@given(VOTER_COUNTS, st.integers(min_value=0, max_value=3), st.data())
+def test_allowed_removal_always_keeps_quorum_for_any_mix_of_members(
+    voters: int, learners: int, data: st.DataObject
+) -> None:
+    all_members = make_members(voters, learners)
+    ids = [m.id for m in all_members]
     healthy = data.draw(st.sets(st.sampled_from(ids)))
     target = data.draw(st.sampled_from(ids))
-    now = compute_quorum(everyone, healthy)
-    assert now.voters == voters and now.healthy == len([i for i in healthy if i < 100])
-    assert now.has_majority == (now.healthy > voters / 2)
-    if now.has_majority:  # it tolerates exactly this many more failures
-        assert Quorum(voters, now.healthy - now.fault_tolerance).has_majority
-        assert not Quorum(voters, now.healthy - now.fault_tolerance - 1).has_majority
+    before = compute_quorum(all_members, healthy)
+    assert before.voters == voters and before.healthy == len([i for i in healthy if i < 100])
+    assert before.has_majority == (before.healthy > voters / 2)
+    if before.has_majority:  # it tolerates exactly this many more failures
+        assert Quorum(voters, before.healthy - before.fault_tolerance).has_majority
+        assert not Quorum(voters, before.healthy - before.fault_tolerance - 1).has_majority
 
-    verdict = check_member_removal(everyone, healthy, target)
-    rest = [m for m in everyone if m.id != target]
+    verdict = check_member_removal(all_members, healthy, target)
+    rest = [m for m in all_members if m.id != target]
     after = compute_quorum(rest, healthy)
     assert verdict.reason.endswith(".") and len(verdict.reason) > 20
     if verdict.allowed:
-        assert now.has_majority and after.has_majority
+        assert before.has_majority and after.has_majority
         # A healthy voter is never removed while an unhealthy voter remains.
         if target < 100 and target in healthy:
             assert all(m.learner or m.id in healthy for m in rest)
-    elif now.has_majority and target < 100 and after.has_majority:
+    elif before.has_majority and target < 100 and after.has_majority:
         assert target in healthy and any(not m.learner and m.id not in healthy for m in rest)
     if target >= 100:
-        assert verdict.allowed == now.has_majority
+        assert verdict.allowed == before.has_majority
 
 
-def test_the_failed_one_of_three_may_go() -> None:
-    verdict = check_member_removal(members(3), {1, 2}, 3)
+def test_failed_member_of_three_can_be_removed() -> None:
+    verdict = check_member_removal(make_members(3), {1, 2}, 3)
     assert verdict.allowed and "2 of 2 healthy afterwards, 2 needed" in verdict.reason
 
 
-def test_no_second_one_while_one_is_gone() -> None:
-    verdict = check_member_removal(members(3), {1, 2}, 2)
+def test_removal_of_a_healthy_member_is_refused_while_another_is_down() -> None:
+    verdict = check_member_removal(make_members(3), {1, 2}, 2)
     assert not verdict.allowed and "quorum would be lost" in verdict.reason
 
 
-def test_without_a_quorum_nothing_goes() -> None:
-    verdict = check_member_removal(members(3), {1}, 3)
+def test_removal_is_refused_without_quorum() -> None:
+    verdict = check_member_removal(make_members(3), {1}, 3)
     assert not verdict.allowed and "no quorum" in verdict.reason
 
 
-def test_the_last_voter_stays() -> None:
-    verdict = check_member_removal(members(1, 1), {1, 100}, 1)
+def test_last_voter_cannot_be_removed() -> None:
+    verdict = check_member_removal(make_members(1, 1), {1, 100}, 1)
     assert not verdict.allowed and "last voting member" in verdict.reason
 
 
-def test_a_member_that_never_started_counts_as_a_voter() -> None:
+def test_member_that_never_started_counts_as_a_voter() -> None:
     new = Member(9, "", ("https://10.0.0.9:2380",))
-    everyone = [*members(3), new]
-    assert compute_quorum(everyone, {1, 2, 3}).needed == 3
-    assert check_member_removal(everyone, {1, 2, 3}, 9).allowed
-    assert not check_member_removal(everyone, {1, 2, 3}, 1).allowed
+    all_members = [*make_members(3), new]
+    assert compute_quorum(all_members, {1, 2, 3}).needed == 3
+    assert check_member_removal(all_members, {1, 2, 3}, 9).allowed
+    assert not check_member_removal(all_members, {1, 2, 3}, 1).allowed
 
 
-def test_a_healthy_one_of_five_may_go_when_all_are_well() -> None:
-    assert check_member_removal(members(5), {1, 2, 3, 4, 5}, 1).allowed
-    assert not check_member_removal(members(5), {1, 2, 3, 4}, 1).allowed
+def test_healthy_member_of_five_can_be_removed_only_if_all_are_healthy() -> None:
+    assert check_member_removal(make_members(5), {1, 2, 3, 4, 5}, 1).allowed
+    assert not check_member_removal(make_members(5), {1, 2, 3, 4}, 1).allowed
 
 
-def test_who_is_not_there_cannot_be_removed() -> None:
-    assert not check_member_removal(members(3), {1, 2, 3}, 0xABC).allowed
-    assert "abc" in check_member_removal(members(3), {1, 2, 3}, 0xABC).reason
+def test_unknown_member_cannot_be_removed() -> None:
+    assert not check_member_removal(make_members(3), {1, 2, 3}, 0xABC).allowed
+    assert "abc" in check_member_removal(make_members(3), {1, 2, 3}, 0xABC).reason

@@ -21,18 +21,27 @@ from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import DiskMetrics, MethodCalls, PeerRoundTrip, Timing
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.readiness import has_enough_metrics
-from tests.views import MIB, NOW, endpoint, flushing, gone, leaderless, status, with_endpoints
+from tests.support.clusters.views import (
+    MIB,
+    NOW,
+    make_down_endpoint,
+    make_endpoint,
+    make_fsync_endpoint,
+    make_leaderless_endpoint,
+    make_member_status,
+    make_view_with_endpoints,
+)
 
-LATE = LatencySeries((0.2,) * 6)
+HIGH_LATENCY = LatencySeries((0.2,) * 6)
 SLOW_PEER = (PeerRoundTrip(0xA3, 0.4, Timing(10, 0.3, 0.4)),)
 
 
-def measure(number: int, window: float | None = 30.0, **figures: Any) -> EndpointView:
-    return endpoint(number, metrics=Reading(DiskMetrics(window=window, **figures), NOW))
+def make_measured_endpoint(number: int, window: float | None = 30.0, **metrics: Any) -> EndpointView:
+    return make_endpoint(number, metrics=Reading(DiskMetrics(window=window, **metrics), NOW))
 
 
 def build_view(*first: EndpointView) -> ClusterView:
-    return with_endpoints(*first, *(endpoint(number) for number in range(len(first) + 1, 4)))
+    return make_view_with_endpoints(*first, *(make_endpoint(number) for number in range(len(first) + 1, 4)))
 
 
 def list_alerts(*first: EndpointView) -> list[Finding]:
@@ -40,34 +49,38 @@ def list_alerts(*first: EndpointView) -> list[Finding]:
     return [finding for finding in collect_findings(view, assess_cluster_health(view)) if finding.alert]
 
 
-def grow(*sizes: int) -> EndpointView:
+def make_growing_endpoint(*sizes: int) -> EndpointView:
     """Return an endpoint whose database had these sizes in MiB, ten minutes apart and ending now."""
     history = tuple((NOW - 600.0 * ago, size * MIB) for ago, size in enumerate(reversed(sizes)))[::-1]
-    now = status(1, db_size=sizes[-1] * MIB, db_in_use=sizes[-1] * MIB)
-    return endpoint(1, status=Reading(now, NOW), size_history=history[:-1])
+    now = make_member_status(1, db_size=sizes[-1] * MIB, db_in_use=sizes[-1] * MIB)
+    return make_endpoint(1, status=Reading(now, NOW), size_history=history[:-1])
 
 
 @pytest.mark.parametrize(
     ("first", "alert"),
     [
-        (gone(1), Alert.MEMBERS_DOWN),
-        (leaderless(1), Alert.NO_LEADER),
-        (flushing(1, 0.15), Alert.FSYNC),
-        (measure(1, commit_p99=0.9, commit=Timing(40, 0.01, 0.9)), Alert.COMMIT),
-        (measure(1, peers=SLOW_PEER), Alert.PEERS_SLOW),
-        (measure(1, reads=Timing(3000, 0.01, 4.0)), Alert.READS_SLOW),
-        (measure(1, writes=Timing(30, 6.0, 7.0)), Alert.WRITES_SLOW),
-        (measure(1, calls=(MethodCalls("Txn", 900, 100),)), Alert.REQUESTS_FAIL),
-        (measure(1, failed_proposals=200), Alert.PROPOSALS_FAIL),
-        (endpoint(1, status=Reading(status(1, db_size=7000 * MIB), NOW)), Alert.QUOTA),
+        (make_down_endpoint(1), Alert.MEMBERS_DOWN),
+        (make_leaderless_endpoint(1), Alert.NO_LEADER),
+        (make_fsync_endpoint(1, 0.15), Alert.FSYNC),
+        (make_measured_endpoint(1, commit_p99=0.9, commit=Timing(40, 0.01, 0.9)), Alert.COMMIT),
+        (make_measured_endpoint(1, peers=SLOW_PEER), Alert.PEERS_SLOW),
+        (make_measured_endpoint(1, reads=Timing(3000, 0.01, 4.0)), Alert.READS_SLOW),
+        (make_measured_endpoint(1, writes=Timing(30, 6.0, 7.0)), Alert.WRITES_SLOW),
+        (make_measured_endpoint(1, calls=(MethodCalls("Txn", 900, 100),)), Alert.REQUESTS_FAIL),
+        (make_measured_endpoint(1, failed_proposals=200), Alert.PROPOSALS_FAIL),
+        (make_endpoint(1, status=Reading(make_member_status(1, db_size=7000 * MIB), NOW)), Alert.QUOTA),
         (
-            endpoint(1, status=Reading(status(1, db_size=900 * MIB, db_in_use=200 * MIB), NOW)),
+            make_endpoint(
+                1, status=Reading(make_member_status(1, db_size=900 * MIB, db_in_use=200 * MIB), NOW)
+            ),
             Alert.FRAGMENTATION,
         ),
-        (grow(1000, 1400, 1800), Alert.GROWTH),
+        (make_growing_endpoint(1000, 1400, 1800), Alert.GROWTH),
     ],
 )
-def test_condition_of_an_alert_is_one_finding_of_two_lines(first: EndpointView, alert: Alert) -> None:
+def test_each_alert_condition_gives_a_single_finding_that_fits_two_lines(
+    first: EndpointView, alert: Alert
+) -> None:
     (finding,) = list_alerts(first)
     assert finding.alert is alert
     assert len(finding.summary) <= 74 and len(finding.next_step) <= 72
@@ -76,23 +89,23 @@ def test_condition_of_an_alert_is_one_finding_of_two_lines(first: EndpointView, 
 @pytest.mark.parametrize(
     "first",
     [
-        measure(1, calls=(MethodCalls("Watch", 150, 150),)),
-        grow(2000, 2300, 2301),
-        measure(1, fsync_p99=2.0, fsync=Timing(100, 0.004, 0.03)),
-        measure(1, fsync_p99=0.3, fsync=Timing(3, 0.2, 0.2)),
-        measure(1, None, fsync_p99=2.0, fsync=Timing(100, 1.0, 2.0)),
-        measure(1, peers=(PeerRoundTrip(0xA3, 3.0, Timing(2, 2.0, 0.0)),)),
-        measure(1, reads=Timing(60, 0.002, 7.0)),
-        measure(1, calls=(MethodCalls("Range", 70, 20),), failed_proposals=20),
-        grow(1000, 1000, 1800),
-        grow(1000, 1010, 1020),
+        make_measured_endpoint(1, calls=(MethodCalls("Watch", 150, 150),)),
+        make_growing_endpoint(2000, 2300, 2301),
+        make_measured_endpoint(1, fsync_p99=2.0, fsync=Timing(100, 0.004, 0.03)),
+        make_measured_endpoint(1, fsync_p99=0.3, fsync=Timing(3, 0.2, 0.2)),
+        make_measured_endpoint(1, None, fsync_p99=2.0, fsync=Timing(100, 1.0, 2.0)),
+        make_measured_endpoint(1, peers=(PeerRoundTrip(0xA3, 3.0, Timing(2, 2.0, 0.0)),)),
+        make_measured_endpoint(1, reads=Timing(60, 0.002, 7.0)),
+        make_measured_endpoint(1, calls=(MethodCalls("Range", 70, 20),), failed_proposals=20),
+        make_growing_endpoint(1000, 1000, 1800),
+        make_growing_endpoint(1000, 1010, 1020),
     ],
 )
-def test_single_stall_or_few_samples_are_no_finding(first: EndpointView) -> None:
+def test_isolated_stall_or_too_few_samples_give_no_finding(first: EndpointView) -> None:
     assert list_alerts(first) == []
 
 
-def fire(name: str, *first: EndpointView) -> tuple[Finding, ...]:
+def collect_with_firing_alert(name: str, *first: EndpointView) -> tuple[Finding, ...]:
     alerts = Reading((FiringAlert(NOW - 600, name, "critical"),), NOW)
     view = replace(build_view(*first), prometheus=PrometheusData(alerts))
     return collect_findings(view, assess_cluster_health(view))
@@ -101,93 +114,146 @@ def fire(name: str, *first: EndpointView) -> tuple[Finding, ...]:
 @pytest.mark.parametrize(
     ("name", "first"),
     [
-        (Alert.FSYNC.value, flushing(1, 0.15)),
-        ("etcdGRPCRequestsSlow", measure(1, writes=Timing(30, 6.0, 7.0))),
+        (Alert.FSYNC.value, make_fsync_endpoint(1, 0.15)),
+        ("etcdGRPCRequestsSlow", make_measured_endpoint(1, writes=Timing(30, 6.0, 7.0))),
     ],
 )
-def test_firing_alert_is_evidence_of_its_finding(name: str, first: EndpointView) -> None:
-    findings = fire(name, first)
-    assert [name in one.evidence for one in findings if one.alert] == [True]
-    assert FindingCode.ALERT_FIRING not in [one.code for one in findings]
+def test_firing_alert_becomes_evidence_of_the_matching_finding(name: str, first: EndpointView) -> None:
+    findings = collect_with_firing_alert(name, first)
+    assert [name in candidate.evidence for candidate in findings if candidate.alert] == [True]
+    assert FindingCode.ALERT_FIRING not in [candidate.code for candidate in findings]
 
 
 @pytest.mark.parametrize(
     ("name", "topic"),
     [(Alert.FSYNC.value,) * 2, ("etcdBackendQuotaLowSpace",) * 2, ("etcdOwn\x1b[31m", "alerts")],
 )
-def test_firing_alert_without_a_finding_is_a_warning_that_names_its_help(name: str, topic: str) -> None:
-    (finding,) = (one for one in fire(name) if one.code is FindingCode.ALERT_FIRING)
+def test_firing_alert_without_a_matching_finding_is_a_warning_with_a_help_topic(
+    name: str, topic: str
+) -> None:
+    (finding,) = (
+        candidate
+        for candidate in collect_with_firing_alert(name)
+        if candidate.code is FindingCode.ALERT_FIRING
+    )
     assert finding.severity is Severity.WARNING and "\x1b" not in finding.summary
     assert finding.next_step.endswith(f"help {topic}")
 
 
-def test_lost_quorum_names_the_alerts_of_its_effects() -> None:
-    quorum, *_ = list_alerts(leaderless(1), gone(2), gone(3))
+def test_lost_quorum_finding_lists_the_alerts_that_it_causes() -> None:
+    quorum, *_ = list_alerts(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
     assert quorum.alert is Alert.INSUFFICIENT_MEMBERS and Alert.NO_LEADER in quorum.evidence
 
 
 @pytest.mark.parametrize(
     ("first", "code", "cause"),
     [
-        (flushing(1, 0.15), FindingCode.DISK_SLOW, Cause.SLOW_DISK),
-        (flushing(1, 0.8, median=0.002), FindingCode.DISK_SLOW, None),
-        (flushing(1, 0.8, diskless=LatencySeries()), FindingCode.DISK_SLOW, None),
-        (flushing(1, 0.8, diskless=LATE, serializable=LATE), FindingCode.MEMBER_SLOW, None),
+        (make_fsync_endpoint(1, 0.15), FindingCode.DISK_SLOW, Cause.SLOW_DISK),
+        (make_fsync_endpoint(1, 0.8, median=0.002), FindingCode.DISK_SLOW, None),
+        (make_fsync_endpoint(1, 0.8, diskless=LatencySeries()), FindingCode.DISK_SLOW, None),
+        (
+            make_fsync_endpoint(1, 0.8, diskless=HIGH_LATENCY, serializable=HIGH_LATENCY),
+            FindingCode.MEMBER_SLOW,
+            None,
+        ),
     ],
 )
-def test_disk_is_blamed_only_if_the_process_is_prompt(
+def test_disk_is_blamed_only_for_steady_slow_flushes_of_a_responsive_process(
     first: EndpointView, code: FindingCode, cause: Cause | None
 ) -> None:
     assert [(finding.code, finding.cause) for finding in list_alerts(first)] == [(code, cause)]
 
 
-def test_round_trips_to_a_slow_member_are_its_effect() -> None:
-    assert list_alerts(measure(1, peers=SLOW_PEER), endpoint(2), endpoint(3, serializable=LATE)) == []
-
-
-def elect(number: int, changes: int, *history: tuple[float, int], age: float = 9e6) -> EndpointView:
-    return replace(
-        measure(number, leader_changes=changes, started=int(NOW - age)), leader_change_history=history
+def test_slow_round_trips_to_a_slow_member_raise_no_network_alert() -> None:
+    assert (
+        list_alerts(
+            make_measured_endpoint(1, peers=SLOW_PEER),
+            make_endpoint(2),
+            make_endpoint(3, serializable=HIGH_LATENCY),
+        )
+        == []
     )
 
 
-def test_six_leader_changes_since_an_earlier_run_are_a_warning_with_number_and_time() -> None:
-    view = build_view(*(elect(n, 46, (NOW - 400, 40), (NOW - 50, 40)) for n in (1, 2, 3)))
+def make_endpoint_with_elections(
+    number: int, changes: int, *history: tuple[float, int], age: float = 9e6
+) -> EndpointView:
+    return replace(
+        make_measured_endpoint(number, leader_changes=changes, started=int(NOW - age)),
+        leader_change_history=history,
+    )
+
+
+def test_six_recent_leader_changes_give_a_warning_with_count_and_time() -> None:
+    view = build_view(
+        *(make_endpoint_with_elections(n, 46, (NOW - 400, 40), (NOW - 50, 40)) for n in (1, 2, 3))
+    )
     findings = collect_findings(view, assess_cluster_health(view))
-    (finding,) = (one for one in findings if one.alert is Alert.LEADER_CHANGES)
+    (finding,) = (candidate for candidate in findings if candidate.alert is Alert.LEADER_CHANGES)
     assert finding.summary.startswith("6 ") and "50 s" in finding.summary
     assert choose_status_label(assess_cluster_health(view), findings)[1] is HealthLevel.DEGRADED
 
 
-@pytest.mark.parametrize(("changes", "age", "found"), [(7, 90, True), (6, 90, False), (46, 9e6, False)])
-def test_leader_changes_count_from_the_start_of_a_young_process(
-    changes: int, age: float, found: bool
+@pytest.mark.parametrize(("changes", "age", "expected"), [(7, 90, True), (6, 90, False), (46, 9e6, False)])
+def test_leader_changes_are_counted_from_process_start_only_if_it_is_recent(
+    changes: int, age: float, expected: bool
 ) -> None:
-    assert bool(list_alerts(*(elect(n, changes, age=age) for n in (1, 2, 3)))) is found
+    assert (
+        bool(list_alerts(*(make_endpoint_with_elections(n, changes, age=age) for n in (1, 2, 3)))) is expected
+    )
 
 
-def test_leader_changes_of_one_member_are_not_the_clusters() -> None:
-    assert list_alerts(elect(1, 20, age=90)) == []
+def test_leader_changes_seen_by_a_single_member_raise_no_alert() -> None:
+    assert list_alerts(make_endpoint_with_elections(1, 20, age=90)) == []
 
 
-def test_member_stays_slow_for_as_many_quick_reads_as_were_slow_and_at_most_ten() -> None:
+def test_slow_state_clears_after_as_many_fast_reads_as_slow_reads_up_to_ten() -> None:
     for slow, quick in ((3, 3), (6, 6), (60, 10)):
         assert is_latency_slow(LatencySeries((0.2,) * slow + (0.001,) * (quick - 1)))
         assert not is_latency_slow(LatencySeries((0.2,) * slow + (0.001,) * quick))
 
 
-def test_state_does_not_flap_when_every_other_read_is_quick() -> None:
-    seen = (4, 7, 218, 27, 227, 30, 236, 41, 246, 53, 250, 58, 271, 78, 281, 118, 308, 7, 172, 4, 200, 10, 22)
+def test_slow_state_does_not_flap_when_fast_and_slow_reads_alternate() -> None:
+    latencies_ms = (
+        4,
+        7,
+        218,
+        27,
+        227,
+        30,
+        236,
+        41,
+        246,
+        53,
+        250,
+        58,
+        271,
+        78,
+        281,
+        118,
+        308,
+        7,
+        172,
+        4,
+        200,
+        10,
+        22,
+    )
     states = [
-        is_latency_slow(LatencySeries(tuple(ms / 1000 for ms in seen[:end]))) for end in range(len(seen) + 1)
+        is_latency_slow(LatencySeries(tuple(ms / 1000 for ms in latencies_ms[:end])))
+        for end in range(len(latencies_ms) + 1)
     ]
     assert states == [False] * 7 + [True] * 17
 
 
 @pytest.mark.parametrize(
-    ("window", "median", "done"), [(None, 0.002, False), (1, 0.002, True), (1, 0.2, False), (5, 0.2, True)]
+    ("window", "median", "expected"),
+    [(None, 0.002, False), (1, 0.002, True), (1, 0.2, False), (5, 0.2, True)],
 )
-def test_status_measures_longer_only_if_flushes_look_slow(
-    window: float | None, median: float, done: bool
+def test_status_measures_for_longer_only_if_flushes_seem_slow(
+    window: float | None, median: float, expected: bool
 ) -> None:
-    assert has_enough_metrics(build_view(measure(1, window, fsync=Timing(4, median, median)))) is done
+    assert (
+        has_enough_metrics(build_view(make_measured_endpoint(1, window, fsync=Timing(4, median, median))))
+        is expected
+    )

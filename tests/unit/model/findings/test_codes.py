@@ -15,7 +15,7 @@ from etcdtui.model.findings.codes import FindingCode
 @pytest.mark.parametrize(("field", "codes"), [("code", FindingCode), ("cause", Cause)])
 def test_manual_lists_exactly_the_codes_that_exist(field: str, codes: type[StrEnum]) -> None:
     paragraphs = (files("etcdtui.manual") / "json.md").read_text().split("\n\n")
-    listing = next(one for one in paragraphs if one.startswith(f"`{field}` is"))
+    listing = next(paragraph for paragraph in paragraphs if paragraph.startswith(f"`{field}` is"))
     documented = set(re.findall(r"`(.+?)`", listing)) - {field, "null"}
     assert sorted(documented) == sorted(code.value for code in codes.__members__.values())
 
@@ -38,6 +38,6 @@ def test_manual_lists_exactly_the_codes_that_exist(field: str, codes: type[StrEn
         ("disk almost full", Cause.DISK_ALMOST_FULL),
     ],
 )
-def test_code_of_a_cause_is_its_released_words_with_hyphens(stored: str, cause: Cause) -> None:
+def test_cause_code_is_the_text_of_earlier_releases_with_hyphens(stored: str, cause: Cause) -> None:
     """The migration of older records relies on that."""
     assert Cause(stored.replace(" ", "-")) is cause

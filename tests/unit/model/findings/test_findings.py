@@ -29,34 +29,39 @@ from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import DiskMetrics, MemberList, Timing
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from tests.support.clusters.findings import changed, found, one, troubled
-from tests.views import (
+from tests.support.clusters.finding_helpers import (
+    get_finding,
+    list_findings,
+    make_changed_host,
+    make_faulty_views,
+)
+from tests.support.clusters.views import (
     MIB,
     NOW,
-    api,
-    backup_files,
-    endpoint,
-    flushing,
-    gone,
-    healthy,
-    host,
-    leaderless,
-    member,
-    status,
-    with_endpoints,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_fsync_endpoint,
+    make_healthy_view,
+    make_host_backup_files,
+    make_host_view,
+    make_leaderless_endpoint,
+    make_member,
+    make_member_status,
+    make_view_with_endpoints,
 )
 
 
-def test_a_healthy_cluster_has_nothing_worse_than_advice() -> None:
-    view = healthy()
+def test_healthy_cluster_has_no_finding_worse_than_advice() -> None:
+    view = make_healthy_view()
     assert assess_cluster_health(view).level is HealthLevel.HEALTHY
-    assert {f.severity for f in found(view)} <= {Severity.ADVICE, Severity.GOOD}
-    assert one(view, "good").summary == "3/3 members healthy. Leader: masternode1."
-    assert "on the cluster only" in one(view, "backup").summary
+    assert {f.severity for f in list_findings(view)} <= {Severity.ADVICE, Severity.GOOD}
+    assert get_finding(view, "good").summary == "3/3 members healthy. Leader: masternode1."
+    assert "on the cluster only" in get_finding(view, "backup").summary
 
 
 @pytest.mark.parametrize(
-    ("fault", "words"),
+    ("fault", "expected"),
     [
         (Fault.REFUSED, "is not running"),
         (Fault.SILENT, "is not responding"),
@@ -65,237 +70,282 @@ def test_a_healthy_cluster_has_nothing_worse_than_advice() -> None:
         (Fault.TLS, "TLS handshake"),
     ],
 )
-def test_an_unreachable_member_says_why_as_far_as_it_is_told_apart(fault: Fault, words: str) -> None:
-    finding = one(with_endpoints(endpoint(1), endpoint(2), gone(3, fault)), "member-a3")
+def test_unreachable_member_finding_names_the_kind_of_failure(fault: Fault, expected: str) -> None:
+    finding = get_finding(
+        make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3, fault)),
+        "member-a3",
+    )
     assert finding.severity is Severity.CRITICAL
-    assert words in finding.summary and finding.summary.startswith("masternode3")
+    assert expected in finding.summary and finding.summary.startswith("masternode3")
     assert finding.evidence and "14 s" in finding.evidence
     assert finding.next_step
 
 
-def test_one_member_down_warns_that_no_more_may_fail() -> None:
-    view = with_endpoints(endpoint(1), endpoint(2), gone(3))
+def test_failed_member_finding_warns_that_another_failure_would_lose_quorum() -> None:
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
     assert assess_cluster_health(view).level is HealthLevel.DEGRADED
-    assert "One more failure will lose quorum." in one(view, "member-a3").evidence
-    assert "Do not reboot other nodes" in one(view, "member-a3").next_step
-    step = one(replace(view, hints=HintStyle(())), "member-a3").next_step
+    assert "One more failure will lose quorum." in get_finding(view, "member-a3").evidence
+    assert "Do not reboot other nodes" in get_finding(view, "member-a3").next_step
+    step = get_finding(replace(view, hints=HintStyle(())), "member-a3").next_step
     assert step == "Do not reboot other nodes. To see why, run: etcdtui diagnose masternode3"
 
 
-def test_fewer_voters_than_nodes_stand_first_though_hosts_and_nodes_are_away() -> None:
+def test_missing_voters_finding_comes_before_unreachable_hosts_and_unready_nodes() -> None:
     nodes = tuple(NodeFacts(f"masternode{n}", f"192.168.50.1{n}", n == 1) for n in (1, 2, 3))
-    away = Problem(Fault.SILENT, "It does not answer.")
+    no_answer = Problem(Fault.SILENT, "It does not answer.")
     degraded = OperatorFacts("etcd", True, False, True, "2 nodes are not Ready")
-    view = healthy(
-        members=Reading(MemberList(0xC1, (member(1),), 0xA1), NOW - 1),
-        endpoints=(endpoint(1),),
-        api=api(nodes=nodes, operators=(degraded, replace(degraded, name="kube-scheduler"))),
-        hosts=(host(1), *(host(n, link=Reading(None, None, away, NOW - 9)) for n in (2, 3))),
+    view = make_healthy_view(
+        members=Reading(MemberList(0xC1, (make_member(1),), 0xA1), NOW - 1),
+        endpoints=(make_endpoint(1),),
+        api=make_api_reading(nodes=nodes, operators=(degraded, replace(degraded, name="kube-scheduler"))),
+        hosts=(
+            make_host_view(1),
+            *(make_host_view(n, link=Reading(None, None, no_answer, NOW - 9)) for n in (2, 3)),
+        ),
     )
-    first = found(view)[0]
+    first = list_findings(view)[0]
     assert (first.key, first.severity) == ("voters", Severity.WARNING)
     assert first.summary == "1 member for 3 control plane nodes: one failure loses quorum."
-    assert not any(each.key in ("good", "tolerance") for each in found(view))
-    assert not any("degraded" in each.summary for each in found(view)), "the degraded operators are an effect"
+    assert not any(item.key in ("good", "tolerance") for item in list_findings(view))
+    assert not any("degraded" in item.summary for item in list_findings(view)), (
+        "the degraded operators are an effect"
+    )
 
 
-def test_no_quorum_comes_first_and_says_that_restoring_is_the_last_resort() -> None:
-    view = with_endpoints(leaderless(1), gone(2), gone(3))
-    first = found(view)[0]
+def test_lost_quorum_finding_comes_first_and_offers_restore_as_the_last_resort() -> None:
+    view = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+    first = list_findings(view)[0]
     assert first.key == "quorum" and first.severity is Severity.CRITICAL
     assert first.next_step.endswith("Otherwise, press R to restore.")
     assert "masternode1" in first.evidence
 
 
-def test_without_a_host_to_ask_through_members_are_unknown_and_hosts_are_blamed() -> None:
-    dead = Problem(Fault.REFUSED, "masternode1: connection refused on port 22.")
-    unasked = Problem(Fault.NOT_QUERIED, "No host can be asked.")
-    view = healthy(
-        hosts=tuple(host(n, link=Reading(0.001, NOW - 60, dead, NOW - 60)) for n in (1, 2, 3)),
+def test_unreachable_hosts_are_reported_instead_of_members_of_unknown_state() -> None:
+    refused = Problem(Fault.REFUSED, "masternode1: connection refused on port 22.")
+    not_queried = Problem(Fault.NOT_QUERIED, "No host can be asked.")
+    view = make_healthy_view(
+        hosts=tuple(make_host_view(n, link=Reading(0.001, NOW - 60, refused, NOW - 60)) for n in (1, 2, 3)),
         endpoints=tuple(
-            endpoint(n, status=Reading(status(n), NOW - 60, unasked, NOW - 60)) for n in (1, 2, 3)
+            make_endpoint(n, status=Reading(make_member_status(n), NOW - 60, not_queried, NOW - 60))
+            for n in (1, 2, 3)
         ),
         api=Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 60),
         query_host="",
     )
     assert assess_cluster_health(view).level is HealthLevel.UNKNOWN
-    first, *others = found(view)
+    first, *others = list_findings(view)
     assert (first.key, first.severity) == ("no-host", Severity.CRITICAL)
     assert "The state of etcd is unknown." in first.evidence
     assert not any(f.key.startswith(("member", "host-", "unknown")) for f in others)
     assert "api" in [f.key for f in others]
 
 
-def test_a_network_that_is_away_is_one_finding() -> None:
-    away = Problem(Fault.SILENT, "No answer within 3 s.")
-    view = healthy(
-        hosts=tuple(host(n, link=Reading(0.001, NOW - 60, away, NOW - 60)) for n in (1, 2, 3)),
+def test_network_outage_gives_a_single_finding() -> None:
+    no_answer = Problem(Fault.SILENT, "No answer within 3 s.")
+    view = make_healthy_view(
+        hosts=tuple(make_host_view(n, link=Reading(0.001, NOW - 60, no_answer, NOW - 60)) for n in (1, 2, 3)),
         endpoints=(),
-        api=Reading(None, None, away, NOW - 60),
+        api=Reading(None, None, no_answer, NOW - 60),
         query_host="",
     )
-    first, *others = found(view)
+    first, *others = list_findings(view)
     assert first.summary == "No host is reachable over SSH (no answer)." and "VPN" in first.next_step
     assert "The Kubernetes API is not responding." in first.evidence
     assert not [f.key for f in others if f.severity in (Severity.CRITICAL, Severity.WARNING)]
 
 
-def test_alarms_tell_the_order_of_repair() -> None:
-    alarmed = status(1, errors=("memberID:161 alarm:NOSPACE ",))
-    view = with_endpoints(endpoint(1, status=Reading(alarmed, NOW)), endpoint(2), endpoint(3))
+def test_nospace_finding_advises_compact_defragment_and_disarm_in_that_order() -> None:
+    alarmed = make_member_status(1, errors=("memberID:161 alarm:NOSPACE ",))
+    view = make_view_with_endpoints(
+        make_endpoint(1, status=Reading(alarmed, NOW)), make_endpoint(2), make_endpoint(3)
+    )
     assert assess_cluster_health(view).level is HealthLevel.DEGRADED
-    finding = one(view, "nospace")
-    order = [finding.next_step.index(word) for word in ("compact", "defragment", "disarm")]
+    finding = get_finding(view, "nospace")
+    order = [finding.next_step.index(verb) for verb in ("compact", "defragment", "disarm")]
     assert order == sorted(order)
 
 
-def test_a_learner_is_named_and_does_not_count() -> None:
-    listed = MemberList(0xC1, (member(1), member(2), member(3), member(4, learner=True)))
-    learner = endpoint(4, status=Reading(status(4, learner=True, raft_applied=400), NOW - 0.5))
+def test_learner_has_a_finding_with_its_lag_and_is_not_counted_as_a_voter() -> None:
+    listed = MemberList(0xC1, (make_member(1), make_member(2), make_member(3), make_member(4, learner=True)))
+    learner = make_endpoint(
+        4, status=Reading(make_member_status(4, learner=True, raft_applied=400), NOW - 0.5)
+    )
     view = replace(
-        healthy(members=Reading(listed, NOW)), endpoints=(endpoint(1), endpoint(2), endpoint(3), learner)
+        make_healthy_view(members=Reading(listed, NOW)),
+        endpoints=(make_endpoint(1), make_endpoint(2), make_endpoint(3), learner),
     )
     assert (
         assess_cluster_health(view).quorum.voters == 3
         and assess_cluster_health(view).level is HealthLevel.HEALTHY
     )
-    assert "600 entries behind" in one(view, "learner").evidence
+    assert "600 entries behind" in get_finding(view, "learner").evidence
 
 
-def test_a_slow_member_is_told_from_a_slow_quorum() -> None:
-    own = endpoint(3, serializable=LatencySeries((0.4,) * 6), linearizable=LatencySeries((0.5,) * 6))
-    assert "masternode3 is slow" in one(with_endpoints(endpoint(1), endpoint(2), own), "slow").summary
-    all_slow = with_endpoints(*(endpoint(n, linearizable=LatencySeries((0.5,) * 6)) for n in (1, 2, 3)))
-    assert "masternode1" in one(all_slow, "quorum-slow").next_step
+def test_slow_member_and_slow_quorum_are_different_findings() -> None:
+    own = make_endpoint(3, serializable=LatencySeries((0.4,) * 6), linearizable=LatencySeries((0.5,) * 6))
+    assert (
+        "masternode3 is slow"
+        in get_finding(make_view_with_endpoints(make_endpoint(1), make_endpoint(2), own), "slow").summary
+    )
+    all_slow = make_view_with_endpoints(
+        *(make_endpoint(n, linearizable=LatencySeries((0.5,) * 6)) for n in (1, 2, 3))
+    )
+    assert "masternode1" in get_finding(all_slow, "quorum-slow").next_step
 
 
 @pytest.mark.parametrize(
     ("fsync", "severity"), [(0.009, None), (0.011, Severity.ADVICE), (0.812, Severity.WARNING)]
 )
-def test_fsync_is_judged_on_two_scales(fsync: float, severity: Severity | None) -> None:
-    view = with_endpoints(flushing(1, fsync), endpoint(2), endpoint(3))
-    findings = [f for f in found(view) if "WAL fsync" in f.summary]
+def test_fsync_latency_is_advice_or_a_warning_depending_on_its_size(
+    fsync: float, severity: Severity | None
+) -> None:
+    view = make_view_with_endpoints(make_fsync_endpoint(1, fsync), make_endpoint(2), make_endpoint(3))
+    findings = [f for f in list_findings(view) if "WAL fsync" in f.summary]
     assert [f.severity for f in findings] == ([severity] if severity else [])
-    word = "WARNING" if severity is Severity.WARNING else "HEALTHY"
-    assert choose_status_label(assess_cluster_health(view), found(view))[0] == word
+    label = "WARNING" if severity is Severity.WARNING else "HEALTHY"
+    assert choose_status_label(assess_cluster_health(view), list_findings(view))[0] == label
 
 
-def test_a_slow_disk_is_one_finding_whatever_else_is_slow_for_it() -> None:
+def test_slow_disk_and_the_latencies_it_causes_give_a_single_finding() -> None:
     slow = LatencySeries((0.4,) * 6)
-    view = with_endpoints(endpoint(1), endpoint(2), flushing(3, 0.812, serializable=slow))
-    told = [f for f in found(view) if "slow" in f.summary or "p99" in f.summary]
-    assert [f.key for f in told] == ["slow-disk"]
-    assert "backend commit p99 40.0 ms" in told[0].evidence and "400 ms" in told[0].evidence
+    view = make_view_with_endpoints(
+        make_endpoint(1), make_endpoint(2), make_fsync_endpoint(3, 0.812, serializable=slow)
+    )
+    reported = [f for f in list_findings(view) if "slow" in f.summary or "p99" in f.summary]
+    assert [f.key for f in reported] == ["slow-disk"]
+    assert "backend commit p99 40.0 ms" in reported[0].evidence and "400 ms" in reported[0].evidence
 
 
-def test_slow_disks_of_several_members_are_one_finding() -> None:
-    view = with_endpoints(flushing(1, 0.6), flushing(2, 0.812), flushing(3, 0.6))
-    (told,) = [f for f in found(view) if f.severity is Severity.WARNING]
-    assert told.summary == "Slow disks (up to 812 ms): masternode1, masternode2 and masternode3."
-    assert told.member_id == 0xA2 and told.next_step.startswith(
+def test_slow_disks_of_several_members_give_a_single_finding() -> None:
+    view = make_view_with_endpoints(
+        make_fsync_endpoint(1, 0.6), make_fsync_endpoint(2, 0.812), make_fsync_endpoint(3, 0.6)
+    )
+    (reported,) = [f for f in list_findings(view) if f.severity is Severity.WARNING]
+    assert reported.summary == "Slow disks (up to 812 ms): masternode1, masternode2 and masternode3."
+    assert reported.member_id == 0xA2 and reported.next_step.startswith(
         "Press Enter to diagnose masternode2. It is the"
     )
-    assert "masternode3: WAL fsync p99 600 ms" in told.evidence and "storage that they share" in told.evidence
-    assert one(replace(view, hints=HintStyle(())), "slow-disk").next_step.startswith(
+    assert (
+        "masternode3: WAL fsync p99 600 ms" in reported.evidence
+        and "storage that they share" in reported.evidence
+    )
+    assert get_finding(replace(view, hints=HintStyle(())), "slow-disk").next_step.startswith(
         "masternode2 is the slowest."
     )
 
 
-def test_a_slow_member_is_no_effect_of_anothers_slow_disk() -> None:
-    late = endpoint(2, serializable=LatencySeries((0.4,) * 6))
-    keys = [f.key for f in found(with_endpoints(endpoint(1), late, flushing(3, 0.812)))]
+def test_slow_member_is_not_merged_into_the_slow_disk_finding_of_another_member() -> None:
+    late = make_endpoint(2, serializable=LatencySeries((0.4,) * 6))
+    keys = [
+        f.key
+        for f in list_findings(
+            make_view_with_endpoints(make_endpoint(1), late, make_fsync_endpoint(3, 0.812))
+        )
+    ]
     assert {"slow-a2", "slow-disk"} <= set(keys)
 
 
-def test_what_only_the_operator_reports_is_not_called_healthy() -> None:
-    view = healthy(endpoints=(), query_host="")
+def test_status_is_not_checked_when_only_the_operator_reports_health() -> None:
+    view = make_healthy_view(endpoints=(), query_host="")
     assert assess_cluster_health(view).source == "operator"
-    assert choose_status_label(assess_cluster_health(view), found(view)) == (
+    assert choose_status_label(assess_cluster_health(view), list_findings(view)) == (
         "NOT CHECKED",
         HealthLevel.UNKNOWN,
     )
 
 
-def test_what_a_silent_member_measured_before_is_of_no_use() -> None:
-    slow = replace(flushing(1, 0.8).metrics, read_at=NOW - 300)
-    findings = found(with_endpoints(endpoint(1, metrics=slow), endpoint(2), endpoint(3)))
+def test_stale_disk_metrics_give_no_finding() -> None:
+    slow = replace(make_fsync_endpoint(1, 0.8).metrics, read_at=NOW - 300)
+    findings = list_findings(
+        make_view_with_endpoints(make_endpoint(1, metrics=slow), make_endpoint(2), make_endpoint(3))
+    )
     assert not [f.key for f in findings if f.key.startswith(("fsync", "commit", "rtt", "slow-disk"))]
 
 
 @pytest.mark.parametrize(
-    ("share", "severity"), [(0.70, None), (0.80, Severity.WARNING), (0.90, Severity.CRITICAL)]
+    ("fraction", "severity"), [(0.70, None), (0.80, Severity.WARNING), (0.90, Severity.CRITICAL)]
 )
-def test_sizes_near_the_quota(share: float, severity: Severity | None) -> None:
-    large = status(2, db_size=int(share * 8 * 1024 * MIB), db_in_use=int(share * 8 * 1024 * MIB))
-    view = with_endpoints(endpoint(1), endpoint(2, status=Reading(large, NOW)), endpoint(3))
-    assert [f.severity for f in found(view) if "quota" in f.key] == ([severity] if severity else [])
-
-
-def test_members_on_different_versions_and_in_different_clusters() -> None:
-    view = with_endpoints(
-        endpoint(1), endpoint(2), endpoint(3, status=Reading(status(3, version="3.4.23", cluster_id=9), NOW))
+def test_quota_finding_gets_more_severe_as_the_database_fills(
+    fraction: float, severity: Severity | None
+) -> None:
+    large = make_member_status(
+        2, db_size=int(fraction * 8 * 1024 * MIB), db_in_use=int(fraction * 8 * 1024 * MIB)
     )
-    assert "3.4.23: masternode3" in one(view, "versions").evidence
-    assert one(view, "cluster-ids").severity is Severity.CRITICAL
+    view = make_view_with_endpoints(
+        make_endpoint(1), make_endpoint(2, status=Reading(large, NOW)), make_endpoint(3)
+    )
+    assert [f.severity for f in list_findings(view) if "quota" in f.key] == ([severity] if severity else [])
 
 
-def test_the_worst_known_defect_of_a_running_version_is_told_with_advice() -> None:
-    view = with_endpoints(*(endpoint(n, status=Reading(status(n, version="3.5.1"), NOW)) for n in (1, 2, 3)))
-    finding = one(view, "defect-3.5.1")
+def test_mismatched_versions_and_cluster_ids_are_reported() -> None:
+    view = make_view_with_endpoints(
+        make_endpoint(1),
+        make_endpoint(2),
+        make_endpoint(3, status=Reading(make_member_status(3, version="3.4.23", cluster_id=9), NOW)),
+    )
+    assert "3.4.23: masternode3" in get_finding(view, "versions").evidence
+    assert get_finding(view, "cluster-ids").severity is Severity.CRITICAL
+
+
+def test_worst_known_defect_of_the_running_version_is_reported_with_advice() -> None:
+    view = make_view_with_endpoints(
+        *(make_endpoint(n, status=Reading(make_member_status(n, version="3.5.1"), NOW)) for n in (1, 2, 3))
+    )
+    finding = get_finding(view, "defect-3.5.1")
     assert "data inconsistency" in finding.summary and "3.5.6" in finding.next_step
     assert assess_cluster_health(view).level is HealthLevel.HEALTHY
 
 
-def test_the_api_down_and_the_operator_behind() -> None:
-    down = healthy(api=Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 30))
-    assert one(down, "api").severity is Severity.WARNING
+def test_api_outage_is_a_warning_and_a_stale_operator_count_is_evidence() -> None:
+    down = make_healthy_view(api=Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 30))
+    assert get_finding(down, "api").severity is Severity.WARNING
     stale = replace(
-        with_endpoints(endpoint(1), endpoint(2), gone(3)),
-        api=api(member_report=OperatorMemberReport(3, 3, "3 members are available", NOW - 9000)),
+        make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3)),
+        api=make_api_reading(member_report=OperatorMemberReport(3, 3, "3 members are available", NOW - 9000)),
     )
-    assert "3 of 3 members available" in one(stale, "member-a3").evidence
+    assert "3 of 3 members available" in get_finding(stale, "member-a3").evidence
 
 
-def test_answers_of_an_api_that_proves_nothing_are_not_to_be_trusted() -> None:
-    finding = one(healthy(api=api(authenticated=False)), "api-unauthenticated")
+def test_api_server_without_certificate_verification_is_a_warning() -> None:
+    finding = get_finding(make_healthy_view(api=make_api_reading(authenticated=False)), "api-unauthenticated")
     assert "not authenticated" in finding.summary and "insecure-skip-tls-verify" in finding.evidence
     assert finding.severity is Severity.WARNING
 
 
-def first_of(count: int, *, learner: bool = False, known: int = 3) -> Finding:
-    nodes = tuple(NodeFacts(f"masternode{n}", "", True) for n in range(1, known + 1))
-    listed = [member(n, learner=learner and n == count) for n in range(1, count + 1)]
+def get_voters_finding(count: int, *, learner: bool = False, node_count: int = 3) -> Finding:
+    nodes = tuple(NodeFacts(f"masternode{n}", "", True) for n in range(1, node_count + 1))
+    listed = [make_member(n, learner=learner and n == count) for n in range(1, count + 1)]
     view = replace(
-        healthy(),
+        make_healthy_view(),
         members=Reading(MemberList(0xC1, tuple(listed), 0xA1), NOW - 1),
-        endpoints=tuple(endpoint(n) for n in range(1, count + 1)),
-        api=api(nodes=nodes),
+        endpoints=tuple(make_endpoint(n) for n in range(1, count + 1)),
+        api=make_api_reading(nodes=nodes),
     )
     return next(f for f in collect_findings(view, assess_cluster_health(view)) if f.key == "voters")
 
 
-def test_what_makes_the_voters_as_many_as_the_nodes_is_named() -> None:
-    two = first_of(2).next_step
+def test_missing_voters_finding_explains_how_the_missing_member_will_join() -> None:
+    two = get_voters_finding(2).next_step
     assert two == "Wait for the etcd operator to add masternode3. Do not reboot any node."
-    joining = first_of(3, learner=True).next_step
+    joining = get_voters_finding(3, learner=True).next_step
     assert joining == "Wait for masternode3 to catch up and vote. Do not reboot any node."
     # A leftover node whose member was replaced should be deleted. Three voters tolerate a reboot.
-    three = first_of(3, known=4)
+    three = get_voters_finding(3, node_count=4)
     assert three.summary == "3 members for 4 control plane nodes: 1 failure tolerated."
     assert "add masternode4" in three.next_step and "delete that node" in three.evidence
     assert "Before any reboot: m." in three.evidence
 
 
-def test_a_node_on_its_way_down() -> None:
+def test_cordoned_node_is_reported_with_the_uncordon_command() -> None:
     nodes = tuple(NodeFacts(f"masternode{n}", "", True, cordoned=n == 2) for n in (1, 2, 3))
-    told = one(healthy(api=api(nodes=nodes)), "leaving")
-    assert (told.summary, told.subject) == ("masternode2 is cordoned.", "masternode2")
-    assert told.severity is Severity.ADVICE and "oc adm uncordon masternode2" in told.next_step
+    reported = get_finding(make_healthy_view(api=make_api_reading(nodes=nodes)), "leaving")
+    assert (reported.summary, reported.subject) == ("masternode2 is cordoned.", "masternode2")
+    assert reported.severity is Severity.ADVICE and "oc adm uncordon masternode2" in reported.next_step
 
 
-def test_nodes_operators_and_pods() -> None:
-    view = healthy(
-        api=api(
+def test_node_problems_and_operator_rollouts_or_failures_are_reported() -> None:
+    view = make_healthy_view(
+        api=make_api_reading(
             nodes=(NodeFacts("masternode1", "", True), NodeFacts("other", "", False, "kubelet stopped")),
             operators=(
                 OperatorFacts("kube-apiserver", True, True, False, "3 nodes at revision 7"),
@@ -303,20 +353,23 @@ def test_nodes_operators_and_pods() -> None:
             ),
         )
     )
-    assert "other" in one(view, "nodes").evidence and "masternode2" in one(view, "nodes").evidence
-    assert one(view, "node-other").evidence == "kubelet stopped"
-    assert "rolling out" in one(view, "rolling-kube-apiserver").summary
-    assert "degraded" in one(view, "operator-etcd").summary
+    assert (
+        "other" in get_finding(view, "nodes").evidence
+        and "masternode2" in get_finding(view, "nodes").evidence
+    )
+    assert get_finding(view, "node-other").evidence == "kubelet stopped"
+    assert "rolling out" in get_finding(view, "rolling-kube-apiserver").summary
+    assert "degraded" in get_finding(view, "operator-etcd").summary
 
 
-def test_a_guard_that_is_off() -> None:
-    told = one(healthy(api=api(quorum_guard_off=True)), "guard")
-    assert told.severity is Severity.WARNING and ":guard" in told.next_step
-    assert not [f for f in found(healthy(api=api())) if f.key == "guard"]
+def test_quorum_guard_that_is_off_is_a_warning() -> None:
+    reported = get_finding(make_healthy_view(api=make_api_reading(quorum_guard_off=True)), "guard")
+    assert reported.severity is Severity.WARNING and ":guard" in reported.next_step
+    assert not [f for f in list_findings(make_healthy_view(api=make_api_reading())) if f.key == "guard"]
 
 
-def test_disks_clocks_and_certificates_of_hosts() -> None:
-    facts = host(1).facts.value
+def test_low_disk_space_clock_skew_and_expiring_certificates_are_reported() -> None:
+    facts = make_host_view(1).facts.value
     assert facts is not None
     bad = replace(
         facts,
@@ -329,91 +382,114 @@ def test_disks_clocks_and_certificates_of_hosts() -> None:
             Certificate("/x/fine.crt", NOW + 86400 * 500),
         ),
     )
-    view = healthy(hosts=(host(1, facts=Reading(bad, NOW)), host(2), host(3)))
-    assert "3.0M of 100M free" in one(view, "disk").summary
-    assert "clock is 90 s behind" in one(view, "clock").summary
-    assert one(view, "ended.crt").severity is Severity.CRITICAL
-    assert one(view, "soon.crt").summary.endswith("expires in 5 d.")
-    assert one(view, "ended.crt").summary.endswith("expired 3 d ago.")
-    assert not [f for f in found(view) if "fine.crt" in f.key]
+    view = make_healthy_view(
+        hosts=(make_host_view(1, facts=Reading(bad, NOW)), make_host_view(2), make_host_view(3))
+    )
+    assert "3.0M of 100M free" in get_finding(view, "disk").summary
+    assert "clock is 90 s behind" in get_finding(view, "clock").summary
+    assert get_finding(view, "ended.crt").severity is Severity.CRITICAL
+    assert get_finding(view, "soon.crt").summary.endswith("expires in 5 d.")
+    assert get_finding(view, "ended.crt").summary.endswith("expired 3 d ago.")
+    assert not [f for f in list_findings(view) if "fine.crt" in f.key]
 
 
-def test_a_data_disk_that_is_full_is_more_than_a_warning() -> None:
-    facts = host(1).facts.value
+def test_data_disk_without_free_space_or_inodes_is_critical() -> None:
+    facts = make_host_view(1).facts.value
     assert facts is not None
     full = replace(facts, data_disk=DiskSpace("/var", 100 * MIB, 0), backup_disk=None)
-    finding = one(healthy(hosts=(host(1, facts=Reading(full, NOW)),)), "disk")
+    finding = get_finding(make_healthy_view(hosts=(make_host_view(1, facts=Reading(full, NOW)),)), "disk")
     assert finding.severity is Severity.CRITICAL and "is full (0B free)" in finding.summary
     assert "Do not delete etcd's own files" in finding.next_step
     no_inode = replace(full, data_disk=DiskSpace("/var", 100 * MIB, 50 * MIB, 0))
-    view = healthy(hosts=(host(1, facts=Reading(no_inode, NOW)),))
-    assert "no inodes left" in one(view, "disk").summary
+    view = make_healthy_view(hosts=(make_host_view(1, facts=Reading(no_inode, NOW)),))
+    assert "no inodes left" in get_finding(view, "disk").summary
 
 
-def test_what_will_fail_next_week_is_told_with_its_time_and_its_key() -> None:
+def test_early_warnings_give_a_time_span_and_the_repair_key() -> None:
     """A disk that is filling up, a certificate about to expire, and a clock without a time server."""
     gib, hour = 1024 * MIB, 3600.0
     filling = tuple((NOW - n * hour, (50 - n) * gib) for n in range(10, 0, -1))
-    first = one(healthy(hosts=(replace(host(1), disk_history=filling),)), "disk")
+    first = get_finding(make_healthy_view(hosts=(replace(make_host_view(1), disk_history=filling),)), "disk")
     assert first.summary == "masternode1: the etcd disk will be full in 2 d 2 h."
     assert "grown by 1.0G per hour over the last 10 h" in first.evidence
-    ends = (Certificate("/x/etcd-peer-masternode1.crt", NOW + 86400 * 5),)
-    second = one(healthy(hosts=(changed(1, certificates=ends),)), "certificate")
+    expiring = (Certificate("/x/etcd-peer-masternode1.crt", NOW + 86400 * 5),)
+    second = get_finding(
+        make_healthy_view(hosts=(make_changed_host(1, certificates=expiring),)), "certificate"
+    )
     assert second.summary == "masternode1: etcd-peer-masternode1.crt expires in 5 d."
-    third = one(healthy(hosts=(changed(1, time_source=TimeSource("ntp1", 0.1, 5 * hour)), host(2))), "clock")
+    third = get_finding(
+        make_healthy_view(
+            hosts=(make_changed_host(1, time_source=TimeSource("ntp1", 0.1, 5 * hour)), make_host_view(2))
+        ),
+        "clock",
+    )
     assert third.summary == "masternode1: clock has had no time server for 5 h."
     for finding in (first, second, third):
         assert finding.next_step.startswith("Press F on masternode1 to ") and finding.member_id == 0xA1
 
 
-def test_a_disk_that_grew_for_minutes_or_once_or_was_cleaned_is_no_finding() -> None:
+def test_brief_isolated_or_reversed_disk_growth_gives_no_finding() -> None:
     gib, hour = 1024 * MIB, 3600
     once = tuple((NOW - n * hour, (20 if n > 7 else 50) * gib) for n in range(10, 0, -1))
     cleaned = ((NOW - 25 * hour, 99 * gib), (NOW - 24 * hour, 50 * gib))
     for points in (((NOW - 1800, 40 * gib),), once, cleaned):
-        view = healthy(hosts=(replace(host(1), disk_history=points),))
-        assert not [f for f in found(view) if f.key.startswith("disk")]
+        view = make_healthy_view(hosts=(replace(make_host_view(1), disk_history=points),))
+        assert not [f for f in list_findings(view) if f.key.startswith("disk")]
 
 
-def test_a_clock_on_which_all_hosts_agree_is_right() -> None:
-    view = healthy(hosts=tuple(changed(n, clock_offset=-30.0) for n in (1, 2, 3)))
-    assert one(view, "clock").summary == "This machine's clock is 30 s ahead."
-    alone = healthy(hosts=(changed(1, clock_offset=-30.0), host(2), host(3)))
-    assert one(alone, "clock").next_step == "Press F on masternode1 to sync it with its time server."
+def test_local_clock_is_blamed_when_all_hosts_agree_with_each_other() -> None:
+    view = make_healthy_view(hosts=tuple(make_changed_host(n, clock_offset=-30.0) for n in (1, 2, 3)))
+    assert get_finding(view, "clock").summary == "This machine's clock is 30 s ahead."
+    alone = make_healthy_view(
+        hosts=(make_changed_host(1, clock_offset=-30.0), make_host_view(2), make_host_view(3))
+    )
+    assert get_finding(alone, "clock").next_step == "Press F on masternode1 to sync it with its time server."
 
 
-def codes(view: ClusterView, *wanted: FindingCode) -> list[FindingCode]:
-    return [finding.code for finding in found(view) if finding.code in wanted]
+def list_codes(view: ClusterView, *wanted: FindingCode) -> list[FindingCode]:
+    return [finding.code for finding in list_findings(view) if finding.code in wanted]
 
 
-CLOCKS = (FindingCode.CLOCK_OFF, FindingCode.LOCAL_CLOCK_OFF, FindingCode.NO_TIME_SERVER)
+CLOCK_CODES = (FindingCode.CLOCK_OFF, FindingCode.LOCAL_CLOCK_OFF, FindingCode.NO_TIME_SERVER)
 
 
 @pytest.mark.parametrize(
     "source", [TimeSource(alternative_source="PTP", disabled=True), TimeSource(alternative_source="local")]
 )
-def test_clock_without_a_server_by_design_is_a_finding_only_when_it_is_off(source: TimeSource) -> None:
-    assert not codes(healthy(hosts=(changed(1, time_source=source), host(2))), *CLOCKS)
-    off = changed(1, time_source=source, clock_offset=9.0)
-    assert codes(healthy(hosts=(off, host(2))), *CLOCKS) == [FindingCode.CLOCK_OFF]
+def test_clock_configured_without_a_time_server_is_reported_only_if_it_is_wrong(source: TimeSource) -> None:
+    assert not list_codes(
+        make_healthy_view(hosts=(make_changed_host(1, time_source=source), make_host_view(2))), *CLOCK_CODES
+    )
+    off = make_changed_host(1, time_source=source, clock_offset=9.0)
+    assert list_codes(make_healthy_view(hosts=(off, make_host_view(2))), *CLOCK_CODES) == [
+        FindingCode.CLOCK_OFF
+    ]
 
 
-def test_slow_host_agrees_with_the_others_within_its_round_trip() -> None:
-    slow = changed(1, clock_offset=-32.0, clock_error=2.5)
-    assert codes(healthy(hosts=(slow, host(2), host(3))), *CLOCKS) == [FindingCode.CLOCK_OFF]
-    others = (changed(n, clock_offset=-30.0) for n in (2, 3))
-    assert codes(healthy(hosts=(slow, *others)), *CLOCKS) == [FindingCode.LOCAL_CLOCK_OFF]
+def test_clock_comparison_allows_for_the_round_trip_time_of_a_slow_host() -> None:
+    slow = make_changed_host(1, clock_offset=-32.0, clock_error=2.5)
+    assert list_codes(
+        make_healthy_view(hosts=(slow, make_host_view(2), make_host_view(3))), *CLOCK_CODES
+    ) == [FindingCode.CLOCK_OFF]
+    others = (make_changed_host(n, clock_offset=-30.0) for n in (2, 3))
+    assert list_codes(make_healthy_view(hosts=(slow, *others)), *CLOCK_CODES) == [FindingCode.LOCAL_CLOCK_OFF]
 
 
-def with_certificates(signer: int, own: int, version: str = "4.16.3") -> ClusterView:
+def with_certificates(signer_days: int, peer_days: int, version: str = "4.16.3") -> ClusterView:
     """Return a cluster whose signer and peer certificates expire in the given numbers of days."""
-    bundle = Certificate("/c/configmaps/etcd-all-bundles/server-ca-bundle.crt", NOW + signer * 86400)
-    peers = {n: Certificate(f"/c/secrets/etcd-peer-masternode{n}.crt", NOW + own * 86400) for n in (1, 2, 3)}
-    hosts = tuple(changed(n, certificates=(bundle, peer)) for n, peer in peers.items())
-    return healthy(hosts=hosts, api=api(version=version))
+    bundle = Certificate("/c/configmaps/etcd-all-bundles/server-ca-bundle.crt", NOW + signer_days * 86400)
+    peers = {
+        n: Certificate(f"/c/secrets/etcd-peer-masternode{n}.crt", NOW + peer_days * 86400) for n in (1, 2, 3)
+    }
+    hosts = tuple(make_changed_host(n, certificates=(bundle, peer)) for n, peer in peers.items())
+    return make_healthy_view(hosts=hosts, api=make_api_reading(version=version))
 
 
-CERTIFICATES = (FindingCode.SIGNER_EXPIRES, FindingCode.CERTIFICATE_EXPIRES, FindingCode.CERTIFICATE_EXPIRED)
+CERTIFICATE_CODES = (
+    FindingCode.SIGNER_EXPIRES,
+    FindingCode.CERTIFICATE_EXPIRES,
+    FindingCode.CERTIFICATE_EXPIRED,
+)
 
 
 @pytest.mark.parametrize(
@@ -426,60 +502,77 @@ CERTIFICATES = (FindingCode.SIGNER_EXPIRES, FindingCode.CERTIFICATE_EXPIRES, Fin
         (-1, [Severity.CRITICAL]),
     ],
 )
-def test_signer_that_ends_is_one_finding_without_a_renewal(days: int, severities: list[Severity]) -> None:
-    view = with_certificates(signer=days, own=days)
-    told = [(f.code, f.severity, f.member_id) for f in found(view) if f.code in CERTIFICATES]
-    assert told == [(FindingCode.SIGNER_EXPIRES, severity, None) for severity in severities]
+def test_expiring_signer_gives_a_single_finding_and_no_certificate_renewal(
+    days: int, severities: list[Severity]
+) -> None:
+    view = with_certificates(signer_days=days, peer_days=days)
+    reported = [(f.code, f.severity, f.member_id) for f in list_findings(view) if f.code in CERTIFICATE_CODES]
+    assert reported == [(FindingCode.SIGNER_EXPIRES, severity, None) for severity in severities]
     assert not find_expiring_certificates(view.hosts[0].facts.value, "masternode1", NOW)
 
 
-def test_advice_on_a_signer_depends_on_the_release() -> None:
+def test_advice_for_an_expiring_signer_depends_on_the_openshift_release() -> None:
     views = (with_certificates(300, 300, version) for version in ("4.15.2", "4.16.3", "4.17.0"))
-    assert len({one(view, "signer").next_step for view in views}) == 3
+    assert len({get_finding(view, "signer").next_step for view in views}) == 3
 
 
-def test_member_certificate_is_overdue_half_a_year_before_its_end() -> None:
-    assert not codes(with_certificates(signer=1500, own=210), *CERTIFICATES)
+def test_member_certificate_is_reported_half_a_year_before_it_expires() -> None:
+    assert not list_codes(with_certificates(signer_days=1500, peer_days=210), *CERTIFICATE_CODES)
     assert (
-        codes(with_certificates(signer=1500, own=179), *CERTIFICATES) == [FindingCode.CERTIFICATE_EXPIRES] * 3
+        list_codes(with_certificates(signer_days=1500, peer_days=179), *CERTIFICATE_CODES)
+        == [FindingCode.CERTIFICATE_EXPIRES] * 3
     )
 
 
 @pytest.mark.parametrize(("name", "count"), [("kube-apiserver", 1), ("dns", 0)])
-def test_rollout_is_a_finding_only_for_the_control_plane(name: str, count: int) -> None:
-    view = healthy(api=api(operators=(OperatorFacts(name, True, True, False),)))
-    assert len(codes(view, FindingCode.OPERATOR_PROGRESSING)) == count
+def test_rollout_is_reported_only_for_control_plane_operators(name: str, count: int) -> None:
+    view = make_healthy_view(api=make_api_reading(operators=(OperatorFacts(name, True, True, False),)))
+    assert len(list_codes(view, FindingCode.OPERATOR_PROGRESSING)) == count
 
 
 @pytest.mark.parametrize(("commit", "code"), [(0.3, FindingCode.DISK_LATENCY), (0.6, FindingCode.DISK_SLOW)])
-def test_slow_commit_is_a_warning_from_the_limit_of_the_alert(commit: float, code: FindingCode) -> None:
+def test_slow_commit_counts_as_a_slow_disk_only_above_the_alert_threshold(
+    commit: float, code: FindingCode
+) -> None:
     metrics = Reading(DiskMetrics(0.004, commit, window=10.0, commit=Timing(40, 0.01, commit)), NOW)
-    view = with_endpoints(endpoint(1, metrics=metrics), endpoint(2), endpoint(3))
-    assert codes(view, FindingCode.DISK_LATENCY, FindingCode.DISK_SLOW) == [code]
+    view = make_view_with_endpoints(make_endpoint(1, metrics=metrics), make_endpoint(2), make_endpoint(3))
+    assert list_codes(view, FindingCode.DISK_LATENCY, FindingCode.DISK_SLOW) == [code]
 
 
-def test_free_pages_count_by_the_part_in_use_and_are_left_to_the_operator() -> None:
-    def fragmented(used: int, **facts: object) -> list[str]:
-        first = endpoint(1, status=Reading(status(1, db_size=400 * MIB, db_in_use=used * MIB), NOW))
-        view = healthy(endpoints=(first, endpoint(2), endpoint(3)), api=api(**facts))
-        return [" ".join(f.next_step.split()[:3]) for f in found(view) if f.code is FindingCode.FRAGMENTED]
+def test_fragmentation_is_left_to_the_operator_unless_it_does_not_defragment() -> None:
+    def list_advice_verbs(used: int, **facts: object) -> list[str]:
+        first = make_endpoint(
+            1, status=Reading(make_member_status(1, db_size=400 * MIB, db_in_use=used * MIB), NOW)
+        )
+        view = make_healthy_view(
+            endpoints=(first, make_endpoint(2), make_endpoint(3)), api=make_api_reading(**facts)
+        )
+        return [
+            " ".join(f.next_step.split()[:3]) for f in list_findings(view) if f.code is FindingCode.FRAGMENTED
+        ]
 
-    assert fragmented(90) == []
-    assert fragmented(110) == ["The operator should"]
+    assert list_advice_verbs(90) == []
+    assert list_advice_verbs(110) == ["The operator should"]
     assert (
-        fragmented(110, version="4.8.2") == fragmented(110, topology="SingleReplica") == ["Defragment at a"]
+        list_advice_verbs(110, version="4.8.2")
+        == list_advice_verbs(110, topology="SingleReplica")
+        == ["Defragment at a"]
     )
 
 
-def test_certificates_that_expire_together_are_one_finding() -> None:
+def test_certificates_that_expire_together_give_a_single_finding() -> None:
     names = ("peer", "serving", "serving-metrics")
-    ends = tuple(
+    expiring = tuple(
         Certificate(f"/x/etcd-{name}-masternode1.crt", NOW + 86400 * (5 + number))
         for number, name in enumerate(names)
     )
     late = Certificate("/x/old.crt", NOW - 3600)
     first, second = (
-        f for f in found(healthy(hosts=(changed(1, certificates=(*ends, late)),))) if "certificate" in f.key
+        f
+        for f in list_findings(
+            make_healthy_view(hosts=(make_changed_host(1, certificates=(*expiring, late)),))
+        )
+        if "certificate" in f.key
     )
     assert first.summary == "masternode1: old.crt expired 1 h ago." and first.severity is Severity.CRITICAL
     assert second.summary == "masternode1: 3 certificates expire, the first in 5 d."
@@ -488,95 +581,114 @@ def test_certificates_that_expire_together_are_one_finding() -> None:
     )
 
 
-def test_what_is_missing_on_a_host_is_told_part_by_part() -> None:
-    lacking = host(1, missing_tools=("/x/etcd.env cannot be read", "no client key is named"))
-    finding = one(healthy(hosts=(lacking, host(2), host(3))), "missing")
+def test_each_missing_tool_or_file_on_a_host_is_listed_in_the_evidence() -> None:
+    lacking = make_host_view(1, missing_tools=("/x/etcd.env cannot be read", "no client key is named"))
+    finding = get_finding(make_healthy_view(hosts=(lacking, make_host_view(2), make_host_view(3))), "missing")
     assert finding.evidence.startswith("/x/etcd.env cannot be read; no client key is named.")
 
 
-def test_a_host_that_only_the_configuration_still_knows_is_no_trouble() -> None:
+def test_unreachable_host_that_is_only_left_in_the_configuration_is_just_advice() -> None:
     off = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer within 3 s."), NOW - 50)
-    replaced = host(3, name="masternode9", node="", address="192.168.50.99", link=off)
-    view = healthy(hosts=(host(1), host(2), host(3), replaced))
-    finding = one(view, "left-masternode9")
+    replaced = make_host_view(3, name="masternode9", node="", address="192.168.50.99", link=off)
+    view = make_healthy_view(hosts=(make_host_view(1), make_host_view(2), make_host_view(3), replaced))
+    finding = get_finding(view, "left-masternode9")
     assert finding.severity is Severity.ADVICE and "remove it from there" in finding.next_step
-    silent = healthy(hosts=(host(1), host(2), host(3, link=off)))
-    assert one(silent, "host-masternode3").severity is Severity.WARNING, "a member's host is missed"
+    silent = make_healthy_view(hosts=(make_host_view(1), make_host_view(2), make_host_view(3, link=off)))
+    assert get_finding(silent, "host-masternode3").severity is Severity.WARNING, "a member's host is missed"
 
 
-def test_old_missing_and_half_written_backups() -> None:
-    none = healthy(hosts=tuple(host(n) for n in (1, 3)))
-    assert "No backup found" in one(none, "backup").summary
-    facts = host(2).facts.value
+def test_missing_old_and_incomplete_backups_are_reported() -> None:
+    none = make_healthy_view(hosts=tuple(make_host_view(n) for n in (1, 3)))
+    assert "No backup found" in get_finding(none, "backup").summary
+    facts = make_host_view(2).facts.value
     assert facts is not None
     old = replace(facts, backups=tuple(replace(f, modified=NOW - 86400 * 3) for f in facts.backups))
-    assert "3 d old" in one(healthy(hosts=(host(2, facts=Reading(old, NOW)),)), "backup").summary
+    assert (
+        "3 d old"
+        in get_finding(
+            make_healthy_view(hosts=(make_host_view(2, facts=Reading(old, NOW)),)), "backup"
+        ).summary
+    )
     half = ListedFile("masternode2", "/b", "snapshot_2026-09-22_020000.db.part", 12, NOW - 300)
     torn = replace(facts, backups=(*facts.backups, half))
-    finding = one(healthy(hosts=(host(2, facts=Reading(torn, NOW)),)), "half")
+    finding = get_finding(make_healthy_view(hosts=(make_host_view(2, facts=Reading(torn, NOW)),)), "half")
     assert "incomplete" in finding.summary and half.name in finding.evidence
 
 
-def test_a_backup_dated_in_the_future_is_not_taken_for_a_young_one() -> None:
+def test_backup_dated_in_the_future_does_not_count_as_recent() -> None:
     """The clock of its host was wrong when it was taken, and is right now."""
-    facts = host(2).facts.value
+    facts = make_host_view(2).facts.value
     assert facts is not None
-    files = [replace(f, modified=NOW + 86400 * 900) for f in backup_files(2, "2031-01-01_020000")]
+    files = [replace(f, modified=NOW + 86400 * 900) for f in make_host_backup_files(2, "2031-01-01_020000")]
     ahead = replace(facts, backups=tuple(files))
-    finding = one(healthy(hosts=(host(2, facts=Reading(ahead, NOW)),)), "backup")
+    finding = get_finding(make_healthy_view(hosts=(make_host_view(2, facts=Reading(ahead, NOW)),)), "backup")
     assert "dated in the future" in finding.summary and "clocks" in finding.evidence
     old = (replace(f, modified=NOW - 86400 * 3) for f in facts.backups)
     both = replace(facts, backups=(*files, *old))
-    assert "3 d old" in one(healthy(hosts=(host(2, facts=Reading(both, NOW)),)), "backup").summary
+    assert (
+        "3 d old"
+        in get_finding(
+            make_healthy_view(hosts=(make_host_view(2, facts=Reading(both, NOW)),)), "backup"
+        ).summary
+    )
 
 
-def test_backup_files_that_are_not_shown_are_told() -> None:
-    two = host(2)
+def test_backup_files_omitted_from_the_listing_are_reported() -> None:
+    two = make_host_view(2)
     assert two.facts.value is not None
     many = replace(two, facts=Reading(replace(two.facts.value, omitted_backup_files=12), NOW))
-    told = [f for f in found(healthy(hosts=(host(1), many, host(3)))) if "not shown" in f.summary]
-    assert [(f.severity, f.subject) for f in told] == [(Severity.ADVICE, "masternode2")]
-    assert "12 files" in told[0].summary
+    reported = [
+        f
+        for f in list_findings(make_healthy_view(hosts=(make_host_view(1), many, make_host_view(3))))
+        if "not shown" in f.summary
+    ]
+    assert [(f.severity, f.subject) for f in reported] == [(Severity.ADVICE, "masternode2")]
+    assert "12 files" in reported[0].summary
 
 
-def test_what_a_running_job_writes_is_being_written_not_half_written() -> None:
-    facts = host(2).facts.value
+def test_backup_written_by_a_running_job_is_not_reported_as_incomplete() -> None:
+    facts = make_host_view(2).facts.value
     assert facts is not None
     part = ListedFile("masternode2", "/b", "snapshot_2026-09-22_020000.db.part", 12, NOW - 3)
     busy = replace(facts, backups=(*facts.backups, part), writing_since=NOW - 5)
-    view = healthy(hosts=(host(2, facts=Reading(busy, NOW)),))
+    view = make_healthy_view(hosts=(make_host_view(2, facts=Reading(busy, NOW)),))
     assert [b.completeness.value for b in view.backups] == ["being written", "2 files"]
-    assert not [f for f in found(view) if "half" in f.key]
+    assert not [f for f in list_findings(view) if "half" in f.key]
 
 
 def test_findings_are_sorted_worst_first_and_their_keys_are_unique() -> None:
-    view = replace(with_endpoints(leaderless(1), gone(2), gone(3, Fault.SILENT)), api=api())
-    findings = found(view)
+    view = replace(
+        make_view_with_endpoints(
+            make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3, Fault.SILENT)
+        ),
+        api=make_api_reading(),
+    )
+    findings = list_findings(view)
     order = list(Severity)
     assert [order.index(f.severity) for f in findings] == sorted(order.index(f.severity) for f in findings)
     assert len({f.key for f in findings}) == len(findings)
 
 
-def test_a_finding_is_two_lines_at_80_columns() -> None:
-    for view in troubled():
-        for finding in found(view):
+def test_every_finding_fits_two_lines_at_80_columns() -> None:
+    for view in make_faulty_views():
+        for finding in list_findings(view):
             assert len(finding.summary) <= 74, finding.summary
             assert len(finding.next_step) <= 72, finding.next_step
             assert finding.next_step or finding.severity is Severity.GOOD, finding
 
 
-def test_one_trouble_is_one_finding_with_the_cause_first() -> None:
+def test_failed_member_and_its_effects_are_merged_into_the_first_finding() -> None:
     """The effects concern its pod, its node, the operator and the fault tolerance."""
-    view = troubled()[1]
-    first = found(view)[0]
+    view = make_faulty_views()[1]
+    first = list_findings(view)[0]
     assert (first.key, first.member_id) == ("member-a3", 0xA3)
     for effect in ("CrashLoopBackOff", "not Ready", "etcd is degraded", "One more failure will lose quorum"):
         assert effect in first.evidence
-    subjects = [f.key for f in found(view) if f.severity in (Severity.CRITICAL, Severity.WARNING)]
+    subjects = [f.key for f in list_findings(view) if f.severity in (Severity.CRITICAL, Severity.WARNING)]
     assert not [key for key in subjects if key.startswith(("pod-", "operator-", "tolerance"))]
 
 
-def test_an_effect_keeps_its_weight() -> None:
+def test_merged_finding_takes_the_higher_severity_of_its_effect() -> None:
     mild = Finding(FindingCode.FRAGMENTED, "cause", Severity.ADVICE, "Cause.")
     grave = Finding(FindingCode.NO_TOLERANCE, "effect", Severity.CRITICAL, "Effect.", effect_of=("cause",))
     alone = Finding(FindingCode.NO_TOLERANCE, "other", Severity.WARNING, "Other.", effect_of=("gone",))
@@ -588,85 +700,104 @@ def test_an_effect_keeps_its_weight() -> None:
 @pytest.mark.parametrize(
     ("endpoints", "step"),
     [
-        ((leaderless(1), gone(2), gone(3)), "Press F on masternode2 or masternode3 to start etcd"),
         (
-            (gone(1), gone(2), gone(3)),
+            (make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)),
+            "Press F on masternode2 or masternode3 to start etcd",
+        ),
+        (
+            (make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)),
             "Press F on 2 of masternode1, masternode2 and masternode3 to start etcd",
         ),
     ],
 )
-def test_the_members_that_bring_a_lost_quorum_back_are_named(endpoints: Any, step: str) -> None:
-    assert one(with_endpoints(*endpoints), "quorum").next_step.startswith(step)
+def test_lost_quorum_finding_names_the_members_to_start(endpoints: Any, step: str) -> None:
+    assert get_finding(make_view_with_endpoints(*endpoints), "quorum").next_step.startswith(step)
 
 
-def test_only_a_member_on_a_host_that_answers_is_named() -> None:
+def test_lost_quorum_finding_names_only_members_on_reachable_hosts() -> None:
     off = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer."), NOW - 50)
-    view = with_endpoints(leaderless(1), gone(2), gone(3))
-    finding = one(replace(view, hosts=(host(1), host(2, link=off), host(3))), "quorum")
+    view = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+    finding = get_finding(
+        replace(view, hosts=(make_host_view(1), make_host_view(2, link=off), make_host_view(3))), "quorum"
+    )
     assert finding.next_step.startswith("Press F on masternode3 to start etcd (no data loss).")
     assert finding.member_id == 0xA3
 
 
-def test_certificate_requests_that_wait() -> None:
-    finding = one(healthy(api=api(pending_csrs=2)), "csrs")
+def test_pending_certificate_requests_are_reported() -> None:
+    finding = get_finding(make_healthy_view(api=make_api_reading(pending_csrs=2)), "csrs")
     assert finding.summary == "2 certificate requests pending." and ":csr" in finding.next_step
 
 
-def test_an_expired_certificate_and_the_handshake_that_fails_are_one_finding() -> None:
-    facts = host(3).facts.value
+def test_expired_certificate_is_merged_into_the_tls_handshake_finding() -> None:
+    facts = make_host_view(3).facts.value
     assert facts is not None
     expired = replace(facts, certificates=(Certificate("/x/etcd-serving-masternode3.crt", NOW - 3600),))
-    view = with_endpoints(endpoint(1), endpoint(2), gone(3, Fault.TLS))
-    view = replace(view, hosts=(host(1), host(2), host(3, facts=Reading(expired, NOW))))
-    first, *others = found(view)
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3, Fault.TLS))
+    view = replace(
+        view, hosts=(make_host_view(1), make_host_view(2), make_host_view(3, facts=Reading(expired, NOW)))
+    )
+    first, *others = list_findings(view)
     assert first.summary == "masternode3: TLS handshake is failing"
     assert "etcd-serving-masternode3.crt expired 1 h ago." in first.evidence
     assert not [f for f in others if "certificate" in f.key]
 
 
-def test_a_silent_host_that_was_not_reached_yet_is_not_to_be_started() -> None:
+def test_etcd_start_is_not_advised_on_a_host_that_has_never_responded() -> None:
     """Such a host may have no power, whereas a refused connection shows that a host is on."""
-    unheard = Reading()
-    hosts = (host(1), replace(host(2), link=unheard), replace(host(3), link=unheard))
-    silent = with_endpoints(gone(1, Fault.SILENT), gone(2, Fault.SILENT), gone(3))
-    step = one(replace(silent, hosts=hosts), "quorum").next_step
+    no_reading = Reading()
+    hosts = (
+        make_host_view(1),
+        replace(make_host_view(2), link=no_reading),
+        replace(make_host_view(3), link=no_reading),
+    )
+    silent = make_view_with_endpoints(
+        make_down_endpoint(1, Fault.SILENT), make_down_endpoint(2, Fault.SILENT), make_down_endpoint(3)
+    )
+    step = get_finding(replace(silent, hosts=hosts), "quorum").next_step
     assert step.startswith("Press F on masternode3 to start etcd")
-    both = with_endpoints(leaderless(1), gone(2, Fault.SILENT), gone(3, Fault.SILENT))
-    step = one(replace(both, hosts=hosts), "quorum").next_step
+    both = make_view_with_endpoints(
+        make_leaderless_endpoint(1), make_down_endpoint(2, Fault.SILENT), make_down_endpoint(3, Fault.SILENT)
+    )
+    step = get_finding(replace(both, hosts=hosts), "quorum").next_step
     assert step.startswith("Bring back masternode2 or masternode3 ")
 
 
-def test_a_member_that_waits_for_its_peers_is_not_to_be_started() -> None:
+def test_etcd_start_is_not_advised_for_a_member_that_is_waiting_for_its_peers() -> None:
     """When started without quorum, etcd keeps its port open but does not respond."""
     off = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer."), NOW - 50)
-    hosts = (host(1), replace(host(2), link=off), host(3))
-    view = with_endpoints(gone(1, Fault.SILENT), gone(2, Fault.SILENT), gone(3))
-    finding = one(replace(view, hosts=hosts), "quorum")
+    hosts = (make_host_view(1), replace(make_host_view(2), link=off), make_host_view(3))
+    view = make_view_with_endpoints(
+        make_down_endpoint(1, Fault.SILENT), make_down_endpoint(2, Fault.SILENT), make_down_endpoint(3)
+    )
+    finding = get_finding(replace(view, hosts=hosts), "quorum")
     assert finding.next_step.startswith("Press F on masternode3 to start etcd (no data loss).")
 
 
 @pytest.mark.parametrize(
-    ("fault", "said"),
+    ("fault", "expected"),
     [
         (Fault.REFUSED, "masternode3: etcd is not running (connection refused)"),
         (Fault.SILENT, "masternode3: host unreachable, etcd not responding"),
     ],
 )
-def test_a_host_that_refuses_a_connection_is_not_called_unreachable(fault: Fault, said: str) -> None:
-    view = with_endpoints(endpoint(1), endpoint(2), gone(3, fault))
+def test_host_is_not_called_unreachable_if_it_refuses_connections_to_etcd(
+    fault: Fault, expected: str
+) -> None:
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3, fault))
     silent = Problem(Fault.SILENT, "masternode3 does not answer by SSH.")
     hosts = (*view.hosts[:2], replace(view.hosts[2], link=Reading(problem=silent, failing_since=NOW - 3)))
-    assert one(replace(view, hosts=hosts), "member").summary == said
+    assert get_finding(replace(view, hosts=hosts), "member").summary == expected
 
 
 @pytest.mark.logs_exception("KeyError")
-def test_a_defect_in_one_rule_hides_no_other_finding(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch: pytest.MonkeyPatch) -> None:
     def disk_shape(view: ClusterView, health: object) -> Any:
         raise KeyError("odd \x1b")
 
-    expected = found(healthy())
+    expected = list_findings(make_healthy_view())
     monkeypatch.setattr(all_rules, "RULES", (disk_shape, *all_rules.RULES))
-    defect, *others = found(healthy())
+    defect, *others = list_findings(make_healthy_view())
     assert tuple(others) == expected
     assert "the rule “disk shape” failed" in defect.summary and "\x1b" not in defect.evidence
 
@@ -674,24 +805,26 @@ def test_a_defect_in_one_rule_hides_no_other_finding(monkeypatch: pytest.MonkeyP
 @pytest.mark.parametrize(
     ("view", "key", "step"),
     [
-        (healthy(), "backup", "Run :help backup to see how to take one and copy it off."),
+        (make_healthy_view(), "backup", "Run :help backup to see how to take one and copy it off."),
         (
-            with_endpoints(leaderless(1), gone(2), gone(3)),
+            make_view_with_endpoints(
+                make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)
+            ),
             "quorum",
             "Press Enter on masternode2 or masternode3 to see how to start etcd (no data loss). "
             "Otherwise, run :help restore to see how to restore.",
         ),
         (
-            healthy(api=api(pending_csrs=2)),
+            make_healthy_view(api=make_api_reading(pending_csrs=2)),
             "csrs",
             "Review and approve them: oc adm certificate approve NAME",
         ),
         (
-            healthy(api=api(quorum_guard_off=True)),
+            make_healthy_view(api=make_api_reading(quorum_guard_off=True)),
             "guard",
             "To turn the quorum guard on, run: oc edit etcd cluster",
         ),
     ],
 )
-def test_in_read_only_mode_the_next_step_is_one_that_is_left(view: ClusterView, key: str, step: str) -> None:
-    assert one(replace(view, read_only=True), key).next_step == step
+def test_next_step_in_read_only_mode_needs_no_write_key(view: ClusterView, key: str, step: str) -> None:
+    assert get_finding(replace(view, read_only=True), key).next_step == step

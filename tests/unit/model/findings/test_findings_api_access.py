@@ -14,76 +14,93 @@ from etcdtui.model.findings.finding import Finding
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.api_objects import parse_nodes
-from tests.views import NOW, api, healthy, host
+from tests.support.clusters.views import NOW, make_api_reading, make_healthy_view, make_host_view
 
-LOGIN = Problem(Fault.LOGIN, "The API does not accept these credentials.", "Log in again: oc login.")
-RIGHTS = Problem(Fault.PERMISSION, "alice lacks the right to get pods/exec.", "Ask for it.")
-DOWN = Problem(Fault.REFUSED, "The API refuses the connection.", "Is the API server up?")
+LOGIN_REJECTED = Problem(Fault.LOGIN, "The API does not accept these credentials.", "Log in again: oc login.")
+PERMISSION_DENIED = Problem(Fault.PERMISSION, "alice lacks the right to get pods/exec.", "Ask for it.")
+API_DOWN = Problem(Fault.REFUSED, "The API refuses the connection.", "Is the API server up?")
 
 
-def barred(problem: Problem, api: Problem | None) -> ClusterView:
+def make_view_without_access(problem: Problem, api_problem: Problem | None) -> ClusterView:
     """Return a view in which neither the hosts nor etcd have ever responded."""
     silent = Reading[float]().with_problem(problem, NOW)
-    hosts = tuple(host(n, access_method=AccessMethod.API, link=silent, facts=Reading()) for n in (1, 2, 3))
-    view = healthy(hosts=hosts, endpoints=(), query_host="", locations=())
-    return replace(view, api=Reading().with_problem(api, NOW) if api else view.api)
+    hosts = tuple(
+        make_host_view(n, access_method=AccessMethod.API, link=silent, facts=Reading()) for n in (1, 2, 3)
+    )
+    view = make_healthy_view(hosts=hosts, endpoints=(), query_host="", locations=())
+    return replace(view, api=Reading().with_problem(api_problem, NOW) if api_problem else view.api)
 
 
-def told(view: ClusterView) -> dict[str, Finding]:
+def collect_findings_by_key(view: ClusterView) -> dict[str, Finding]:
     return {finding.key: finding for finding in collect_findings(view, assess_cluster_health(view))}
 
 
 @pytest.mark.parametrize(
-    ("problem", "said"), [(LOGIN, "does not accept this login"), (RIGHTS, "may not read the cluster")]
+    ("problem", "expected"),
+    [(LOGIN_REJECTED, "does not accept this login"), (PERMISSION_DENIED, "may not read the cluster")],
 )
-def test_a_login_that_is_kept_out_is_one_finding_with_its_remedy(problem: Problem, said: str) -> None:
-    found = told(barred(problem, problem))
-    assert said in found["api"].summary and found["api"].next_step == problem.hint
-    assert found["unknown"].next_step == problem.hint
-    assert not [key for key in found if key.startswith(("host-", "exec"))]
+def test_rejected_login_gives_a_single_finding_with_its_hint(problem: Problem, expected: str) -> None:
+    findings = collect_findings_by_key(make_view_without_access(problem, problem))
+    assert expected in findings["api"].summary and findings["api"].next_step == problem.hint
+    assert findings["unknown"].next_step == problem.hint
+    assert not [key for key in findings if key.startswith(("host-", "exec"))]
 
 
-def test_a_login_that_may_read_and_not_run_commands_is_told_once() -> None:
-    found = told(barred(RIGHTS, None))
-    assert "may not run commands" in found["exec"].summary and found["exec"].next_step == RIGHTS.hint
-    assert not [key for key in found if key.startswith(("host-", "api"))]
+def test_login_without_exec_permission_gives_a_single_finding() -> None:
+    findings = collect_findings_by_key(make_view_without_access(PERMISSION_DENIED, None))
+    assert (
+        "may not run commands" in findings["exec"].summary
+        and findings["exec"].next_step == PERMISSION_DENIED.hint
+    )
+    assert not [key for key in findings if key.startswith(("host-", "api"))]
 
 
-def test_an_api_that_is_down_takes_its_hosts_with_it() -> None:
-    found = told(barred(DOWN, DOWN))
-    assert "Get “ssh core@masternode1” working" in found["api"].next_step
-    assert "masternode2: not reachable through the API" in found["api"].evidence
-    assert not [key for key in found if key.startswith("host-")]
+def test_hosts_unreachable_during_an_api_outage_are_merged_into_the_api_finding() -> None:
+    findings = collect_findings_by_key(make_view_without_access(API_DOWN, API_DOWN))
+    assert "Get “ssh core@masternode1” working" in findings["api"].next_step
+    assert "masternode2: not reachable through the API" in findings["api"].evidence
+    assert not [key for key in findings if key.startswith("host-")]
 
 
-def test_a_kubeconfig_that_is_not_there_is_named_first() -> None:
+def test_missing_kubeconfig_is_the_summary_of_the_api_finding() -> None:
     missing = Problem(Fault.UNEXPECTED_RESPONSE, "There is no kubeconfig /nowhere.")
-    view = replace(barred(missing, missing), hosts=())
-    finding = told(view)["api"]
+    view = replace(make_view_without_access(missing, missing), hosts=())
+    finding = collect_findings_by_key(view)["api"]
     assert finding.summary == missing.message and "SSH" not in finding.next_step
 
 
-def test_backups_on_hosts_that_are_not_searched_are_not_called_missing() -> None:
-    facts = host(1).facts.value
+def test_no_backup_finding_notes_that_hosts_are_not_searched_through_the_api() -> None:
+    facts = make_host_view(1).facts.value
     assert facts is not None
     hidden = Reading(replace(facts, backups=(), has_host_access=False), NOW)
-    view = healthy(hosts=tuple(host(n, access_method=AccessMethod.API, facts=hidden) for n in (1, 2, 3)))
-    assert told(view)["backup"].summary == "No backup found. Hosts are not searched through the API."
+    view = make_healthy_view(
+        hosts=tuple(make_host_view(n, access_method=AccessMethod.API, facts=hidden) for n in (1, 2, 3))
+    )
+    assert (
+        collect_findings_by_key(view)["backup"].summary
+        == "No backup found. Hosts are not searched through the API."
+    )
 
 
-def test_a_node_whose_kubelet_is_silent_is_named_with_that_reason() -> None:
+def test_unresponsive_kubelet_is_given_as_the_reason_for_an_unreachable_host() -> None:
     silent = Reading[float]().with_problem(Problem(Fault.KUBELET, "Its kubelet does not answer."), NOW)
-    view = healthy(hosts=(host(1), host(2), host(3, access_method=AccessMethod.API, link=silent)))
-    said = "masternode3: not reachable through the API (kubelet not responding)."
-    assert told(view)["host-masternode3"].summary == said
+    view = make_healthy_view(
+        hosts=(
+            make_host_view(1),
+            make_host_view(2),
+            make_host_view(3, access_method=AccessMethod.API, link=silent),
+        )
+    )
+    expected = "masternode3: not reachable through the API (kubelet not responding)."
+    assert collect_findings_by_key(view)["host-masternode3"].summary == expected
 
 
-def test_node_with_disk_pressure_is_a_finding():
+def test_node_with_disk_pressure_is_reported():
     node = {
         "metadata": {"name": "masternode1", "labels": {"node-role.kubernetes.io/master": ""}},
         "status": {"conditions": [{"type": kind, "status": "True"} for kind in ("Ready", "DiskPressure")]},
     }
-    view = healthy(api=api(nodes=parse_nodes([node])))
+    view = make_healthy_view(api=make_api_reading(nodes=parse_nodes([node])))
     assert "pressure-masternode1" in [
         finding.key for finding in collect_findings(view, assess_cluster_health(view))
     ]

@@ -13,87 +13,117 @@ from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from tests.support.clusters.findings import changed, found, one, troubled
-from tests.views import (
+from tests.support.clusters.finding_helpers import (
+    get_finding,
+    list_findings,
+    make_changed_host,
+    make_faulty_views,
+)
+from tests.support.clusters.views import (
     MIB,
     NOW,
-    api,
-    endpoint,
-    gone,
-    healthy,
-    host,
-    leaderless,
-    member,
-    status,
-    with_endpoints,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_leaderless_endpoint,
+    make_member,
+    make_member_status,
+    make_view_with_endpoints,
 )
 
 
 def with_expired_certificates(view: ClusterView) -> ClusterView:
     """Return the view with the peer certificate on every host expired an hour ago."""
     expired = (
-        changed(n, certificates=(Certificate(f"/x/etcd-peer-masternode{n}.crt", NOW - 3600),))
+        make_changed_host(n, certificates=(Certificate(f"/x/etcd-peer-masternode{n}.crt", NOW - 3600),))
         for n in (1, 2, 3)
     )
     return replace(view, hosts=tuple(expired))
 
 
-def test_expired_certificates_that_cost_the_quorum_are_seen_beside_it() -> None:
+def test_expired_peer_certificates_are_reported_next_to_the_lost_quorum() -> None:
     """Members without a leader are an effect of the lost quorum, but the certificates are its cause."""
-    first, *others = found(with_expired_certificates(with_endpoints(*map(leaderless, (1, 2, 3)))))
+    first, *others = list_findings(
+        with_expired_certificates(make_view_with_endpoints(*map(make_leaderless_endpoint, (1, 2, 3))))
+    )
     assert first.key == "quorum"
-    ended = [f for f in others if f.severity is Severity.CRITICAL]
-    assert [f.subject for f in ended] == ["masternode1", "masternode2", "masternode3"]
-    assert "expired 1 h ago" in ended[0].summary
+    critical = [f for f in others if f.severity is Severity.CRITICAL]
+    assert [f.subject for f in critical] == ["masternode1", "masternode2", "masternode3"]
+    assert "expired 1 h ago" in critical[0].summary
 
 
 def test_no_finding_is_lost_when_effects_are_merged() -> None:
     """The cause of a finding may itself be the effect of another."""
     gone_api = Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 30)
-    lost = replace(with_endpoints(leaderless(1), gone(2), gone(3, Fault.SILENT)), api=gone_api)
-    away = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer within 3 s."), NOW - 50)
+    lost = replace(
+        make_view_with_endpoints(
+            make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3, Fault.SILENT)
+        ),
+        api=gone_api,
+    )
+    lost_link = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer within 3 s."), NOW - 50)
     by_api = replace(
         lost,
-        hosts=(host(1, link=away), *(host(n, link=away, access_method=AccessMethod.API) for n in (2, 3))),
+        hosts=(
+            make_host_view(1, link=lost_link),
+            *(make_host_view(n, link=lost_link, access_method=AccessMethod.API) for n in (2, 3)),
+        ),
     )
-    for view in (*troubled(), *map(with_expired_certificates, troubled()), lost, by_api):
+    for view in (*make_faulty_views(), *map(with_expired_certificates, make_faulty_views()), lost, by_api):
         health = assess_cluster_health(view)
-        told = " ".join(f"{f.summary} {f.evidence}" for f in found(view))
+        text = " ".join(f"{f.summary} {f.evidence}" for f in list_findings(view))
         for finding in (f for rule in RULES for f in rule(view, health)):
-            assert finding.summary in told, finding.key
+            assert finding.summary in text, finding.key
 
 
-def test_all_errors_of_a_member_are_told() -> None:
-    odd = status(2, errors=("first trouble", "second trouble", "alarm:NOSPACE"))
-    finding = one(with_endpoints(endpoint(1), endpoint(2, status=Reading(odd, NOW)), endpoint(3)), "error")
+def test_all_errors_of_a_member_appear_in_its_finding() -> None:
+    odd = make_member_status(2, errors=("first trouble", "second trouble", "alarm:NOSPACE"))
+    finding = get_finding(
+        make_view_with_endpoints(
+            make_endpoint(1), make_endpoint(2, status=Reading(odd, NOW)), make_endpoint(3)
+        ),
+        "error",
+    )
     assert finding.summary == "masternode2 reports: first trouble" and finding.evidence == "second trouble"
 
 
-def test_a_cluster_with_a_critical_finding_is_not_called_healthy() -> None:
+def test_cluster_with_a_critical_finding_is_not_labelled_healthy() -> None:
     full = int(0.9 * 8 * 1024 * MIB)
-    large = Reading(status(2, db_size=full, db_in_use=full), NOW)
-    view = with_endpoints(endpoint(1), endpoint(2, status=large), endpoint(3))
+    large = Reading(make_member_status(2, db_size=full, db_in_use=full), NOW)
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2, status=large), make_endpoint(3))
     assert assess_cluster_health(view).level is HealthLevel.HEALTHY
-    assert choose_status_label(assess_cluster_health(view), found(view)) == ("WARNING", HealthLevel.DEGRADED)
+    assert choose_status_label(assess_cluster_health(view), list_findings(view)) == (
+        "WARNING",
+        HealthLevel.DEGRADED,
+    )
 
 
-def test_where_pacemaker_runs_etcd_nobody_is_told_to_start_or_restore_it() -> None:
-    facts = api(topology="DualReplica", nodes=tuple(NodeFacts(f"masternode{n}", "", True) for n in (1, 2)))
-    two = Reading(MemberList(0xC1, (member(1), member(2)), 0xA1), NOW - 1)
-    lost = healthy(members=two, endpoints=(leaderless(1), gone(2)), hosts=(host(1), host(2)), api=facts)
-    assert one(lost, "quorum").next_step == "Let pacemaker start etcd. Check it with: sudo pcs status"
-    fenced = healthy(
-        members=Reading(MemberList(0xC1, (member(1),), 0xA1), NOW - 1),
-        endpoints=(endpoint(1),),
-        hosts=(host(1), host(2)),
+def test_next_step_defers_to_pacemaker_when_it_manages_etcd() -> None:
+    facts = make_api_reading(
+        topology="DualReplica", nodes=tuple(NodeFacts(f"masternode{n}", "", True) for n in (1, 2))
+    )
+    two = Reading(MemberList(0xC1, (make_member(1), make_member(2)), 0xA1), NOW - 1)
+    lost = make_healthy_view(
+        members=two,
+        endpoints=(make_leaderless_endpoint(1), make_down_endpoint(2)),
+        hosts=(make_host_view(1), make_host_view(2)),
         api=facts,
     )
-    assert one(fenced, "voters").next_step == one(lost, "quorum").next_step
+    assert get_finding(lost, "quorum").next_step == "Let pacemaker start etcd. Check it with: sudo pcs status"
+    fenced = make_healthy_view(
+        members=Reading(MemberList(0xC1, (make_member(1),), 0xA1), NOW - 1),
+        endpoints=(make_endpoint(1),),
+        hosts=(make_host_view(1), make_host_view(2)),
+        api=facts,
+    )
+    assert get_finding(fenced, "voters").next_step == get_finding(lost, "quorum").next_step
 
 
-def test_a_stranger_at_a_members_address_is_no_member_that_runs() -> None:
+def test_foreign_etcd_at_a_member_address_does_not_count_toward_quorum() -> None:
     """masternode3 was restored on its own. That explains the lost quorum, and it cannot help to regain it."""
-    alone = endpoint(3, status=Reading(status(3, cluster_id=0xBAD, leader_id=0xA3), NOW))
-    view = with_endpoints(leaderless(1), gone(2), alone)
-    assert one(view, "quorum").next_step.startswith("Press F on masternode2 to start etcd")
-    assert one(view, "member-a3").summary == "masternode3: another etcd is responding at its address"
+    alone = make_endpoint(3, status=Reading(make_member_status(3, cluster_id=0xBAD, leader_id=0xA3), NOW))
+    view = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), alone)
+    assert get_finding(view, "quorum").next_step.startswith("Press F on masternode2 to start etcd")
+    assert get_finding(view, "member-a3").summary == "masternode3: another etcd is responding at its address"

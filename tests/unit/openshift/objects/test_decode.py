@@ -43,25 +43,25 @@ DEPLOYMENT = {
         },
     },
 }
-CONFIG = {
+DEPLOYMENT_CONFIG = {
     "apiVersion": "apps.openshift.io/v1",
     "kind": "DeploymentConfig",
     "metadata": {"name": "web"},
     "spec": {"replicas": 0, "test": False, "triggers": [{"type": "ConfigChange"}]},
 }
-BUILD = {
+BUILD_CONFIG = {
     "apiVersion": "build.openshift.io/v1",
     "kind": "BuildConfig",
     "metadata": {"name": "web"},
     "spec": {"nodeSelector": {"a": "b"}, "triggers": [{"type": "GitHub", "github": {"secret": "hunter2"}}]},
 }
-STREAM = {
+IMAGE_STREAM = {
     "apiVersion": "image.openshift.io/v1",
     "kind": "ImageStream",
     "metadata": {"name": "web"},
     "spec": {"tags": [{"name": "latest", "annotations": None, "generation": 2}]},
 }
-DEFINITION = {
+CRD = {
     "apiVersion": "apiextensions.k8s.io/v1beta1",
     "kind": "CustomResourceDefinition",
     "metadata": {"name": "widgets.example.com", "annotations": {"a": "b"}},
@@ -72,46 +72,48 @@ DEFINITION = {
         "additionalPrinterColumns": [{"JSONPath": ".spec"}],
     },
 }
-SAMPLES = (DEPLOYMENT, SECRET, ROUTE, CONFIG, BUILD, STREAM)
+SAMPLES = (DEPLOYMENT, SECRET, ROUTE, DEPLOYMENT_CONFIG, BUILD_CONFIG, IMAGE_STREAM)
 
 
-def wrap(api_version, kind, content):
-    named = write_field(1, api_version.encode()) + write_field(2, kind.encode())
-    return PROTOBUF_MAGIC + write_field(1, named) + write_field(2, content)
+def wrap_in_envelope(api_version, kind, content):
+    type_meta = write_field(1, api_version.encode()) + write_field(2, kind.encode())
+    return PROTOBUF_MAGIC + write_field(1, type_meta) + write_field(2, content)
 
 
 @pytest.mark.parametrize("body", SAMPLES, ids=lambda body: body["kind"])
-def test_encoded_object_is_decoded_as_it_was(body):
+def test_object_survives_an_encode_and_decode_round_trip(body):
     assert encode_value(body).startswith(PROTOBUF_MAGIC)
     assert decode_value(encode_value(body)) == (body, ())
 
 
-def test_stored_zero_is_dropped_unless_it_has_a_pointer():
+def test_zero_value_is_dropped_unless_the_field_is_a_pointer():
     spec = write_field(1, 0) + write_field(5, 0) + write_field(7, 0)  # replicas, minReadySeconds, paused
-    body, _ = decode_value(wrap("apps/v1", "Deployment", write_field(1, b"") + write_field(2, spec)))
+    body, _ = decode_value(
+        wrap_in_envelope("apps/v1", "Deployment", write_field(1, b"") + write_field(2, spec))
+    )
     assert body["spec"] == {"replicas": 0, "selector": None}
 
 
-def test_unknown_field_is_named_with_its_place():
+def test_unknown_fields_are_reported_with_their_paths():
     content = write_field(1, b"") + write_field(2, write_field(999, 1)) + write_field(77, b"x")
-    assert decode_value(wrap("v1", "Service", content))[1] == ("spec.#999", "#77")
+    assert decode_value(wrap_in_envelope("v1", "Service", content))[1] == ("spec.#999", "#77")
 
 
-def test_unknown_kind_is_named():
+def test_unknown_kind_raises_an_error_that_names_the_kind():
     with pytest.raises(Undecodable, match=r"Novelty of apps/v9"):
-        decode_value(wrap("apps/v9", "Novelty", b""))
+        decode_value(wrap_in_envelope("apps/v9", "Novelty", b""))
 
 
-def test_definition_is_converted_to_the_served_version():
-    body, _ = decode_value(json.dumps(DEFINITION).encode())
-    schema, columns = DEFINITION["spec"]["validation"], [{"jsonPath": ".spec"}]
+def test_v1beta1_crd_is_converted_to_v1():
+    body, _ = decode_value(json.dumps(CRD).encode())
+    schema, columns = CRD["spec"]["validation"], [{"jsonPath": ".spec"}]
     assert body["apiVersion"] == "apiextensions.k8s.io/v1"
     assert body["spec"] == {
         "versions": [{"name": "v1", "schema": schema, "additionalPrinterColumns": columns}]
     }
 
 
-def test_every_type_in_the_table_is_known():
+def test_every_type_in_the_field_table_is_defined():
     messages = field_table._load_table()
     types = {
         field.type.lstrip("*[]{}()") for name in messages for field in field_table.get_fields(name).values()
@@ -119,7 +121,7 @@ def test_every_type_in_the_table_is_known():
     assert types <= {*messages, *SPECIAL_TYPE_READERS}
 
 
-def nest(depth):
+def make_nested_json(depth):
     return b'{"apiVersion":"a/v1","kind":"A","metadata":{},"spec":' + b"[" * depth + b"]" * depth + b"}"
 
 
@@ -130,55 +132,57 @@ def nest(depth):
         PROTOBUF_MAGIC,
         b"\xd9\xd9\xf7\xa0",
         b'{"kind":"A"}',
-        nest(200),
-        nest(1_000_000),
-        nest(1).replace(b"[]", b'"\\ud800"'),
-        nest(1).replace(b"[]", b"1e999"),
-        wrap(
-            "apps/v1", "ControllerRevision", write_field(1, b"") + write_field(2, write_field(1, nest(200)))
+        make_nested_json(200),
+        make_nested_json(1_000_000),
+        make_nested_json(1).replace(b"[]", b'"\\ud800"'),
+        make_nested_json(1).replace(b"[]", b"1e999"),
+        wrap_in_envelope(
+            "apps/v1",
+            "ControllerRevision",
+            write_field(1, b"") + write_field(2, write_field(1, make_nested_json(200))),
         ),
-        wrap("v1", "Pod", write_field(1, write_field(8, write_field(1, 2**62)))),
-        wrap("v1", "Pod", write_field(1, 1)),
-        wrap("v1", "Pod", b"\x0a" + b"\xff" * 20),
-        wrap("v1", "Pod", write_field(1, write_field(1, bytes(MAX_OBJECT_BYTES)))),
+        wrap_in_envelope("v1", "Pod", write_field(1, write_field(8, write_field(1, 2**62)))),
+        wrap_in_envelope("v1", "Pod", write_field(1, 1)),
+        wrap_in_envelope("v1", "Pod", b"\x0a" + b"\xff" * 20),
+        wrap_in_envelope("v1", "Pod", write_field(1, write_field(1, bytes(MAX_OBJECT_BYTES)))),
     ],
     ids=lambda value: f"{len(value)} bytes",
 )
-def test_damaged_or_excessive_value_is_refused(value):
+def test_corrupt_or_oversized_value_is_rejected(value):
     with pytest.raises(Undecodable):
         decode_value(value)
 
 
-def test_value_with_too_many_parts_is_refused(monkeypatch):
+def test_value_with_too_many_nested_messages_is_rejected(monkeypatch):
     monkeypatch.setattr(decode, "MAX_MESSAGES", 100)
     with pytest.raises(Undecodable, match="100 parts"):
-        decode_value(wrap("v1", "Pod", write_field(1, write_field(13, b"") * 100)))
+        decode_value(wrap_in_envelope("v1", "Pod", write_field(1, write_field(13, b"") * 100)))
 
 
-def test_mutated_value_gives_a_manifest_or_a_sentence():
+def test_fuzzed_value_decodes_to_a_manifest_or_raises_undecodable():
     """ETCDTUI_FUZZ sets the number of rounds."""
-    pick, decoded = random.Random(27), 0
-    plain = [json.dumps(body).encode() for body in (DEFINITION, SECRET, BUILD)]
+    rng, decoded = random.Random(27), 0
+    plain = [json.dumps(body).encode() for body in (CRD, SECRET, BUILD_CONFIG)]
     seeds = [*map(encode_value, SAMPLES), *plain]
     for _ in range(rounds := int(os.environ.get("ETCDTUI_FUZZ", 5000))):
-        value = bytearray(pick.choice(seeds))
-        for _ in range(pick.randint(1, 3)):
-            at, start = pick.randrange(len(value)), pick.randrange(len(value))
-            other = pick.choice((pick.randbytes(1), bytes([value[at] ^ 1 << pick.randrange(8)])))
-            value[at : at + 1] = pick.choice((other, other, other, b"", value[start : start + 20]))
-        began = time.process_time()
+        value = bytearray(rng.choice(seeds))
+        for _ in range(rng.randint(1, 3)):
+            position, start = rng.randrange(len(value)), rng.randrange(len(value))
+            other = rng.choice((rng.randbytes(1), bytes([value[position] ^ 1 << rng.randrange(8)])))
+            value[position : position + 1] = rng.choice((other, other, other, b"", value[start : start + 20]))
+        started = time.process_time()
         with suppress(Undecodable):
             manifest = mask_secrets(strip_server_fields(decode_value(bytes(value))[0]))
             assert yaml.safe_load(dump_yaml(manifest)) == manifest
             decoded += 1
-        assert time.process_time() - began < 5
+        assert time.process_time() - started < 5
     assert rounds / 20 < decoded < rounds
 
 
-@pytest.mark.parametrize("body", [SECRET, ROUTE, BUILD], ids=lambda body: body["kind"])
-def test_masked_object_shows_no_secret_and_leaves_the_original(body):
-    before, shown = json.dumps(body), dump_yaml(mask_secrets(body))
-    assert "hunter2" not in shown and "aHVudGVyMg" not in shown
+@pytest.mark.parametrize("body", [SECRET, ROUTE, BUILD_CONFIG], ids=lambda body: body["kind"])
+def test_masking_hides_secrets_without_modifying_the_original(body):
+    before, masked_yaml = json.dumps(body), dump_yaml(mask_secrets(body))
+    assert "hunter2" not in masked_yaml and "aHVudGVyMg" not in masked_yaml
     assert json.dumps(body) == before
 
 
@@ -194,7 +198,7 @@ def test_secret_outside_its_own_field_is_masked(body):
     assert "hunter2" not in dump_yaml(mask_secrets(body))
 
 
-def test_masked_secret_keeps_its_names():
+def test_masked_secret_keeps_its_data_keys():
     assert mask_secrets(SECRET)["data"] == {"password": MASK}
 
 

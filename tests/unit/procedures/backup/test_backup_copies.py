@@ -29,319 +29,386 @@ from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.base import BackupStore, StoreFault
 from etcdtui.stores.directory import DirectoryStore
-from tests.procedures import Decision, FakeWorld, Human, run
-from tests.snapshotfiles import FORMER, OPENSHIFT, mutated
-from tests.support.backups.copies import (
+from tests.support.backups.backup_sandbox import (
+    BACKUP_FILE_NAMES,
     HOST,
-    NAMES,
     SNAPSHOT,
     STAMP,
-    Ground,
-    bring_again,
-    digests,
-    rehearsed,
-    view,
+    BackupSandbox,
+    download_again,
+    hash_backup_files,
+    make_small_cluster_view,
+    record_failed_rehearsal,
 )
-from tests.support.backups.copies import ground as ground  # a fixture
-from tests.support.backups.resources import GOOD, packed
+from tests.support.backups.backup_sandbox import sandbox as sandbox  # a fixture
+from tests.support.backups.sample_archive import VALID_ARCHIVE, make_resources_archive
+from tests.support.backups.snapshot_files import OPENSHIFT_SNAPSHOT, SNAPSHOT_OPENSHIFT_ID, damage_randomly
+from tests.support.procedures.fakes import FakeContext, FakeDecision, FakeUser, run_procedure
 from tests.support.records import rebuild_from_record
-from tests.waiting import GIVE_UP
+from tests.support.waiting import WAIT_TIMEOUT
 
 
-def test_two_files_and_a_manifest_in_every_place_and_all_the_same(ground: Ground) -> None:
-    finished, human = ground.take()
+def test_backup_has_identical_files_and_a_manifest_in_every_location(sandbox: BackupSandbox) -> None:
+    finished, human = sandbox.take_backup()
     assert finished.ending is Ending.DONE
     assert "is verified and stored on masternode2, here and in “share”" in finished.message
-    assert set(digests(ground.kept)) == {*NAMES, f"snapshot_{STAMP}{MANIFEST_SUFFIX}"}
-    assert digests(ground.kept) == digests(ground.stored) == digests(ground.host)
-    modes = {stat.S_IMODE(p.stat().st_mode) for p in (*ground.kept.iterdir(), *ground.host.iterdir())}
+    assert set(hash_backup_files(sandbox.local_copy)) == {
+        *BACKUP_FILE_NAMES,
+        f"snapshot_{STAMP}{MANIFEST_SUFFIX}",
+    }
+    assert (
+        hash_backup_files(sandbox.local_copy)
+        == hash_backup_files(sandbox.store_copy)
+        == hash_backup_files(sandbox.host_directory)
+    )
+    modes = {
+        stat.S_IMODE(p.stat().st_mode)
+        for p in (*sandbox.local_copy.iterdir(), *sandbox.host_directory.iterdir())
+    }
     assert modes == {0o600}
-    assert stat.S_IMODE(ground.kept.stat().st_mode) == 0o700
-    _, manifest = manifests.load_manifest(ground.kept)
+    assert stat.S_IMODE(sandbox.local_copy.stat().st_mode) == 0o700
+    _, manifest = manifests.load_manifest(sandbox.local_copy)
     assert manifest.is_good and manifest.revision > 0 and manifest.openshift_version == "4.16.3"
     assert [copy.location_name for copy in manifest.copies] == [HOST, "here", "share"]
     assert "✓ digest" in human.output
 
 
-def test_a_damaged_snapshot_is_never_called_proven(ground: Ground) -> None:
+def test_corrupt_snapshot_gets_no_manifest_and_is_not_uploaded(sandbox: BackupSandbox) -> None:
     import random
 
-    ground.snapshot = mutated(SNAPSHOT, random.Random(7))
-    finished, _ = ground.take(UserAnswer(UserChoice.STOP))
+    sandbox.snapshot = damage_randomly(SNAPSHOT, random.Random(7))
+    finished, _ = sandbox.take_backup(UserAnswer(UserChoice.STOP))
     assert finished.ending is not Ending.DONE
-    assert not list(ground.root.rglob(f"*{MANIFEST_SUFFIX}"))
-    assert not list(ground.store.rglob("*"))
+    assert not list(sandbox.root.rglob(f"*{MANIFEST_SUFFIX}"))
+    assert not list(sandbox.store_directory.rglob("*"))
 
 
-def test_what_was_proven_once_and_is_damaged_now_no_longer_counts(ground: Ground) -> None:
-    ground.take()
-    snapshot = ground.kept / NAMES[0]
+def test_verified_backup_that_becomes_corrupt_loses_its_manifest(sandbox: BackupSandbox) -> None:
+    sandbox.take_backup()
+    snapshot = sandbox.local_copy / BACKUP_FILE_NAMES[0]
     content = snapshot.read_bytes()
     snapshot.write_bytes(content[:4096] + bytes([content[4096] ^ 1]) + content[4097:])
-    work = verify_local_backup(lambda context: BackupPaths.for_backup(ground.backup_locations, STAMP, HOST))
+    work = verify_local_backup(lambda context: BackupPaths.for_backup(sandbox.backup_locations, STAMP, HOST))
     step = Step(
         key="prove",
         title="Verify the files",
         explanation="Files can become corrupt on disk.",
         action=LocalWork(work),
     )
-    again = Procedure("test", "test-1", "prod", "Verify again", Decision(), (step,), ())
-    finished, human = run(
-        again, Journal(ground.root / "other"), UserAnswer(UserChoice.STOP), context=ground.context
+    procedure = Procedure("test", "test-1", "prod", "Verify again", FakeDecision(), (step,), ())
+    finished, human = run_procedure(
+        procedure, Journal(sandbox.root / "other"), UserAnswer(UserChoice.STOP), context=sandbox.context
     )
     assert finished.ending is not Ending.DONE
     assert "no longer counts as verified. Its manifest was renamed" in human.questions[0].message
-    assert not list(ground.kept.glob(f"*{MANIFEST_SUFFIX}"))
+    assert not list(sandbox.local_copy.glob(f"*{MANIFEST_SUFFIX}"))
 
 
-def test_a_snapshot_of_another_cluster_is_refused(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_snapshot_of_another_cluster_is_refused(
+    sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.undo()
-    finished, _ = ground.take(UserAnswer(UserChoice.STOP))
+    finished, _ = sandbox.take_backup(UserAnswer(UserChoice.STOP))
     assert finished.ending is not Ending.DONE
     assert "IDs" in finished.message or "another cluster" in finished.message
-    assert not list(ground.root.rglob(f"*{MANIFEST_SUFFIX}"))
+    assert not list(sandbox.root.rglob(f"*{MANIFEST_SUFFIX}"))
 
 
-class Down(DirectoryStore):
+class UnreachableStore(DirectoryStore):
     def stat(self, name: str) -> None:
         raise StoreFault("nexus does not answer: connection refused.", "Check that it is running.")
 
 
-def test_a_store_that_is_down_is_passed_over_and_the_verdict_says_so(ground: Ground) -> None:
-    ground.stores["nexus"] = lambda: Down("nexus", ground.store)
-    finished, human = ground.take(UserAnswer(UserChoice.SKIP, "it is down"))
+def test_unreachable_store_can_be_skipped_and_is_named_in_the_result(sandbox: BackupSandbox) -> None:
+    sandbox.stores["nexus"] = lambda: UnreachableStore("nexus", sandbox.store_directory)
+    finished, human = sandbox.take_backup(UserAnswer(UserChoice.SKIP, "it is down"))
     assert finished.ending is Ending.DONE
     assert "connection refused" in human.questions[0].message
     assert "It is NOT in “nexus”. The upload is offered again at the next start." in finished.message
-    assert digests(ground.kept) == digests(ground.stored) == digests(ground.host)
+    assert (
+        hash_backup_files(sandbox.local_copy)
+        == hash_backup_files(sandbox.store_copy)
+        == hash_backup_files(sandbox.host_directory)
+    )
 
 
-def upload_to_share(ground: Ground) -> Finished:
+def upload_to_share(ground: BackupSandbox) -> Finished:
     """Upload the local backup to the store “share”, as offered when a store lacks it."""
     from etcdtui.procedures.backup import upload_plan
 
-    pair = next(b for b in ground.context.refresh_backup_listings(0.0).known_backups if b.is_verified)
+    backup = next(b for b in ground.context.refresh_backup_listings(0.0).known_backups if b.is_verified)
     ground.context.backup_locations = ground.backup_locations
-    made = upload_plan.plan_upload(ground.backup_locations, pair, ["share"], procedure_id="upload-2")
-    return run(made, Journal(ground.root / "uploads"), context=ground.context)[0]
+    procedure = upload_plan.plan_upload(ground.backup_locations, backup, ["share"], procedure_id="upload-2")
+    return run_procedure(procedure, Journal(ground.root / "uploads"), context=ground.context)[0]
 
 
-def test_only_copies_that_are_still_there_and_count_are_named(ground: Ground) -> None:
-    ground.stores["nexus"] = lambda: DirectoryStore("nexus", ground.root / "nexus")
-    (ground.root / "nexus").mkdir()
-    ground.take()
-    half = (ground.root / "nexus").rglob("snapshot_*")  # an interrupted removal
-    for path in (*ground.host.iterdir(), *half, *ground.stored.iterdir()):
+def test_upload_result_lists_only_copies_that_still_exist_in_full(sandbox: BackupSandbox) -> None:
+    sandbox.stores["nexus"] = lambda: DirectoryStore("nexus", sandbox.root / "nexus")
+    (sandbox.root / "nexus").mkdir()
+    sandbox.take_backup()
+    partly_removed = (sandbox.root / "nexus").rglob("snapshot_*")  # an interrupted removal
+    for path in (*sandbox.host_directory.iterdir(), *partly_removed, *sandbox.store_copy.iterdir()):
         path.unlink()
-    finished = upload_to_share(ground)
+    finished = upload_to_share(sandbox)
     assert finished.message == f"The backup {STAMP} is stored here and in “share”: 2 copies."
     assert not list(
-        (ground.root / "nexus").rglob(f"*{MANIFEST_SUFFIX}")
+        (sandbox.root / "nexus").rglob(f"*{MANIFEST_SUFFIX}")
     )  # and no manifest is written back there
 
 
-def test_what_is_not_known_to_be_there_is_not_named(ground: Ground) -> None:
-    def said() -> str:
-        manifest = manifests.load_manifest(ground.kept)[1]
+def test_unconfirmed_copies_are_not_counted_as_stored(sandbox: BackupSandbox) -> None:
+    def describe_copies() -> str:
+        manifest = manifests.load_manifest(sandbox.local_copy)[1]
         return describe_copy_locations(
-            ground.context.refresh_backup_listings(0.0), ground.backup_locations, manifest, ["share"]
+            sandbox.context.refresh_backup_listings(0.0), sandbox.backup_locations, manifest, ["share"]
         )
 
-    ground.take()
-    ground.context.silent = ("share",)
+    sandbox.take_backup()
+    sandbox.context.unreachable_locations = ("share",)
     # each file is checked in the store
-    assert said() == "stored on masternode2, here and in “share”: 3 copies."
-    ground.stores["share"] = lambda: Down("share", ground.store)
-    assert said() == (
+    assert describe_copies() == "stored on masternode2, here and in “share”: 3 copies."
+    sandbox.stores["share"] = lambda: UnreachableStore("share", sandbox.store_directory)
+    assert describe_copies() == (
         "stored on masternode2 and here: 2 copies. "
         "share is not responding, so it may or may not have the backup."
     )
-    ground.context.silent = ()
-    ground.stores["share"] = lambda: DirectoryStore("share", ground.store)
-    next(ground.stored.glob(f"*{MANIFEST_SUFFIX}")).unlink()
-    assert "stored on masternode2 and here: 2 copies. share has the files but no manifest" in said()
-    for path in ground.stored.iterdir():
+    sandbox.context.unreachable_locations = ()
+    sandbox.stores["share"] = lambda: DirectoryStore("share", sandbox.store_directory)
+    next(sandbox.store_copy.glob(f"*{MANIFEST_SUFFIX}")).unlink()
+    assert (
+        "stored on masternode2 and here: 2 copies. share has the files but no manifest" in describe_copies()
+    )
+    for path in sandbox.store_copy.iterdir():
         path.unlink()
-    assert "It is NOT in “share”. The upload is offered again at the next start." in said()
+    assert "It is NOT in “share”. The upload is offered again at the next start." in describe_copies()
 
 
-def test_a_store_that_comes_back(ground: Ground) -> None:
+def test_upload_succeeds_on_retry_when_the_store_is_back(sandbox: BackupSandbox) -> None:
     opened: list[BackupStore] = []
 
-    def nexus() -> BackupStore:
+    def open_nexus() -> BackupStore:
         opened.append(
-            Down("nexus", ground.store) if not opened else DirectoryStore("nexus", ground.root / "nexus")
+            UnreachableStore("nexus", sandbox.store_directory)
+            if not opened
+            else DirectoryStore("nexus", sandbox.root / "nexus")
         )
         return opened[-1]
 
-    (ground.root / "nexus").mkdir()
-    ground.stores = {"nexus": nexus}
-    finished, _ = ground.take(UserAnswer(UserChoice.RETRY))
+    (sandbox.root / "nexus").mkdir()
+    sandbox.stores = {"nexus": open_nexus}
+    finished, _ = sandbox.take_backup(UserAnswer(UserChoice.RETRY))
     assert finished.ending is Ending.DONE
-    assert digests(ground.kept) == digests(ground.root / "nexus" / "prod" / f"{STAMP}-{HOST}")
+    assert hash_backup_files(sandbox.local_copy) == hash_backup_files(
+        sandbox.root / "nexus" / "prod" / f"{STAMP}-{HOST}"
+    )
 
 
 @pytest.mark.parametrize("step", ["bring", "prove", "store share", "manifest"])
-def test_left_in_the_middle_and_resumed(ground: Ground, step: str) -> None:
-    human = Human()
+def test_backup_interrupted_at_any_step_resumes_without_a_second_snapshot(
+    sandbox: BackupSandbox, step: str
+) -> None:
+    human = FakeUser()
 
-    def begins(event: object) -> bool:
+    def is_step_started(event: object) -> bool:
         return getattr(event, "step", "") == step and str(getattr(event, "state", "")) == "running"
 
-    human.on.append((begins, lambda engine: engine.leave()))
-    first, _ = ground.take(human=human)
+    human.reactions.append((is_step_started, lambda engine: engine.leave()))
+    first, _ = sandbox.take_backup(user=human)
     assert first.ending is Ending.STOPPED
-    finished, _ = ground.resume()
+    finished, _ = sandbox.resume()
     assert finished.ending is Ending.DONE
-    assert digests(ground.kept) == digests(ground.stored) == digests(ground.host)
-    assert len(ground.jobs.begun) == 1
+    assert (
+        hash_backup_files(sandbox.local_copy)
+        == hash_backup_files(sandbox.store_copy)
+        == hash_backup_files(sandbox.host_directory)
+    )
+    assert len(sandbox.jobs.started) == 1
 
 
-def test_the_host_is_gone_when_the_manifest_is_put_beside_its_copy(ground: Ground) -> None:
-    class Gone(LocalRunner):
+def test_writing_the_manifest_to_an_unreachable_host_can_be_skipped(sandbox: BackupSandbox) -> None:
+    class FailingRunner(LocalRunner):
         def run(self, argv, **more):  # type: ignore[no-untyped-def]
             if "place-manifest" in argv:
                 raise Unreachable("masternode2 does not answer.")
             return super().run(argv, **more)
 
-    ground.context.runners = {HOST: Gone(HOST)}  # type: ignore[dict-item]
-    finished, human = ground.take(UserAnswer(UserChoice.SKIP, "it rebooted"))
+    sandbox.context.runners = {HOST: FailingRunner(HOST)}  # type: ignore[dict-item]
+    finished, human = sandbox.take_backup(UserAnswer(UserChoice.SKIP, "it rebooted"))
     assert finished.ending is Ending.DONE
     assert "masternode2 does not answer" in human.questions[0].message
-    assert digests(ground.kept) == digests(ground.stored)
+    assert hash_backup_files(sandbox.local_copy) == hash_backup_files(sandbox.store_copy)
 
 
-def test_the_backup_vanished_from_the_host_before_it_came_here(ground: Ground) -> None:
-    human = Human(UserAnswer(UserChoice.STOP))
+def test_download_fails_when_the_backup_was_deleted_from_the_host(sandbox: BackupSandbox) -> None:
+    human = FakeUser(UserAnswer(UserChoice.STOP))
 
-    def begins(event: object) -> bool:
+    def is_step_started(event: object) -> bool:
         return getattr(event, "step", "") == "bring" and str(getattr(event, "state", "")) == "running"
 
-    human.on.append((begins, lambda engine: [(ground.host / name).unlink() for name in NAMES]))
-    finished, _ = ground.take(human=human)
+    human.reactions.append(
+        (
+            is_step_started,
+            lambda engine: [(sandbox.host_directory / name).unlink() for name in BACKUP_FILE_NAMES],
+        )
+    )
+    finished, _ = sandbox.take_backup(user=human)
     assert finished.ending is Ending.FAILED
     assert "no longer in" in finished.message
 
 
-def test_two_at_once_do_not_mix(ground: Ground) -> None:
+def test_download_fails_while_another_process_writes_the_same_file(sandbox: BackupSandbox) -> None:
     from etcdtui.local_files import PartialFile, ensure_private_directory
 
-    ensure_private_directory(ground.kept)
-    with PartialFile(ground.kept / NAMES[0]) as other:
+    ensure_private_directory(sandbox.local_copy)
+    with PartialFile(sandbox.local_copy / BACKUP_FILE_NAMES[0]) as other:
         other.write(b"somebody else's")
-        finished, human = ground.take(UserAnswer(UserChoice.STOP))
+        finished, human = sandbox.take_backup(UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED
     assert "Another etcdtui" in human.questions[0].message
 
 
-def test_an_owed_upload_is_made_up_for(ground: Ground) -> None:
+def test_skipped_upload_can_be_completed_later(sandbox: BackupSandbox) -> None:
     from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
     from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy
     from etcdtui.procedures.backup import upload_plan
 
-    ground.stores = {"share": lambda: Down("share", ground.store)}
-    ground.take(UserAnswer(UserChoice.SKIP, "it is down"))
-    assert not list(ground.store.rglob("*.db"))
-    ground.stores = {"share": lambda: DirectoryStore("share", ground.store)}
-    ground.context.backup_locations = ground.backup_locations
-    found = [
-        ListedFile("here", str(ground.kept), p.name, p.stat().st_size, 1.0) for p in ground.kept.iterdir()
+    sandbox.stores = {"share": lambda: UnreachableStore("share", sandbox.store_directory)}
+    sandbox.take_backup(UserAnswer(UserChoice.SKIP, "it is down"))
+    assert not list(sandbox.store_directory.rglob("*.db"))
+    sandbox.stores = {"share": lambda: DirectoryStore("share", sandbox.store_directory)}
+    sandbox.context.backup_locations = sandbox.backup_locations
+    files = [
+        ListedFile("here", str(sandbox.local_copy), p.name, p.stat().st_size, 1.0)
+        for p in sandbox.local_copy.iterdir()
     ]
-    (pair,) = group_files_into_sets(found)
-    _, told = manifests.load_manifest(ground.kept)
-    owed = Backup(STAMP, False, (BackupCopy(LOCAL_MACHINE, pair, told),), told)
-    made = upload_plan.plan_upload(ground.backup_locations, owed, ["share"], procedure_id="upload-1")
-    again = rebuild_from_record(made)
-    assert [s.key for s in again.steps] == [s.key for s in made.steps]
-    finished, _ = run(made, Journal(ground.root / "journal"), context=ground.context)
+    (file_set,) = group_files_into_sets(files)
+    _, manifest = manifests.load_manifest(sandbox.local_copy)
+    pending_backup = Backup(STAMP, False, (BackupCopy(LOCAL_MACHINE, file_set, manifest),), manifest)
+    procedure = upload_plan.plan_upload(
+        sandbox.backup_locations, pending_backup, ["share"], procedure_id="upload-1"
+    )
+    rebuilt = rebuild_from_record(procedure)
+    assert [s.key for s in rebuilt.steps] == [s.key for s in procedure.steps]
+    finished, _ = run_procedure(procedure, Journal(sandbox.root / "journal"), context=sandbox.context)
     assert finished.ending is Ending.DONE
     assert "stored on masternode2, here and in “share”" in finished.message
-    assert digests(ground.kept) == digests(ground.stored)
+    assert hash_backup_files(sandbox.local_copy) == hash_backup_files(sandbox.store_copy)
 
 
-def test_encrypted_for_the_way_out_and_opened_again(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_encrypted_upload_decrypts_to_the_original_snapshot(
+    sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
+) -> None:
     pyrage = pytest.importorskip("pyrage")
     from etcdtui.stores.directory import DirectorySettings
     from etcdtui.stores.encryption import decrypt_file
     from etcdtui.stores.factory import Encryption, StoreConfig, _make_encryptor
 
     identity = pyrage.x25519.Identity.generate()
-    wanted = Encryption((str(identity.to_public()),))
-    sealing = _make_encryptor(StoreConfig("share", DirectorySettings(ground.store), encryption=wanted))
-    shelf = ConfiguredStore("share", lambda: DirectoryStore("share", ground.store), encrypt=sealing)
-    made = ground.plan()
-    ground.context.backup_locations = replace(ground.backup_locations, stores=(shelf,))
-    finished, _ = run(made, Journal(ground.root / "journal"), context=ground.context, jobs=ground.jobs)
+    encryption = Encryption((str(identity.to_public()),))
+    encryptor = _make_encryptor(
+        StoreConfig("share", DirectorySettings(sandbox.store_directory), encryption=encryption)
+    )
+    store = ConfiguredStore(
+        "share", lambda: DirectoryStore("share", sandbox.store_directory), encrypt=encryptor
+    )
+    procedure = sandbox.plan_backup()
+    sandbox.context.backup_locations = replace(sandbox.backup_locations, stores=(store,))
+    finished, _ = run_procedure(
+        procedure, Journal(sandbox.root / "journal"), context=sandbox.context, jobs=sandbox.jobs
+    )
     assert finished.ending is Ending.DONE
-    assert set(digests(ground.stored)) == {
-        f"{NAMES[0]}.age",
-        f"{NAMES[1]}.age",
+    assert set(hash_backup_files(sandbox.store_copy)) == {
+        f"{BACKUP_FILE_NAMES[0]}.age",
+        f"{BACKUP_FILE_NAMES[1]}.age",
         f"snapshot_{STAMP}{MANIFEST_SUFFIX}",
     }
-    assert not list(ground.kept.glob(".*.age"))
-    _, manifest = manifests.load_manifest(ground.kept)
+    assert not list(sandbox.local_copy.glob(".*.age"))
+    _, manifest = manifests.load_manifest(sandbox.local_copy)
     (copy,) = (copy for copy in manifest.copies if copy.location_name == "share")
-    sealed = {name: digest for name, digest in digests(ground.stored).items() if name.endswith(".age")}
-    assert {file.name: file.sha256 for file in copy.encrypted} == sealed
-    key = ground.root / "identity"
+    encrypted_digests = {
+        name: digest
+        for name, digest in hash_backup_files(sandbox.store_copy).items()
+        if name.endswith(".age")
+    }
+    assert {file.name: file.sha256 for file in copy.encrypted} == encrypted_digests
+    key = sandbox.root / "identity"
     key.write_text(str(identity))
-    opened = decrypt_file(ground.stored / f"{NAMES[0]}.age", ground.root / "opened.db", key)
-    assert opened.sha256 == manifest.snapshot.sha256
+    decrypted = decrypt_file(
+        sandbox.store_copy / f"{BACKUP_FILE_NAMES[0]}.age", sandbox.root / "opened.db", key
+    )
+    assert decrypted.sha256 == manifest.snapshot.sha256
 
 
-def test_a_backup_of_another_day_is_brought_off_and_proven(ground: Ground) -> None:
+def test_existing_backup_on_a_host_is_downloaded_verified_and_uploaded(sandbox: BackupSandbox) -> None:
     from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
     from etcdtui.procedures.backup import download_plan
 
-    ground.write()
-    found = [ListedFile(HOST, str(ground.host), p.name, p.stat().st_size, 1.0) for p in ground.host.iterdir()]
-    (pair,) = group_files_into_sets(found)
+    sandbox.write_backup_files()
+    files = [
+        ListedFile(HOST, str(sandbox.host_directory), p.name, p.stat().st_size, 1.0)
+        for p in sandbox.host_directory.iterdir()
+    ]
+    (file_set,) = group_files_into_sets(files)
     plan = download_plan.plan_download(
-        view(), lambda _: ground.layout, ground.backup_locations, pair, procedure_id="bring-1"
+        make_small_cluster_view(),
+        lambda _: sandbox.layout,
+        sandbox.backup_locations,
+        file_set,
+        procedure_id="bring-1",
     )
-    again = rebuild_from_record(plan)
-    assert [(s.key, s.host) for s in again.steps] == [(s.key, s.host) for s in plan.steps]
-    ground.context.backup_locations = ground.backup_locations
-    finished, _ = run(plan, Journal(ground.root / "journal"), context=ground.context)
+    rebuilt = rebuild_from_record(plan)
+    assert [(s.key, s.host) for s in rebuilt.steps] == [(s.key, s.host) for s in plan.steps]
+    sandbox.context.backup_locations = sandbox.backup_locations
+    finished, _ = run_procedure(plan, Journal(sandbox.root / "journal"), context=sandbox.context)
     assert finished.ending is Ending.DONE
-    assert digests(ground.kept) == digests(ground.stored) == digests(ground.host)
-    _, manifest = manifests.load_manifest(ground.kept)
+    assert (
+        hash_backup_files(sandbox.local_copy)
+        == hash_backup_files(sandbox.store_copy)
+        == hash_backup_files(sandbox.host_directory)
+    )
+    _, manifest = manifests.load_manifest(sandbox.local_copy)
     assert manifest.openshift_version == manifest.etcd_version == ""
 
 
-def test_half_a_backup_is_not_brought_off(ground: Ground) -> None:
+def test_download_of_an_incomplete_backup_is_refused(sandbox: BackupSandbox) -> None:
     from etcdtui.errors import NotAllowed
     from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
     from etcdtui.procedures.backup import download_plan
 
-    (half,) = group_files_into_sets([ListedFile(HOST, str(ground.host), NAMES[0], 512 + 32, 1.0)])
+    (incomplete,) = group_files_into_sets(
+        [ListedFile(HOST, str(sandbox.host_directory), BACKUP_FILE_NAMES[0], 512 + 32, 1.0)]
+    )
     with pytest.raises(NotAllowed, match="is incomplete"):
         download_plan.plan_download(
-            view(), lambda _: ground.layout, ground.backup_locations, half, procedure_id="bring-2"
+            make_small_cluster_view(),
+            lambda _: sandbox.layout,
+            sandbox.backup_locations,
+            incomplete,
+            procedure_id="bring-2",
         )
 
 
-def test_what_an_upload_that_broke_off_left_gives_way(ground: Ground) -> None:
-    torn = ground.stored / NAMES[0]
-    torn.parent.mkdir(parents=True)
-    torn.write_bytes(SNAPSHOT[:1000])
-    finished, human = ground.take()
+def test_partial_file_from_an_interrupted_upload_is_replaced(sandbox: BackupSandbox) -> None:
+    partial_file = sandbox.store_copy / BACKUP_FILE_NAMES[0]
+    partial_file.parent.mkdir(parents=True)
+    partial_file.write_bytes(SNAPSHOT[:1000])
+    finished, human = sandbox.take_backup()
     assert finished.ending is Ending.DONE
     assert "left by an interrupted upload" in human.output
-    assert digests(ground.kept) == digests(ground.stored)
+    assert hash_backup_files(sandbox.local_copy) == hash_backup_files(sandbox.store_copy)
 
 
-def test_what_belongs_to_a_whole_backup_never_gives_way(ground: Ground) -> None:
-    ground.stored.mkdir(parents=True)
-    (ground.stored / NAMES[0]).write_bytes(b"another one")
-    (ground.stored / f"snapshot_{STAMP}{MANIFEST_SUFFIX}").write_text("{}")
-    finished, human = ground.take(UserAnswer(UserChoice.STOP))
+def test_store_file_that_has_a_manifest_is_never_overwritten(sandbox: BackupSandbox) -> None:
+    sandbox.store_copy.mkdir(parents=True)
+    (sandbox.store_copy / BACKUP_FILE_NAMES[0]).write_bytes(b"another one")
+    (sandbox.store_copy / f"snapshot_{STAMP}{MANIFEST_SUFFIX}").write_text("{}")
+    finished, human = sandbox.take_backup(UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED
     assert "it was not overwritten" in human.questions[0].message
-    assert (ground.stored / NAMES[0]).read_bytes() == b"another one"
+    assert (sandbox.store_copy / BACKUP_FILE_NAMES[0]).read_bytes() == b"another one"
 
 
-class Host(LocalRunner):
+class SwitchableHost(LocalRunner):
     """A host that responds until ``off`` is set."""
 
     off = False
@@ -357,37 +424,39 @@ class Host(LocalRunner):
         return super().stream(argv, **more)
 
 
-def test_a_host_that_dies_once_the_files_are_here_is_no_longer_needed(ground: Ground) -> None:
-    dying, human = Host(HOST), Human(UserAnswer(UserChoice.SKIP, "it died"))
-    ground.context.runners = {HOST: dying}  # type: ignore[dict-item]
+def test_backup_completes_when_the_host_fails_after_the_download(sandbox: BackupSandbox) -> None:
+    failing_host, human = SwitchableHost(HOST), FakeUser(UserAnswer(UserChoice.SKIP, "it died"))
+    sandbox.context.runners = {HOST: failing_host}  # type: ignore[dict-item]
 
-    def arrived(event: object) -> bool:
+    def is_download_done(event: object) -> bool:
         return getattr(event, "step", "") == "bring" and str(getattr(event, "state", "")) == "done"
 
-    human.on.append((arrived, lambda engine: setattr(dying, "off", True)))
-    ground.context.silent = (HOST,)
-    finished, _ = ground.take(human=human)
+    human.reactions.append((is_download_done, lambda engine: setattr(failing_host, "off", True)))
+    sandbox.context.unreachable_locations = (HOST,)
+    finished, _ = sandbox.take_backup(user=human)
     assert finished.ending is Ending.DONE
     assert "is verified and stored here and in “share”" in finished.message
-    assert digests(ground.kept) == digests(ground.stored)
+    assert hash_backup_files(sandbox.local_copy) == hash_backup_files(sandbox.store_copy)
 
 
-def test_a_file_that_changed_here_after_it_came_is_not_proven(ground: Ground) -> None:
-    human = Human(UserAnswer(UserChoice.STOP))
+def test_file_modified_after_the_download_fails_verification(sandbox: BackupSandbox) -> None:
+    human = FakeUser(UserAnswer(UserChoice.STOP))
 
-    def arrived(event: object) -> bool:
+    def is_download_done(event: object) -> bool:
         return getattr(event, "step", "") == "bring" and str(getattr(event, "state", "")) == "done"
 
-    other = packed({"more": b"x"})
-    human.on.append((arrived, lambda engine: (ground.kept / NAMES[1]).write_bytes(other)))
-    finished, _ = ground.take(human=human)
+    other = make_resources_archive({"more": b"x"})
+    human.reactions.append(
+        (is_download_done, lambda engine: (sandbox.local_copy / BACKUP_FILE_NAMES[1]).write_bytes(other))
+    )
+    finished, _ = sandbox.take_backup(user=human)
     assert finished.ending is Ending.FAILED
     assert "has changed since it was fetched" in finished.message
-    assert not list(ground.root.rglob(f"*{MANIFEST_SUFFIX}"))
+    assert not list(sandbox.root.rglob(f"*{MANIFEST_SUFFIX}"))
 
 
-def test_whose_it_is_cannot_be_told_then_that_is_minded_and_recorded(
-    ground: Ground, monkeypatch: pytest.MonkeyPatch
+def test_backup_of_unknown_origin_gives_a_warning_and_is_marked_unidentified(
+    sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     from etcdtui.model.backups.origin import Origin, OriginVerdict
     from etcdtui.procedures.backup import download
@@ -395,69 +464,74 @@ def test_whose_it_is_cannot_be_told_then_that_is_minded_and_recorded(
     monkeypatch.setattr(
         download, "identify_origin", lambda *_: OriginVerdict(Origin.UNKNOWN, "Origin unknown.")
     )
-    finished, human = ground.take()
+    finished, human = sandbox.take_backup()
     assert finished.ending is Ending.DONE
-    said = [event.message for event in human.events if isinstance(event, StepChanged)]
-    assert any("Origin unknown. A restore will ask" in sentence for sentence in said)
-    _, manifest = manifests.load_manifest(ground.kept)
+    messages = [event.message for event in human.events if isinstance(event, StepChanged)]
+    assert any("Origin unknown. A restore will ask" in message for message in messages)
+    _, manifest = manifests.load_manifest(sandbox.local_copy)
     assert manifest.is_good and not manifest.is_identified
 
 
-def test_one_of_the_former_installation_is_brought_and_its_manifest_says_so(
-    ground: Ground, monkeypatch: pytest.MonkeyPatch
+def test_backup_of_a_previous_installation_fails_and_records_its_cluster_id(
+    sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     from etcdtui.model.backups import origin
     from etcdtui.procedures.backup import download
 
     monkeypatch.setattr(download, "identify_origin", origin.identify_origin)
-    ground.snapshot = OPENSHIFT
-    ground.write()
-    facts = ground.context.shown.api.value
+    sandbox.snapshot = OPENSHIFT_SNAPSHOT
+    sandbox.write_backup_files()
+    facts = sandbox.context.current_view.api.value
     assert facts is not None
-    ground.context.shown = replace(
-        ground.context.shown, api=Reading(replace(facts, cluster_id="8c1f"), ground.context.shown.api.read_at)
+    sandbox.context.current_view = replace(
+        sandbox.context.current_view,
+        api=Reading(replace(facts, cluster_id="8c1f"), sandbox.context.current_view.api.read_at),
     )
-    finished = bring_again(ground, UserAnswer(UserChoice.STOP))
-    assert finished.ending is Ending.FAILED and f"OpenShift cluster {FORMER}" in finished.message
-    _, manifest = manifests.load_manifest(ground.kept)
-    assert (manifest.openshift_id, manifest.openshift_version) == (FORMER, "4.16.3")
+    finished = download_again(sandbox, UserAnswer(UserChoice.STOP))
+    assert (
+        finished.ending is Ending.FAILED and f"OpenShift cluster {SNAPSHOT_OPENSHIFT_ID}" in finished.message
+    )
+    _, manifest = manifests.load_manifest(sandbox.local_copy)
+    assert (manifest.openshift_id, manifest.openshift_version) == (SNAPSHOT_OPENSHIFT_ID, "4.16.3")
     assert (manifest.cluster, manifest.cluster_id) == ("", "")
 
 
-def test_one_that_was_just_taken_is_ours_whatever_id_was_remembered(ground: Ground) -> None:
+def test_new_backup_belongs_to_this_cluster_despite_a_stale_saved_cluster_id(sandbox: BackupSandbox) -> None:
     """The cluster was installed again since it was last seen, and its API is down."""
-    ground.snapshot = OPENSHIFT
+    sandbox.snapshot = OPENSHIFT_SNAPSHOT
     remembered = ClusterVersion("8c1f")
-    ground.context.shown = replace(ground.context.shown, api=Reading(), stored_openshift=remembered)
-    finished, _ = ground.take()
+    sandbox.context.current_view = replace(
+        sandbox.context.current_view, api=Reading(), stored_openshift=remembered
+    )
+    finished, _ = sandbox.take_backup()
     assert finished.ending is Ending.DONE, finished.message
-    _, manifest = manifests.load_manifest(ground.kept)
-    assert (manifest.openshift_id, manifest.cluster) == (FORMER, "prod")
+    _, manifest = manifests.load_manifest(sandbox.local_copy)
+    assert (manifest.openshift_id, manifest.cluster) == (SNAPSHOT_OPENSHIFT_ID, "prod")
 
 
-def test_brought_again_it_forgets_nothing_of_what_was_known(ground: Ground) -> None:
-    ground.take()
-    _, before = manifests.load_manifest(ground.kept)
-    stored = digests(ground.stored)
-    finished = bring_again(ground)
+def test_downloading_a_backup_again_keeps_its_manifest_details(sandbox: BackupSandbox) -> None:
+    sandbox.take_backup()
+    _, before = manifests.load_manifest(sandbox.local_copy)
+    stored = hash_backup_files(sandbox.store_copy)
+    finished = download_again(sandbox)
     assert finished.ending is Ending.DONE
-    _, after = manifests.load_manifest(ground.kept)
+    _, after = manifests.load_manifest(sandbox.local_copy)
     assert after.openshift_version == before.openshift_version == "4.16.3"
     assert {copy.location_name for copy in after.copies} == {copy.location_name for copy in before.copies}
-    assert digests(ground.stored) == stored
+    assert hash_backup_files(sandbox.store_copy) == stored
 
 
-def test_an_old_backup_that_was_copied_to_the_host_is_as_old_as_its_name_says(ground: Ground) -> None:
+def test_old_backup_copied_to_a_host_is_dated_by_its_file_name(sandbox: BackupSandbox) -> None:
     old = "2023-01-01_020000"
-    (ground.host / f"snapshot_{old}.db").write_bytes(SNAPSHOT)
-    (ground.host / f"static_kuberesources_{old}.tar.gz").write_bytes(GOOD)
-    assert bring_again(ground, stamp=old).ending is Ending.DONE
-    _, manifest = manifests.load_manifest(ground.here / f"{old}-{HOST}")
+    (sandbox.host_directory / f"snapshot_{old}.db").write_bytes(SNAPSHOT)
+    (sandbox.host_directory / f"static_kuberesources_{old}.tar.gz").write_bytes(VALID_ARCHIVE)
+    assert download_again(sandbox, stamp=old).ending is Ending.DONE
+    _, manifest = manifests.load_manifest(sandbox.local_directory / f"{old}-{HOST}")
     assert manifest.taken_at.year == 2023
 
 
 @pytest.mark.parametrize(
-    ("zone", "later", "right"),
+    ("zone", "later", "is_accurate"),
     [
         (0, 4, True),
         (0, 290, True),
@@ -474,21 +548,24 @@ def test_an_old_backup_that_was_copied_to_the_host_is_as_old_as_its_name_says(gr
         (-5, 8 * 3600 + 1700, False),
     ],
 )
-def test_the_time_of_a_file_is_when_it_was_taken_only_where_a_time_zone_explains_it(
-    zone: float, later: float, right: bool
+def test_mtime_is_used_as_the_backup_time_only_if_a_time_zone_explains_it(
+    zone: float, later: float, is_accurate: bool
 ) -> None:
     """The script ran ``zone`` hours ahead of UTC, and the file was written ``later`` seconds afterwards."""
     stamp = datetime(2026, 11, 24, 2, 0, 0)
-    ran = stamp.replace(tzinfo=UTC).timestamp() - zone * 3600
-    file = ListedFile(HOST, "/b", f"snapshot_{STAMP}.db", 544, ran + later)
-    made = BackupSet(HOST, "/b", STAMP, (file,))
-    found = _estimate_time_taken(replace(view(), hosts=()), made, just_taken=False)
-    assert found < ran + 301
-    assert (found >= ran) is right
-    assert _estimate_time_taken(replace(view(), hosts=()), made, just_taken=True) == ran + later
+    script_time = stamp.replace(tzinfo=UTC).timestamp() - zone * 3600
+    file = ListedFile(HOST, "/b", f"snapshot_{STAMP}.db", 544, script_time + later)
+    file_set = BackupSet(HOST, "/b", STAMP, (file,))
+    estimate = _estimate_time_taken(replace(make_small_cluster_view(), hosts=()), file_set, just_taken=False)
+    assert estimate < script_time + 301
+    assert (estimate >= script_time) is is_accurate
+    assert (
+        _estimate_time_taken(replace(make_small_cluster_view(), hosts=()), file_set, just_taken=True)
+        == script_time + later
+    )
 
 
-def test_a_manifest_that_does_not_arrive_whole_replaces_nothing(tmp_path: Path) -> None:
+def test_truncated_manifest_does_not_replace_the_manifest_on_the_host(tmp_path: Path) -> None:
     from etcdtui.errors import CommandFailed
 
     path = tmp_path / f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
@@ -499,84 +576,88 @@ def test_a_manifest_that_does_not_arrive_whole_replaces_nothing(tmp_path: Path) 
     assert [p.name for p in tmp_path.iterdir()] == [path.name]
 
 
-def test_one_at_a_time_on_a_backup(ground: Ground) -> None:
+def test_backup_fails_while_another_process_locks_its_directory(sandbox: BackupSandbox) -> None:
     from etcdtui.local_files import lock_directory
 
-    human = Human(UserAnswer(UserChoice.STOP))
+    human = FakeUser(UserAnswer(UserChoice.STOP))
 
-    def proven(event: object) -> bool:
+    def is_verification_done(event: object) -> bool:
         return getattr(event, "step", "") == "prove" and str(getattr(event, "state", "")) == "done"
 
-    context = []
+    held_locks = []
 
     def lock(engine: object) -> None:
-        held = lock_directory(ground.kept)
+        held = lock_directory(sandbox.local_copy)
         held.__enter__()
-        context.append(held)
+        held_locks.append(held)
 
-    human.on.append((proven, lock))
-    finished, _ = ground.take(human=human)
-    for held in context:
+    human.reactions.append((is_verification_done, lock))
+    finished, _ = sandbox.take_backup(user=human)
+    for held in held_locks:
         held.__exit__(None, None, None)
     assert finished.ending is Ending.FAILED and "Another etcdtui process is working on" in finished.message
 
 
-class Meanwhile(DirectoryStore):
+class InterferingStore(DirectoryStore):
     """A store that calls ``on_snapshot_upload`` in the middle of uploading a backup."""
 
-    what: Callable[[], object]
+    on_snapshot_upload: Callable[[], object]
 
     def put(self, file, name, digest, progress=None, cancelled=None):  # type: ignore[no-untyped-def]
         super().put(file, name, digest, progress, cancelled)
         if name.endswith(".db"):
-            self.what()
+            self.on_snapshot_upload()
 
 
-def put_aside(ground: Ground) -> None:
-    assert manifests.invalidate_manifest(ground.kept / f"snapshot_{STAMP}{MANIFEST_SUFFIX}")
+def invalidate_local_manifest(ground: BackupSandbox) -> None:
+    assert manifests.invalidate_manifest(ground.local_copy / f"snapshot_{STAMP}{MANIFEST_SUFFIX}")
 
 
-@pytest.mark.parametrize("refute", [put_aside, rehearsed])
-def test_what_is_refuted_while_it_is_sent_stays_refuted(
-    ground: Ground, refute: Callable[[Ground], None]
+@pytest.mark.parametrize("invalidate", [invalidate_local_manifest, record_failed_rehearsal])
+def test_backup_invalidated_during_its_upload_stays_invalid(
+    sandbox: BackupSandbox, invalidate: Callable[[BackupSandbox], None]
 ) -> None:
-    store = Meanwhile("share", ground.store)
-    store.what = lambda: refute(ground)
-    ground.stores = {"share": lambda: store}
-    finished, human = ground.take(UserAnswer(UserChoice.STOP))
+    store = InterferingStore("share", sandbox.store_directory)
+    store.on_snapshot_upload = lambda: invalidate(sandbox)
+    sandbox.stores = {"share": lambda: store}
+    finished, human = sandbox.take_backup(UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED
     assert "failed verification or was removed" in human.questions[0].message
-    found = list(ground.kept.glob(f"*{MANIFEST_SUFFIX}"))
-    assert not any(manifests.decode_manifest(path.read_bytes(), "").is_good for path in found)
-    assert not list(ground.stored.glob(f"*{MANIFEST_SUFFIX}"))
+    manifest_paths = list(sandbox.local_copy.glob(f"*{MANIFEST_SUFFIX}"))
+    assert not any(manifests.decode_manifest(path.read_bytes(), "").is_good for path in manifest_paths)
+    assert not list(sandbox.store_copy.glob(f"*{MANIFEST_SUFFIX}"))
 
 
-def test_a_rehearsal_that_failed_is_not_forgotten_when_the_same_bytes_are_proven_again(
-    ground: Ground,
+def test_failed_rehearsal_is_remembered_when_the_backup_is_verified_again(
+    sandbox: BackupSandbox,
 ) -> None:
-    ground.take()
-    rehearsed(ground)
-    finished = bring_again(ground, UserAnswer(UserChoice.STOP))
+    sandbox.take_backup()
+    record_failed_rehearsal(sandbox)
+    finished = download_again(sandbox, UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED and "a rehearsal could not restore it" in finished.message
-    _, told = manifests.load_manifest(ground.kept)
-    assert not told.is_good and {check.name for check in told.checks} >= {"digest", "identity", "restored"}
+    _, manifest = manifests.load_manifest(sandbox.local_copy)
+    assert not manifest.is_good and {check.name for check in manifest.checks} >= {
+        "digest",
+        "identity",
+        "restored",
+    }
 
 
-def test_who_changes_a_manifest_waits_for_who_is_at_it(ground: Ground) -> None:
+def test_manifest_update_waits_for_the_manifest_lock(sandbox: BackupSandbox) -> None:
     from threading import Thread
 
-    ground.take()
-    path, _ = manifests.load_manifest(ground.kept)
+    sandbox.take_backup()
+    path, _ = manifests.load_manifest(sandbox.local_copy)
     with manifests.lock_manifest(path):
-        other = Thread(target=rehearsed, args=(ground,))
+        other = Thread(target=record_failed_rehearsal, args=(sandbox,))
         other.start()
         other.join(0.2)
-        assert other.is_alive() and manifests.load_manifest(ground.kept)[1].is_good
-    other.join(GIVE_UP)
-    assert not manifests.load_manifest(ground.kept)[1].is_good
+        assert other.is_alive() and manifests.load_manifest(sandbox.local_copy)[1].is_good
+    other.join(WAIT_TIMEOUT)
+    assert not manifests.load_manifest(sandbox.local_copy)[1].is_good
 
 
-def test_nobody_takes_the_half_written_file_of_another_process(tmp_path: Path) -> None:
+def test_atomic_write_leaves_the_partial_file_of_another_process_alone(tmp_path: Path) -> None:
     from etcdtui.local_files import write_file_atomically
 
     theirs = tmp_path / f"x{MANIFEST_SUFFIX}.1{PART_SUFFIX}"
@@ -585,11 +666,16 @@ def test_nobody_takes_the_half_written_file_of_another_process(tmp_path: Path) -
     assert (tmp_path / f"x{MANIFEST_SUFFIX}").read_text() == "whole" and theirs.read_text() == "half"
 
 
-def test_a_forced_backup_is_not_uploaded_before_the_last_clean_one() -> None:
+def test_upload_prefers_the_last_clean_backup_over_a_newer_forced_backup() -> None:
     from etcdtui.procedures.backup.upload_plan import UploadRequest
-    from tests.procedures import plan_of
-    from tests.support.backups.places import days, forced, here, view_of
+    from tests.support.backups.listed_copies import (
+        make_forced_copy,
+        make_local_copy,
+        make_view_with_copies,
+        stamp_after_days,
+    )
+    from tests.support.procedures.fakes import make_plan_without_history
 
-    context = FakeWorld(view_of(forced(LOCAL_MACHINE, 0), here(-1)))
+    context = FakeContext(make_view_with_copies(make_forced_copy(LOCAL_MACHINE, 0), make_local_copy(-1)))
     context.backup_locations = BackupLocations("prod", Path("/b"), (ConfiguredStore("nexus", lambda: None),))  # type: ignore[arg-type,return-value]
-    assert plan_of(UploadRequest(), context).decision.stamp == days(-1)
+    assert make_plan_without_history(UploadRequest(), context).decision.stamp == stamp_after_days(-1)

@@ -24,85 +24,94 @@ from etcdtui.procedures.engine.procedure import HostJob
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, GateKind, UserChoice
 from etcdtui.stores.backup_locations import ConfiguredStore
-from tests.procedures import FakeJobs, FakeWorld, Human, run
-from tests.support.backups.plan import (
-    FOLDER,
-    GOOD,
-    ID,
+from tests.support.backups.backup_scenarios import (
+    BACKUP_RUN_ID,
+    BACKUP_SCRIPT_OUTPUT,
+    HOST_BACKUP_DIRECTORY,
     LOCATIONS,
-    OLD,
-    SAVED,
+    NEW_BACKUP_LINES,
+    OLD_BACKUP_LINES,
+    SNAPSHOT_SHA256,
     STAMP,
-    SUM,
-    each,
-    listing,
-    never,
-    on_the_host,
-    plan,
-    quiet,
-    runner_with,
-    taken,
-    with_facts,
+    fail_if_store_is_opened,
+    format_file_listing,
+    make_backup_plan,
+    make_backup_runner,
+    make_host_only_plan,
+    make_host_with_facts,
+    make_stable_api,
+    make_view_with_hosts,
+    run_backup_on_host,
 )
-from tests.support.records import rebuild_from_record
-from tests.views import (
+from tests.support.clusters.views import (
     MIB,
-    NAMES,
+    NODE_NAMES,
     NOW,
-    api,
-    endpoint,
-    gone,
-    healthy,
-    host,
-    leaderless,
-    member,
-    status,
-    with_endpoints,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_leaderless_endpoint,
+    make_member,
+    make_member_status,
+    make_view_with_endpoints,
 )
+from tests.support.procedures.fakes import FakeContext, FakeJobs, FakeUser, run_procedure
+from tests.support.records import rebuild_from_record
 
 
-def refused(view: ClusterView, name: str | None = None) -> str:
+def get_refusal(view: ClusterView, name: str | None = None) -> str:
     with pytest.raises(NotAllowed) as caught:
-        plan(view, name)
+        make_backup_plan(view, name)
     return str(caught.value)
 
 
-class TestChoice:
-    def test_a_follower_and_the_reasons(self) -> None:
-        made = plan()
-        assert made.decision.host == "masternode2"
-        text = "\n".join(made.reasons)
+class TestHostSelection:
+    def test_healthy_follower_is_chosen_and_the_reasons_are_listed(self) -> None:
+        procedure = make_backup_plan()
+        assert procedure.decision.host == "masternode2"
+        text = "\n".join(procedure.reasons)
         assert "masternode2 is chosen: a healthy follower" in text
         assert "50G free on /var" in text and "284M needed" in text
         assert "masternode1 would also work, but it is the leader" in text
         assert "masternode3 would also work, but masternode2 is just as good" in text
         assert "are not rolling out anything" in text
 
-    def test_the_quicker_follower(self) -> None:
-        def slower(number: int) -> EndpointView:
-            return endpoint(number, linearizable=LatencySeries((0.012,) * 10))
+    def test_faster_follower_is_preferred(self) -> None:
+        def make_slower_endpoint(number: int) -> EndpointView:
+            return make_endpoint(number, linearizable=LatencySeries((0.012,) * 10))
 
-        made = plan(with_endpoints(endpoint(1), slower(2), endpoint(3)))
-        assert made.decision.host == "masternode3"
-        assert any("answers more slowly (12.0 ms, masternode3 2.0 ms)" in r for r in made.reasons)
+        procedure = make_backup_plan(
+            make_view_with_endpoints(make_endpoint(1), make_slower_endpoint(2), make_endpoint(3))
+        )
+        assert procedure.decision.host == "masternode3"
+        assert any("answers more slowly (12.0 ms, masternode3 2.0 ms)" in r for r in procedure.reasons)
 
-    def test_not_a_slow_one_nor_one_behind(self) -> None:
-        slow = endpoint(2, serializable=LatencySeries((0.5,) * 10))
-        behind = endpoint(3, status=Reading(status(3, raft_applied=1000 - 1), NOW - 0.5))
-        assert plan(with_endpoints(endpoint(1), slow, behind)).decision.host == "masternode3"
-        far = endpoint(1, status=Reading(status(1, raft_index=90_000, raft_applied=90_000), NOW - 0.5))
-        near = endpoint(3, status=Reading(status(3, raft_index=90_000, raft_applied=90_000), NOW - 0.5))
-        made = plan(with_endpoints(far, endpoint(2), near))
-        assert made.decision.host == "masternode3"
-        assert any("entries behind the leader" in r for r in made.reasons)
+    def test_slow_or_lagging_follower_is_avoided(self) -> None:
+        slow = make_endpoint(2, serializable=LatencySeries((0.5,) * 10))
+        behind = make_endpoint(3, status=Reading(make_member_status(3, raft_applied=1000 - 1), NOW - 0.5))
+        assert (
+            make_backup_plan(make_view_with_endpoints(make_endpoint(1), slow, behind)).decision.host
+            == "masternode3"
+        )
+        leader = make_endpoint(
+            1, status=Reading(make_member_status(1, raft_index=90_000, raft_applied=90_000), NOW - 0.5)
+        )
+        caught_up = make_endpoint(
+            3, status=Reading(make_member_status(3, raft_index=90_000, raft_applied=90_000), NOW - 0.5)
+        )
+        procedure = make_backup_plan(make_view_with_endpoints(leader, make_endpoint(2), caught_up))
+        assert procedure.decision.host == "masternode3"
+        assert any("entries behind the leader" in r for r in procedure.reasons)
 
     @pytest.mark.parametrize(
-        ("ends", "facts", "why"),
+        ("endpoint_changes", "facts", "expected"),
         [
             # Each time masternode2 answers more quickly than the others.
             (
                 {},
-                {"pods": tuple(PodFacts(f"etcd-{n}", n, 2, 4, "Running") for n in NAMES[1:2])},
+                {"pods": tuple(PodFacts(f"etcd-{n}", n, 2, 4, "Running") for n in NODE_NAMES[1:2])},
                 "not ready yet",
             ),
             (
@@ -115,67 +124,87 @@ class TestChoice:
                 {},
                 "it was unreachable a moment ago",
             ),
-            ({}, {"nodes": (NodeFacts(NAMES[1], "", True, cordoned=True),)}, "its node is about to go down"),
+            (
+                {},
+                {"nodes": (NodeFacts(NODE_NAMES[1], "", True, cordoned=True),)},
+                "its node is about to go down",
+            ),
         ],
     )
-    def test_not_one_that_has_just_come_back_or_is_about_to_go(
-        self, ends: dict[str, object], facts: dict[str, object], why: str
+    def test_member_that_just_restarted_or_is_cordoned_is_chosen_last(
+        self, endpoint_changes: dict[str, object], facts: dict[str, object], expected: str
     ) -> None:
-        quick = {"linearizable": LatencySeries((0.001,) * 10)} | ends
-        seen = quiet()
-        view = healthy(
-            endpoints=(endpoint(1), endpoint(2, **quick), endpoint(3)),
-            api=replace(seen, value=replace(seen.value, **facts)),  # type: ignore[type-var]
+        quick = {"linearizable": LatencySeries((0.001,) * 10)} | endpoint_changes
+        api_reading = make_stable_api()
+        view = make_healthy_view(
+            endpoints=(make_endpoint(1), make_endpoint(2, **quick), make_endpoint(3)),
+            api=replace(api_reading, value=replace(api_reading.value, **facts)),  # type: ignore[type-var]
         )
-        made = plan(view)
-        assert made.decision.host == "masternode3"
-        assert any(r.startswith("masternode2 would also work, but") and why in r for r in made.reasons)
+        procedure = make_backup_plan(view)
+        assert procedure.decision.host == "masternode3"
+        assert any(
+            r.startswith("masternode2 would also work, but") and expected in r for r in procedure.reasons
+        )
         # Even the leader is preferred over such a member.
-        assert plan(replace(view, hosts=view.hosts[:2])).decision.host == "masternode1"
-        assert plan(replace(view, hosts=view.hosts[1:2])).decision.host == "masternode2"
+        assert make_backup_plan(replace(view, hosts=view.hosts[:2])).decision.host == "masternode1"
+        assert make_backup_plan(replace(view, hosts=view.hosts[1:2])).decision.host == "masternode2"
 
-    def test_a_lost_read_is_no_absence(self) -> None:
-        lost = endpoint(2, serializable=LatencySeries((0.001,) * 9 + (None, None) + (0.001,) * 9))
-        long = replace(lost, metrics=Reading(DiskMetrics(started=int(NOW) - 9000), NOW))
-        assert plan(with_endpoints(endpoint(1), long, endpoint(3))).decision.host == "masternode2"
-
-    def test_without_a_quorum_a_member_that_stayed_was_not_away(self) -> None:
-        unconfirmed = LatencySeries((None,) * 30 + (0.002,) * 5)
-        stayed, back = (endpoint(n, linearizable=unconfirmed) for n in (3, 2))
-        back = replace(back, serializable=unconfirmed)
-        assert plan(with_endpoints(endpoint(1), back, stayed)).decision.host == "masternode3"
-
-    def test_with_one_member_down(self) -> None:
-        made = plan(with_endpoints(endpoint(1), gone(2), endpoint(3)))
-        assert made.decision.host == "masternode3"
-        assert any("masternode2 is unhealthy (down" in r for r in made.reasons)
-
-    def test_the_only_one_that_answers_still_reads_through_a_quorum(self) -> None:
-        made = plan(with_endpoints(endpoint(1), gone(2), gone(3)))
-        assert made.decision.host == "masternode1"
-
-    def test_a_single_node(self) -> None:
-        view = healthy(
-            members=Reading(MemberList(0xC1, (member(1),), 0xA1), NOW - 1),
-            endpoints=(endpoint(1),),
-            hosts=(host(1),),
+    def test_two_failed_reads_do_not_count_as_a_recent_outage(self) -> None:
+        flaky = make_endpoint(2, serializable=LatencySeries((0.001,) * 9 + (None, None) + (0.001,) * 9))
+        long_running = replace(flaky, metrics=Reading(DiskMetrics(started=int(NOW) - 9000), NOW))
+        assert (
+            make_backup_plan(
+                make_view_with_endpoints(make_endpoint(1), long_running, make_endpoint(3))
+            ).decision.host
+            == "masternode2"
         )
-        assert plan(view).decision.host == "masternode1"
 
-    def test_the_host_that_was_asked_for(self) -> None:
-        assert plan(name="masternode1").decision.host == "masternode1"
-        assert "masternode9 is not a host of prod" in refused(healthy(), "masternode9")
+    def test_failed_quorum_reads_alone_do_not_count_as_a_recent_outage(self) -> None:
+        unconfirmed = LatencySeries((None,) * 30 + (0.002,) * 5)
+        stayed, back = (make_endpoint(n, linearizable=unconfirmed) for n in (3, 2))
+        back = replace(back, serializable=unconfirmed)
+        assert (
+            make_backup_plan(make_view_with_endpoints(make_endpoint(1), back, stayed)).decision.host
+            == "masternode3"
+        )
 
-    def test_a_host_known_by_its_address(self) -> None:
-        view = healthy(hosts=(replace(host(3), name="10.0.0.3", node=""),), api=quiet())
-        assert plan(view).decision.host == "10.0.0.3"
+    def test_member_that_is_down_is_not_chosen(self) -> None:
+        procedure = make_backup_plan(
+            make_view_with_endpoints(make_endpoint(1), make_down_endpoint(2), make_endpoint(3))
+        )
+        assert procedure.decision.host == "masternode3"
+        assert any("masternode2 is unhealthy (down" in r for r in procedure.reasons)
 
-    def test_the_steps(self) -> None:
+    def test_only_reachable_member_is_chosen_if_its_quorum_reads_succeed(self) -> None:
+        procedure = make_backup_plan(
+            make_view_with_endpoints(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+        )
+        assert procedure.decision.host == "masternode1"
+
+    def test_single_node_cluster_backs_up_on_its_only_host(self) -> None:
+        view = make_healthy_view(
+            members=Reading(MemberList(0xC1, (make_member(1),), 0xA1), NOW - 1),
+            endpoints=(make_endpoint(1),),
+            hosts=(make_host_view(1),),
+        )
+        assert make_backup_plan(view).decision.host == "masternode1"
+
+    def test_requested_host_is_used_and_an_unknown_host_is_refused(self) -> None:
+        assert make_backup_plan(host_name="masternode1").decision.host == "masternode1"
+        assert "masternode9 is not a host of prod" in get_refusal(make_healthy_view(), "masternode9")
+
+    def test_host_known_only_by_its_address_can_be_chosen(self) -> None:
+        view = make_healthy_view(
+            hosts=(replace(make_host_view(3), name="10.0.0.3", node=""),), api=make_stable_api()
+        )
+        assert make_backup_plan(view).decision.host == "10.0.0.3"
+
+    def test_plan_runs_the_backup_script_as_a_host_job_without_confirmation(self) -> None:
         layout = Layout(root="/lab/n2", sudo=("sudo", "-n"))
-        made = plan(layout=layout)
+        procedure = make_backup_plan(layout=layout)
         keys = ["check", "take", "verify", "bring", "prove", "manifest", "verdict"]
-        assert [s.key for s in made.steps] == keys
-        take = made.get_step("take")
+        assert [s.key for s in procedure.steps] == keys
+        take = procedure.get_step("take")
         assert take.argv == (
             "sudo",
             "-n",
@@ -186,236 +215,313 @@ class TestChoice:
         assert isinstance(take.action, HostJob) and take.gate.kind is GateKind.NONE
         assert take.action.directory == "/lab/n2/var/tmp/etcdtui"
         assert take.action.expected_bytes == 92 * MIB + 32
-        assert made.decision.newest == ""
-        assert plan().decision.newest == "2026-09-21_020000"
+        assert procedure.decision.newest == ""
+        assert make_backup_plan().decision.newest == "2026-09-21_020000"
 
-    def test_a_step_for_each_store_and_one_for_the_rules(self) -> None:
-        shelves = (ConfiguredStore("nexus", never), ConfiguredStore("vault", never, RetentionRule(count=7)))
-        made = plan(locations=replace(LOCATIONS, stores=shelves))
-        keys = [s.key for s in made.steps]
+    def test_plan_has_an_upload_step_per_store_and_a_prune_step(self) -> None:
+        stores = (
+            ConfiguredStore("nexus", fail_if_store_is_opened),
+            ConfiguredStore("vault", fail_if_store_is_opened, RetentionRule(count=7)),
+        )
+        procedure = make_backup_plan(locations=replace(LOCATIONS, stores=stores))
+        keys = [s.key for s in procedure.steps]
         assert keys[4:] == ["prove", "store nexus", "store vault", "manifest", "thin", "verdict"]
-        assert ("To", "this machine, “nexus” and “vault”") in made.summary
-        only = plan(locations=replace(LOCATIONS, stores=shelves), stores=["vault"])
+        assert ("To", "this machine, “nexus” and “vault”") in procedure.summary
+        only = make_backup_plan(locations=replace(LOCATIONS, stores=stores), stores=["vault"])
         assert "store nexus" not in [s.key for s in only.steps]
         with pytest.raises(NotAllowed, match="no store called s3; configured: nexus and vault"):
-            plan(locations=replace(LOCATIONS, stores=shelves), stores=["s3"])
+            make_backup_plan(locations=replace(LOCATIONS, stores=stores), stores=["s3"])
 
-    def test_without_a_store_that_is_said(self) -> None:
-        assert ("To", "this machine only: no store is configured") in plan().summary
+    def test_summary_mentions_that_no_store_is_configured(self) -> None:
+        assert ("To", "this machine only: no store is configured") in make_backup_plan().summary
 
-    def test_rebuilt_from_its_parameters(self) -> None:
-        made = plan()
-        again = rebuild_from_record(made)
-        assert again.decision == made.decision
-        assert [(s.key, s.argv, getattr(s.action, "directory", "")) for s in again.steps] == [
-            (s.key, s.argv, getattr(s.action, "directory", "")) for s in made.steps
+    def test_plan_rebuilt_from_its_record_has_the_same_steps(self) -> None:
+        procedure = make_backup_plan()
+        rebuilt = rebuild_from_record(procedure)
+        assert rebuilt.decision == procedure.decision
+        assert [(s.key, s.argv, getattr(s.action, "directory", "")) for s in rebuilt.steps] == [
+            (s.key, s.argv, getattr(s.action, "directory", "")) for s in procedure.steps
         ]
 
 
 class TestRefusals:
-    def test_no_quorum(self) -> None:
-        text = refused(with_endpoints(gone(1), gone(2), leaderless(3)))
+    def test_backup_is_refused_without_quorum(self) -> None:
+        text = get_refusal(
+            make_view_with_endpoints(
+                make_down_endpoint(1), make_down_endpoint(2), make_leaderless_endpoint(3)
+            )
+        )
         assert "has no quorum" in text and "/var/lib/etcd/member" in text
 
-    def test_nothing_known(self) -> None:
-        assert "not known" in refused(ClusterView("prod", NOW))
+    def test_backup_is_refused_while_the_cluster_state_is_unknown(self) -> None:
+        assert "not known" in get_refusal(ClusterView("prod", NOW))
 
     @pytest.mark.parametrize("name", ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"])
-    def test_a_rollout(self, name: str) -> None:
-        assert f"The operator {name} is rolling out" in refused(healthy(api=quiet(name)))
+    def test_backup_is_refused_during_a_control_plane_operator_rollout(self, name: str) -> None:
+        assert f"The operator {name} is rolling out" in get_refusal(
+            make_healthy_view(api=make_stable_api(name))
+        )
 
-    def test_other_operators_may_roll(self) -> None:
-        assert plan(healthy(api=quiet("dns")))
+    def test_rollout_of_another_operator_does_not_block_the_backup(self) -> None:
+        assert make_backup_plan(make_healthy_view(api=make_stable_api("dns")))
 
-    def test_no_ssh(self) -> None:
+    def test_backup_is_refused_when_no_host_is_reachable_by_ssh(self) -> None:
         problem = Problem(Fault.UNREACHABLE, "No route to masternode: it is off.")
-        text = refused(each(lambda n: host(n, link=Reading(None, None, problem, NOW - 9))))
+        text = get_refusal(
+            make_view_with_hosts(lambda n: make_host_view(n, link=Reading(None, None, problem, NOW - 9)))
+        )
         for number in (1, 2, 3):
             assert f"masternode{number} cannot be reached by SSH: No route" in text
 
-    def test_no_room(self) -> None:
+    def test_backup_is_refused_when_no_host_has_enough_disk_space(self) -> None:
         full = DiskSpace("/var", 1000 * MIB, 200 * MIB)
-        text = refused(each(lambda n: with_facts(n, backup_disk=full)))
+        text = get_refusal(make_view_with_hosts(lambda n: make_host_with_facts(n, backup_disk=full)))
         assert "only 200M free on /var" in text and "284M is needed" in text
         assert "Remove old backups" in text
 
-    def test_room_on_one_only(self) -> None:
+    def test_only_host_with_enough_disk_space_is_chosen(self) -> None:
         full = DiskSpace("/var", 1000 * MIB, 200 * MIB)
-        view = each(lambda n: with_facts(n, backup_disk=full) if n != 1 else host(n))
-        made = plan(view)
-        assert made.decision.host == "masternode1"
-        assert any("masternode2 has only 200M" in r for r in made.reasons)
+        view = make_view_with_hosts(
+            lambda n: make_host_with_facts(n, backup_disk=full) if n != 1 else make_host_view(n)
+        )
+        procedure = make_backup_plan(view)
+        assert procedure.decision.host == "masternode1"
+        assert any("masternode2 has only 200M" in r for r in procedure.reasons)
 
-    def test_a_clock_that_is_off(self) -> None:
-        made = plan(each(lambda n: with_facts(n, clock_offset=-7200.0 if n == 1 else 0.0)))
-        assert any("the clock of masternode1 is 2 h behind" in reason for reason in made.reasons)
-        text = refused(each(lambda n: with_facts(n, clock_offset=-7200.0)))
+    def test_clock_skew_is_reported_for_a_host_and_refused_when_on_all_hosts(self) -> None:
+        procedure = make_backup_plan(
+            make_view_with_hosts(lambda n: make_host_with_facts(n, clock_offset=-7200.0 if n == 1 else 0.0))
+        )
+        assert any("the clock of masternode1 is 2 h behind" in reason for reason in procedure.reasons)
+        text = get_refusal(make_view_with_hosts(lambda n: make_host_with_facts(n, clock_offset=-7200.0)))
         assert text.count("this machine's clock is 2 h ahead") == 1, "the hosts agree"
 
-    def test_a_member_that_is_down_is_minded_and_forbids_nothing(self) -> None:
-        made = plan(with_endpoints(endpoint(1), gone(2), endpoint(3)))
-        assert "masternode2 is unhealthy." in made.reasons and ("Failed", "masternode2") in made.summary
+    def test_member_that_is_down_is_reported_but_does_not_block_the_backup(self) -> None:
+        procedure = make_backup_plan(
+            make_view_with_endpoints(make_endpoint(1), make_down_endpoint(2), make_endpoint(3))
+        )
+        assert (
+            "masternode2 is unhealthy." in procedure.reasons
+            and ("Failed", "masternode2") in procedure.summary
+        )
 
-    def test_the_arbiter_comes_last(self) -> None:
+    def test_arbiter_is_not_chosen_while_another_host_is_available(self) -> None:
         """cluster-backup.sh needs the resources of an API server, which the arbiter does not run."""
         etcd = ("etcd-pod.yaml",)
-        beside = ("kube-apiserver-pod.yaml", *etcd)
-        made = plan(each(lambda n: with_facts(n, manifests=etcd if n == 3 else beside)))
-        assert "masternode2 is chosen" in " ".join(made.reasons)
-        assert "it is the arbiter" in next(said for said in made.reasons if said.startswith("masternode3"))
+        with_apiserver = ("kube-apiserver-pod.yaml", *etcd)
+        procedure = make_backup_plan(
+            make_view_with_hosts(
+                lambda n: make_host_with_facts(n, manifests=etcd if n == 3 else with_apiserver)
+            )
+        )
+        assert "masternode2 is chosen" in " ".join(procedure.reasons)
+        assert "it is the arbiter" in next(
+            reason for reason in procedure.reasons if reason.startswith("masternode3")
+        )
 
-    def test_no_script(self) -> None:
-        text = refused(each(lambda n: with_facts(n, has_backup_script=False)))
+    def test_backup_is_refused_when_the_script_is_missing(self) -> None:
+        text = get_refusal(make_view_with_hosts(lambda n: make_host_with_facts(n, has_backup_script=False)))
         assert "/usr/local/bin/cluster-backup.sh is not on masternode1" in text
 
-    def test_no_root(self) -> None:
+    def test_backup_is_refused_when_sudo_requires_a_password(self) -> None:
         problem = Problem(Fault.LOGIN, "sudo wants a password.")
-        text = refused(each(lambda n: host(n, facts=Reading(None, None, problem, NOW - 9))))
+        text = get_refusal(
+            make_view_with_hosts(lambda n: make_host_view(n, facts=Reading(None, None, problem, NOW - 9)))
+        )
         assert "as root on masternode1: sudo wants a password" in text and "passwordless sudo" in text
 
-    def test_old_facts(self) -> None:
-        assert "no current information" in refused(
-            each(lambda n: host(n, facts=Reading(HostFacts("x"), NOW - 300)))
+    def test_backup_is_refused_when_host_facts_are_stale(self) -> None:
+        assert "no current information" in get_refusal(
+            make_view_with_hosts(lambda n: make_host_view(n, facts=Reading(HostFacts("x"), NOW - 300)))
         )
 
-    def test_a_backup_under_way(self) -> None:
-        assert "already running on masternode3" in refused(
-            healthy(backups_in_progress=frozenset({("masternode3", STAMP)}))
+    def test_backup_is_refused_while_another_backup_is_running(self) -> None:
+        assert "already running on masternode3" in get_refusal(
+            make_healthy_view(backups_in_progress=frozenset({("masternode3", STAMP)}))
         )
         jobs = ("backup-20260921-take",)
-        text = refused(each(lambda n: with_facts(n, running_jobs=jobs) if n == 3 else host(n)))
+        text = get_refusal(
+            make_view_with_hosts(
+                lambda n: make_host_with_facts(n, running_jobs=jobs) if n == 3 else make_host_view(n)
+            )
+        )
         assert "already running on masternode3 (as the job backup-20260921-take)" in text
 
-    def test_without_the_api_it_goes_on_and_says_so(self) -> None:
+    def test_backup_is_planned_with_a_note_when_operators_cannot_be_checked(self) -> None:
         problem = Problem(Fault.REFUSED, "The API refuses the connection.")
-        made = plan(healthy(api=Reading(None, None, problem, NOW - 9)))
-        assert "Could not check whether a rollout is in progress (The API refuses" in made.reasons[-1]
-        made = plan(healthy(api=Reading(), api_configured=False))
-        assert "no API is configured" in made.reasons[-1]
-        made = plan(healthy())  # this view has only one operator
-        assert "of kube-apiserver, kube-controller-manager and kube-scheduler" in made.reasons[-1]
+        procedure = make_backup_plan(make_healthy_view(api=Reading(None, None, problem, NOW - 9)))
+        assert "Could not check whether a rollout is in progress (The API refuses" in procedure.reasons[-1]
+        procedure = make_backup_plan(make_healthy_view(api=Reading(), api_configured=False))
+        assert "no API is configured" in procedure.reasons[-1]
+        procedure = make_backup_plan(make_healthy_view())  # this view has only one operator
+        assert "of kube-apiserver, kube-controller-manager and kube-scheduler" in procedure.reasons[-1]
 
-    def test_what_could_not_be_checked_is_said_and_forbids_nothing(self) -> None:
-        made = plan(replace(each(lambda n: with_facts(n, clock_offset=None)), api=Reading()))
-        told = " ".join(made.reasons)
-        assert "Could not check whether prod is more than 24 hours old." in told
-        assert "Could not check whether the clock of masternode2 is correct." in told
-        known = plan(healthy(api=api(installed=NOW - 1e7)))
+    def test_unchecked_cluster_age_and_clock_are_noted_but_do_not_block_the_backup(self) -> None:
+        procedure = make_backup_plan(
+            replace(make_view_with_hosts(lambda n: make_host_with_facts(n, clock_offset=None)), api=Reading())
+        )
+        reasons = " ".join(procedure.reasons)
+        assert "Could not check whether prod is more than 24 hours old." in reasons
+        assert "Could not check whether the clock of masternode2 is correct." in reasons
+        known = make_backup_plan(make_healthy_view(api=make_api_reading(installed=NOW - 1e7)))
         assert not any("24 hours" in r or "clock" in r for r in known.reasons)
-        assert next(step for step in made.steps if step.key == "take").needs_screen, (
+        assert next(step for step in procedure.steps if step.key == "take").needs_screen, (
             "--yes is only for established clusters"
         )
 
 
-class TestTaken:
-    def test_a_good_backup(self, tmp_path: Path) -> None:
-        ending, sentence, human = taken(tmp_path, runner_with(listing(*OLD, *GOOD)))
+class TestTakingABackup:
+    def test_successful_backup_reports_its_files_and_checksum(self, tmp_path: Path) -> None:
+        ending, message, human = run_backup_on_host(
+            tmp_path, make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES))
+        )
         assert ending is Ending.DONE and not human.questions
         assert (
-            f"snapshot_{STAMP}.db (92M)" in sentence and "are in /home/core/backup on masternode2" in sentence
+            f"snapshot_{STAMP}.db (92M)" in message and "are in /home/core/backup on masternode2" in message
         )
-        assert "matches its checksum" in sentence
+        assert "matches its checksum" in message
 
-    def test_recognised_without_the_scripts_words(self, tmp_path: Path) -> None:
+    def test_new_backup_is_found_even_if_the_script_output_does_not_name_it(self, tmp_path: Path) -> None:
         jobs = FakeJobs(out=b"done\n", err=b"")
-        ending, sentence, _ = taken(tmp_path, runner_with(listing(*OLD, *GOOD)), jobs=jobs)
-        assert ending is Ending.DONE and STAMP in sentence
+        ending, message, _ = run_backup_on_host(
+            tmp_path, make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES)), jobs=jobs
+        )
+        assert ending is Ending.DONE and STAMP in message
 
     @pytest.mark.parametrize(
-        ("files", "words"),
+        ("files", "expected"),
         [
-            (OLD, "has no backup from this run"),
-            ((*OLD, GOOD[0]), "is missing the static resources"),
-            ((*OLD, GOOD[1]), "is missing the snapshot"),
-            ((*OLD, GOOD[1], f"5 2 600 root snapshot_{STAMP}.db.part"), "is half-written"),
-            ((*OLD, GOOD[1], f"96469000 2 600 root snapshot_{STAMP}.db"), "is half-written"),
-            ((*OLD, GOOD[0], f"0 2 600 root static_kuberesources_{STAMP}.tar.gz"), "empty file"),
-            ((*OLD, GOOD[1], f"20512 2 600 root snapshot_{STAMP}.db"), "but the database holds 61M"),
+            (OLD_BACKUP_LINES, "has no backup from this run"),
+            ((*OLD_BACKUP_LINES, NEW_BACKUP_LINES[0]), "is missing the static resources"),
+            ((*OLD_BACKUP_LINES, NEW_BACKUP_LINES[1]), "is missing the snapshot"),
+            (
+                (*OLD_BACKUP_LINES, NEW_BACKUP_LINES[1], f"5 2 600 root snapshot_{STAMP}.db.part"),
+                "is half-written",
+            ),
+            (
+                (*OLD_BACKUP_LINES, NEW_BACKUP_LINES[1], f"96469000 2 600 root snapshot_{STAMP}.db"),
+                "is half-written",
+            ),
+            (
+                (*OLD_BACKUP_LINES, NEW_BACKUP_LINES[0], f"0 2 600 root static_kuberesources_{STAMP}.tar.gz"),
+                "empty file",
+            ),
+            (
+                (*OLD_BACKUP_LINES, NEW_BACKUP_LINES[1], f"20512 2 600 root snapshot_{STAMP}.db"),
+                "but the database holds 61M",
+            ),
         ],
     )
-    def test_bad_files(self, tmp_path: Path, files: tuple[str, ...], words: str) -> None:
-        ending, sentence, human = taken(tmp_path, runner_with(listing(*files)), UserAnswer(UserChoice.STOP))
+    def test_missing_or_incomplete_files_fail_the_backup(
+        self, tmp_path: Path, files: tuple[str, ...], expected: str
+    ) -> None:
+        ending, message, human = run_backup_on_host(
+            tmp_path, make_backup_runner(format_file_listing(*files)), UserAnswer(UserChoice.STOP)
+        )
         assert ending is Ending.FAILED
-        assert words in sentence
+        assert expected in message
         assert UserChoice.SKIP not in human.questions[-1].choices
 
     @pytest.mark.parametrize(
-        ("proof", "words"),
+        ("verify_output", "expected"),
         [
-            (f"sum {SUM} {'cd' * 32}\ntar 42\n", "its checksum does not match"),
-            (f"sum {SUM} {SUM}\ntar 0\n", "the archive is empty"),
-            (f"sum {SUM} {SUM}\nbroken gzip: unexpected end of file\n", "unexpected end of file"),
+            (f"sum {SNAPSHOT_SHA256} {'cd' * 32}\ntar 42\n", "its checksum does not match"),
+            (f"sum {SNAPSHOT_SHA256} {SNAPSHOT_SHA256}\ntar 0\n", "the archive is empty"),
+            (
+                f"sum {SNAPSHOT_SHA256} {SNAPSHOT_SHA256}\nbroken gzip: unexpected end of file\n",
+                "unexpected end of file",
+            ),
         ],
     )
-    def test_damaged_files(self, tmp_path: Path, proof: str, words: str) -> None:
-        runner = runner_with(listing(*OLD, *GOOD), proof)
-        ending, sentence, _ = taken(tmp_path, runner, UserAnswer(UserChoice.STOP))
-        assert ending is Ending.FAILED and words in sentence
+    def test_corrupt_files_fail_the_backup(self, tmp_path: Path, verify_output: str, expected: str) -> None:
+        runner = make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES), verify_output)
+        ending, message, _ = run_backup_on_host(tmp_path, runner, UserAnswer(UserChoice.STOP))
+        assert ending is Ending.FAILED and expected in message
 
-    def test_files_that_others_may_read(self, tmp_path: Path) -> None:
-        open_ = (GOOD[0].replace("600 root", "644 core"), GOOD[1])
-        _, sentence, _ = taken(tmp_path, runner_with(listing(*open_)))
-        assert f"Other users can read snapshot_{STAMP}.db (mode 644)" in sentence and "(core)" in sentence
+    def test_result_warns_about_files_that_other_users_can_read(self, tmp_path: Path) -> None:
+        readable_files = (NEW_BACKUP_LINES[0].replace("600 root", "644 core"), NEW_BACKUP_LINES[1])
+        _, message, _ = run_backup_on_host(tmp_path, make_backup_runner(format_file_listing(*readable_files)))
+        assert f"Other users can read snapshot_{STAMP}.db (mode 644)" in message and "(core)" in message
 
-    def test_no_root_now(self, tmp_path: Path) -> None:
-        runner = runner_with("", status=1, err="sudo: a password is required\n")
-        ending, sentence, _ = taken(tmp_path, runner)
-        assert ending is Ending.REFUSED and "sudo: a password is required" in sentence
+    def test_run_is_refused_when_sudo_fails_after_planning(self, tmp_path: Path) -> None:
+        runner = make_backup_runner("", status=1, err="sudo: a password is required\n")
+        ending, message, _ = run_backup_on_host(tmp_path, runner)
+        assert ending is Ending.REFUSED and "sudo: a password is required" in message
 
-    def test_the_script_went_away(self, tmp_path: Path) -> None:
-        ending, sentence, _ = taken(tmp_path, runner_with("", status=1))
-        assert ending is Ending.REFUSED and "is missing on masternode2" in sentence
+    def test_run_is_refused_when_the_script_disappears_after_planning(self, tmp_path: Path) -> None:
+        ending, message, _ = run_backup_on_host(tmp_path, make_backup_runner("", status=1))
+        assert ending is Ending.REFUSED and "is missing on masternode2" in message
 
-    def test_a_rollout_that_began_after_the_plan(self, tmp_path: Path) -> None:
-        view = healthy(api=quiet("kube-apiserver"))
-        ending, sentence, _ = taken(tmp_path, runner_with(""), view=view)
-        assert ending is Ending.REFUSED and "kube-apiserver" in sentence
+    def test_run_is_refused_when_a_rollout_starts_after_planning(self, tmp_path: Path) -> None:
+        view = make_healthy_view(api=make_stable_api("kube-apiserver"))
+        ending, message, _ = run_backup_on_host(tmp_path, make_backup_runner(""), view=view)
+        assert ending is Ending.REFUSED and "kube-apiserver" in message
 
-    def test_cancelled_with_something_left(self, tmp_path: Path) -> None:
-        left = f"20480 2 600 root snapshot_{STAMP}.db.part"
+    def test_cancelled_backup_lists_the_files_it_left_behind(self, tmp_path: Path) -> None:
+        leftover = f"20480 2 600 root snapshot_{STAMP}.db.part"
         jobs = FakeJobs(endless=True, out=b"", err=b"")
-        human = Human(UserAnswer(UserChoice.STOP))
-        human.on.append((lambda e: "command on" in getattr(e, "awaiting", ""), lambda engine: cancel(human)))
-        context = FakeWorld(healthy(api=quiet()), runner_with(listing(*OLD, left)))
-        finished, _ = run(on_the_host(), Journal(tmp_path), context=context, jobs=jobs, human=human)
+        human = FakeUser(UserAnswer(UserChoice.STOP))
+        human.reactions.append(
+            (
+                lambda e: "command on" in getattr(e, "awaiting", ""),
+                lambda engine: cancel_unless_prompted(human),
+            )
+        )
+        context = FakeContext(
+            make_healthy_view(api=make_stable_api()),
+            make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, leftover)),
+        )
+        finished, _ = run_procedure(
+            make_host_only_plan(), Journal(tmp_path), context=context, jobs=jobs, user=human
+        )
         assert finished.ending is Ending.CANCELLED
-        assert f"in {FOLDER} on masternode2 are not a usable backup: snapshot_{STAMP}.db.part (20K)" in (
-            finished.message
+        assert (
+            f"in {HOST_BACKUP_DIRECTORY} on masternode2 are not a usable backup: "
+            f"snapshot_{STAMP}.db.part (20K)" in (finished.message)
         )
 
-    def test_resumed(self, tmp_path: Path) -> None:
-        runner = runner_with(listing(*OLD, *GOOD))
-        context = FakeWorld(healthy(api=quiet()), runner)
-        jobs = FakeJobs(out=SAVED.encode(), err=b"", endless=True)
-        human = Human()
-        human.on.append((lambda e: "command on" in getattr(e, "awaiting", ""), lambda engine: engine.leave()))
-        first, _ = run(on_the_host(), Journal(tmp_path), context=context, jobs=jobs, human=human)
+    def test_resumed_backup_does_not_start_the_job_again(self, tmp_path: Path) -> None:
+        runner = make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES))
+        context = FakeContext(make_healthy_view(api=make_stable_api()), runner)
+        jobs = FakeJobs(out=BACKUP_SCRIPT_OUTPUT.encode(), err=b"", endless=True)
+        human = FakeUser()
+        human.reactions.append(
+            (lambda e: "command on" in getattr(e, "awaiting", ""), lambda engine: engine.leave())
+        )
+        first, _ = run_procedure(
+            make_host_only_plan(), Journal(tmp_path), context=context, jobs=jobs, user=human
+        )
         assert first.ending is Ending.STOPPED
         jobs.endless = False
-        finished, _ = run(on_the_host(), Journal(tmp_path), context=context, jobs=jobs)
+        finished, _ = run_procedure(make_host_only_plan(), Journal(tmp_path), context=context, jobs=jobs)
         assert finished.ending is Ending.DONE and STAMP in finished.message
-        assert jobs.begun == [f"{ID}-take"]
+        assert jobs.started == [f"{BACKUP_RUN_ID}-take"]
 
-    def test_a_host_that_drops_while_verifying(self, tmp_path: Path) -> None:
-        runner = runner_with(listing(*OLD, *GOOD))
-        troubles = [Unreachable("masternode2: the connection was reset.")] * 2
+    def test_verification_is_retried_when_the_connection_drops(self, tmp_path: Path) -> None:
+        runner = make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES))
+        errors = [Unreachable("masternode2: the connection was reset.")] * 2
 
         def drop() -> None:
-            if troubles:
-                raise troubles.pop()
+            if errors:
+                raise errors.pop()
 
-        runner.on("sh", FOLDER, out=listing(*OLD, *GOOD), does=drop)
-        ending, _, _ = taken(tmp_path, runner)
+        runner.on(
+            "sh",
+            HOST_BACKUP_DIRECTORY,
+            out=format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES),
+            side_effect=drop,
+        )
+        ending, _, _ = run_backup_on_host(tmp_path, runner)
         assert ending is Ending.DONE
 
 
-def cancel(human: Human) -> None:
+def cancel_unless_prompted(human: FakeUser) -> None:
     if human.engine and not human.questions:
         human.engine.cancel()
 
 
 @pytest.mark.parametrize(
-    ("said", "words"),
+    ("script_output", "expected"),
     [
         ("This script must be run as root", "was not run as root"),
         (
@@ -448,19 +554,19 @@ def cancel(human: Human) -> None:
         ("error finding manifests for the etcd pod. please check if it is running.", "The static pod etcd"),
     ],
 )
-def test_what_the_script_says_is_put_into_words(said: str, words: str) -> None:
-    explained = make_error_explainer("masternode2", FOLDER, "/usr/local/bin/cluster-backup.sh")
-    text = explained(1, f"found latest etcd\n{said}\nbye\n")
-    assert words in text
+def test_known_script_errors_are_explained(script_output: str, expected: str) -> None:
+    explain = make_error_explainer("masternode2", HOST_BACKUP_DIRECTORY, "/usr/local/bin/cluster-backup.sh")
+    text = explain(1, f"found latest etcd\n{script_output}\nbye\n")
+    assert expected in text
     assert "{" not in text
 
 
-def test_unknown_words_are_left_to_speak_for_themselves() -> None:
-    assert make_error_explainer("masternode2", FOLDER, "/x")(1, "{something} new\n") == ""
+def test_unknown_script_error_gets_no_explanation() -> None:
+    assert make_error_explainer("masternode2", HOST_BACKUP_DIRECTORY, "/x")(1, "{something} new\n") == ""
 
 
-def test_store_that_fails_is_named_before_the_backup():
+def test_store_problems_are_reported_only_for_the_selected_stores():
     failing = Reading().with_problem(Problem(Fault.UNEXPECTED_RESPONSE, "It is not encrypted."), NOW)
-    seen = healthy(locations=(LocationView(Location(LocationKind.STORE, "minio"), failing),))
-    assert backup_plan.find_store_problems(seen, ["minio"]) == ["It is not encrypted."]
-    assert backup_plan.find_store_problems(seen, ["another"]) == []
+    view = make_healthy_view(locations=(LocationView(Location(LocationKind.STORE, "minio"), failing),))
+    assert backup_plan.find_store_problems(view, ["minio"]) == ["It is not encrypted."]
+    assert backup_plan.find_store_problems(view, ["another"]) == []

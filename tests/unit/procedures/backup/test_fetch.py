@@ -27,343 +27,424 @@ from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.directory import DirectoryStore
-from tests.procedures import CutJournal, Human, Killed, run
-from tests.support.backups.copies import NAMES, STAMP, Ground, digests, rehearsed, view
-from tests.support.backups.copies import ground as ground  # a fixture
-from tests.views import NOW
+from tests.support.backups.backup_sandbox import (
+    BACKUP_FILE_NAMES,
+    STAMP,
+    BackupSandbox,
+    hash_backup_files,
+    make_small_cluster_view,
+    record_failed_rehearsal,
+)
+from tests.support.backups.backup_sandbox import sandbox as sandbox  # a fixture
+from tests.support.clusters.views import NOW
+from tests.support.procedures.fakes import CrashingJournal, FakeUser, Killed, run_procedure
 
 SHARE = Location(LocationKind.STORE, "share")
-MANIFEST = f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
+MANIFEST_NAME = f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
 
 
-def seen(ground: Ground, *places: Location) -> ClusterView:
+def make_view_without_hosts(ground: BackupSandbox, *locations: Location) -> ClusterView:
     """Return a view without hosts that lists only the local backups and those in the store."""
-    found = {LOCAL_MACHINE: ground.here, SHARE: ground.store}
+    roots = {LOCAL_MACHINE: ground.local_directory, SHARE: ground.store_directory}
     views = []
-    for place, root in found.items():
+    for location, root in roots.items():
         files = [
-            ListedFile(place.name, _named(place, root, path), path.name, path.stat().st_size, 1.0)
+            ListedFile(
+                location.name,
+                _get_listed_directory(location, root, path),
+                path.name,
+                path.stat().st_size,
+                1.0,
+            )
             for path in sorted(root.rglob("*"))
             if path.is_file()
         ]
-        read = {
-            f: parse_manifest((root / _below(place, root, f)).read_bytes(), f.name)
+        readings = {
+            f: parse_manifest((root / _get_listed_path(location, root, f)).read_bytes(), f.name)
             for f in files
             if is_manifest(f)
         }
-        views.append(LocationView(place, Reading(build_backup_copies(place, files, read, NOW), NOW)))
-    return replace(view(), locations=tuple(views), hosts=())
+        views.append(
+            LocationView(location, Reading(build_backup_copies(location, files, readings, NOW), NOW))
+        )
+    return replace(make_small_cluster_view(), locations=tuple(views), hosts=())
 
 
-def _named(place: Location, root: Path, path: Path) -> str:
-    return path.parent.relative_to(root).as_posix() if place == SHARE else str(path.parent)
+def _get_listed_directory(location: Location, root: Path, path: Path) -> str:
+    return path.parent.relative_to(root).as_posix() if location == SHARE else str(path.parent)
 
 
-def _below(place: Location, root: Path, file: ListedFile) -> Path:
+def _get_listed_path(location: Location, root: Path, file: ListedFile) -> Path:
     return Path(file.directory) / file.name
 
 
 @pytest.fixture
-def stored(ground: Ground) -> Ground:
+def store_only(sandbox: BackupSandbox) -> BackupSandbox:
     """A backup whose only remaining copy is in the store."""
-    assert ground.take()[0].ending is Ending.DONE
-    for folder in (ground.kept, ground.host):
-        for path in folder.iterdir():
+    assert sandbox.take_backup()[0].ending is Ending.DONE
+    for directory in (sandbox.local_copy, sandbox.host_directory):
+        for path in directory.iterdir():
             path.unlink()
-    ground.kept.rmdir()
-    return ground
+    sandbox.local_copy.rmdir()
+    return sandbox
 
 
-def bring(
-    ground: Ground, *answers: UserAnswer, identity: Path | None = None, journal: Journal | None = None
-) -> tuple[Finished, Human]:
-    view = seen(ground)
-    found = fetch_plan.find_backup_by_stamp(view, STAMP)
+def run_fetch(
+    ground: BackupSandbox, *answers: UserAnswer, identity: Path | None = None, journal: Journal | None = None
+) -> tuple[Finished, FakeUser]:
+    view = make_view_without_hosts(ground)
+    backup = fetch_plan.find_backup_by_stamp(view, STAMP)
     ground.context.backup_locations = ground.backup_locations
-    made = fetch_plan.plan_fetch(
-        view, ground.backup_locations, found, procedure_id="fetch-1", identity=identity
+    procedure = fetch_plan.plan_fetch(
+        view, ground.backup_locations, backup, procedure_id="fetch-1", identity=identity
     )
-    return run(made, journal or Journal(ground.root / "fetches"), *answers, context=ground.context)
+    return run_procedure(
+        procedure, journal or Journal(ground.root / "fetches"), *answers, context=ground.context
+    )
 
 
-def go_on(ground: Ground, *answers: UserAnswer) -> tuple[Finished, Human]:
+def resume_fetch(ground: BackupSandbox, *answers: UserAnswer) -> tuple[Finished, FakeUser]:
     journal = Journal(ground.root / "fetches")
     ground.context.backup_locations = ground.backup_locations
-    return run(rebuild_for_resume(journal.list_runs("prod")[0]), journal, *answers, context=ground.context)
+    return run_procedure(
+        rebuild_for_resume(journal.list_runs("prod")[0]), journal, *answers, context=ground.context
+    )
 
 
-def proven(ground: Ground) -> bool:
-    return any((copy := b.find_copy(LOCAL_MACHINE)) and copy.is_verified for b in seen(ground).known_backups)
+def has_verified_local_copy(ground: BackupSandbox) -> bool:
+    return any(
+        (copy := b.find_copy(LOCAL_MACHINE)) and copy.is_verified
+        for b in make_view_without_hosts(ground).known_backups
+    )
 
 
-def test_it_comes_back_as_it_was_and_is_proven_again(stored: Ground) -> None:
-    before = digests(stored.stored)
-    finished, human = bring(stored)
+def test_fetched_backup_is_identical_private_and_verified(store_only: BackupSandbox) -> None:
+    before = hash_backup_files(store_only.store_copy)
+    finished, human = run_fetch(store_only)
     assert finished.ending is Ending.DONE and "is good" in finished.message
-    after = digests(stored.kept)
-    assert {name: after[name] for name in NAMES} == {name: before[name] for name in NAMES}
-    assert digests(stored.stored) == before
-    assert stat.S_IMODE(stored.kept.stat().st_mode) == 0o700
-    assert {stat.S_IMODE(path.stat().st_mode) for path in stored.kept.iterdir()} == {0o600}
-    _, manifest = manifests.load_manifest(stored.kept)
+    after = hash_backup_files(store_only.local_copy)
+    assert {name: after[name] for name in BACKUP_FILE_NAMES} == {
+        name: before[name] for name in BACKUP_FILE_NAMES
+    }
+    assert hash_backup_files(store_only.store_copy) == before
+    assert stat.S_IMODE(store_only.local_copy.stat().st_mode) == 0o700
+    assert {stat.S_IMODE(path.stat().st_mode) for path in store_only.local_copy.iterdir()} == {0o600}
+    _, manifest = manifests.load_manifest(store_only.local_copy)
     assert manifest.is_good and manifest.copies[-1].location_name == "here" and "✓ arrival" in human.output
     assert {check.name for check in manifest.checks} >= {"digest", "structure", "identity", "arrival"}
-    assert proven(stored)
+    assert has_verified_local_copy(store_only)
 
 
-def test_what_a_rehearsal_refuted_here_is_not_made_good_by_fetching_it_again(stored: Ground) -> None:
-    bring(stored)
-    rehearsed(stored)
-    assert not proven(stored)
-    finished, _ = bring(stored, UserAnswer(UserChoice.STOP), journal=Journal(stored.root / "again"))
+def test_fetching_again_does_not_clear_a_failed_rehearsal(store_only: BackupSandbox) -> None:
+    run_fetch(store_only)
+    record_failed_rehearsal(store_only)
+    assert not has_verified_local_copy(store_only)
+    finished, _ = run_fetch(
+        store_only, UserAnswer(UserChoice.STOP), journal=Journal(store_only.root / "again")
+    )
     assert finished.ending is Ending.FAILED and "a rehearsal could not restore it" in finished.message
-    assert not proven(stored)
+    assert not has_verified_local_copy(store_only)
 
 
-def test_what_is_here_already_is_not_fetched_and_what_is_nowhere_cannot_be(stored: Ground) -> None:
-    bring(stored)
+def test_fetch_is_refused_for_a_backup_that_is_local_unknown_or_in_no_store(
+    store_only: BackupSandbox,
+) -> None:
+    run_fetch(store_only)
     with pytest.raises(NotAllowed, match="is already on this machine and verified"):
-        bring(stored)
+        run_fetch(store_only)
     with pytest.raises(NotAllowed, match="No backup is called 2026-01-01_000000"):
-        fetch_plan.find_backup_by_stamp(seen(stored), "2026-01-01_000000")
-    (backup,) = seen(stored).known_backups
+        fetch_plan.find_backup_by_stamp(make_view_without_hosts(store_only), "2026-01-01_000000")
+    (backup,) = make_view_without_hosts(store_only).known_backups
     only_here = replace(backup, copies=tuple(c for c in backup.copies if c.location != SHARE))
     lost = replace(only_here, copies=tuple(replace(c, manifest=None) for c in only_here.copies))
     with pytest.raises(NotAllowed, match=r"is not in a store\. Known locations: here"):
-        fetch_plan.plan_fetch(seen(stored), stored.backup_locations, lost, procedure_id="fetch-2")
+        fetch_plan.plan_fetch(
+            make_view_without_hosts(store_only), store_only.backup_locations, lost, procedure_id="fetch-2"
+        )
 
 
 @pytest.mark.parametrize("number", [0, 1])
 @pytest.mark.parametrize("damage", [lambda b: b[:-1] + bytes([b[-1] ^ 1]), lambda b: bytes(len(b))])
-def test_what_was_damaged_in_the_store_never_counts_here(
-    stored: Ground, number: int, damage: Callable[[bytes], bytes]
+def test_backup_corrupted_in_the_store_fails_verification(
+    store_only: BackupSandbox, number: int, damage: Callable[[bytes], bytes]
 ) -> None:
-    path = stored.stored / NAMES[number]
+    path = store_only.store_copy / BACKUP_FILE_NAMES[number]
     path.write_bytes(damage(path.read_bytes()))
-    finished, human = bring(stored, UserAnswer(UserChoice.STOP))
+    finished, human = run_fetch(store_only, UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED
     assert "differs from what was verified" in human.questions[0].message
-    assert not proven(stored) and not (stored.kept / NAMES[number]).exists()
+    assert (
+        not has_verified_local_copy(store_only)
+        and not (store_only.local_copy / BACKUP_FILE_NAMES[number]).exists()
+    )
 
 
 @pytest.mark.parametrize(
-    ("change", "says"),
+    ("change", "expected"),
     [
-        (lambda g: (g.stored / MANIFEST).unlink(), "it has no manifest"),
-        (lambda g: (g.stored / MANIFEST).write_text("{}"), "The manifest is not valid"),
-        (lambda g: (g.stored / NAMES[1]).unlink(), "one of its two files is missing"),
-        (lambda g: os.truncate(g.stored / NAMES[1], 5), "its files do not match its manifest"),
+        (lambda g: (g.store_copy / MANIFEST_NAME).unlink(), "it has no manifest"),
+        (lambda g: (g.store_copy / MANIFEST_NAME).write_text("{}"), "The manifest is not valid"),
+        (lambda g: (g.store_copy / BACKUP_FILE_NAMES[1]).unlink(), "one of its two files is missing"),
+        (
+            lambda g: os.truncate(g.store_copy / BACKUP_FILE_NAMES[1], 5),
+            "its files do not match its manifest",
+        ),
     ],
 )
-def test_a_copy_that_cannot_be_relied_on_is_refused(
-    stored: Ground, change: Callable[[Ground], object], says: str
+def test_incomplete_store_copy_or_invalid_manifest_is_refused(
+    store_only: BackupSandbox, change: Callable[[BackupSandbox], object], expected: str
 ) -> None:
-    change(stored)
-    with pytest.raises(NotAllowed, match=says):
-        bring(stored)
+    change(store_only)
+    with pytest.raises(NotAllowed, match=expected):
+        run_fetch(store_only)
 
 
-def test_a_store_that_closes_early_is_gone_on_with_after_a_resume(stored: Ground) -> None:
-    class Cut(DirectoryStore):
+def test_download_cut_off_by_the_store_resumes_at_the_same_offset(store_only: BackupSandbox) -> None:
+    class TruncatingStore(DirectoryStore):
         cut = True
 
         @contextmanager
         def open_object_at(self, name: str, start: int) -> Iterator[tuple[int, Iterator[bytes]]]:
-            with super().open_object_at(name, start) as (really, blocks):
-                begun.append((name.rpartition("/")[2], really))
+            with super().open_object_at(name, start) as (actual_start, blocks):
+                offsets.append((name.rpartition("/")[2], actual_start))
                 yield (
-                    really,
+                    actual_start,
                     (block[:9000] if self.cut and name.endswith(".db") else block for block in blocks),
                 )
 
-    begun: list[tuple[str, int]] = []
-    stored.stores["share"] = lambda: Cut("share", stored.store)
-    fetching = pytest.MonkeyPatch()
-    fetching.setattr("etcdtui.stores.download.RETRY_DELAYS", ())
-    fetching.setattr(
+    offsets: list[tuple[str, int]] = []
+    store_only.stores["share"] = lambda: TruncatingStore("share", store_only.store_directory)
+    patch = pytest.MonkeyPatch()
+    patch.setattr("etcdtui.stores.download.RETRY_DELAYS", ())
+    patch.setattr(
         fetch_plan.fetch_steps.download_from_store,
         "__kwdefaults__",
         {**fetch_plan.fetch_steps.download_from_store.__kwdefaults__, "retry_delays": ()},
     )
     try:
-        finished, human = bring(stored, UserAnswer(UserChoice.STOP))
+        finished, human = run_fetch(store_only, UserAnswer(UserChoice.STOP))
     finally:
-        fetching.undo()
+        patch.undo()
     assert finished.ending is not Ending.DONE
     assert "stopped sending prod/" in human.questions[0].message
-    assert (stored.kept / f"{NAMES[0]}.part").stat().st_size == 9000 and not proven(stored)
-    Cut.cut = False
-    finished, _ = go_on(stored, UserAnswer(UserChoice.RETRY))
-    assert finished.ending is Ending.DONE and proven(stored)
-    assert begun[-1] == (NAMES[0], 9000)
+    assert (
+        store_only.local_copy / f"{BACKUP_FILE_NAMES[0]}.part"
+    ).stat().st_size == 9000 and not has_verified_local_copy(store_only)
+    TruncatingStore.cut = False
+    finished, _ = resume_fetch(store_only, UserAnswer(UserChoice.RETRY))
+    assert finished.ending is Ending.DONE and has_verified_local_copy(store_only)
+    assert offsets[-1] == (BACKUP_FILE_NAMES[0], 9000)
 
 
-def test_a_full_disk_here_is_told_as_one_here_and_is_gone_on_with(
-    stored: Ground, monkeypatch: pytest.MonkeyPatch
+def test_full_local_disk_is_reported_and_the_fetch_can_be_resumed(
+    store_only: BackupSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    real = os.write
-    room = [30_000]
+    real_write = os.write
+    free_bytes = [30_000]
 
     def write(fd: int, data: bytes) -> int:
         if ".db.part" not in os.readlink(f"/proc/self/fd/{fd}"):
-            return real(fd, data)
-        if not room[0]:
+            return real_write(fd, data)
+        if not free_bytes[0]:
             raise OSError(errno.ENOSPC, "No space left on device")
-        done = real(fd, bytes(data)[: room[0]])
-        room[0] -= done
-        return done
+        written = real_write(fd, bytes(data)[: free_bytes[0]])
+        free_bytes[0] -= written
+        return written
 
     monkeypatch.setattr(os, "write", write)
-    finished, human = bring(stored, UserAnswer(UserChoice.STOP))
-    said = human.questions[0].message
+    finished, human = run_fetch(store_only, UserAnswer(UserChoice.STOP))
+    message = human.questions[0].message
     assert finished.ending is not Ending.DONE
-    assert "No space left on device" in said and str(stored.kept) in said and "local copy" not in said
+    assert (
+        "No space left on device" in message
+        and str(store_only.local_copy) in message
+        and "local copy" not in message
+    )
     monkeypatch.undo()
-    assert (stored.kept / f"{NAMES[0]}.part").stat().st_size == 30_000
-    assert go_on(stored)[0].ending is Ending.DONE and proven(stored)
+    assert (store_only.local_copy / f"{BACKUP_FILE_NAMES[0]}.part").stat().st_size == 30_000
+    assert resume_fetch(store_only)[0].ending is Ending.DONE and has_verified_local_copy(store_only)
 
 
 @pytest.mark.parametrize("how", ["before", "after"])
 @pytest.mark.parametrize("cut", range(2, 9))
-def test_killed_anywhere_it_ends_whole(stored: Ground, cut: int, how: str) -> None:
+def test_fetch_killed_at_any_journal_write_can_be_completed(
+    store_only: BackupSandbox, cut: int, how: str
+) -> None:
     try:
-        bring(stored, journal=CutJournal(stored.root / "fetches", cut, how))
+        run_fetch(store_only, journal=CrashingJournal(store_only.root / "fetches", cut, how))
     except Killed:
-        assert not proven(stored) or (stored.kept / MANIFEST).exists()
-        if Journal(stored.root / "fetches").list_runs("prod"):
-            assert go_on(stored)[0].ending is Ending.DONE
-    if not proven(stored):
-        assert bring(stored)[0].ending is Ending.DONE
-    assert proven(stored)
+        assert not has_verified_local_copy(store_only) or (store_only.local_copy / MANIFEST_NAME).exists()
+        if Journal(store_only.root / "fetches").list_runs("prod"):
+            assert resume_fetch(store_only)[0].ending is Ending.DONE
+    if not has_verified_local_copy(store_only):
+        assert run_fetch(store_only)[0].ending is Ending.DONE
+    assert has_verified_local_copy(store_only)
 
 
-@pytest.mark.parametrize("noted", [True, False])
-def test_killed_just_when_a_file_got_its_name_it_is_no_half_written_one(stored: Ground, noted: bool) -> None:
-    bring(stored)
-    for name in NAMES:
-        os.link(stored.kept / name, stored.kept / f"{name}.part")
-    if not noted:
-        (stored.kept / fetch_plan.fetch_steps.FETCHED_MANIFEST_FILE).unlink()
-    assert not proven(stored)
-    finished, _ = bring(stored, journal=Journal(stored.root / "again"))
-    assert finished.ending is Ending.DONE and proven(stored)
-    assert not list(stored.kept.glob("*.part"))
+@pytest.mark.parametrize("has_fetched_manifest", [True, False])
+def test_leftover_part_links_to_complete_files_are_cleaned_up(
+    store_only: BackupSandbox, has_fetched_manifest: bool
+) -> None:
+    run_fetch(store_only)
+    for name in BACKUP_FILE_NAMES:
+        os.link(store_only.local_copy / name, store_only.local_copy / f"{name}.part")
+    if not has_fetched_manifest:
+        (store_only.local_copy / fetch_plan.fetch_steps.FETCHED_MANIFEST_FILE).unlink()
+    assert not has_verified_local_copy(store_only)
+    finished, _ = run_fetch(store_only, journal=Journal(store_only.root / "again"))
+    assert finished.ending is Ending.DONE and has_verified_local_copy(store_only)
+    assert not list(store_only.local_copy.glob("*.part"))
 
 
-def test_what_another_etcdtui_is_fetching_is_left_to_it(stored: Ground) -> None:
-    stored.kept.mkdir(mode=0o700)
-    with PartialFile(stored.kept / NAMES[0]) as landing:
-        landing.write(b"half")
-        _, human = bring(stored, UserAnswer(UserChoice.STOP))
+def test_fetch_stops_while_another_process_is_writing_the_file(store_only: BackupSandbox) -> None:
+    store_only.local_copy.mkdir(mode=0o700)
+    with PartialFile(store_only.local_copy / BACKUP_FILE_NAMES[0]) as partial_file:
+        partial_file.write(b"half")
+        _, human = run_fetch(store_only, UserAnswer(UserChoice.STOP))
         assert "Another etcdtui process is writing" in human.questions[0].message
-    assert not proven(stored)
+    assert not has_verified_local_copy(store_only)
 
 
-def test_prune_takes_away_what_a_fetch_that_was_given_up_has_left(stored: Ground) -> None:
+def test_prune_removes_the_leftovers_of_an_abandoned_fetch(store_only: BackupSandbox) -> None:
     from etcdtui.procedures.backup.prune_steps import remove_backup_copy
 
-    stored.kept.mkdir(mode=0o700)
-    for name in (f"{NAMES[0]}.part", fetch_plan.fetch_steps.FETCHED_MANIFEST_FILE, f".{NAMES[0]}.age"):
-        (stored.kept / name).write_bytes(b"half")
-    (placed,) = (c for b in seen(stored).known_backups for c in b.copies if c.location == LOCAL_MACHINE)
-    remove_backup_copy(stored.context, placed)  # type: ignore[arg-type]
-    assert not stored.kept.exists()
+    store_only.local_copy.mkdir(mode=0o700)
+    for name in (
+        f"{BACKUP_FILE_NAMES[0]}.part",
+        fetch_plan.fetch_steps.FETCHED_MANIFEST_FILE,
+        f".{BACKUP_FILE_NAMES[0]}.age",
+    ):
+        (store_only.local_copy / name).write_bytes(b"half")
+    (copy,) = (
+        c
+        for b in make_view_without_hosts(store_only).known_backups
+        for c in b.copies
+        if c.location == LOCAL_MACHINE
+    )
+    remove_backup_copy(store_only.context, copy)  # type: ignore[arg-type]
+    assert not store_only.local_copy.exists()
 
 
 class TestEncrypted:
     """Fetching a backup that the store holds encrypted with age."""
 
     @pytest.fixture
-    def sealed(self, ground: Ground) -> Ground:
+    def encrypted_store(self, sandbox: BackupSandbox) -> BackupSandbox:
         pyrage = pytest.importorskip("pyrage", reason="pyrage is not installed")
-        from tests.support.backups.sealed_copies import IDENTITY, Sealed
+        from tests.support.backups.encrypted_sandbox import IDENTITY, EncryptedSandbox
 
-        (ground.root / "sealed").mkdir()
-        made = Sealed(ground.root / "sealed")
-        assert made.take()[0].ending is Ending.DONE
-        for folder in (made.kept, made.host):
-            for path in folder.iterdir():
+        (sandbox.root / "sealed").mkdir()
+        environment = EncryptedSandbox(sandbox.root / "sealed")
+        assert environment.take_backup()[0].ending is Ending.DONE
+        for directory in (environment.local_copy, environment.host_directory):
+            for path in directory.iterdir():
                 path.unlink()
-        made.kept.rmdir()
-        (made.root / "mine").write_text(f"# mine\n{IDENTITY}\n")
-        (made.root / "other").write_text(str(pyrage.x25519.Identity.generate()))
-        return made
+        environment.local_copy.rmdir()
+        (environment.root / "mine").write_text(f"# mine\n{IDENTITY}\n")
+        (environment.root / "other").write_text(str(pyrage.x25519.Identity.generate()))
+        return environment
 
-    def test_it_is_opened_and_the_identity_stays_where_it_is(self, sealed: Ground) -> None:
-        key = sealed.root / "mine"
-        finished, human = bring(sealed, identity=key)
-        assert finished.ending is Ending.DONE and proven(sealed)
+    def test_backup_is_decrypted_without_copying_the_identity_anywhere(
+        self, encrypted_store: BackupSandbox
+    ) -> None:
+        key = encrypted_store.root / "mine"
+        finished, human = run_fetch(encrypted_store, identity=key)
+        assert finished.ending is Ending.DONE and has_verified_local_copy(encrypted_store)
         assert any(", decrypted" in str(event) for event in human.events)
-        names = {path.name for path in sealed.kept.iterdir()}
-        assert names == {*NAMES, MANIFEST, fetch_plan.fetch_steps.FETCHED_MANIFEST_FILE}
+        names = {path.name for path in encrypted_store.local_copy.iterdir()}
+        assert names == {*BACKUP_FILE_NAMES, MANIFEST_NAME, fetch_plan.fetch_steps.FETCHED_MANIFEST_FILE}
         secret = key.read_text().split()[-1].encode()
-        for path in sealed.root.rglob("*"):
+        for path in encrypted_store.root.rglob("*"):
             assert path == key or not path.is_file() or secret not in path.read_bytes(), path
 
-    def test_the_configured_identity_is_taken_where_none_is_named(self, sealed: Ground) -> None:
-        class Known(type(sealed)):  # type: ignore[misc]
+    def test_configured_identity_is_used_by_default(self, encrypted_store: BackupSandbox) -> None:
+        class WithConfiguredIdentity(type(encrypted_store)):  # type: ignore[misc]
             @property
             def backup_locations(self) -> BackupLocations:
-                found = super().backup_locations
-                mine = self.root / "mine"
-                return replace(found, stores=tuple(replace(s, identity=mine) for s in found.stores))
+                locations = super().backup_locations
+                identity_file = self.root / "mine"
+                return replace(
+                    locations, stores=tuple(replace(s, identity=identity_file) for s in locations.stores)
+                )
 
-        sealed.__class__ = Known
-        assert bring(sealed)[0].ending is Ending.DONE and proven(sealed)
+        encrypted_store.__class__ = WithConfiguredIdentity
+        assert run_fetch(encrypted_store)[0].ending is Ending.DONE and has_verified_local_copy(
+            encrypted_store
+        )
 
-    def test_without_an_identity_it_is_refused_before_anything_is_fetched(self, sealed: Ground) -> None:
+    def test_fetch_without_an_identity_is_refused_before_downloading(
+        self, encrypted_store: BackupSandbox
+    ) -> None:
         with pytest.raises(NotAllowed, match="encrypted with age, and no identity is set") as refused:
-            bring(sealed)
-        assert "age_identity" in refused.value.hint and not sealed.kept.exists()
+            run_fetch(encrypted_store)
+        assert "age_identity" in refused.value.hint and not encrypted_store.local_copy.exists()
 
     @pytest.mark.parametrize(
-        ("identity", "says"),
+        ("identity", "expected"),
         [
             ("nosuch", "nosuch cannot be read: No such file or directory"),
             ("other", "is not encrypted to the identity in"),
         ],
     )
-    def test_a_missing_or_wrong_identity_is_told_and_another_one_goes_on(
-        self, sealed: Ground, identity: str, says: str
+    def test_missing_or_wrong_identity_is_reported_and_the_fetch_can_be_resumed(
+        self, encrypted_store: BackupSandbox, identity: str, expected: str
     ) -> None:
-        finished, human = bring(sealed, UserAnswer(UserChoice.STOP), identity=sealed.root / identity)
-        assert finished.ending is not Ending.DONE and says in human.questions[0].message
-        assert not proven(sealed) and not (sealed.kept / NAMES[0]).exists()
+        finished, human = run_fetch(
+            encrypted_store, UserAnswer(UserChoice.STOP), identity=encrypted_store.root / identity
+        )
+        assert finished.ending is not Ending.DONE and expected in human.questions[0].message
+        assert (
+            not has_verified_local_copy(encrypted_store)
+            and not (encrypted_store.local_copy / BACKUP_FILE_NAMES[0]).exists()
+        )
         # The error comes before the large file is downloaded.
-        assert not (sealed.kept / f".{NAMES[0]}.age").exists()
-        (sealed.root / identity).write_text((sealed.root / "mine").read_text())
-        assert go_on(sealed)[0].ending is Ending.DONE and proven(sealed)
+        assert not (encrypted_store.local_copy / f".{BACKUP_FILE_NAMES[0]}.age").exists()
+        (encrypted_store.root / identity).write_text((encrypted_store.root / "mine").read_text())
+        assert resume_fetch(encrypted_store)[0].ending is Ending.DONE and has_verified_local_copy(
+            encrypted_store
+        )
 
     @pytest.mark.parametrize("damage", [lambda b: b[:-9] + bytes(9), lambda b: b[:-1]])
-    def test_a_damaged_one_is_never_opened_to_something_that_counts(
-        self, sealed: Ground, damage: Callable[[bytes], bytes]
+    def test_corrupt_encrypted_file_leaves_no_decrypted_snapshot(
+        self, encrypted_store: BackupSandbox, damage: Callable[[bytes], bytes]
     ) -> None:
-        view = seen(sealed)
-        path = sealed.stored / f"{NAMES[0]}.age"
+        view = make_view_without_hosts(encrypted_store)
+        path = encrypted_store.store_copy / f"{BACKUP_FILE_NAMES[0]}.age"
         path.write_bytes(damage(path.read_bytes()))
-        found = fetch_plan.find_backup_by_stamp(view, STAMP)
-        sealed.context.backup_locations = sealed.backup_locations
-        made = fetch_plan.plan_fetch(
-            view, sealed.backup_locations, found, procedure_id="fetch-1", identity=sealed.root / "mine"
+        backup = fetch_plan.find_backup_by_stamp(view, STAMP)
+        encrypted_store.context.backup_locations = encrypted_store.backup_locations
+        procedure = fetch_plan.plan_fetch(
+            view,
+            encrypted_store.backup_locations,
+            backup,
+            procedure_id="fetch-1",
+            identity=encrypted_store.root / "mine",
         )
-        finished, _ = run(
-            made, Journal(sealed.root / "fetches"), UserAnswer(UserChoice.STOP), context=sealed.context
+        finished, _ = run_procedure(
+            procedure,
+            Journal(encrypted_store.root / "fetches"),
+            UserAnswer(UserChoice.STOP),
+            context=encrypted_store.context,
         )
-        assert finished.ending is not Ending.DONE and not proven(sealed)
-        assert not (sealed.kept / NAMES[0]).exists()
+        assert finished.ending is not Ending.DONE and not has_verified_local_copy(encrypted_store)
+        assert not (encrypted_store.local_copy / BACKUP_FILE_NAMES[0]).exists()
 
-    def test_what_was_brought_encrypted_is_not_fetched_again(self, sealed: Ground) -> None:
-        sealed.kept.mkdir(mode=0o700)
-        for name in NAMES:
-            (sealed.kept / f".{name}.age").write_bytes((sealed.stored / f"{name}.age").read_bytes())
+    def test_encrypted_files_already_downloaded_are_not_fetched_again(
+        self, encrypted_store: BackupSandbox
+    ) -> None:
+        encrypted_store.local_copy.mkdir(mode=0o700)
+        for name in BACKUP_FILE_NAMES:
+            (encrypted_store.local_copy / f".{name}.age").write_bytes(
+                (encrypted_store.store_copy / f"{name}.age").read_bytes()
+            )
 
-        class Mute(DirectoryStore):
+        class ManifestOnlyStore(DirectoryStore):
             @contextmanager
             def open_object_at(self, name: str, start: int) -> Iterator[tuple[int, Iterator[bytes]]]:
                 assert name.endswith(MANIFEST_SUFFIX), f"{name} is fetched again"
-                with super().open_object_at(name, start) as found:
-                    yield found
+                with super().open_object_at(name, start) as opened:
+                    yield opened
 
-        sealed.opened = Mute  # type: ignore[attr-defined]
-        assert bring(sealed, identity=sealed.root / "mine")[0].ending is Ending.DONE
-        assert proven(sealed)
+        encrypted_store.open_store = ManifestOnlyStore  # type: ignore[attr-defined]
+        assert run_fetch(encrypted_store, identity=encrypted_store.root / "mine")[0].ending is Ending.DONE
+        assert has_verified_local_copy(encrypted_store)

@@ -25,32 +25,53 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.remote.local import LocalRunner
-from tests.procedures import Human
-from tests.support.backups.copies import HOST, NAMES, STAMP, Ground, digests
-from tests.support.backups.copies import ground as ground  # a fixture
-from tests.support.backups.plan import each, plan, with_facts
-from tests.support.backups.second_node import asked
+from tests.support.backups.backup_requests import plan_backup_request
+from tests.support.backups.backup_sandbox import (
+    BACKUP_FILE_NAMES,
+    HOST,
+    STAMP,
+    BackupSandbox,
+    hash_backup_files,
+)
+from tests.support.backups.backup_sandbox import sandbox as sandbox  # a fixture
+from tests.support.backups.backup_scenarios import (
+    make_backup_plan,
+    make_host_with_facts,
+    make_view_with_hosts,
+)
+from tests.support.clusters.views import (
+    MIB,
+    NOW,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_member,
+    make_view_with_endpoints,
+)
+from tests.support.procedures.fakes import FakeUser
 from tests.support.records import rebuild_from_record
-from tests.views import MIB, NOW, endpoint, gone, healthy, host, member, with_endpoints
 
-SECOND = "masternode3"
-FULL = DiskSpace("/var", 1000 * MIB, 200 * MIB)
+SECOND_HOST = "masternode3"
+FULL_DISK = DiskSpace("/var", 1000 * MIB, 200 * MIB)
 
 
-def keys(made: Procedure) -> list[str]:
-    return [step.key for step in made.steps]
+def list_step_keys(procedure: Procedure) -> list[str]:
+    return [step.key for step in procedure.steps]
 
 
 class TestPlan:
-    def test_without_a_store_the_screen_plans_three_copies(self) -> None:
-        made = asked(BackupRequest())
-        assert keys(made) == [
+    def test_backup_without_a_store_plans_a_copy_on_a_second_node(self) -> None:
+        procedure = plan_backup_request(BackupRequest())
+        assert list_step_keys(procedure) == [
             "check", "take", "verify", "bring", "prove", "second node", "manifest", "verdict",
         ]  # fmt: skip
-        assert made.decision.host == "masternode2" and made.decision.second == SECOND
-        assert made.get_step("second node").skippable
-        assert ("To", "this machine and masternode3") in made.summary
-        assert any(reason.startswith("masternode3 gets a copy: it has 50G free") for reason in made.reasons)
+        assert procedure.decision.host == "masternode2" and procedure.decision.second == SECOND_HOST
+        assert procedure.get_step("second node").skippable
+        assert ("To", "this machine and masternode3") in procedure.summary
+        assert any(
+            reason.startswith("masternode3 gets a copy: it has 50G free") for reason in procedure.reasons
+        )
 
     @pytest.mark.parametrize(
         ("request_", "stores"),
@@ -60,151 +81,187 @@ class TestPlan:
             (BackupRequest(second_node=False), ()),
         ],
     )
-    def test_with_a_store_or_unasked_no_node_is_filled(
+    def test_no_second_copy_is_planned_with_a_store_or_when_disabled(
         self, request_: BackupRequest, stores: tuple[str, ...]
     ) -> None:
-        assert "second node" not in keys(asked(request_, *stores))
+        assert "second node" not in list_step_keys(plan_backup_request(request_, *stores))
 
-    def test_asked_for_it_comes_beside_a_store(self) -> None:
-        made = asked(BackupRequest(second_node=True), "nexus")
-        assert keys(made)[5:7] == ["second node", "store nexus"]
-        assert ("To", "this machine, masternode3 and “nexus”") in made.summary
+    def test_requested_second_copy_is_planned_in_addition_to_a_store(self) -> None:
+        procedure = plan_backup_request(BackupRequest(second_node=True), "nexus")
+        assert list_step_keys(procedure)[5:7] == ["second node", "store nexus"]
+        assert ("To", "this machine, masternode3 and “nexus”") in procedure.summary
 
-    def test_the_leader_only_if_no_follower_can(self) -> None:
-        made = plan(with_endpoints(endpoint(1), endpoint(2), gone(3)), second_node=True)
-        assert (made.decision.host, made.decision.second) == ("masternode2", "masternode1")
-
-    def test_no_room_elsewhere_is_said_and_the_backup_is_planned(self) -> None:
-        view = each(lambda n: host(n) if n == 2 else with_facts(n, backup_disk=FULL))
-        made = plan(view, second_node=True)
-        assert "second node" not in keys(made)
-        (to,) = [words for label, words in made.summary if label == "To"]
-        assert to.startswith("this machine only: masternode1 has only 200M free on /var")
-        assert "masternode3 has only 200M free" in " ".join(made.reasons)
-
-    def test_a_single_node_has_no_second(self) -> None:
-        alone = healthy(
-            members=Reading(MemberList(0xC1, (member(1),), 0xA1), NOW - 1),
-            endpoints=(endpoint(1),),
-            hosts=(host(1),),
+    def test_leader_gets_the_copy_when_no_other_follower_is_available(self) -> None:
+        procedure = make_backup_plan(
+            make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3)),
+            second_node=True,
         )
-        made = plan(alone, second_node=True)
-        assert ("To", "this machine only: no other control plane node of prod is known") in made.summary
+        assert (procedure.decision.host, procedure.decision.second) == ("masternode2", "masternode1")
 
-    def test_each_node_that_only_the_api_reaches_gets_its_debug_pod(self) -> None:
-        view = each(lambda n: replace(host(n), access_method=AccessMethod.API))
-        made = asked(BackupRequest(), view=view)
-        assert keys(made)[0] == "open masternode2"
-        at = keys(made).index("open masternode3")
-        assert keys(made)[at - 1 : at + 2] == ["prove", "open masternode3", "second node"]
-        assert made.get_step("open masternode3").skippable and not made.get_step("open masternode2").skippable
-        assert made.get_step("open masternode3").phase == made.get_step("second node").phase
+    def test_second_copy_is_omitted_with_a_reason_when_other_disks_are_full(self) -> None:
+        view = make_view_with_hosts(
+            lambda n: make_host_view(n) if n == 2 else make_host_with_facts(n, backup_disk=FULL_DISK)
+        )
+        procedure = make_backup_plan(view, second_node=True)
+        assert "second node" not in list_step_keys(procedure)
+        (to,) = [text for label, text in procedure.summary if label == "To"]
+        assert to.startswith("this machine only: masternode1 has only 200M free on /var")
+        assert "masternode3 has only 200M free" in " ".join(procedure.reasons)
 
-    def test_a_plan_is_rebuilt_and_one_of_an_older_release_keeps_its_steps(self, tmp_path: Path) -> None:
-        made = asked(BackupRequest(), view=each(lambda n: replace(host(n), access_method=AccessMethod.API)))
-        journal = Journal(tmp_path)
-        journal.open_run(made, NOW)[0].close()
-        assert keys(rebuild_for_resume(journal.read_run(made.id))) == keys(made)
+    def test_single_node_cluster_gets_no_second_copy(self) -> None:
+        alone = make_healthy_view(
+            members=Reading(MemberList(0xC1, (make_member(1),), 0xA1), NOW - 1),
+            endpoints=(make_endpoint(1),),
+            hosts=(make_host_view(1),),
+        )
+        procedure = make_backup_plan(alone, second_node=True)
+        assert ("To", "this machine only: no other control plane node of prod is known") in procedure.summary
+
+    def test_each_node_reached_via_the_api_gets_a_debug_pod_step(self) -> None:
+        view = make_view_with_hosts(lambda n: replace(make_host_view(n), access_method=AccessMethod.API))
+        procedure = plan_backup_request(BackupRequest(), view=view)
+        assert list_step_keys(procedure)[0] == "open masternode2"
+        index = list_step_keys(procedure).index("open masternode3")
+        assert list_step_keys(procedure)[index - 1 : index + 2] == [
+            "prove",
+            "open masternode3",
+            "second node",
+        ]
         assert (
-            rebuild_from_record(plan(), without=("second", "second_pod", "no_second")).decision
-            == plan().decision
+            procedure.get_step("open masternode3").skippable
+            and not procedure.get_step("open masternode2").skippable
+        )
+        assert procedure.get_step("open masternode3").phase == procedure.get_step("second node").phase
+
+    def test_plan_is_rebuilt_from_current_and_older_journal_records(self, tmp_path: Path) -> None:
+        procedure = plan_backup_request(
+            BackupRequest(),
+            view=make_view_with_hosts(lambda n: replace(make_host_view(n), access_method=AccessMethod.API)),
+        )
+        journal = Journal(tmp_path)
+        journal.open_run(procedure, NOW)[0].close()
+        assert list_step_keys(rebuild_for_resume(journal.read_run(procedure.id))) == list_step_keys(procedure)
+        assert (
+            rebuild_from_record(make_backup_plan(), without=("second", "second_pod", "no_second")).decision
+            == make_backup_plan().decision
         )
 
 
 @pytest.fixture
-def two(ground: Ground) -> Ground:
+def two_nodes(sandbox: BackupSandbox) -> BackupSandbox:
     """A backup environment with a second node and no store."""
-    ground.stores, ground.second = {}, True
-    return ground
+    sandbox.stores, sandbox.copy_to_second_node = {}, True
+    return sandbox
 
 
-def copied(ground: Ground) -> Path:
+def get_second_copy_directory(ground: BackupSandbox) -> Path:
     """Return the backup's directory on the second node."""
-    return ground.hosts[SECOND] / f"{STAMP}-{HOST}"
+    return ground.host_directories[SECOND_HOST] / f"{STAMP}-{HOST}"
 
 
-def test_three_verified_copies_all_the_same(two: Ground) -> None:
-    finished, _ = two.take()
+def test_backup_ends_with_three_identical_verified_copies(two_nodes: BackupSandbox) -> None:
+    finished, _ = two_nodes.take_backup()
     assert finished.ending is Ending.DONE
     assert "stored on masternode2, on masternode3 and here: 3 copies." in finished.message
-    assert digests(copied(two)) == digests(two.host) == digests(two.kept)
-    assert set(digests(copied(two))) == {*NAMES, f"snapshot_{STAMP}{MANIFEST_SUFFIX}"}
-    assert {path.stat().st_mode & 0o777 for path in copied(two).iterdir()} == {0o600}
-    (known,) = two.context.refresh_backup_listings(0.0).known_backups
-    assert known.location_labels == (HOST, SECOND, "here") and all(copy.is_verified for copy in known.copies)
-
-
-@pytest.mark.parametrize(("old", "incomplete"), [(5.0, False), (500.0, True)])
-def test_a_copy_on_its_way_is_not_called_incomplete(old: float, incomplete: bool) -> None:
-    part = ListedFile(SECOND, f"/home/core/backup/{STAMP}-{HOST}", f"{NAMES[0]}.part", 4096, NOW - old)
-    view = each(lambda n: with_facts(n, backups=(part,)) if n == 3 else host(n))
     assert (
-        any(found.key.startswith("half-") for found in collect_findings(view, assess_cluster_health(view)))
+        hash_backup_files(get_second_copy_directory(two_nodes))
+        == hash_backup_files(two_nodes.host_directory)
+        == hash_backup_files(two_nodes.local_copy)
+    )
+    assert set(hash_backup_files(get_second_copy_directory(two_nodes))) == {
+        *BACKUP_FILE_NAMES,
+        f"snapshot_{STAMP}{MANIFEST_SUFFIX}",
+    }
+    assert {path.stat().st_mode & 0o777 for path in get_second_copy_directory(two_nodes).iterdir()} == {0o600}
+    (backup,) = two_nodes.context.refresh_backup_listings(0.0).known_backups
+    assert backup.location_labels == (HOST, SECOND_HOST, "here") and all(
+        copy.is_verified for copy in backup.copies
+    )
+
+
+@pytest.mark.parametrize(("age", "incomplete"), [(5.0, False), (500.0, True)])
+def test_partial_copy_is_reported_as_incomplete_only_when_it_is_old(age: float, incomplete: bool) -> None:
+    part = ListedFile(
+        SECOND_HOST, f"/home/core/backup/{STAMP}-{HOST}", f"{BACKUP_FILE_NAMES[0]}.part", 4096, NOW - age
+    )
+    view = make_view_with_hosts(
+        lambda n: make_host_with_facts(n, backups=(part,)) if n == 3 else make_host_view(n)
+    )
+    assert (
+        any(
+            finding.key.startswith("half-") for finding in collect_findings(view, assess_cluster_health(view))
+        )
         is incomplete
     )
 
 
-class Refusing(LocalRunner):
+class UploadRefusingRunner(LocalRunner):
     """A node that fails when the first file is sent."""
 
     def stream(self, argv, **more):  # type: ignore[no-untyped-def]
         raise Forbidden("masternode3 refused the file.")
 
 
-def test_a_second_node_that_fails_is_skipped_and_the_answer_says_so(two: Ground) -> None:
-    two.context.runners[SECOND] = Refusing(SECOND)  # type: ignore[assignment]
-    finished, human = two.take(UserAnswer(UserChoice.SKIP, "its disk is old"))
+def test_failed_second_copy_can_be_skipped_and_is_named_in_the_result(two_nodes: BackupSandbox) -> None:
+    two_nodes.context.runners[SECOND_HOST] = UploadRefusingRunner(SECOND_HOST)  # type: ignore[assignment]
+    finished, human = two_nodes.take_backup(UserAnswer(UserChoice.SKIP, "its disk is old"))
     assert finished.ending is Ending.DONE
     assert human.questions[0].message == "masternode3 refused the file."
     assert "stored on masternode2 and here: 2 copies." in finished.message
     assert "There is no copy on masternode3. Skipped: its disk is old." in finished.message
-    assert digests(two.host) == digests(two.kept)
+    assert hash_backup_files(two_nodes.host_directory) == hash_backup_files(two_nodes.local_copy)
 
 
-def test_a_disk_that_filled_up_since_the_plan_gets_nothing(
-    two: Ground, monkeypatch: pytest.MonkeyPatch
+def test_nothing_is_copied_to_a_disk_that_filled_up_after_planning(
+    two_nodes: BackupSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from tests.support.backups import copies
+    from tests.support.backups import backup_sandbox
 
-    made = two.plan()
+    procedure = two_nodes.plan_backup()
     full = DiskSpace("/var", 1000 * MIB, 50 * MIB)
     monkeypatch.setattr(
-        copies,
-        "host",
-        lambda n, **more: replace(with_facts(n, backup_disk=full) if n == 3 else host(n), **more),
+        backup_sandbox,
+        "make_host_view",
+        lambda n, **more: replace(
+            make_host_with_facts(n, backup_disk=full) if n == 3 else make_host_view(n), **more
+        ),
     )
-    monkeypatch.setattr(two, "plan", lambda: made)
-    finished, human = two.take(UserAnswer(UserChoice.SKIP, "full"))
+    monkeypatch.setattr(two_nodes, "plan_backup", lambda: procedure)
+    finished, human = two_nodes.take_backup(UserAnswer(UserChoice.SKIP, "full"))
     assert "masternode3 has only 50M free on /var" in human.questions[0].message
-    assert finished.ending is Ending.DONE and not two.hosts[SECOND].exists()
+    assert finished.ending is Ending.DONE and not two_nodes.host_directories[SECOND_HOST].exists()
 
 
-def test_killed_while_it_copies_it_goes_on(two: Ground) -> None:
-    human = Human()
+def test_interrupted_second_copy_completes_on_resume(two_nodes: BackupSandbox) -> None:
+    human = FakeUser()
 
-    def begins(event: object) -> bool:
+    def is_step_started(event: object) -> bool:
         return getattr(event, "step", "") == "second node" and str(getattr(event, "state", "")) == "running"
 
-    human.on.append((begins, lambda engine: engine.leave()))
-    assert two.take(human=human)[0].ending is Ending.STOPPED
-    finished, _ = two.resume()
+    human.reactions.append((is_step_started, lambda engine: engine.leave()))
+    assert two_nodes.take_backup(user=human)[0].ending is Ending.STOPPED
+    finished, _ = two_nodes.resume()
     assert finished.ending is Ending.DONE and "3 copies" in finished.message
-    assert digests(copied(two)) == digests(two.kept)
+    assert hash_backup_files(get_second_copy_directory(two_nodes)) == hash_backup_files(two_nodes.local_copy)
 
 
-def test_another_backup_of_the_same_second_on_that_node_stays(two: Ground) -> None:
-    two.hosts[SECOND].mkdir()
-    own = two.hosts[SECOND] / NAMES[0]
+def test_existing_backup_with_the_same_stamp_on_the_second_node_is_kept(two_nodes: BackupSandbox) -> None:
+    two_nodes.host_directories[SECOND_HOST].mkdir()
+    own = two_nodes.host_directories[SECOND_HOST] / BACKUP_FILE_NAMES[0]
     own.write_bytes(b"its own")
-    finished, _ = two.take()
+    finished, _ = two_nodes.take_backup()
     assert finished.ending is Ending.DONE and own.read_bytes() == b"its own"
 
 
-def test_a_copy_is_removed_with_its_folder(two: Ground) -> None:
-    two.take()
-    (known,) = two.context.refresh_backup_listings(0.0).known_backups
-    copy = next(copy for copy in known.copies if copy.location.name == SECOND)
-    folder = str(copied(two))
-    remove_backup_copy(two.context, replace(copy, file_set=replace(copy.file_set, directory=folder)))  # type: ignore[arg-type]
-    assert list(two.hosts[SECOND].iterdir()) == []
-    assert known.find_copy(LOCAL_MACHINE) is not None and digests(two.host) == digests(two.kept)
+def test_removing_the_second_copy_deletes_its_directory_and_keeps_the_others(
+    two_nodes: BackupSandbox,
+) -> None:
+    two_nodes.take_backup()
+    (backup,) = two_nodes.context.refresh_backup_listings(0.0).known_backups
+    copy = next(copy for copy in backup.copies if copy.location.name == SECOND_HOST)
+    directory = str(get_second_copy_directory(two_nodes))
+    remove_backup_copy(two_nodes.context, replace(copy, file_set=replace(copy.file_set, directory=directory)))  # type: ignore[arg-type]
+    assert list(two_nodes.host_directories[SECOND_HOST].iterdir()) == []
+    assert backup.find_copy(LOCAL_MACHINE) is not None and hash_backup_files(
+        two_nodes.host_directory
+    ) == hash_backup_files(two_nodes.local_copy)

@@ -39,8 +39,8 @@ from etcdtui.remote.runner import CommandResult
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.factory import Encryption, StoreConfig
 from etcdtui.stores.nexus import NexusSettings
-from tests.shelved import placed
-from tests.views import healthy, host
+from tests.support.backups.local_backups import write_local_copy
+from tests.support.clusters.views import make_healthy_view, make_host_view
 
 CONFIG = ClusterConfig("prod", kubeconfig="", ssh=SshOptions(user="core"))
 NAS = Location(LocationKind.STORE, "nas")
@@ -52,7 +52,7 @@ def list_codes(results):
     return [result.code for result in results]
 
 
-class Answering:
+class ScriptedRunner:
     """A host that returns or raises these responses in order."""
 
     host = "masternode1"
@@ -68,8 +68,8 @@ class Answering:
 
 
 def check_host(*answers):
-    view = healthy()
-    return hosts.check_host(view, view.hosts[0], Layout(), Answering(*answers))
+    view = make_healthy_view()
+    return hosts.check_host(view, view.hosts[0], Layout(), ScriptedRunner(*answers))
 
 
 @pytest.mark.parametrize(
@@ -82,12 +82,12 @@ def check_host(*answers):
         (errors.HostKeyUnknown("host", 22, "ssh-ed25519", "SHA256:x", ""), DoctorCode.HOST_KEY_UNKNOWN),
     ],
 )
-def test_host_without_a_login_gets_one_result(error, code):
+def test_failed_login_gives_a_single_result_that_lists_the_blocked_checks(error, code):
     (result,) = check_host(error)
     assert (result.code, result.blocked) == (code, (Topic.SUDO, Topic.SCRIPTS, Topic.JOBS, Topic.DISK_SPACE))
 
 
-def test_sudo_with_a_password_blocks_what_needs_root():
+def test_sudo_password_prompt_blocks_the_checks_that_need_root():
     login, sudo = check_host(b"", b"sudo: a password is required")
     assert (login.code, sudo.code, sudo.blocked) == (
         DoctorCode.OK,
@@ -96,13 +96,13 @@ def test_sudo_with_a_password_blocks_what_needs_root():
     )
 
 
-def test_host_that_falls_silent_is_unchecked_from_there_on():
+def test_host_timeout_leaves_the_remaining_checks_unchecked():
     results = check_host(b"", b"", errors.TimedOut("late"))
     assert list_codes(results) == [DoctorCode.OK, DoctorCode.OK, DoctorCode.NO_ANSWER]
     assert (results[-1].blocked, choose_exit_code(results)) == ((Topic.JOBS, Topic.DISK_SPACE), 3)
 
 
-def test_script_of_no_known_release_is_told_from_a_missing_one():
+def test_unknown_restore_script_is_distinguished_from_a_missing_script():
     report = replace(parse_report("etcdtui restore\nend"), script="echo restored", tools="A=1")
     assert hosts.evaluate_scripts("host", "node", report, []).code is DoctorCode.SCRIPT_UNKNOWN
     assert (
@@ -121,11 +121,11 @@ def test_script_of_no_known_release_is_told_from_a_missing_one():
         ({"ssh": SshOptions(identity="key")}, errors.TimedOut("late"), False),
     ],
 )
-def test_failing_ssh_is_unconfigured_only_where_nothing_speaks_of_it(changes, error, unconfigured):
+def test_failing_ssh_counts_as_unconfigured_only_if_nothing_was_set_up_for_it(changes, error, unconfigured):
     assert hosts.is_ssh_unconfigured(replace(CONFIG, **changes), {"one": check_host(error)}) is unconfigured
 
 
-def test_job_folder_is_judged_without_being_made(tmp_path):
+def test_job_directory_is_checked_without_being_created(tmp_path):
     def check(name):
         return hosts.check_job_directory(runner, Layout(jobs=str(tmp_path / name), sudo=())).code
 
@@ -139,16 +139,16 @@ def test_job_folder_is_judged_without_being_made(tmp_path):
     assert sorted(os.listdir(tmp_path)) == ["file", "open"]
 
 
-def test_missing_right_names_the_procedures_that_need_it():
+def test_missing_permission_names_the_procedures_that_need_it():
     (result,) = check_permissions(
-        CONFIG, "", lambda right: (right.verb, right.resource) != ("delete", "secrets")
+        CONFIG, "", lambda permission: (permission.verb, permission.resource) != ("delete", "secrets")
     )
     assert (result.code, result.subjects) == (DoctorCode.PERMISSION_MISSING, ("fix", "replace"))
     assert result.details == ("delete secrets -n openshift-etcd",)
 
 
 @pytest.mark.parametrize(
-    ("words", "procedures"),
+    ("missing", "procedures"),
     [
         ("delete nodes", ("replace",)),
         ("list controlplanemachinesets -n openshift-machine-api", ("replace",)),
@@ -159,65 +159,71 @@ def test_missing_right_names_the_procedures_that_need_it():
         ("get pods -n openshift-etcd", ("diagnose without SSH", "backup without SSH")),
     ],
 )
-def test_right_that_only_a_late_step_uses_is_asked_for(words, procedures):
-    (result,) = check_permissions(CONFIG, "", lambda right: str(right) != words)
-    assert (result.details, result.subjects) == ((words,), procedures)
+def test_permissions_needed_only_by_later_steps_are_checked(missing, procedures):
+    (result,) = check_permissions(CONFIG, "", lambda permission: str(permission) != missing)
+    assert (result.details, result.subjects) == ((missing,), procedures)
 
 
-def test_new_login_goes_to_the_configured_kubeconfig():
-    (result,) = check_permissions(replace(CONFIG, kubeconfig="/prod"), "", lambda right: False)
+def test_suggested_login_command_uses_the_configured_kubeconfig():
+    (result,) = check_permissions(replace(CONFIG, kubeconfig="/prod"), "", lambda permission: False)
     assert result.commands == (("oc", "login", "--kubeconfig", "/prod"),)
 
 
-def test_member_without_a_host_is_unchecked():
-    assert hosts.explain_members_without_host(healthy()) == []
-    results = hosts.explain_members_without_host(healthy(hosts=(host(1), host(2))))
-    assert ([one.subjects for one in results], choose_exit_code(results)) == ([("masternode3",)], 3)
+def test_member_without_a_host_is_reported_as_unchecked():
+    assert hosts.explain_members_without_host(make_healthy_view()) == []
+    results = hosts.explain_members_without_host(
+        make_healthy_view(hosts=(make_host_view(1), make_host_view(2)))
+    )
+    assert ([result.subjects for result in results], choose_exit_code(results)) == ([("masternode3",)], 3)
 
 
 @pytest.mark.parametrize(("current", "code"), [("mine", DoctorCode.OK), ("", DoctorCode.PERMISSION_MISSING)])
-def test_one_namespace_for_debug_pods_is_enough(current, code):
+def test_debug_pod_permission_in_a_single_namespace_is_enough(current, code):
     results = check_permissions(
-        CONFIG, current, lambda right: right.verb != "use" or right.namespace == "mine"
+        CONFIG, current, lambda permission: permission.verb != "use" or permission.namespace == "mine"
     )
     assert list_codes(results) == [code]
 
 
-def test_read_only_cluster_needs_no_right_to_change():
-    results = check_permissions(replace(CONFIG, read_only=True), "", lambda right: right.verb != "patch")
+def test_read_only_cluster_needs_no_write_permissions():
+    results = check_permissions(
+        replace(CONFIG, read_only=True), "", lambda permission: permission.verb != "patch"
+    )
     assert list_codes(results) == [DoctorCode.OK, DoctorCode.NOT_CONFIGURED]
 
 
-def test_refused_login_is_one_result_with_all_that_it_blocks():
+def test_refused_api_login_gives_a_single_result_that_lists_the_blocked_checks():
     def log_in():
         raise errors.AuthFailed("expired")
 
-    (result,) = fold_into_api_failure([*check_api(CONFIG, log_in), hosts.explain_no_host(CONFIG, healthy())])
+    (result,) = fold_into_api_failure(
+        [*check_api(CONFIG, log_in), hosts.explain_no_host(CONFIG, make_healthy_view())]
+    )
     assert (result.code, result.blocked[:2]) == (DoctorCode.LOGIN_REFUSED, (Topic.PERMISSIONS, Topic.SSH))
     assert list_codes(check_api(replace(CONFIG, kubeconfig=None), log_in)) == [DoctorCode.NOT_CONFIGURED]
 
 
-def test_folder_without_room_is_full(tmp_path):
+def test_directory_without_enough_space_is_reported_as_full(tmp_path):
     assert check_directory(Topic.LOCAL, tmp_path / "new", 1) is None
     assert check_directory(Topic.LOCAL, tmp_path / "new", 2**62).code is DoctorCode.DISK_FULL
 
 
-def view_of(*copies, store=None):
-    places = [
+def make_view(*copies, store=None):
+    locations = [
         LocationView(LOCAL_MACHINE, Reading(copies, NIGHT)),
         *([LocationView(NAS, store)] if store else []),
     ]
-    return healthy(now=NIGHT, locations=tuple(places))
+    return make_healthy_view(now=NIGHT, locations=tuple(locations))
 
 
-def keep(folder, stamp, rehearsal=None):
-    copy = placed(folder, stamp, "3.5.1", members=healthy().members.value.members)
+def make_local_copy(directory, stamp, rehearsal=None):
+    copy = write_local_copy(directory, stamp, "3.5.1", members=make_healthy_view().members.value.members)
     checks = (*copy.manifest.checks, *([Check(REHEARSAL_CHECK, rehearsal, "")] if rehearsal else []))
     return replace(copy, manifest=replace(copy.manifest, checks=checks))
 
 
 @pytest.mark.parametrize(
-    ("kept", "codes"),
+    ("rehearsals", "codes"),
     [
         ({}, [DoctorCode.BACKUP_UNVERIFIED]),  # the view has a backup on a host
         ({JULY: None}, [DoctorCode.OK, DoctorCode.REHEARSAL_MISSING]),
@@ -227,13 +233,13 @@ def keep(folder, stamp, rehearsal=None):
         ({JULY: None, MAY: CheckOutcome.FAILED}, [DoctorCode.OK, DoctorCode.REHEARSAL_FAILED]),
     ],
 )
-def test_backups_are_judged_by_age_and_rehearsal(kept, codes, tmp_path):
-    copies = (keep(tmp_path, stamp, rehearsal) for stamp, rehearsal in kept.items())
-    assert list_codes(check_backups(view_of(*copies))) == codes
+def test_backup_results_depend_on_age_and_rehearsal_outcome(rehearsals, codes, tmp_path):
+    copies = (make_local_copy(tmp_path, stamp, rehearsal) for stamp, rehearsal in rehearsals.items())
+    assert list_codes(check_backups(make_view(*copies))) == codes
 
 
-def test_unlisted_store_leaves_the_last_backup_unknown(tmp_path):
-    view = view_of(store=Reading(problem=Problem(Fault.UNEXPECTED_RESPONSE, "not mounted")))
+def test_last_backup_is_unknown_when_a_store_cannot_be_listed(tmp_path):
+    view = make_view(store=Reading(problem=Problem(Fault.UNEXPECTED_RESPONSE, "not mounted")))
     assert list_codes(check_backups(view)) == [DoctorCode.NO_ANSWER]
     assert (
         check_store(view, StoreConfig("nas", DirectorySettings(tmp_path)), None)[0].code
@@ -241,33 +247,39 @@ def test_unlisted_store_leaves_the_last_backup_unknown(tmp_path):
     )
 
 
-def test_backup_is_not_called_missing_while_no_host_was_read():
-    view = replace(view_of(), hosts=(host(1, facts=Reading(problem=Problem(Fault.SILENT, "late"))),))
+def test_backup_is_not_reported_missing_when_no_host_could_be_read():
+    view = replace(
+        make_view(), hosts=(make_host_view(1, facts=Reading(problem=Problem(Fault.SILENT, "late"))),)
+    )
     assert list_codes(check_backups(view)) == [DoctorCode.NO_ANSWER]
 
 
 @pytest.mark.parametrize(
-    ("place", "first"),
+    ("location", "first_command"),
     [(LOCAL_MACHINE, "rehearse"), (NAS, "fetch"), (Location(LocationKind.HOST, "masternode1"), "backup")],
 )
-def test_cure_of_a_missing_rehearsal_begins_where_the_backup_is(place, first, tmp_path):
-    copy = replace(keep(tmp_path, JULY), location=place)
-    found = copy.file_set.files if place.is_host else ()
-    read = host(1, facts=Reading(replace(host(1).facts.value, backups=found), NIGHT))
-    view = healthy(now=NIGHT, hosts=(read,), locations=(LocationView(place, Reading((copy,), NIGHT)),))
-    assert check_backups(view)[-1].commands[0][1] == first
+def test_suggested_command_for_a_missing_rehearsal_depends_on_the_backup_location(
+    location, first_command, tmp_path
+):
+    copy = replace(make_local_copy(tmp_path, JULY), location=location)
+    files = copy.file_set.files if location.is_host else ()
+    host_view = make_host_view(1, facts=Reading(replace(make_host_view(1).facts.value, backups=files), NIGHT))
+    view = make_healthy_view(
+        now=NIGHT, hosts=(host_view,), locations=(LocationView(location, Reading((copy,), NIGHT)),)
+    )
+    assert check_backups(view)[-1].commands[0][1] == first_command
 
 
-def test_remote_store_is_never_called_writable(tmp_path):
+def test_remote_store_is_not_reported_writable_without_an_upload(tmp_path):
     store, empty = StoreConfig("nas", NexusSettings("https://nexus.invalid/repository/x")), Reading((), NIGHT)
-    results = check_store(view_of(store=empty), store, None)
+    results = check_store(make_view(store=empty), store, None)
     assert (results[0].code, choose_exit_code(results)) == (DoctorCode.NEEDS_WRITE, 0)
-    lacking = check_store(view_of(keep(tmp_path, JULY), store=empty), store, None)[0]
+    lacking = check_store(make_view(make_local_copy(tmp_path, JULY), store=empty), store, None)[0]
     assert (lacking.code, lacking.commands) == (DoctorCode.UPLOAD_MISSING, (("etcdtui", "backup"),))
 
 
 @pytest.mark.parametrize(
-    ("held", "code"),
+    ("key_names", "code"),
     [
         ("old new", DoctorCode.OK),
         ("old", DoctorCode.WRONG_KEY),
@@ -275,25 +287,25 @@ def test_remote_store_is_never_called_writable(tmp_path):
         ("", DoctorCode.BAD_CONFIGURATION),
     ],
 )
-def test_key_must_open_new_backups_and_the_stored_one(held, code, tmp_path):
+def test_identity_file_must_decrypt_both_new_and_stored_backups(key_names, code, tmp_path):
     keys = {name: x25519.Identity.generate() for name in ("old", "new")}
-    plain = keep(tmp_path, JULY).file_set
-    folder = os.path.basename(plain.directory)
+    plain = make_local_copy(tmp_path, JULY).file_set
+    directory = os.path.basename(plain.directory)
     for file in plain.files:  # longer than the part that is read
-        (tmp_path / folder / f"{file.name}.age").write_bytes(
+        (tmp_path / directory / f"{file.name}.age").write_bytes(
             encrypt(bytes(200_000), [keys["old"].to_public()])
         )
-    files = tuple(replace(file, directory=folder) for file in plain.files)
+    files = tuple(replace(file, directory=directory) for file in plain.files)
     stored = BackupCopy(NAS, replace(plain, files=files), encrypted=True)
     store = StoreConfig(
         "nas", DirectorySettings(tmp_path), encryption=Encryption((str(keys["new"].to_public()),))
     )
-    (tmp_path / "key").write_text("\n".join(str(keys[name]) for name in held.split()))
+    (tmp_path / "key").write_text("\n".join(str(keys[name]) for name in key_names.split()))
     assert check_encryption_key(store, tmp_path / "key", (stored,)).code is code
     assert check_encryption_key(store, None, (stored,)).code is DoctorCode.NOT_CONFIGURED
 
 
-def test_check_that_hangs_is_unchecked_after_its_deadline():
+def test_hanging_check_reports_no_answer_after_its_deadline():
     released = threading.Event()
     results = CheckTask(Topic.STORE, released.wait, 0.01).wait()
     released.set()
@@ -301,17 +313,22 @@ def test_check_that_hangs_is_unchecked_after_its_deadline():
 
 
 @pytest.mark.parametrize(("reach", "known"), [(AccessMethod.API, False), (AccessMethod.SSH, True)])
-def test_first_timeout_through_the_api_is_no_verdict(reach, known):
-    silent = host(3, access_method=reach, link=Reading(problem=Problem(Fault.SILENT, "late")))
-    assert are_hosts_known(healthy(hosts=(silent,))) is known
+def test_host_stays_unknown_after_a_timeout_via_the_api_but_not_via_ssh(reach, known):
+    silent = make_host_view(3, access_method=reach, link=Reading(problem=Problem(Fault.SILENT, "late")))
+    assert are_hosts_known(make_healthy_view(hosts=(silent,))) is known
 
 
-def test_same_cause_on_several_hosts_is_one_result_and_foreign_text_stays_text():
+def test_same_failure_on_several_hosts_is_merged_and_escape_codes_are_removed():
     results = [
-        one for name in "ab" for one in assign_subject(name, check_host(errors.TimedOut(f"\x1b[2J{name}")))
+        result
+        for name in "ab"
+        for result in assign_subject(name, check_host(errors.TimedOut(f"\x1b[2J{name}")))
     ]
     merged = merge_results([DoctorResult(Topic.KEY, DoctorCode.OK, "Fine."), *results])
-    assert [(one.topic, one.subjects) for one in merged] == [(Topic.SSH, ("a", "b")), (Topic.KEY, ())]
+    assert [(result.topic, result.subjects) for result in merged] == [
+        (Topic.SSH, ("a", "b")),
+        (Topic.KEY, ()),
+    ]
     assert (len(merged[0].details), choose_exit_code(merged)) == (2, 1)
     assert "\x1b" not in "".join(format_results("prod", merged, "abc"))
 

@@ -4,22 +4,27 @@ from dataclasses import replace
 
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
-from tests.procedures import command_step, procedure
-from tests.views import healthy
+from tests.support.clusters.views import make_healthy_view
+from tests.support.procedures.fakes import make_command_step, make_procedure
 
 
-def opened(made):
+def list_step_keys_without_ssh(plan):
     """Return the step keys when no host is reachable by SSH. The plan runs a command on masternode2."""
-    view = healthy()
+    view = make_healthy_view()
     view = replace(view, hosts=tuple(replace(host, access_method=AccessMethod.API) for host in view.hosts))
-    return [step.key for step in add_debug_pod_steps(made, view).steps]
+    return [step.key for step in add_debug_pod_steps(plan, view).steps]
 
 
-def test_the_host_on_which_something_runs():
-    assert opened(procedure(command_step())) == ["open masternode2", "short"]
+def test_debug_pod_is_opened_on_the_host_that_runs_a_command():
+    assert list_step_keys_without_ssh(make_procedure(make_command_step())) == ["open masternode2", "short"]
 
 
-def test_every_host_where_a_second_operator_is_locked_out():
+def test_locking_procedure_opens_a_debug_pod_on_every_host():
     """The commands of a second user could run on any host."""
-    made = replace(procedure(command_step()), kind="repair")
-    assert opened(made) == ["open masternode1", "open masternode2", "open masternode3", "short"]
+    plan = replace(make_procedure(make_command_step()), kind="repair")
+    assert list_step_keys_without_ssh(plan) == [
+        "open masternode1",
+        "open masternode2",
+        "open masternode3",
+        "short",
+    ]

@@ -28,23 +28,23 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote.background_jobs import JobState
-from tests.procedures import (
-    CONFIRM,
-    PHRASE,
-    QUICK,
+from tests.support.procedures.fakes import (
+    CONFIRM_GATE,
+    FAST_INTERVALS,
+    PHRASE_GATE,
+    FakeContext,
     FakeJobs,
     FakeRunner,
-    FakeWorld,
-    Human,
-    check_step,
-    command_step,
-    dropped,
-    go,
-    job_step,
-    no,
-    procedure,
-    run,
-    yes,
+    FakeUser,
+    answer_proceed,
+    make_check_step,
+    make_command_step,
+    make_connection_reset,
+    make_failing_check,
+    make_job_step,
+    make_passing_check,
+    make_procedure,
+    run_procedure,
 )
 
 
@@ -53,23 +53,25 @@ def journal(tmp_path: Path) -> Journal:
     return Journal(tmp_path / "journal")
 
 
-def world_with(**answer: object) -> FakeWorld:
+def make_context(**response: object) -> FakeContext:
     runner = FakeRunner()
-    runner.on("short-thing", **answer)  # type: ignore[arg-type]
-    return FakeWorld(None, runner)
+    runner.on("short-thing", **response)  # type: ignore[arg-type]
+    return FakeContext(None, runner)
 
 
-def test_what_is_left_though_it_is_done_is_told_with_the_end_and_it_counts_as_done(journal: Journal) -> None:
-    made = replace(procedure(command_step()), incomplete="2 masters are missing")
-    finished, _ = run(made, journal, context=world_with())
+def test_incomplete_run_counts_as_done_and_reports_the_remaining_work(journal: Journal) -> None:
+    plan = replace(make_procedure(make_command_step()), incomplete="2 masters are missing")
+    finished, _ = run_procedure(plan, journal, context=make_context())
     assert (finished.ending, finished.incomplete) == (Ending.DONE, "2 masters are missing")
     assert finished.status_text == "done, 2 masters are missing"
     assert journal.list_runs()[0].ending is Ending.DONE
-    refused, _ = run(replace(made, id="other", steps=(check_step(prechecks=(no(),)),)), journal)
+    refused, _ = run_procedure(
+        replace(plan, id="other", steps=(make_check_step(prechecks=(make_failing_check(),)),)), journal
+    )
     assert refused.incomplete == "", "it was not done"
 
 
-def test_the_last_step_says_what_to_do_next_also_after_a_resume(journal: Journal) -> None:
+def test_next_steps_of_the_last_step_are_reported_again_after_a_resume(journal: Journal) -> None:
     last = Step(
         key="report",
         title="Report",
@@ -78,158 +80,182 @@ def test_the_last_step_says_what_to_do_next_also_after_a_resume(journal: Journal
             lambda context, report: CheckResult(True, "Done.", {NEXT_STEPS_FACT: ["Take a backup: b"]})
         ),
     )
-    made = procedure(command_step(), last)
+    plan = make_procedure(make_command_step(), last)
     for _ in range(2):
-        finished, _ = run(made, journal, context=world_with())
+        finished, _ = run_procedure(plan, journal, context=make_context())
         assert finished.next_steps == ("Take a backup: b",)
 
 
-class TestBefore:
-    def test_one_look_serves_both_whether_it_is_so_already_and_what_must_be_so_before(
-        self, journal: Journal
-    ) -> None:
+class TestPrechecks:
+    def test_already_done_check_and_prechecks_share_a_single_refresh(self, journal: Journal) -> None:
         """Nothing runs between them, and a refresh takes seconds when a host is off."""
-        context = world_with()
-        step = command_step(already_done=no("Not yet."), prechecks=(yes("It is well."),))
-        assert run(procedure(step), journal, context=context)[0].ending is Ending.DONE
-        assert context.looked == 1
+        context = make_context()
+        step = make_command_step(
+            already_done=make_failing_check("Not yet."), prechecks=(make_passing_check("It is well."),)
+        )
+        assert run_procedure(make_procedure(step), journal, context=context)[0].ending is Ending.DONE
+        assert context.refresh_count == 1
 
-    def test_a_look_of_some_seconds_ago_is_no_look(self, journal: Journal) -> None:
-        context = world_with()
+    def test_view_is_refreshed_again_when_it_is_too_old_for_the_prechecks(self, journal: Journal) -> None:
+        context = make_context()
 
         def slow(context: StepContext) -> CheckResult:
             time.sleep(0.05)
             return CheckResult(False, "Not yet.")
 
-        step = command_step(already_done=slow, prechecks=(yes("It is well."),))
-        run(procedure(step), journal, context=context, pace=replace(QUICK, max_precheck_age=0.01))
-        assert context.looked == 2
+        step = make_command_step(already_done=slow, prechecks=(make_passing_check("It is well."),))
+        run_procedure(
+            make_procedure(step),
+            journal,
+            context=context,
+            intervals=replace(FAST_INTERVALS, max_precheck_age=0.01),
+        )
+        assert context.refresh_count == 2
 
-    def test_after_a_refusal_everything_is_looked_at_anew(self, journal: Journal) -> None:
-        world = world_with()
-        seen: list[int] = []
+    def test_retry_after_a_failed_precheck_refreshes_the_view(self, journal: Journal) -> None:
+        fake_context = make_context()
+        refresh_counts: list[int] = []
 
         def precheck(context: StepContext) -> CheckResult:
-            seen.append(world.looked)
-            return CheckResult(len(seen) > 1, "masternode3 is down.")
+            refresh_counts.append(fake_context.refresh_count)
+            return CheckResult(len(refresh_counts) > 1, "masternode3 is down.")
 
-        step = command_step(already_done=no("Not yet."), prechecks=(precheck,))
-        run(procedure(command_step(key="first"), step), journal, UserAnswer(UserChoice.RETRY), context=world)
-        assert seen[0] < seen[1]
+        step = make_command_step(already_done=make_failing_check("Not yet."), prechecks=(precheck,))
+        run_procedure(
+            make_procedure(make_command_step(key="first"), step),
+            journal,
+            UserAnswer(UserChoice.RETRY),
+            context=fake_context,
+        )
+        assert refresh_counts[0] < refresh_counts[1]
 
-    def test_a_step_that_is_so_already_does_not_run(self, journal: Journal) -> None:
-        step = command_step(already_done=yes("It was so before."))
-        finished, human = run(procedure(step), journal, context=FakeWorld())
+    def test_step_that_is_already_done_does_not_run(self, journal: Journal) -> None:
+        step = make_command_step(already_done=make_passing_check("It was so before."))
+        finished, user = run_procedure(make_procedure(step), journal, context=FakeContext())
         assert finished.ending is Ending.DONE
-        assert human.states == [("short", StepState.DONE)]
+        assert user.states == [("short", StepState.DONE)]
         assert finished.message == "It was so before."
 
-    def test_a_refused_precheck_ends_it_when_nothing_has_been_changed(self, journal: Journal) -> None:
-        context = FakeWorld()
-        step = command_step(prechecks=(yes(), no("masternode3 is down.")))
-        finished, human = run(procedure(step), journal, context=context)
+    def test_failed_precheck_ends_the_run_as_refused_if_nothing_has_changed(self, journal: Journal) -> None:
+        context = FakeContext()
+        step = make_command_step(prechecks=(make_passing_check(), make_failing_check("masternode3 is down.")))
+        finished, user = run_procedure(make_procedure(step), journal, context=context)
         assert (finished.ending, finished.message) == (Ending.REFUSED, "masternode3 is down.")
-        assert context.looked == 1
-        assert human.states == [("short", StepState.FAILED)]
+        assert context.refresh_count == 1
+        assert user.states == [("short", StepState.FAILED)]
 
-    def test_a_refused_precheck_after_a_command_asks(self, journal: Journal) -> None:
-        verdicts = [CheckResult(False, "Not yet."), CheckResult(True, "Now.")]
-        second = check_step(prechecks=(lambda context: verdicts.pop(0),))
-        finished, human = run(
-            procedure(command_step(), second), journal, UserAnswer(UserChoice.RETRY), context=world_with()
+    def test_failed_precheck_after_a_command_offers_retry_or_stop(self, journal: Journal) -> None:
+        results = [CheckResult(False, "Not yet."), CheckResult(True, "Now.")]
+        second = make_check_step(prechecks=(lambda context: results.pop(0),))
+        finished, user = run_procedure(
+            make_procedure(make_command_step(), second),
+            journal,
+            UserAnswer(UserChoice.RETRY),
+            context=make_context(),
         )
         assert finished.ending is Ending.DONE
-        assert human.questions[0].choices == (UserChoice.RETRY, UserChoice.STOP)
+        assert user.questions[0].choices == (UserChoice.RETRY, UserChoice.STOP)
         assert finished.message == "Now."
 
-    def test_an_error_in_a_precheck_is_a_refusal_in_its_words(self, journal: Journal) -> None:
+    def test_error_in_a_precheck_refuses_the_run_with_the_error_message(self, journal: Journal) -> None:
         def check(context: StepContext) -> CheckResult:
             raise AuthFailed("masternode2 rejected the login.", "Add the key.")
 
-        finished, _ = run(procedure(command_step(prechecks=(check,))), journal)
+        finished, _ = run_procedure(make_procedure(make_command_step(prechecks=(check,))), journal)
         assert finished.message == "masternode2 rejected the login. Add the key."
         assert finished.ending is Ending.REFUSED
 
 
 class TestGate:
-    def test_confirmed(self, journal: Journal) -> None:
-        finished, human = run(procedure(command_step(gate=CONFIRM)), journal, go(), context=world_with())
+    def test_step_runs_after_confirmation(self, journal: Journal) -> None:
+        finished, user = run_procedure(
+            make_procedure(make_command_step(gate=CONFIRM_GATE)),
+            journal,
+            answer_proceed(),
+            context=make_context(),
+        )
         assert finished.ending is Ending.DONE
-        assert human.questions[0].message == "Do it?"
+        assert user.questions[0].message == "Do it?"
 
-    def test_stopped_before_anything_ran(self, journal: Journal) -> None:
-        finished, _human = run(procedure(command_step(gate=CONFIRM)), journal, UserAnswer(UserChoice.STOP))
+    def test_stop_at_the_first_gate_cancels_the_run(self, journal: Journal) -> None:
+        finished, _user = run_procedure(
+            make_procedure(make_command_step(gate=CONFIRM_GATE)), journal, UserAnswer(UserChoice.STOP)
+        )
         assert finished.ending is Ending.CANCELLED
         assert "Nothing has run" in finished.message
 
-    def test_stopped_after_something_ran(self, journal: Journal) -> None:
-        steps = (command_step(), command_step(key="second", gate=CONFIRM))
-        finished, _ = run(procedure(*steps), journal, UserAnswer(UserChoice.STOP), context=world_with())
+    def test_stop_at_a_gate_after_a_command_leaves_the_run_stopped(self, journal: Journal) -> None:
+        steps = (make_command_step(), make_command_step(key="second", gate=CONFIRM_GATE))
+        finished, _ = run_procedure(
+            make_procedure(*steps), journal, UserAnswer(UserChoice.STOP), context=make_context()
+        )
         assert finished.ending is Ending.STOPPED
 
-    def test_a_wrong_phrase_is_refused_and_asked_again(self, journal: Journal) -> None:
-        answers = (go("masternode3"), go(""), go(" masternode2 "))
-        finished, human = run(procedure(command_step(gate=PHRASE)), journal, *answers, context=world_with())
+    def test_wrong_phrase_is_rejected_and_the_prompt_is_repeated(self, journal: Journal) -> None:
+        answers = (answer_proceed("masternode3"), answer_proceed(""), answer_proceed(" masternode2 "))
+        finished, user = run_procedure(
+            make_procedure(make_command_step(gate=PHRASE_GATE)), journal, *answers, context=make_context()
+        )
         assert finished.ending is Ending.DONE
-        assert "You typed “masternode3”, not “masternode2”" in human.questions[1].message
-        assert len(human.questions) == 3
+        assert "You typed “masternode3”, not “masternode2”" in user.questions[1].message
+        assert len(user.questions) == 3
 
-    def test_an_answer_to_another_question_does_not_count(self, journal: Journal) -> None:
+    def test_answer_for_another_step_is_ignored(self, journal: Journal) -> None:
         def answer_twice(engine: Engine) -> None:
             engine.answer(UserAnswer(UserChoice.PROCEED, step="other"))
             engine.answer(UserAnswer(UserChoice.STOP, step="short"))
 
-        human = Human()
-        human.on.append(
+        user = FakeUser()
+        user.reactions.append(
             (
                 lambda e: isinstance(e, StepChanged) and e.state is StepState.WAITING,
                 answer_twice,
             )
         )
-        finished, _ = run(procedure(command_step(gate=CONFIRM)), journal, human=human)
+        finished, _ = run_procedure(make_procedure(make_command_step(gate=CONFIRM_GATE)), journal, user=user)
         assert finished.ending is Ending.CANCELLED
 
-    def test_an_early_answer_passes_no_gate(self, journal: Journal) -> None:
-        human = Human(UserAnswer(UserChoice.STOP))
-        human.on.append(
+    def test_answer_sent_before_the_prompt_does_not_confirm_the_gate(self, journal: Journal) -> None:
+        user = FakeUser(UserAnswer(UserChoice.STOP))
+        user.reactions.append(
             (
                 lambda e: isinstance(e, StepChanged) and e.state is StepState.RUNNING,
-                lambda engine: engine.answer(go()),
+                lambda engine: engine.answer(answer_proceed()),
             )
         )
-        steps = (command_step(), command_step(key="second", gate=CONFIRM))
-        finished, _ = run(procedure(*steps), journal, human=human, context=world_with())
+        steps = (make_command_step(), make_command_step(key="second", gate=CONFIRM_GATE))
+        finished, _ = run_procedure(make_procedure(*steps), journal, user=user, context=make_context())
         assert finished.ending is Ending.STOPPED
 
     @pytest.mark.parametrize("asleep", [False, True])
-    def test_everything_is_checked_again_after_a_long_wait(
+    def test_prechecks_run_again_after_a_long_wait_at_a_gate(
         self, journal: Journal, monkeypatch: pytest.MonkeyPatch, asleep: bool
     ) -> None:
         clock = time.time
 
-        def dawdle(engine: Engine) -> None:
+        def answer_late(engine: Engine) -> None:
             if asleep:  # the lid of a laptop was closed, which stops its monotonic clock
                 monkeypatch.setattr(time, "time", lambda: clock() + 3600.0)
             else:
                 time.sleep(0.6)  # longer than Intervals.max_precheck_age
-            engine.answer(go())
+            engine.answer(answer_proceed())
 
-        verdicts = [CheckResult(True, "Well."), CheckResult(False, "It went down meanwhile.")]
-        human = Human()
-        human.on.append(
+        results = [CheckResult(True, "Well."), CheckResult(False, "It went down meanwhile.")]
+        user = FakeUser()
+        user.reactions.append(
             (
                 lambda e: isinstance(e, StepChanged) and e.state is StepState.WAITING,
-                dawdle,
+                answer_late,
             )
         )
-        step = command_step(gate=CONFIRM, prechecks=(lambda context: verdicts.pop(0),))
-        finished, _ = run(procedure(step), journal, human=human)
+        step = make_command_step(gate=CONFIRM_GATE, prechecks=(lambda context: results.pop(0),))
+        finished, _ = run_procedure(make_procedure(step), journal, user=user)
         assert (finished.ending, finished.message) == (Ending.REFUSED, "It went down meanwhile.")
 
-    def test_cancel_at_a_gate(self, journal: Journal) -> None:
-        human = Human()
-        human.answers.append(lambda: human.engine.cancel() if human.engine else None)
-        finished, _ = run(procedure(command_step(gate=CONFIRM)), journal, human=human)
+    def test_cancel_at_the_first_gate_ends_the_run_with_nothing_done(self, journal: Journal) -> None:
+        user = FakeUser()
+        user.answers.append(lambda: user.engine.cancel() if user.engine else None)
+        finished, _ = run_procedure(make_procedure(make_command_step(gate=CONFIRM_GATE)), journal, user=user)
         assert (finished.ending, finished.message) == (
             Ending.CANCELLED,
             "Stopped. Nothing has run.",
@@ -237,118 +263,129 @@ class TestGate:
 
 
 class TestCommand:
-    def test_output_and_end(self, journal: Journal) -> None:
-        _finished, human = run(procedure(command_step()), journal, context=world_with(out="hello\n"))
-        assert human.output == "hello\n"
-        assert human.states == [
+    def test_successful_command_reports_its_output_and_finishes(self, journal: Journal) -> None:
+        _finished, user = run_procedure(
+            make_procedure(make_command_step()), journal, context=make_context(out="hello\n")
+        )
+        assert user.output == "hello\n"
+        assert user.states == [
             ("short", StepState.RUNNING),
             ("short", StepState.DONE),
         ]
 
-    def test_failure_then_retry(self, journal: Journal) -> None:
+    def test_failed_command_shows_its_error_and_succeeds_on_retry(self, journal: Journal) -> None:
         runner = FakeRunner()
         runner.on("short-thing", status=3, err="\x1b[31mno such thing\nat all\n")
-        context = FakeWorld(None, runner)
+        context = FakeContext(None, runner)
 
-        def mend() -> None:
+        def fix_and_retry() -> None:
             runner.on("short-thing")
-            assert human.engine is not None
-            human.engine.answer(UserAnswer(UserChoice.RETRY))
+            assert user.engine is not None
+            user.engine.answer(UserAnswer(UserChoice.RETRY))
 
-        human = Human(mend)
-        finished, _ = run(procedure(command_step()), journal, human=human, context=context)
-        question = human.questions[0]
+        user = FakeUser(fix_and_retry)
+        finished, _ = run_procedure(make_procedure(make_command_step()), journal, user=user, context=context)
+        question = user.questions[0]
         assert question.state is StepState.FAILED
         assert "exit code 3" in question.message and "no such thing / at all" in question.message
         assert "\x1b" not in question.message
-        assert finished.ending is Ending.DONE and len(runner.ran) == 2
+        assert finished.ending is Ending.DONE and len(runner.commands) == 2
 
-    def test_failure_then_stop(self, journal: Journal) -> None:
-        finished, _ = run(
-            procedure(command_step()), journal, UserAnswer(UserChoice.STOP), context=world_with(status=1)
+    def test_stop_after_a_failed_command_ends_the_run_as_failed(self, journal: Journal) -> None:
+        finished, _ = run_procedure(
+            make_procedure(make_command_step()),
+            journal,
+            UserAnswer(UserChoice.STOP),
+            context=make_context(status=1),
         )
         assert finished.ending is Ending.FAILED
         assert "and no output" in finished.message
 
-    def test_a_skip_needs_a_reason(self, journal: Journal) -> None:
+    def test_skipping_a_failed_command_requires_a_reason(self, journal: Journal) -> None:
         answers = (UserAnswer(UserChoice.SKIP), UserAnswer(UserChoice.SKIP, "done by hand"))
-        finished, human = run(procedure(command_step()), journal, *answers, context=world_with(status=1))
+        finished, user = run_procedure(
+            make_procedure(make_command_step()), journal, *answers, context=make_context(status=1)
+        )
         assert finished.ending is Ending.DONE
-        assert "give a short reason" in human.questions[1].message
-        assert human.states[-1] == ("short", StepState.SKIPPED)
+        assert "give a short reason" in user.questions[1].message
+        assert user.states[-1] == ("short", StepState.SKIPPED)
 
-    def test_what_may_not_be_skipped_is_not_offered(self, journal: Journal) -> None:
-        step = command_step(skippable=False)
+    def test_skip_is_not_offered_for_a_mandatory_step(self, journal: Journal) -> None:
+        step = make_command_step(skippable=False)
         answers = (UserAnswer(UserChoice.SKIP, "I want to"), UserAnswer(UserChoice.STOP))
-        human = Human(*answers[:1])
-        human.on.append(
+        user = FakeUser(*answers[:1])
+        user.reactions.append(
             (
                 lambda e: isinstance(e, StepChanged) and e.state is StepState.FAILED,
                 lambda engine: engine.answer(answers[1]),
             )
         )
-        finished, _ = run(procedure(step), journal, human=human, context=world_with(status=1))
-        assert UserChoice.SKIP not in human.questions[0].choices
+        finished, _ = run_procedure(make_procedure(step), journal, user=user, context=make_context(status=1))
+        assert UserChoice.SKIP not in user.questions[0].choices
         assert finished.ending is Ending.FAILED
 
-    def test_a_dropped_connection_leaves_it_unknown(self, journal: Journal) -> None:
-        finished, human = run(
-            procedure(command_step()),
+    def test_dropped_connection_is_reported_as_an_unknown_outcome(self, journal: Journal) -> None:
+        finished, user = run_procedure(
+            make_procedure(make_command_step()),
             journal,
             UserAnswer(UserChoice.STOP),
-            context=world_with(raises=dropped()),
+            context=make_context(raises=make_connection_reset()),
         )
-        assert (finished.ending, human.questions[0].choices) == (
+        assert (finished.ending, user.questions[0].choices) == (
             Ending.STOPPED,
             (UserChoice.RETRY, UserChoice.STOP),
         )
-        assert "may or may not have run" in human.questions[0].message
+        assert "may or may not have run" in user.questions[0].message
 
-    def test_known_failures_are_explained(self, journal: Journal) -> None:
-        step = command_step(explain=lambda status, said: f"It said {status}." if "disk" in said else "")
-        finished, _ = run(
-            procedure(step),
+    def test_known_failure_is_reported_with_the_steps_explanation(self, journal: Journal) -> None:
+        step = make_command_step(
+            explain=lambda status, output: f"It said {status}." if "disk" in output else ""
+        )
+        finished, _ = run_procedure(
+            make_procedure(step),
             journal,
             UserAnswer(UserChoice.STOP),
-            context=world_with(status=4, err="disk full"),
+            context=make_context(status=4, err="disk full"),
         )
         assert finished.message == "It said 4."
 
-    def test_later_steps_see_what_it_printed(self, journal: Journal) -> None:
-        later = check_step(
+    def test_later_step_can_read_the_output_of_a_command(self, journal: Journal) -> None:
+        later = make_check_step(
             goal=Goal(
                 lambda context: CheckResult(
                     "41" in context.get_step_output("short"), context.get_step_output("short")
                 )
             )
         )
-        finished, _ = run(procedure(command_step(), later), journal, context=world_with(out="member 41"))
+        finished, _ = run_procedure(
+            make_procedure(make_command_step(), later), journal, context=make_context(out="member 41")
+        )
         assert finished.message == "member 41"
 
 
 class TestVerify:
-    def test_polls_until_true(self, journal: Journal) -> None:
-        seen = iter(range(10))
-        step = command_step(
-            goal=Goal(lambda context: CheckResult(next(seen) == 3, "count"), 5.0),
+    def test_goal_is_polled_until_it_is_reached(self, journal: Journal) -> None:
+        polls = iter(range(10))
+        step = make_command_step(
+            goal=Goal(lambda context: CheckResult(next(polls) == 3, "count"), 5.0),
         )
-        finished, human = run(procedure(step), journal, context=world_with())
+        finished, user = run_procedure(make_procedure(step), journal, context=make_context())
         assert finished.ending is Ending.DONE
-        assert ("short", StepState.VERIFYING) in human.states
-        assert any("Checking the result" in words for words in human.awaited)
+        assert ("short", StepState.VERIFYING) in user.states
+        assert any("Checking the result" in text for text in user.awaited)
 
-    def test_patience_ends_then_it_comes_true_by_itself(self, journal: Journal) -> None:
+    def test_run_continues_if_the_goal_is_reached_during_the_timeout_prompt(self, journal: Journal) -> None:
         waits = [0]
 
         def check(context: StepContext) -> CheckResult:
             waits[0] += 1
             return CheckResult(waits[0] > 20, f"look {waits[0]}")
 
-        step = command_step(
+        step = make_command_step(
             goal=Goal(check, 0.03),
         )
-        finished, human = run(procedure(step), journal, context=world_with())
-        question = human.questions[0]
+        finished, user = run_procedure(make_procedure(step), journal, context=make_context())
+        question = user.questions[0]
         assert question.choices == (UserChoice.WAIT, UserChoice.RETRY, UserChoice.SKIP, UserChoice.STOP)
         assert "still missing: look" in question.message
         assert finished.ending is Ending.DONE
@@ -362,35 +399,39 @@ class TestVerify:
             (UserAnswer(UserChoice.RETRY), Ending.STOPPED, 2),
         ],
     )
-    def test_each_choice(self, journal: Journal, answer: UserAnswer, ending: Ending, runs: int) -> None:
-        context = world_with()
-        step = command_step(
-            goal=Goal(no("Still not."), 0.03),
+    def test_choice_after_a_goal_timeout_determines_the_ending_and_the_retries(
+        self, journal: Journal, answer: UserAnswer, ending: Ending, runs: int
+    ) -> None:
+        context = make_context()
+        step = make_command_step(
+            goal=Goal(make_failing_check("Still not."), 0.03),
         )
-        finished, _human = run(procedure(step), journal, answer, UserAnswer(UserChoice.STOP), context=context)
+        finished, _user = run_procedure(
+            make_procedure(step), journal, answer, UserAnswer(UserChoice.STOP), context=context
+        )
         assert finished.ending is ending
-        assert len(context.runners["masternode2"].ran) == runs
+        assert len(context.runners["masternode2"].commands) == runs
 
-    def test_what_was_seen_last_stays_to_be_read_while_it_is_looked_again(self, journal: Journal) -> None:
+    def test_last_goal_status_stays_visible_during_the_next_poll(self, journal: Journal) -> None:
         """Otherwise the reason would flicker with every refresh."""
         count = iter(range(9))
-        context = world_with()
+        context = make_context()
 
-        def slowly(timeout: float) -> ClusterView:
+        def refresh_slowly(timeout: float) -> ClusterView:
             time.sleep(0.05)
             return context.view()
 
-        context.refresh_view = slowly  # type: ignore[method-assign]
-        step = command_step(
-            goal=Goal(lambda seen: CheckResult(next(count) > 2, "2 of 3 pods."), 5.0), prechecks=()
+        context.refresh_view = refresh_slowly  # type: ignore[method-assign]
+        step = make_command_step(
+            goal=Goal(lambda step_context: CheckResult(next(count) > 2, "2 of 3 pods."), 5.0), prechecks=()
         )
-        finished, human = run(procedure(step), journal, context=context)
+        finished, user = run_procedure(make_procedure(step), journal, context=context)
         assert finished.ending is Ending.DONE
-        told = [e.awaiting for e in human.events if isinstance(e, Progress)]
-        first = next(n for n, words in enumerate(told) if "2 of 3 pods." in words)
-        assert all("2 of 3 pods." in words for words in told[first:]), told
+        messages = [e.awaiting for e in user.events if isinstance(e, Progress)]
+        first = next(n for n, text in enumerate(messages) if "2 of 3 pods." in text)
+        assert all("2 of 3 pods." in text for text in messages[first:]), messages
 
-    def test_an_error_while_verifying_is_not_yet(self, journal: Journal) -> None:
+    def test_polling_continues_after_an_error_in_the_goal_check(self, journal: Journal) -> None:
         calls = [0]
 
         def check(context: StepContext) -> CheckResult:
@@ -399,191 +440,216 @@ class TestVerify:
                 raise TimedOut("masternode2 gives no answer.")
             return CheckResult(True, "There.")
 
-        finished, _ = run(procedure(command_step(goal=Goal(check))), journal, context=world_with())
+        finished, _ = run_procedure(
+            make_procedure(make_command_step(goal=Goal(check))), journal, context=make_context()
+        )
         assert finished.message == "There."
 
-    def test_a_check_that_fails_ends_as_failed(self, journal: Journal) -> None:
-        step = check_step(goal=Goal(no("Half-written."), 0.02), skippable=False)
-        finished, human = run(procedure(step), journal, UserAnswer(UserChoice.STOP))
+    def test_check_step_whose_goal_is_not_reached_fails_the_run(self, journal: Journal) -> None:
+        step = make_check_step(goal=Goal(make_failing_check("Half-written."), 0.02), skippable=False)
+        finished, user = run_procedure(make_procedure(step), journal, UserAnswer(UserChoice.STOP))
         assert finished.ending is Ending.FAILED
-        assert human.questions[0].state is StepState.FAILED
+        assert user.questions[0].state is StepState.FAILED
         assert "Half-written." in finished.message
 
-    def test_a_human_step_watches_and_goes_on_by_itself(self, journal: Journal) -> None:
-        seen = iter(range(10))
-        step = check_step(
+    def test_manual_step_continues_automatically_once_its_goal_is_reached(self, journal: Journal) -> None:
+        polls = iter(range(10))
+        step = make_check_step(
             key="rebuild",
             action=ManualTask(),
-            goal=Goal(lambda context: CheckResult(next(seen) > 3, "No."), 9),
+            goal=Goal(lambda context: CheckResult(next(polls) > 3, "No."), 9),
         )
-        finished, human = run(procedure(step), journal)
-        assert human.states[0] == ("rebuild", StepState.WAITING)
-        assert human.questions[0].choices == (UserChoice.SKIP, UserChoice.STOP)
+        finished, user = run_procedure(make_procedure(step), journal)
+        assert user.states[0] == ("rebuild", StepState.WAITING)
+        assert user.questions[0].choices == (UserChoice.SKIP, UserChoice.STOP)
         assert finished.ending is Ending.DONE
 
 
 class TestJob:
-    def test_followed_to_its_end(self, journal: Journal) -> None:
-        jobs = FakeJobs(measured=1000)
-        finished, human = run(procedure(job_step(goal=Goal(yes("Two files.")))), journal, jobs=jobs)
+    def test_job_is_followed_to_its_end_with_output_and_progress(self, journal: Journal) -> None:
+        jobs = FakeJobs(measured_bytes=1000)
+        finished, user = run_procedure(
+            make_procedure(make_job_step(goal=Goal(make_passing_check("Two files.")))), journal, jobs=jobs
+        )
         assert finished == finished.__class__(Ending.DONE, "Two files.")
-        assert human.output == "one\ntwo\nthree\n"
-        assert jobs.begun == ["test-1-long"] == jobs.forgotten
+        assert user.output == "one\ntwo\nthree\n"
+        assert jobs.started == ["test-1-long"] == jobs.removed
         measured = [
-            e.measured_bytes for e in human.events if isinstance(e, Progress) and e.measured_bytes is not None
+            e.measured_bytes for e in user.events if isinstance(e, Progress) and e.measured_bytes is not None
         ]
         assert measured and max(measured) < 100, "older files do not count"
 
-    def test_what_is_whole_and_has_got_its_name_is_not_unwritten(self, journal: Journal) -> None:
+    def test_progress_does_not_drop_when_the_finished_file_is_renamed(self, journal: Journal) -> None:
         class Renamed(FakeJobs):
-            def poll_job(self, *args: Any, **named: Any) -> JobState:
-                state = super().poll_job(*args, **named)
+            def poll_job(self, *args: Any, **kwargs: Any) -> JobState:
+                state = super().poll_job(*args, **kwargs)
                 return replace(state, measured_bytes=0) if state.state == "ended" else state
 
-        finished, human = run(procedure(job_step()), journal, jobs=Renamed(measured=0))
+        finished, user = run_procedure(
+            make_procedure(make_job_step()), journal, jobs=Renamed(measured_bytes=0)
+        )
         assert finished.ending is Ending.DONE
         measured = [
-            e.measured_bytes for e in human.events if isinstance(e, Progress) and e.measured_bytes is not None
+            e.measured_bytes for e in user.events if isinstance(e, Progress) and e.measured_bytes is not None
         ]
         assert measured[-1] == max(measured) > 0
 
-    def test_survives_dropped_connections(self, journal: Journal) -> None:
+    def test_job_is_followed_across_dropped_connections(self, journal: Journal) -> None:
         jobs = FakeJobs()
-        jobs.trouble["look"] = [None, None, dropped(), dropped(), None, TimedOut("masternode2: silence.")]
-        finished, human = run(procedure(job_step()), journal, jobs=jobs)
+        jobs.errors["look"] = [
+            None,
+            None,
+            make_connection_reset(),
+            make_connection_reset(),
+            None,
+            TimedOut("masternode2: silence."),
+        ]
+        finished, user = run_procedure(make_procedure(make_job_step()), journal, jobs=jobs)
         assert finished.ending is Ending.DONE
-        words = "the connection to masternode2 dropped; the command continues there"
-        assert any(words in awaited for awaited in human.awaited)
-        assert human.output == "one\ntwo\nthree\n"
-        assert jobs.begun == ["test-1-long"]
+        text = "the connection to masternode2 dropped; the command continues there"
+        assert any(text in awaited for awaited in user.awaited)
+        assert user.output == "one\ntwo\nthree\n"
+        assert jobs.started == ["test-1-long"]
 
-    def test_a_start_whose_answer_was_lost(self, journal: Journal) -> None:
+    def test_job_is_not_started_twice_when_the_start_response_is_lost(self, journal: Journal) -> None:
         jobs = FakeJobs()
-        jobs.trouble["start"] = [dropped()]
-        jobs.trouble["look"] = [None, dropped(), dropped()]
-        finished, _ = run(procedure(job_step()), journal, jobs=jobs)
-        assert finished.ending is Ending.DONE and jobs.begun == ["test-1-long"]
+        jobs.errors["start"] = [make_connection_reset()]
+        jobs.errors["look"] = [None, make_connection_reset(), make_connection_reset()]
+        finished, _ = run_procedure(make_procedure(make_job_step()), journal, jobs=jobs)
+        assert finished.ending is Ending.DONE and jobs.started == ["test-1-long"]
 
-    def test_a_start_that_never_arrived_is_told_and_retried_under_the_same_name(
-        self, journal: Journal
-    ) -> None:
+    def test_job_that_never_started_is_reported_and_retried_with_the_same_id(self, journal: Journal) -> None:
         jobs = FakeJobs()
-        jobs.trouble["before start"] = [dropped()]
-        finished, human = run(procedure(job_step()), journal, UserAnswer(UserChoice.RETRY), jobs=jobs)
-        assert "It did not run" in human.questions[0].message
-        assert finished.ending is Ending.DONE and jobs.begun == ["test-1-long"]
+        jobs.errors["before start"] = [make_connection_reset()]
+        finished, user = run_procedure(
+            make_procedure(make_job_step()), journal, UserAnswer(UserChoice.RETRY), jobs=jobs
+        )
+        assert "It did not run" in user.questions[0].message
+        assert finished.ending is Ending.DONE and jobs.started == ["test-1-long"]
 
-    def test_a_job_that_vanished(self, journal: Journal) -> None:
+    def test_vanished_job_is_reported_and_retried_with_a_new_id(self, journal: Journal) -> None:
         jobs = FakeJobs(endless=True)
-        human = Human(UserAnswer(UserChoice.RETRY))
+        user = FakeUser(UserAnswer(UserChoice.RETRY))
 
         def vanish(engine: object) -> None:
-            first = jobs.lying["test-1-long"]
+            first = jobs.records["test-1-long"]
             if not first.vanished:
                 first.vanished, jobs.endless = True, False
 
-        human.on.append((lambda e: isinstance(e, Progress) and "command on" in e.awaiting, vanish))
-        finished, _ = run(procedure(job_step()), journal, jobs=jobs, human=human)
-        assert "vanished without an exit code" in human.questions[0].message
-        assert jobs.begun == ["test-1-long", "test-1-long-2"]
+        user.reactions.append((lambda e: isinstance(e, Progress) and "command on" in e.awaiting, vanish))
+        finished, _ = run_procedure(make_procedure(make_job_step()), journal, jobs=jobs, user=user)
+        assert "vanished without an exit code" in user.questions[0].message
+        assert jobs.started == ["test-1-long", "test-1-long-2"]
         assert finished.ending is Ending.DONE
 
-    def test_a_job_that_vanished_is_looked_at_as_one_that_failed(self, journal: Journal) -> None:
+    def test_vanished_job_is_diagnosed_like_a_failed_job(self, journal: Journal) -> None:
         jobs, statuses = FakeJobs(endless=True), []
 
-        def look(context: StepContext, status: int, said: str) -> Failure:
+        def diagnose(context: StepContext, status: int, output: str) -> Failure:
             statuses.append(status)
             return Failure("It may have finished anyway.", can_retry=False, continue_message="Continued.")
 
         def vanish(engine: object) -> None:
-            jobs.lying["test-1-long"].vanished = True
+            jobs.records["test-1-long"].vanished = True
 
-        step = job_step(diagnose=look, skippable=False)
-        human = Human(UserAnswer(UserChoice.STOP))
-        human.on.append((lambda e: isinstance(e, Progress) and "command on" in e.awaiting, vanish))
-        finished, _ = run(procedure(step), journal, jobs=jobs, human=human)
+        step = make_job_step(diagnose=diagnose, skippable=False)
+        user = FakeUser(UserAnswer(UserChoice.STOP))
+        user.reactions.append((lambda e: isinstance(e, Progress) and "command on" in e.awaiting, vanish))
+        finished, _ = run_procedure(make_procedure(step), journal, jobs=jobs, user=user)
         assert (
-            human.questions[0].choices == (UserChoice.PROCEED, UserChoice.STOP)
+            user.questions[0].choices == (UserChoice.PROCEED, UserChoice.STOP)
             and finished.ending is Ending.FAILED
         )
-        finished, human = run(procedure(step), journal, UserAnswer(UserChoice.PROCEED), jobs=jobs)
+        finished, user = run_procedure(
+            make_procedure(step), journal, UserAnswer(UserChoice.PROCEED), jobs=jobs
+        )
         assert finished.ending is Ending.DONE and finished.message == "Continued."
-        assert statuses == [NO_STATUS, NO_STATUS] and jobs.begun == ["test-1-long"]
+        assert statuses == [NO_STATUS, NO_STATUS] and jobs.started == ["test-1-long"]
 
-    def test_a_failing_job(self, journal: Journal) -> None:
-        finished, _human = run(
-            procedure(job_step()), journal, UserAnswer(UserChoice.STOP), jobs=FakeJobs(status=1)
+    def test_failed_job_ends_the_run_with_its_last_output(self, journal: Journal) -> None:
+        finished, _user = run_procedure(
+            make_procedure(make_job_step()), journal, UserAnswer(UserChoice.STOP), jobs=FakeJobs(status=1)
         )
         assert finished.ending is Ending.FAILED
         assert "three / warning" in finished.message
 
-    def test_what_waiting_does_not_mend_is_asked_about(self, journal: Journal) -> None:
+    def test_permanent_connection_error_prompts_the_user_instead_of_retrying(self, journal: Journal) -> None:
         jobs = FakeJobs()
-        jobs.trouble["look"] = [None, HostKeyChanged("masternode2 shows another host key.")]
-        finished, human = run(procedure(job_step()), journal, UserAnswer(UserChoice.STOP), jobs=jobs)
-        assert "another host key" in human.questions[0].message
+        jobs.errors["look"] = [None, HostKeyChanged("masternode2 shows another host key.")]
+        finished, user = run_procedure(
+            make_procedure(make_job_step()), journal, UserAnswer(UserChoice.STOP), jobs=jobs
+        )
+        assert "another host key" in user.questions[0].message
         assert finished.ending is Ending.STOPPED and "is still running" in finished.message
 
-    def test_leaving_lets_it_go_on(self, journal: Journal) -> None:
+    def test_leaving_keeps_the_job_running_and_the_run_resumable(self, journal: Journal) -> None:
         jobs = FakeJobs(endless=True)
-        human = Human()
-        human.on.append((lambda e: isinstance(e, Progress), lambda engine: engine.leave()))
-        finished, _ = run(procedure(job_step()), journal, jobs=jobs, human=human)
+        user = FakeUser()
+        user.reactions.append((lambda e: isinstance(e, Progress), lambda engine: engine.leave()))
+        finished, _ = run_procedure(make_procedure(make_job_step()), journal, jobs=jobs, user=user)
         assert finished.ending is Ending.STOPPED and not jobs.cancelled
         assert journal.read_run("test-1").is_resumable
 
 
 class TestCancel:
-    def cancelling(self, *answers: UserAnswer) -> Human:
-        human = Human(*answers)
+    def make_cancelling_user(self, *answers: UserAnswer) -> FakeUser:
+        user = FakeUser(*answers)
         once = [True]
 
         def cancel(engine: object) -> None:
-            if once and human.engine:
+            if once and user.engine:
                 once.pop()
-                human.engine.cancel()
+                user.engine.cancel()
 
-        human.on.append((lambda e: isinstance(e, Progress) and "command on" in e.awaiting, cancel))
-        return human
+        user.reactions.append((lambda e: isinstance(e, Progress) and "command on" in e.awaiting, cancel))
+        return user
 
-    def test_asks_cancels_and_says_what_is_left(self, journal: Journal) -> None:
+    def test_cancel_asks_for_confirmation_and_reports_any_leftovers(self, journal: Journal) -> None:
         jobs = FakeJobs(endless=True)
-        human = self.cancelling(UserAnswer(UserChoice.STOP))
-        step = job_step(after_cancel=yes("Nothing was left behind."))
-        finished, _ = run(procedure(step), journal, jobs=jobs, human=human)
-        assert human.questions[0].message.startswith("The long thing would be ended.")
-        assert human.questions[0].choices == (UserChoice.STOP, UserChoice.WAIT)
+        user = self.make_cancelling_user(UserAnswer(UserChoice.STOP))
+        step = make_job_step(after_cancel=make_passing_check("Nothing was left behind."))
+        finished, _ = run_procedure(make_procedure(step), journal, jobs=jobs, user=user)
+        assert user.questions[0].message.startswith("The long thing would be ended.")
+        assert user.questions[0].choices == (UserChoice.STOP, UserChoice.WAIT)
         assert jobs.cancelled == ["test-1-long"]
         assert finished.ending is Ending.CANCELLED and "Nothing was left behind." in finished.message
 
-    def test_over_a_dropped_connection(self, journal: Journal) -> None:
+    def test_cancel_is_retried_after_a_dropped_connection(self, journal: Journal) -> None:
         jobs = FakeJobs(endless=True)
-        jobs.trouble["cancel"] = [dropped(), dropped()]
-        finished, _ = run(
-            procedure(job_step()), journal, jobs=jobs, human=self.cancelling(UserAnswer(UserChoice.STOP))
+        jobs.errors["cancel"] = [make_connection_reset(), make_connection_reset()]
+        finished, _ = run_procedure(
+            make_procedure(make_job_step()),
+            journal,
+            jobs=jobs,
+            user=self.make_cancelling_user(UserAnswer(UserChoice.STOP)),
         )
         assert finished.ending is Ending.CANCELLED and jobs.cancelled == ["test-1-long"]
 
-    def test_thinking_better_of_it(self, journal: Journal) -> None:
-        jobs = FakeJobs(needs=20)
-        finished, _ = run(
-            procedure(job_step()), journal, jobs=jobs, human=self.cancelling(UserAnswer(UserChoice.WAIT))
+    def test_job_continues_when_the_cancel_is_not_confirmed(self, journal: Journal) -> None:
+        jobs = FakeJobs(polls_needed=20)
+        finished, _ = run_procedure(
+            make_procedure(make_job_step()),
+            journal,
+            jobs=jobs,
+            user=self.make_cancelling_user(UserAnswer(UserChoice.WAIT)),
         )
         assert finished.ending is Ending.DONE and not jobs.cancelled
 
-    def test_ended_while_being_asked_goes_no_further(self, journal: Journal) -> None:
-        jobs = FakeJobs(needs=6)
-        steps = (job_step(goal=Goal(yes())), command_step())
-        finished, _ = run(procedure(*steps), journal, jobs=jobs, human=self.cancelling())
+    def test_run_stops_if_the_job_finishes_during_the_cancel_prompt(self, journal: Journal) -> None:
+        jobs = FakeJobs(polls_needed=6)
+        steps = (make_job_step(goal=Goal(make_passing_check())), make_command_step())
+        finished, _ = run_procedure(
+            make_procedure(*steps), journal, jobs=jobs, user=self.make_cancelling_user()
+        )
         assert finished.ending is Ending.STOPPED
 
 
 @pytest.mark.logs_exception("ZeroDivisionError")
-def test_a_defect_of_ours_is_a_sentence_and_a_traceback_in_the_journal(journal: Journal) -> None:
+def test_internal_error_shows_a_message_and_writes_the_traceback_to_the_journal(journal: Journal) -> None:
     def check(context: StepContext) -> CheckResult:
         raise ZeroDivisionError("division by zero")
 
-    finished, _human = run(procedure(command_step(prechecks=(check,))), journal)
+    finished, _user = run_procedure(make_procedure(make_command_step(prechecks=(check,))), journal)
     assert finished.ending is Ending.FAILED
     assert "ZeroDivisionError" in finished.message and "Traceback" not in finished.message
     errors = [e for e in journal.read_run("test-1").entries if e.kind == "error"]
@@ -591,25 +657,29 @@ def test_a_defect_of_ours_is_a_sentence_and_a_traceback_in_the_journal(journal: 
 
 
 @pytest.mark.logs_exception("RuntimeError")
-def test_a_screen_that_fails_does_not_end_it(journal: Journal) -> None:
-    class Broken(Human):
+def test_error_in_the_event_listener_does_not_end_the_run(journal: Journal) -> None:
+    class Broken(FakeUser):
         def __call__(self, event: object) -> None:
             raise RuntimeError("the screen is gone")
 
-    finished, _ = run(procedure(command_step()), journal, human=Broken(), context=world_with())
+    finished, _ = run_procedure(
+        make_procedure(make_command_step()), journal, user=Broken(), context=make_context()
+    )
     assert finished.ending is Ending.DONE
 
 
-def test_a_question_whose_facts_cannot_be_read_is_tried_again(journal: Journal) -> None:
-    troubles = [dropped()]
+def test_error_while_building_a_prompt_can_be_retried(journal: Journal) -> None:
+    errors = [make_connection_reset()]
 
-    def ask(context: StepContext) -> Gate:
-        if troubles:
-            raise troubles.pop()
-        return CONFIRM
+    def make_gate(context: StepContext) -> Gate:
+        if errors:
+            raise errors.pop()
+        return CONFIRM_GATE
 
-    answers = (UserAnswer(UserChoice.RETRY), go())
-    finished, human = run(procedure(command_step(make_gate=ask)), journal, *answers, context=world_with())
-    assert [asked.state for asked in human.questions] == [StepState.FAILED, StepState.WAITING]
-    assert "the connection was reset" in human.questions[0].message
+    answers = (UserAnswer(UserChoice.RETRY), answer_proceed())
+    finished, user = run_procedure(
+        make_procedure(make_command_step(make_gate=make_gate)), journal, *answers, context=make_context()
+    )
+    assert [question.state for question in user.questions] == [StepState.FAILED, StepState.WAITING]
+    assert "the connection was reset" in user.questions[0].message
     assert finished.ending is Ending.DONE

@@ -41,33 +41,44 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import lock
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.lock import LockResult
-from tests.procedures import (
-    CONFIRM,
-    CutJournal,
+from tests.support.clusters.views import NODE_NAMES, NOW
+from tests.support.procedures.fakes import (
+    CONFIRM_GATE,
+    CrashingJournal,
     FakeJobs,
-    Human,
+    FakeUser,
     Killed,
-    check_step,
-    go,
-    job_step,
-    procedure,
-    run,
+    answer_proceed,
+    make_check_step,
+    make_job_step,
+    make_procedure,
+    run_procedure,
 )
-from tests.support.procedures.locking import OTHER, PACE, Hosts, change, locking, world
-from tests.views import NAMES, NOW
-from tests.waiting import GIVE_UP, until
+from tests.support.procedures.lockable_hosts import (
+    LOCK_INTERVALS,
+    OTHER_CLAIM,
+    LockableCluster,
+    lockable_cluster,
+    make_locking_procedure,
+    make_logging_step,
+)
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-__all__ = ["world"]
+__all__ = ["lockable_cluster"]
 
 ROOT = Path(__file__).parents[4]
 
 
 def wait_at_gate(directory: str) -> None:
     """Run a procedure up to its second gate, and wait there. This runs in a child process."""
-    cluster = Hosts(Path(directory))
-    plan = locking(change(cluster), change(cluster, "second", gate=CONFIRM))
-    user = Human(lambda: print("at the gate", flush=True))
-    run(plan, Journal(Path(directory, "journal")), human=user, context=cluster, pace=PACE)
+    cluster = LockableCluster(Path(directory))
+    plan = make_locking_procedure(
+        make_logging_step(cluster), make_logging_step(cluster, "second", gate=CONFIRM_GATE)
+    )
+    user = FakeUser(lambda: print("at the gate", flush=True))
+    run_procedure(
+        plan, Journal(Path(directory, "journal")), user=user, context=cluster, intervals=LOCK_INTERVALS
+    )
 
 
 @pytest.fixture
@@ -75,445 +86,710 @@ def journal(tmp_path: Path) -> Journal:
     return Journal(tmp_path / "journal")
 
 
-def seen(world: Hosts) -> Step:
+def make_lock_listing_step(cluster: LockableCluster) -> Step:
     """Return a step that reports which hosts are locked when it runs."""
 
     def check(context: StepContext) -> CheckResult:
-        return CheckResult(True, f"Locked: {' '.join(world.locked) or 'none'}.")
+        return CheckResult(True, f"Locked: {' '.join(cluster.locked_hosts) or 'none'}.")
 
-    return check_step(key="look", already_done=check)
-
-
-def test_every_host_is_locked_from_the_first_change_to_the_end(world: Hosts, journal: Journal) -> None:
-    before = replace(seen(world), key="before")
-    finished, human = run(locking(before, change(world), seen(world)), journal, context=world, pace=PACE)
-    told = {e.step: e.message for e in human.events if isinstance(e, StepChanged) and e.message}
-    assert told["before"] == "Locked: none."
-    assert told["look"] == "Locked: masternode1 masternode2 masternode3."
-    assert (finished.ending, world.ran, world.locked) == (Ending.DONE, ["first"], [])
+    return make_check_step(key="look", already_done=check)
 
 
-def test_a_procedure_that_asks_for_none_takes_none(world: Hosts, journal: Journal) -> None:
-    world.claim("masternode1")
-    finished, _ = run(procedure(change(world), seen(world)), journal, context=world, pace=PACE)
+def test_every_host_is_locked_from_the_first_change_until_the_run_ends(
+    lockable_cluster: LockableCluster, journal: Journal
+) -> None:
+    before = replace(make_lock_listing_step(lockable_cluster), key="before")
+    finished, user = run_procedure(
+        make_locking_procedure(
+            before, make_logging_step(lockable_cluster), make_lock_listing_step(lockable_cluster)
+        ),
+        journal,
+        context=lockable_cluster,
+        intervals=LOCK_INTERVALS,
+    )
+    messages = {e.step: e.message for e in user.events if isinstance(e, StepChanged) and e.message}
+    assert messages["before"] == "Locked: none."
+    assert messages["look"] == "Locked: masternode1 masternode2 masternode3."
+    assert (finished.ending, lockable_cluster.executed_steps, lockable_cluster.locked_hosts) == (
+        Ending.DONE,
+        ["first"],
+        [],
+    )
+
+
+def test_procedure_that_needs_no_lock_neither_takes_nor_waits_for_it(
+    lockable_cluster: LockableCluster, journal: Journal
+) -> None:
+    lockable_cluster.lock_as_other_user("masternode1")
+    finished, _ = run_procedure(
+        make_procedure(make_logging_step(lockable_cluster), make_lock_listing_step(lockable_cluster)),
+        journal,
+        context=lockable_cluster,
+        intervals=LOCK_INTERVALS,
+    )
     assert (finished.ending, finished.message) == (Ending.DONE, "Locked: masternode1.")
 
 
-def test_a_second_operator_is_refused_and_told_who_is_at_it(world: Hosts, tmp_path: Path) -> None:
+def test_second_user_is_refused_and_shown_who_holds_the_lock(
+    lockable_cluster: LockableCluster, tmp_path: Path
+) -> None:
     """Two engines, on two machines, at once."""
     waiting = threading.Event()
-    first = Human()
-    first.on.append(
+    first = FakeUser()
+    first.reactions.append(
         (lambda e: isinstance(e, StepChanged) and e.state is StepState.WAITING, lambda _: waiting.set())
     )
-    steps = (change(world), change(world, "second", gate=CONFIRM))
-    engine = Engine(locking(*steps), world, Journal(tmp_path / "jane"), first, intervals=PACE)
+    steps = (
+        make_logging_step(lockable_cluster),
+        make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+    )
+    engine = Engine(
+        make_locking_procedure(*steps),
+        lockable_cluster,
+        Journal(tmp_path / "jane"),
+        first,
+        intervals=LOCK_INTERVALS,
+    )
     first.engine = engine
     thread = threading.Thread(target=engine.run, daemon=True)
     thread.start()
-    assert waiting.wait(GIVE_UP)
-    theirs = locking(change(world, "theirs"), id_="replace-of-john")
-    finished, _ = run(theirs, Journal(tmp_path / "john"), context=world, pace=PACE)
+    assert waiting.wait(WAIT_TIMEOUT)
+    theirs = make_locking_procedure(make_logging_step(lockable_cluster, "theirs"), id_="replace-of-john")
+    finished, _ = run_procedure(
+        theirs, Journal(tmp_path / "john"), context=lockable_cluster, intervals=LOCK_INTERVALS
+    )
     assert finished.ending is Ending.REFUSED
     assert "is running “Replace masternode3” on prod" in finished.message
     assert "Its lock is on masternode1. Two procedures at once can break quorum" in finished.message
-    assert len(world.locked) == 3
-    engine.answer(go())
-    thread.join(GIVE_UP)
-    assert (world.ran, world.locked) == (["first", "second"], [])
-    finished, _ = run(replace(theirs, id="again"), Journal(tmp_path / "john"), context=world, pace=PACE)
+    assert len(lockable_cluster.locked_hosts) == 3
+    engine.answer(answer_proceed())
+    thread.join(WAIT_TIMEOUT)
+    assert (lockable_cluster.executed_steps, lockable_cluster.locked_hosts) == (["first", "second"], [])
+    finished, _ = run_procedure(
+        replace(theirs, id="again"),
+        Journal(tmp_path / "john"),
+        context=lockable_cluster,
+        intervals=LOCK_INTERVALS,
+    )
     assert finished.ending is Ending.DONE
 
 
-def test_what_was_locked_on_the_way_to_a_refusal_is_free_again(world: Hosts, journal: Journal) -> None:
-    world.claim("masternode2")
-    finished, _ = run(locking(change(world)), journal, context=world, pace=PACE)
+def test_refused_run_releases_the_locks_it_already_took(
+    lockable_cluster: LockableCluster, journal: Journal
+) -> None:
+    lockable_cluster.lock_as_other_user("masternode2")
+    finished, _ = run_procedure(
+        make_locking_procedure(make_logging_step(lockable_cluster)),
+        journal,
+        context=lockable_cluster,
+        intervals=LOCK_INTERVALS,
+    )
     assert finished.ending is Ending.REFUSED
-    assert (world.locked, world.ran) == (["masternode2"], [])
+    assert (lockable_cluster.locked_hosts, lockable_cluster.executed_steps) == (["masternode2"], [])
 
 
-class TestStale:
-    def test_it_is_broken_only_with_a_reason(self, world: Hosts, journal: Journal) -> None:
-        for name in NAMES:
-            world.claim(name, silent=LOCK_STALE_SECONDS + 60)
+class TestStaleLock:
+    def test_breaking_a_stale_lock_requires_a_reason(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        for name in NODE_NAMES:
+            lockable_cluster.lock_as_other_user(name, idle_seconds=LOCK_STALE_SECONDS + 60)
         answers = (UserAnswer(UserChoice.BREAK_LOCK), UserAnswer(UserChoice.BREAK_LOCK, "John's laptop died"))
-        finished, human = run(locking(change(world)), journal, *answers, context=world, pace=PACE)
+        finished, user = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster)),
+            journal,
+            *answers,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
         assert finished.ending is Ending.DONE
-        asked = human.questions[0]
-        assert asked.choices == (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
-        assert "john@desk started “Replace masternode2” on prod" in asked.message
-        assert "last active 6 min ago" in asked.message and "john@desk is running" not in asked.message
-        assert "To break the lock, give a short reason" in human.questions[1].message
-        assert (world.ran, world.locked) == (["first"], [])
-        told = "\n".join(format_run_details(journal.read_run("replace-of-jane")))
-        assert "Broke the lock of john@desk (“Replace masternode2”): John's laptop died" in told
+        question = user.questions[0]
+        assert question.choices == (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
+        assert "john@desk started “Replace masternode2” on prod" in question.message
+        assert "last active 6 min ago" in question.message and "john@desk is running" not in question.message
+        assert "To break the lock, give a short reason" in user.questions[1].message
+        assert (lockable_cluster.executed_steps, lockable_cluster.locked_hosts) == (["first"], [])
+        messages = "\n".join(format_run_details(journal.read_run("replace-of-jane")))
+        assert "Broke the lock of john@desk (“Replace masternode2”): John's laptop died" in messages
 
-    def test_stopping_there_changes_nothing(self, world: Hosts, journal: Journal) -> None:
-        world.claim("masternode3", silent=LOCK_STALE_SECONDS + 60)
-        finished, _ = run(
-            locking(change(world)), journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE
+    def test_stopping_at_the_stale_lock_prompt_changes_nothing(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        lockable_cluster.lock_as_other_user("masternode3", idle_seconds=LOCK_STALE_SECONDS + 60)
+        finished, _ = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster)),
+            journal,
+            UserAnswer(UserChoice.STOP),
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
         )
         assert finished.ending is Ending.REFUSED
-        assert (world.ran, world.locked) == ([], ["masternode3"])
+        assert (lockable_cluster.executed_steps, lockable_cluster.locked_hosts) == ([], ["masternode3"])
 
-    def test_one_that_still_lives_somewhere_is_not_broken_there(self, world: Hosts, journal: Journal) -> None:
-        world.claim("masternode1", silent=LOCK_STALE_SECONDS + 60)
-        world.claim("masternode3")
+    def test_lock_that_is_still_fresh_on_another_host_is_not_broken(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        lockable_cluster.lock_as_other_user("masternode1", idle_seconds=LOCK_STALE_SECONDS + 60)
+        lockable_cluster.lock_as_other_user("masternode3")
         answers = (UserAnswer(UserChoice.BREAK_LOCK, "it is old"),)
-        finished, _ = run(locking(change(world)), journal, *answers, context=world, pace=PACE)
+        finished, _ = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster)),
+            journal,
+            *answers,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
         assert finished.ending is Ending.REFUSED
         assert "is on masternode3" in finished.message
-        assert (world.ran, world.locked) == ([], ["masternode3"])
+        assert (lockable_cluster.executed_steps, lockable_cluster.locked_hosts) == ([], ["masternode3"])
 
-    def test_whose_lock_was_broken_does_not_go_on(self, world: Hosts, journal: Journal) -> None:
+    def test_run_stops_after_its_lock_was_broken(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
         """The laptop was asleep, and another user broke its lock in the meantime."""
 
-        def broken() -> None:
-            for name in NAMES:
-                path = world.lock_of(name)
+        def break_locks_and_proceed() -> None:
+            for name in NODE_NAMES:
+                path = lockable_cluster.get_lock_path(name)
                 os.utime(path, (0, 0))
-                layout = world.get_layout(name)
+                layout = lockable_cluster.get_layout(name)
                 lock.break_stale_lock(
-                    world.runner(name), layout, OTHER, "replace-of-jane", "nobody there", 10.0
+                    lockable_cluster.runner(name),
+                    layout,
+                    OTHER_CLAIM,
+                    "replace-of-jane",
+                    "nobody there",
+                    10.0,
                 )
-            assert human.engine is not None
-            human.engine.answer(go())
+            assert user.engine is not None
+            user.engine.answer(answer_proceed())
 
-        human = Human(broken, UserAnswer(UserChoice.STOP))
-        pace = replace(PACE, max_precheck_age=0.0)
-        steps = (change(world), change(world, "second", gate=CONFIRM))
-        finished, _ = run(locking(*steps), journal, human=human, context=world, pace=pace)
+        user = FakeUser(break_locks_and_proceed, UserAnswer(UserChoice.STOP))
+        intervals = replace(LOCK_INTERVALS, max_precheck_age=0.0)
+        steps = (
+            make_logging_step(lockable_cluster),
+            make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+        )
+        finished, _ = run_procedure(
+            make_locking_procedure(*steps), journal, user=user, context=lockable_cluster, intervals=intervals
+        )
         assert finished.ending is Ending.STOPPED
         assert "john@desk is running" in finished.message
         assert "The previous lock was broken: nobody there." in finished.message
         assert "Its lock stays on the hosts" not in finished.message, "the lock is John's"
-        assert world.ran == ["first"]
-        assert world.locked == list(NAMES)  # john's
+        assert lockable_cluster.executed_steps == ["first"]
+        assert lockable_cluster.locked_hosts == list(NODE_NAMES)  # john's
 
 
-class TestInterrupted:
-    @pytest.mark.parametrize(("cut", "how"), [(3, "torn"), *((cut, "after") for cut in range(2, 15))])
-    def test_killed_at_any_line_it_knows_its_lock_again(
-        self, world: Hosts, tmp_path: Path, cut: int, how: str
+class TestInterruptedRun:
+    @pytest.mark.parametrize(
+        ("crash_line", "timing"), [(3, "torn"), *((crash_line, "after") for crash_line in range(2, 15))]
+    )
+    def test_run_killed_at_any_journal_line_recognises_its_lock_on_resume(
+        self, lockable_cluster: LockableCluster, tmp_path: Path, crash_line: int, timing: str
     ) -> None:
-        folder = tmp_path / "journal"
-        first, second = (change(world, key, already_done=done(world, key)) for key in ("first", "second"))
-        planned = locking(first, second)
+        directory = tmp_path / "journal"
+        first, second = (
+            make_logging_step(lockable_cluster, key, already_done=make_done_check(lockable_cluster, key))
+            for key in ("first", "second")
+        )
+        plan = make_locking_procedure(first, second)
         with pytest.raises(Killed):
-            run(planned, CutJournal(folder, cut, how), context=world, pace=PACE)
+            run_procedure(
+                plan,
+                CrashingJournal(directory, crash_line, timing),
+                context=lockable_cluster,
+                intervals=LOCK_INTERVALS,
+            )
         # A half-finished run always holds its locks.
-        assert world.locked == list(NAMES) or (world.locked == [] and world.ran in ([], ["first", "second"]))
-        finished, _ = run(planned, Journal(folder), context=world, pace=PACE)
+        assert lockable_cluster.locked_hosts == list(NODE_NAMES) or (
+            lockable_cluster.locked_hosts == []
+            and lockable_cluster.executed_steps in ([], ["first", "second"])
+        )
+        finished, _ = run_procedure(
+            plan, Journal(directory), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
         assert finished.ending is Ending.DONE, finished
-        assert (world.ran, world.locked) == (["first", "second"], [])
+        assert (lockable_cluster.executed_steps, lockable_cluster.locked_hosts) == (["first", "second"], [])
 
-    def test_a_real_kill_leaves_the_lock_to_the_run_that_goes_on(
-        self, world: Hosts, journal: Journal, tmp_path: Path
+    def test_lock_of_a_killed_process_blocks_other_runs_until_it_is_resumed(
+        self, lockable_cluster: LockableCluster, journal: Journal, tmp_path: Path
     ) -> None:
         code = f"import runpy; runpy.run_path({__file__!r})['wait_at_gate']({str(tmp_path)!r})"
-        words = [sys.executable, "-c", code]
-        process = subprocess.Popen(words, stdout=subprocess.PIPE, text=True, cwd=ROOT)
+        argv = [sys.executable, "-c", code]
+        process = subprocess.Popen(argv, stdout=subprocess.PIPE, text=True, cwd=ROOT)
         try:
             assert process.stdout is not None and process.stdout.readline() == "at the gate\n"
         finally:
             process.kill()
             process.communicate()
-        assert (world.ran, world.locked) == (["first"], list(NAMES))
-        other, _ = run(
-            locking(change(world, "x"), id_="other"), Journal(tmp_path / "john"), context=world, pace=PACE
+        assert (lockable_cluster.executed_steps, lockable_cluster.locked_hosts) == (
+            ["first"],
+            list(NODE_NAMES),
+        )
+        other, _ = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster, "x"), id_="other"),
+            Journal(tmp_path / "john"),
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
         )
         assert other.ending is Ending.REFUSED
         assert "is running" in other.message, "the journal of another machine cannot be read"
-        ours, _ = run(locking(change(world, "x"), id_="ours"), journal, context=world, pace=PACE)
+        ours, _ = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster, "x"), id_="ours"),
+            journal,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
         assert "It is no longer running: its process is gone" in ours.message
         assert "is running" not in ours.message
-        planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        finished, _ = run(planned, journal, go(), context=world, pace=PACE)
-        assert (finished.ending, world.ran, world.locked) == (Ending.DONE, ["first", "second"], [])
+        plan = make_locking_procedure(
+            make_logging_step(lockable_cluster),
+            make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+        )
+        finished, _ = run_procedure(
+            plan, journal, answer_proceed(), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
+        assert (finished.ending, lockable_cluster.executed_steps, lockable_cluster.locked_hosts) == (
+            Ending.DONE,
+            ["first", "second"],
+            [],
+        )
 
-    def test_stopped_it_keeps_the_lock_until_it_is_gone_on_with(self, world: Hosts, journal: Journal) -> None:
-        planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        finished, _ = run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
+    def test_stopped_run_keeps_its_lock_until_it_is_resumed(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        plan = make_locking_procedure(
+            make_logging_step(lockable_cluster),
+            make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+        )
+        finished, _ = run_procedure(
+            plan, journal, UserAnswer(UserChoice.STOP), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
         assert finished.ending is Ending.STOPPED
         assert finished.message.endswith("Its lock stays on the hosts until it is resumed or abandoned.")
-        assert world.locked == list(NAMES)
-        other, _ = run(locking(change(world, "x"), id_="other"), journal, context=world, pace=PACE)
+        assert lockable_cluster.locked_hosts == list(NODE_NAMES)
+        other, _ = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster, "x"), id_="other"),
+            journal,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
         assert other.ending is Ending.REFUSED
         assert "an interrupted run of your own" in other.message
         assert "It is no longer running: it was stopped." in other.message
-        finished, _ = run(planned, journal, go(), context=world, pace=PACE)
-        assert (finished.ending, world.ran, world.locked) == (Ending.DONE, ["first", "second"], [])
+        finished, _ = run_procedure(
+            plan, journal, answer_proceed(), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
+        assert (finished.ending, lockable_cluster.executed_steps, lockable_cluster.locked_hosts) == (
+            Ending.DONE,
+            ["first", "second"],
+            [],
+        )
 
-    @pytest.mark.parametrize(("kind", "locked"), [("replace", list(NAMES)), ("leftovers", [])])
-    def test_failed_it_keeps_the_lock_where_the_next_start_asks_about_it(
-        self, world: Hosts, journal: Journal, kind: str, locked: list[str]
+    @pytest.mark.parametrize(("kind", "locked"), [("replace", list(NODE_NAMES)), ("leftovers", [])])
+    def test_failed_run_keeps_its_lock_only_if_it_is_half_done(
+        self, lockable_cluster: LockableCluster, journal: Journal, kind: str, locked: list[str]
     ) -> None:
-        planned = locking(change(world), change(world, "second", argv=("false",)))
-        planned = replace(planned, kind=kind)
-        finished, _ = run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
-        assert (finished.ending, world.locked) == (Ending.FAILED, locked)
+        plan = make_locking_procedure(
+            make_logging_step(lockable_cluster),
+            make_logging_step(lockable_cluster, "second", argv=("false",)),
+        )
+        plan = replace(plan, kind=kind)
+        finished, _ = run_procedure(
+            plan, journal, UserAnswer(UserChoice.STOP), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
+        assert (finished.ending, lockable_cluster.locked_hosts) == (Ending.FAILED, locked)
         assert ("Its lock stays on the hosts" in finished.message) is bool(locked)
         assert journal.read_run("replace-of-jane").is_half_done is bool(locked)
 
-    def test_left_before_anything_ran_it_lifts_the_lock(self, world: Hosts, journal: Journal) -> None:
-        human = Human(lambda: human.engine.leave() if human.engine else None)
-        planned = locking(change(world, gate=CONFIRM))
-        finished, _ = run(planned, journal, human=human, context=world, pace=PACE)
-        assert (finished.ending, world.locked) == (Ending.STOPPED, [])
-
-    def test_the_lock_of_an_abandoned_run_of_ours_is_no_obstacle(
-        self, world: Hosts, journal: Journal
+    def test_leaving_before_any_change_releases_the_lock(
+        self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
-        planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
+        user = FakeUser(lambda: user.engine.leave() if user.engine else None)
+        plan = make_locking_procedure(make_logging_step(lockable_cluster, gate=CONFIRM_GATE))
+        finished, _ = run_procedure(
+            plan, journal, user=user, context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
+        assert (finished.ending, lockable_cluster.locked_hosts) == (Ending.STOPPED, [])
+
+    def test_lock_of_own_abandoned_run_does_not_block_a_new_run(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        plan = make_locking_procedure(
+            make_logging_step(lockable_cluster),
+            make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+        )
+        run_procedure(
+            plan, journal, UserAnswer(UserChoice.STOP), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
         journal.abandon("replace-of-jane", "Done by hand.", NOW)
-        finished, _ = run(locking(change(world, "x"), id_="other"), journal, context=world, pace=PACE)
-        assert (finished.ending, world.locked) == (Ending.DONE, [])
+        finished, _ = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster, "x"), id_="other"),
+            journal,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
+        assert (finished.ending, lockable_cluster.locked_hosts) == (Ending.DONE, [])
 
-    def test_the_lock_of_an_abandoned_run_passes_on_without_a_gap(
-        self, world: Hosts, journal: Journal
+    def test_new_run_takes_over_the_lock_of_an_abandoned_run_without_a_gap(
+        self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
-        planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
+        plan = make_locking_procedure(
+            make_logging_step(lockable_cluster),
+            make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+        )
+        run_procedure(
+            plan, journal, UserAnswer(UserChoice.STOP), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
         journal.abandon("replace-of-jane", "Everything is put back.", NOW)
-        john, layout = LocalRunner("masternode1"), world.get_layout("masternode1")
+        john, layout = LocalRunner("masternode1"), lockable_cluster.get_layout("masternode1")
         tries: list[LockResult] = []
 
         def john_tries() -> None:
-            if "x" not in world.ran:
-                tries.append(lock.acquire_lock(john, layout, OTHER, 10.0).result)
+            if "x" not in lockable_cluster.executed_steps:
+                tries.append(lock.acquire_lock(john, layout, OTHER_CLAIM, 10.0).result)
 
-        world.hosts["masternode1"].then = john_tries
-        finished, _ = run(locking(change(world, "x"), id_="other"), journal, context=world, pace=PACE)
+        lockable_cluster.hosts["masternode1"].after_command = john_tries
+        finished, _ = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster, "x"), id_="other"),
+            journal,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
         john.close()
-        assert (finished.ending, world.ran) == (Ending.DONE, ["first", "x"])
+        assert (finished.ending, lockable_cluster.executed_steps) == (Ending.DONE, ["first", "x"])
         assert set(tries) == {LockResult.HELD}
 
-    def test_no_host_is_locked_after_the_end(self, world: Hosts, journal: Journal) -> None:
+    def test_locks_cannot_be_acquired_after_the_run_has_ended(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
         """A user who leaves while the hosts are being locked does not wait for the remaining hosts."""
-        planned = locking(change(world))
-        record, past = journal.open_run(planned, NOW)
+        plan = make_locking_procedure(make_logging_step(lockable_cluster))
+        record, past = journal.open_run(plan, NOW)
         history = build_history(past.entries)
-        session = RunSession(record, history, Mailbox(), lambda event: None, world.now, PACE)
-        locks = RunLocks(planned, world, session, journal)
+        session = RunSession(
+            record, history, Mailbox(), lambda event: None, lockable_cluster.now, LOCK_INTERVALS
+        )
+        locks = RunLocks(plan, lockable_cluster, session, journal)
         locks.release(Finished(Ending.STOPPED, "Left."))
         with pytest.raises(EndRun):
-            locks.acquire(planned.steps[0])
+            locks.acquire(plan.steps[0])
         record.close()
-        assert world.locked == []
+        assert lockable_cluster.locked_hosts == []
 
-    def test_resumed_it_shows_signs_of_life_while_it_follows_its_command(
-        self, world: Hosts, journal: Journal
+    def test_resumed_run_refreshes_its_lock_while_it_follows_a_job(
+        self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
-        planned, jobs, leaving = locking(change(world), job_step()), FakeJobs(endless=True), Human()
-        leaving.on.append(
+        plan, jobs, leaving = (
+            make_locking_procedure(make_logging_step(lockable_cluster), make_job_step()),
+            FakeJobs(endless=True),
+            FakeUser(),
+        )
+        leaving.reactions.append(
             (lambda e: isinstance(e, Progress) and "command on" in e.awaiting, lambda e: e.leave())
         )
-        run(planned, journal, human=leaving, context=world, jobs=jobs, pace=PACE)
-        first = world.lock_of("masternode1")
+        run_procedure(
+            plan, journal, user=leaving, context=lockable_cluster, jobs=jobs, intervals=LOCK_INTERVALS
+        )
+        first = lockable_cluster.get_lock_path("masternode1")
         os.utime(first, (0, 0))
-        human = Human()
-        human.on.append(
+        user = FakeUser()
+        user.reactions.append(
             (
                 lambda e: isinstance(e, Progress) and first.stat().st_mtime > 0,
                 lambda e: setattr(jobs, "endless", False),
             )
         )
-        pace = replace(PACE, lock_refresh_interval=0.05)
-        finished, _ = run(planned, journal, human=human, context=world, jobs=jobs, pace=pace)
-        assert (finished.ending, world.locked) == (Ending.DONE, [])
+        intervals = replace(LOCK_INTERVALS, lock_refresh_interval=0.05)
+        finished, _ = run_procedure(
+            plan, journal, user=user, context=lockable_cluster, jobs=jobs, intervals=intervals
+        )
+        assert (finished.ending, lockable_cluster.locked_hosts) == (Ending.DONE, [])
 
-    def test_to_abandon_it_lifts_the_lock(self, world: Hosts, journal: Journal, tmp_path: Path) -> None:
-        planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
-        operations = Operations(cast(Any, world), tmp_path)
+    def test_abandoning_a_run_releases_its_lock(
+        self, lockable_cluster: LockableCluster, journal: Journal, tmp_path: Path
+    ) -> None:
+        plan = make_locking_procedure(
+            make_logging_step(lockable_cluster),
+            make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+        )
+        run_procedure(
+            plan, journal, UserAnswer(UserChoice.STOP), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
+        operations = Operations(cast(Any, lockable_cluster), tmp_path)
         operations.abandon(Interruption("replace-of-jane", "", ""), "Done by hand.")
-        until(lambda: world.locked == [])
+        poll_until(lambda: lockable_cluster.locked_hosts == [])
 
-    def test_a_run_that_is_given_up_can_be_unlocked_at_once(self, world: Hosts, journal: Journal) -> None:
-        planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
-        world.hosts["masternode1"].down = True
-        left = release_leftover_locks(journal.read_run("replace-of-jane"), world)
+    def test_releasing_leftover_locks_reports_the_unreachable_hosts(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        plan = make_locking_procedure(
+            make_logging_step(lockable_cluster),
+            make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+        )
+        run_procedure(
+            plan, journal, UserAnswer(UserChoice.STOP), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
+        lockable_cluster.hosts["masternode1"].down = True
+        left = release_leftover_locks(journal.read_run("replace-of-jane"), lockable_cluster)
         assert left == {"masternode1": "masternode1 does not answer."}
-        assert world.locked == ["masternode1"]
+        assert lockable_cluster.locked_hosts == ["masternode1"]
 
-    def test_of_what_stays_on_a_host_that_was_away_it_is_known_that_nobody_is_at_it(
-        self, world: Hosts, journal: Journal
+    def test_leftover_lock_on_a_returning_host_is_shown_as_abandoned(
+        self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
-        planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
+        plan = make_locking_procedure(
+            make_logging_step(lockable_cluster),
+            make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+        )
+        run_procedure(
+            plan, journal, UserAnswer(UserChoice.STOP), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
         assert explain_run_end(journal, "replace-of-jane") == "it was stopped"
-        world.hosts["masternode1"].down = True
+        lockable_cluster.hosts["masternode1"].down = True
         journal.abandon("replace-of-jane", "Done by hand.", NOW)
-        release_leftover_locks(journal.read_run("replace-of-jane"), world)
-        world.hosts["masternode1"].down = False
-        seen = watched(world, "masternode1", lambda held: explain_lock(journal, held))
-        assert seen is not None and seen.end_reason == "it was abandoned"
-        assert "is running" not in seen.description and "It is no longer running" in seen.description
-        world.claim("masternode2")
-        other = watched(world, "masternode2", lambda held: explain_lock(journal, held))
-        assert other is not None and (other.run, other.end_reason) == (OTHER.run, "")
+        release_leftover_locks(journal.read_run("replace-of-jane"), lockable_cluster)
+        lockable_cluster.hosts["masternode1"].down = False
+        own_lock = poll_host_lock(lockable_cluster, "masternode1", lambda held: explain_lock(journal, held))
+        assert own_lock is not None and own_lock.end_reason == "it was abandoned"
+        assert "is running" not in own_lock.description and "It is no longer running" in own_lock.description
+        lockable_cluster.lock_as_other_user("masternode2")
+        other = poll_host_lock(lockable_cluster, "masternode2", lambda held: explain_lock(journal, held))
+        assert other is not None and (other.run, other.end_reason) == (OTHER_CLAIM.run, "")
 
-    @pytest.mark.parametrize(("kind", "way_on"), [("restore", WriteKey.UNDO_RESTORE), ("replace", None)])
-    def test_lock_of_an_abandoned_run_names_the_undo_or_nothing(
-        self, world: Hosts, journal: Journal, kind: str, way_on: WriteKey | None
+    @pytest.mark.parametrize(
+        ("kind", "recovery_key"), [("restore", WriteKey.UNDO_RESTORE), ("replace", None)]
+    )
+    def test_lock_of_an_abandoned_run_suggests_undo_only_for_a_restore(
+        self, lockable_cluster: LockableCluster, journal: Journal, kind: str, recovery_key: WriteKey | None
     ) -> None:
-        record, _ = journal.open_run(replace(locking(change(world)), kind=kind), NOW)
+        record, _ = journal.open_run(
+            replace(make_locking_procedure(make_logging_step(lockable_cluster)), kind=kind), NOW
+        )
         record.close()
         held = Lock("replace-of-jane", "jane", "", "prod", 9.0, 9.0)
         assert explain_lock(journal, held).recovery_key is WriteKey.RESUME
         journal.abandon(held.run, "To undo it.", NOW)
-        assert explain_lock(journal, held).recovery_key is way_on
+        assert explain_lock(journal, held).recovery_key is recovery_key
 
-    def test_one_that_runs_is_not_said_to_be_over(self, world: Hosts, journal: Journal) -> None:
-        told: list[str] = []
+    def test_run_has_no_end_reason_until_it_has_finished(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        messages: list[str] = []
 
         def at_the_gate() -> None:
-            told.append(explain_run_end(journal, "replace-of-jane"))
-            assert human.engine is not None
-            human.engine.answer(go())
+            messages.append(explain_run_end(journal, "replace-of-jane"))
+            assert user.engine is not None
+            user.engine.answer(answer_proceed())
 
-        human = Human(at_the_gate)
-        finished, _ = run(
-            locking(change(world, gate=CONFIRM)), journal, human=human, context=world, pace=PACE
+        user = FakeUser(at_the_gate)
+        finished, _ = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster, gate=CONFIRM_GATE)),
+            journal,
+            user=user,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
         )
-        assert finished.ending is Ending.DONE and told == [""]
+        assert finished.ending is Ending.DONE and messages == [""]
         assert explain_run_end(journal, "replace-of-jane") == "it has ended (done)"
 
-    def test_a_command_that_may_still_run_is_not_forgotten(self, world: Hosts, journal: Journal) -> None:
-        record, _ = journal.open_run(locking(change(world)), NOW)
-        told = {
+    def test_end_reason_mentions_a_command_that_may_still_be_running(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        record, _ = journal.open_run(make_locking_procedure(make_logging_step(lockable_cluster)), NOW)
+        job_facts = {
             "job": "take-1",
             "host": "masternode2",
             "directory": "/var/tmp/etcdtui",
             "argv": ["sleep", "9"],
         }
-        record.write(NOW, "command", "first", **told)
+        record.write(NOW, "command", "first", **job_facts)
         record.write(NOW, "finished", ending="stopped", sentence="")
         record.close()
         assert explain_run_end(journal, "replace-of-jane") == (
             "it was stopped; one of its commands may still be running on masternode2"
         )
 
-    def test_cancelled_before_anything_ran_it_lifts_the_lock(self, world: Hosts, journal: Journal) -> None:
-        planned = locking(change(world, gate=CONFIRM))
-        finished, _ = run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
-        assert (finished.ending, world.locked) == (Ending.CANCELLED, [])
+    def test_cancelling_before_any_change_releases_the_lock(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        plan = make_locking_procedure(make_logging_step(lockable_cluster, gate=CONFIRM_GATE))
+        finished, _ = run_procedure(
+            plan, journal, UserAnswer(UserChoice.STOP), context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
+        assert (finished.ending, lockable_cluster.locked_hosts) == (Ending.CANCELLED, [])
 
 
-def watched(context: Hosts, name: str, explain: Callable[[Lock], Lock]) -> Lock | None:
+def poll_host_lock(context: LockableCluster, name: str, explain: Callable[[Lock], Lock]) -> Lock | None:
     """Return the lock on a host as the dashboard's watcher reports it."""
-    board = ClusterState(ClusterSettings("prod", False, False))
-    board.add_host(name, name)
-    place = clusters.ConfiguredHost(name, name, layout=context.get_layout(name))
-    selector = QueryHostSelector(board, lambda: None)
-    way = HostTransport(place.layout, lambda: name, context.runner(name), None)
-    HostWatcher(place, way, board, selector, lambda host, access: None, explain).poll()
-    facts = board.view().hosts[0].facts.value
+    state = ClusterState(ClusterSettings("prod", False, False))
+    state.add_host(name, name)
+    configured_host = clusters.ConfiguredHost(name, name, layout=context.get_layout(name))
+    selector = QueryHostSelector(state, lambda: None)
+    transport = HostTransport(configured_host.layout, lambda: name, context.runner(name), None)
+    HostWatcher(configured_host, transport, state, selector, lambda host, access: None, explain).poll()
+    facts = state.view().hosts[0].facts.value
     return facts.lock if facts else None
 
 
-class TestHostGone:
-    def test_a_dead_host_does_not_keep_the_others_from_being_repaired(
-        self, world: Hosts, journal: Journal
+class TestUnreachableHost:
+    def test_unreachable_host_does_not_block_the_run(
+        self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
-        world.hosts["masternode3"].down = True
-        finished, human = run(locking(change(world), seen(world)), journal, context=world, pace=PACE)
+        lockable_cluster.hosts["masternode3"].down = True
+        finished, user = run_procedure(
+            make_locking_procedure(
+                make_logging_step(lockable_cluster), make_lock_listing_step(lockable_cluster)
+            ),
+            journal,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
         assert finished.ending is Ending.DONE
         assert finished.message.startswith("Locked: masternode1 masternode2.")
-        told = "".join(getattr(e, "text", "") for e in human.events)
-        assert told == "masternode3 is not locked: masternode3 does not answer.\n"
+        messages = "".join(getattr(e, "text", "") for e in user.events)
+        assert messages == "masternode3 is not locked: masternode3 does not answer.\n"
 
-    def test_a_host_on_which_nothing_can_be_run_is_left_out(self, world: Hosts, journal: Journal) -> None:
+    def test_host_reachable_only_through_the_api_is_not_locked(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
         """The host joined during the run, so it has no debug pod."""
-        world.hosts["masternode3"].down = True
-        joined = replace(world.shown.hosts[2], access_method=AccessMethod.API)
-        world.shown = replace(world.shown, hosts=(*world.shown.hosts[:2], joined))
-        finished, human = run(locking(change(world), seen(world)), journal, context=world, pace=PACE)
+        lockable_cluster.hosts["masternode3"].down = True
+        joined = replace(lockable_cluster.current_view.hosts[2], access_method=AccessMethod.API)
+        lockable_cluster.current_view = replace(
+            lockable_cluster.current_view, hosts=(*lockable_cluster.current_view.hosts[:2], joined)
+        )
+        finished, user = run_procedure(
+            make_locking_procedure(
+                make_logging_step(lockable_cluster), make_lock_listing_step(lockable_cluster)
+            ),
+            journal,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
         assert finished.ending is Ending.DONE and "could not be released" not in finished.message
-        assert not [event for event in human.events if "not locked" in getattr(event, "text", "")]
+        assert not [event for event in user.events if "not locked" in getattr(event, "text", "")]
 
-    def test_a_host_that_is_known_to_be_down_is_not_waited_for(self, world: Hosts, journal: Journal) -> None:
+    def test_host_known_to_be_down_is_not_locked(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
         problem = Problem(Fault.SILENT, "masternode3 is silent.")
         hosts = [
             replace(h, link=Reading(problem=problem)) if h.name == "masternode3" else h
-            for h in world.shown.hosts
+            for h in lockable_cluster.current_view.hosts
         ]
-        world.shown = replace(world.shown, hosts=tuple(hosts))
-        finished, _ = run(locking(change(world), seen(world)), journal, context=world, pace=PACE)
+        lockable_cluster.current_view = replace(lockable_cluster.current_view, hosts=tuple(hosts))
+        finished, _ = run_procedure(
+            make_locking_procedure(
+                make_logging_step(lockable_cluster), make_lock_listing_step(lockable_cluster)
+            ),
+            journal,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
         assert finished.message == "Locked: masternode1 masternode2."
 
-    def test_without_any_host_nothing_is_begun(self, world: Hosts, journal: Journal) -> None:
-        for host in world.hosts.values():
+    def test_run_is_refused_if_no_host_can_be_locked(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        for host in lockable_cluster.hosts.values():
             host.down = True
-        finished, _ = run(locking(change(world)), journal, context=world, pace=PACE)
+        finished, _ = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster)),
+            journal,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
         assert finished.ending is Ending.REFUSED
         assert "No host could be locked against other runs. masternode1 does" in finished.message
 
-    def test_a_host_that_is_away_for_a_moment_at_the_end_gives_its_lock_back_after_all(
-        self, world: Hosts, journal: Journal
+    def test_lock_release_is_retried_when_a_host_is_briefly_unreachable(
+        self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
-        host = world.hosts["masternode3"]
+        host = lockable_cluster.hosts["masternode3"]
 
         def leave(context: StepContext) -> CheckResult:
             host.down = True
             threading.Timer(0.1, lambda: setattr(host, "down", False)).start()
             return CheckResult(True, "Healthy.")
 
-        pace = replace(PACE, lock_release_timeout=5.0)
-        finished, _ = run(
-            locking(change(world), check_step(key="last", already_done=leave)),
+        intervals = replace(LOCK_INTERVALS, lock_release_timeout=5.0)
+        finished, _ = run_procedure(
+            make_locking_procedure(
+                make_logging_step(lockable_cluster), make_check_step(key="last", already_done=leave)
+            ),
             journal,
-            context=world,
-            pace=pace,
+            context=lockable_cluster,
+            intervals=intervals,
         )
-        assert (finished.message, world.locked) == ("Healthy.", [])
+        assert (finished.message, lockable_cluster.locked_hosts) == ("Healthy.", [])
 
-    def test_gone_at_the_end_it_says_so_and_the_next_run_lifts_it(
-        self, world: Hosts, journal: Journal
+    def test_unreleased_lock_is_reported_and_cleared_by_the_next_run(
+        self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
         def leave(context: StepContext) -> CheckResult:
-            world.hosts["masternode3"].down = True
+            lockable_cluster.hosts["masternode3"].down = True
             return CheckResult(True, "Healthy.")
 
-        steps = (change(world), check_step(key="last", already_done=leave))
-        finished, _ = run(locking(*steps), journal, context=world, pace=PACE)
+        steps = (make_logging_step(lockable_cluster), make_check_step(key="last", already_done=leave))
+        finished, _ = run_procedure(
+            make_locking_procedure(*steps), journal, context=lockable_cluster, intervals=LOCK_INTERVALS
+        )
         assert finished.message == (
             "Healthy. The lock on masternode3 could not be released: masternode3 does not answer."
         )
-        assert (finished.ending, world.locked) == (Ending.DONE, ["masternode3"])
-        world.hosts["masternode3"].down = False
-        finished, _ = run(locking(change(world, "x"), id_="next"), journal, context=world, pace=PACE)
-        assert (finished.ending, world.locked) == (Ending.DONE, [])
+        assert (finished.ending, lockable_cluster.locked_hosts) == (Ending.DONE, ["masternode3"])
+        lockable_cluster.hosts["masternode3"].down = False
+        finished, _ = run_procedure(
+            make_locking_procedure(make_logging_step(lockable_cluster, "x"), id_="next"),
+            journal,
+            context=lockable_cluster,
+            intervals=LOCK_INTERVALS,
+        )
+        assert (finished.ending, lockable_cluster.locked_hosts) == (Ending.DONE, [])
 
 
-def done(world: Hosts, key: str) -> Callable[[StepContext], CheckResult]:
+def make_done_check(cluster: LockableCluster, key: str) -> Callable[[StepContext], CheckResult]:
     return lambda context: CheckResult(
-        key in world.ran, f"{key} is {'' if key in world.ran else 'not '}done."
+        key in cluster.executed_steps, f"{key} is {'' if key in cluster.executed_steps else 'not '}done."
     )
 
 
-def test_it_shows_signs_of_life_while_a_human_thinks(world: Hosts, journal: Journal) -> None:
+def test_locks_are_refreshed_while_a_prompt_is_open(
+    lockable_cluster: LockableCluster, journal: Journal
+) -> None:
     def think() -> None:
-        first, second = (world.lock_of(name) for name in NAMES[:2])
+        first, second = (lockable_cluster.get_lock_path(name) for name in NODE_NAMES[:2])
         os.utime(first, (0, 0))
         second.unlink()  # deleted by hand; the running procedure takes it again
-        until(lambda: first.stat().st_mtime > 0 and second.exists())
-        assert human.engine is not None
-        human.engine.answer(go())
+        poll_until(lambda: first.stat().st_mtime > 0 and second.exists())
+        assert user.engine is not None
+        user.engine.answer(answer_proceed())
 
-    human = Human(think)
-    steps = (change(world), change(world, "second", gate=CONFIRM))
-    pace = replace(PACE, lock_refresh_interval=0.05)
-    finished, _ = run(locking(*steps), journal, human=human, context=world, pace=pace)
-    assert (finished.ending, world.locked) == (Ending.DONE, [])
+    user = FakeUser(think)
+    steps = (
+        make_logging_step(lockable_cluster),
+        make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+    )
+    intervals = replace(LOCK_INTERVALS, lock_refresh_interval=0.05)
+    finished, _ = run_procedure(
+        make_locking_procedure(*steps), journal, user=user, context=lockable_cluster, intervals=intervals
+    )
+    assert (finished.ending, lockable_cluster.locked_hosts) == (Ending.DONE, [])
 
 
-def test_a_run_refused_for_untrusted_folders_names_the_way_on(world: Hosts, journal: Journal) -> None:
-    for name in NAMES:
-        world.lock_of(name).parent.mkdir(parents=True)
-        world.lock_of(name).parent.chmod(0o777)
-    finished, _ = run(locking(change(world)), journal, context=world, pace=PACE)
-    assert (finished.ending, world.ran) == (Ending.REFUSED, [])
+def test_refusal_for_untrusted_lock_directories_shows_the_command_to_fix_them(
+    lockable_cluster: LockableCluster, journal: Journal
+) -> None:
+    for name in NODE_NAMES:
+        lockable_cluster.get_lock_path(name).parent.mkdir(parents=True)
+        lockable_cluster.get_lock_path(name).parent.chmod(0o777)
+    finished, _ = run_procedure(
+        make_locking_procedure(make_logging_step(lockable_cluster)),
+        journal,
+        context=lockable_cluster,
+        intervals=LOCK_INTERVALS,
+    )
+    assert (finished.ending, lockable_cluster.executed_steps) == (Ending.REFUSED, [])
     assert finished.message.count("sudo mv -T") == 1

@@ -9,13 +9,13 @@ from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.journal.reader import JournalEntry
 
 
-def fact(sentence: str, name: str) -> object:
-    entry = JournalEntry("run", 0.0, "state", "step", {"state": "done", "sentence": sentence})
+def parse_fact(message: str, name: str) -> object:
+    entry = JournalEntry("run", 0.0, "state", "step", {"state": "done", "sentence": message})
     return build_history([entry]).get_step("step").facts.get(name)
 
 
 @pytest.mark.parametrize(
-    ("sentence", "name", "value"),
+    ("message", "name", "value"),
     [
         (
             "etcd of m1 is alone, revision 18\u202f442\u202f107, all 12 keys.",
@@ -50,12 +50,12 @@ def fact(sentence: str, name: str) -> object:
         ),
     ],
 )
-def test_what_a_sentence_told(sentence: str, name: str, value: object) -> None:
-    assert fact(sentence, name) == value
+def test_facts_are_parsed_from_the_message_of_an_old_record(message: str, name: str, value: object) -> None:
+    assert parse_fact(message, name) == value
 
 
-def test_facts_that_were_recorded_are_all_there_is() -> None:
-    told = {"state": "done", "sentence": "It is at revision 7.", "facts": {"revision": 9}}
-    assert build_history([JournalEntry("run", 0.0, "state", "step", told)]).get_step("step").facts == {
+def test_message_is_not_parsed_when_the_record_has_facts() -> None:
+    fields = {"state": "done", "sentence": "It is at revision 7.", "facts": {"revision": 9}}
+    assert build_history([JournalEntry("run", 0.0, "state", "step", fields)]).get_step("step").facts == {
         "revision": 9
     }

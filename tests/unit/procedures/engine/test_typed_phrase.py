@@ -6,11 +6,19 @@ from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, GateKind, UserChoice
-from tests.procedures import FakeJobs, go, job_step, procedure, run
+from tests.support.procedures.fakes import (
+    FakeJobs,
+    answer_proceed,
+    make_job_step,
+    make_procedure,
+    run_procedure,
+)
 
 
 @pytest.mark.parametrize("typed", ["master10", "master1 master2", "old-master1", "master", "1", "MASTER1"])
 def test_command_is_not_run_after_a_similar_phrase(typed, tmp_path):
-    plan, jobs = procedure(job_step(gate=Gate(GateKind.PHRASE, "master1"))), FakeJobs()
-    finished, _ = run(plan, Journal(tmp_path), go(typed), UserAnswer(UserChoice.STOP), jobs=jobs)
-    assert (finished.ending, jobs.begun) == (Ending.CANCELLED, [])
+    plan, jobs = make_procedure(make_job_step(gate=Gate(GateKind.PHRASE, "master1"))), FakeJobs()
+    finished, _ = run_procedure(
+        plan, Journal(tmp_path), answer_proceed(typed), UserAnswer(UserChoice.STOP), jobs=jobs
+    )
+    assert (finished.ending, jobs.started) == (Ending.CANCELLED, [])

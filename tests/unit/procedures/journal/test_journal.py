@@ -23,9 +23,15 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal, JournalError
 from etcdtui.procedures.reports.run_text import format_journal, format_run_details
 from etcdtui.procedures.states import Ending, StepState
-from tests.procedures import FakeWorld, check_step, command_step, procedure, run
-from tests.views import NOW
-from tests.waiting import GIVE_UP
+from tests.support.clusters.views import NOW
+from tests.support.procedures.fakes import (
+    FakeContext,
+    make_check_step,
+    make_command_step,
+    make_procedure,
+    run_procedure,
+)
+from tests.support.waiting import WAIT_TIMEOUT
 
 
 @pytest.fixture
@@ -33,34 +39,34 @@ def journal(tmp_path: Path) -> Journal:
     return Journal(tmp_path / "state" / "journal")
 
 
-PLAN = procedure(check_step(), command_step(argv=("a", "b c")))
+PLAN = make_procedure(make_check_step(), make_command_step(argv=("a", "b c")))
 
 
-def begun(journal: Journal, plan: Procedure = PLAN) -> None:
+def write_started_run(journal: Journal, plan: Procedure = PLAN) -> None:
     record, _ = journal.open_run(plan, NOW)
     record.write(NOW + 1, "state", "short", state="running", sentence="It runs.")
     record.close()
 
 
-def test_one_of_many_backups_begun_at_once_is_recorded(journal):
-    def begin(number):
-        barrier.wait(GIVE_UP)
+def test_only_the_first_of_several_concurrent_backups_is_recorded(journal):
+    def start_backup(number):
+        barrier.wait(WAIT_TIMEOUT)
         with suppress(NotAllowed):
             return journal.open_run(replace(PLAN, kind="backup", id=f"backup-{number}"), NOW)[0]
 
     barrier = threading.Barrier(8)
     with ThreadPoolExecutor(8) as pool:
-        (record,) = filter(None, pool.map(begin, range(8)))
+        (record,) = filter(None, pool.map(start_backup, range(8)))
     assert len(journal.list_runs()) == 1
-    begun(journal, replace(PLAN, kind="backup", id="elsewhere", cluster="another"))
+    write_started_run(journal, replace(PLAN, kind="backup", id="elsewhere", cluster="another"))
     record.close()
-    begun(journal, replace(PLAN, kind="backup", id="later"))
+    write_started_run(journal, replace(PLAN, kind="backup", id="later"))
     assert len(journal.list_runs()) == 3
 
 
 class TestWriting:
-    def test_only_the_owner_may_read_it(self, journal: Journal) -> None:
-        begun(journal)
+    def test_journal_is_readable_only_by_its_owner(self, journal: Journal) -> None:
+        write_started_run(journal)
         path = journal.directory / "test-1.jsonl"
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
         assert stat.S_IMODE(journal.directory.stat().st_mode) == 0o700
@@ -82,44 +88,46 @@ class TestWriting:
         assert len(synced) == before + 1
         record.close()
 
-    def test_a_full_disk_refuses_to_begin(self, journal: Journal, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_run_is_refused_when_the_disk_is_full(
+        self, journal: Journal, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
         def full(fd: int, data: bytes) -> int:
             raise OSError(errno.ENOSPC, "No space left on device")
 
         monkeypatch.setattr(os, "write", full)
-        context = FakeWorld()
-        finished, _human = run(PLAN, journal, context=context)
+        context = FakeContext()
+        finished, _user = run_procedure(PLAN, journal, context=context)
         assert finished.ending is Ending.REFUSED
         assert "disk is full" in finished.message and "Nothing runs" in finished.message
-        assert context.runners["masternode2"].ran == []
+        assert context.runners["masternode2"].commands == []
 
-    def test_a_disk_that_fills_up_stops_before_the_next_command(
+    def test_run_stops_before_the_next_command_when_the_disk_fills_up(
         self, journal: Journal, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        write, room = os.write, [600]
+        write, free_bytes = os.write, [600]
 
         def filling(fd: int, data: bytes) -> int:
-            taken = min(len(data), room[0])
+            taken = min(len(data), free_bytes[0])
             if not taken:
                 raise OSError(errno.ENOSPC, "No space left on device")
-            room[0] -= taken
+            free_bytes[0] -= taken
             return write(fd, data[:taken])
 
         monkeypatch.setattr(os, "write", filling)
-        context = FakeWorld()
-        finished, _ = run(PLAN, journal, context=context)
-        assert finished.ending is Ending.REFUSED and context.runners["masternode2"].ran == []
+        context = FakeContext()
+        finished, _ = run_procedure(PLAN, journal, context=context)
+        assert finished.ending is Ending.REFUSED and context.runners["masternode2"].commands == []
         monkeypatch.undo()
         assert journal.list_runs()[0].is_unfinished or journal.list_runs() == []
 
-    def test_a_folder_that_cannot_be_made(self, tmp_path: Path) -> None:
+    def test_run_is_refused_if_the_journal_directory_cannot_be_created(self, tmp_path: Path) -> None:
         (tmp_path / "file").write_text("")
-        finished, _ = run(PLAN, Journal(tmp_path / "file" / "journal"))
+        finished, _ = run_procedure(PLAN, Journal(tmp_path / "file" / "journal"))
         assert finished.ending is Ending.REFUSED and "cannot be written" in finished.message
 
-    def test_names_cannot_lead_out_of_the_folder(self, journal: Journal) -> None:
+    def test_run_id_with_a_path_traversal_is_rejected(self, journal: Journal) -> None:
         with pytest.raises(JournalError):
-            journal.open_run(procedure(check_step(), id_="../../etc/passwd"), NOW)
+            journal.open_run(make_procedure(make_check_step(), id_="../../etc/passwd"), NOW)
 
     def test_secrets_are_not_written(self, journal: Journal) -> None:
         record, _ = journal.open_run(PLAN, NOW)
@@ -134,33 +142,33 @@ class TestWriting:
             assert secret not in text
         assert "nexus:8081/x" in text
 
-    def test_ports_and_names_of_secrets_stay(self, journal: Journal) -> None:
+    def test_ports_and_secret_names_are_not_redacted(self, journal: Journal) -> None:
         record, _ = journal.open_run(PLAN, NOW)
         argv = ["oc", "delete", "secret", "etcd-peer-masternode3", "https://192.168.50.10:2379"]
         record.write(NOW, "command", "short", argv=argv)
         record.close()
         assert journal.read_run("test-1").entries[-1].facts["argv"] == argv
 
-    def test_two_at_once_are_refused(self, journal: Journal) -> None:
+    def test_run_cannot_be_opened_twice_at_the_same_time(self, journal: Journal) -> None:
         record, _ = journal.open_run(PLAN, NOW)
         with pytest.raises(NotAllowed, match="another etcdtui"):
             journal.open_run(PLAN, NOW)
         record.close()
-        begun(journal)
+        write_started_run(journal)
 
 
 class TestReading:
-    def test_what_was_written(self, journal: Journal) -> None:
-        begun(journal)
-        found = journal.read_run("test-1")
-        assert (found.kind, found.cluster, found.title) == ("test", "prod", "A test")
-        assert found.parameters["host"] == "masternode2"
-        assert found.steps[1].argv == ("a", "b c")
-        assert found.is_unfinished and found.ending is None
-        assert found.last_step is not None and found.last_step.key == "short"
-        assert found.step_states == {"short": StepState.RUNNING}
-        assert (found.get_step_number("short"), found.updated_at) == (2, NOW + 1)
-        assert found.who.pid == os.getpid()
+    def test_run_is_read_back_as_it_was_written(self, journal: Journal) -> None:
+        write_started_run(journal)
+        run_record = journal.read_run("test-1")
+        assert (run_record.kind, run_record.cluster, run_record.title) == ("test", "prod", "A test")
+        assert run_record.parameters["host"] == "masternode2"
+        assert run_record.steps[1].argv == ("a", "b c")
+        assert run_record.is_unfinished and run_record.ending is None
+        assert run_record.last_step is not None and run_record.last_step.key == "short"
+        assert run_record.step_states == {"short": StepState.RUNNING}
+        assert (run_record.get_step_number("short"), run_record.updated_at) == (2, NOW + 1)
+        assert run_record.who.pid == os.getpid()
 
     @pytest.mark.parametrize(
         "torn",
@@ -174,8 +182,10 @@ class TestReading:
             b'{"at": 1e300, "kind": "x"}\n',
         ],
     )
-    def test_a_torn_last_line(self, journal: Journal, torn: bytes) -> None:
-        begun(journal)
+    def test_incomplete_last_line_is_skipped_and_the_run_can_be_appended_to(
+        self, journal: Journal, torn: bytes
+    ) -> None:
+        write_started_run(journal)
         path = journal.directory / "test-1.jsonl"
         with path.open("ab") as file:
             file.write(torn)
@@ -186,8 +196,8 @@ class TestReading:
         assert journal.read_run("test-1").step_states["short"] is StepState.DONE
         assert journal.read_run("test-1").unreadable_lines == (1 if torn else 0)
 
-    def test_cut_at_every_byte(self, journal: Journal) -> None:
-        begun(journal)
+    def test_file_truncated_at_any_byte_does_not_break_the_listing(self, journal: Journal) -> None:
+        write_started_run(journal)
         path = journal.directory / "test-1.jsonl"
         whole = path.read_bytes()
         for cut in range(len(whole)):
@@ -195,8 +205,8 @@ class TestReading:
             runs = journal.list_runs()
             assert [r.id for r in runs] in ([], ["test-1"])
 
-    def test_foreign_files_are_left_out(self, journal: Journal) -> None:
-        begun(journal)
+    def test_unrelated_and_damaged_files_are_not_listed(self, journal: Journal) -> None:
+        write_started_run(journal)
         (journal.directory / "other.jsonl").write_text('{"at": 1, "kind": "header"}\n')
         whole = (journal.directory / "test-1.jsonl").read_text()
         (journal.directory / "damaged.jsonl").write_text(
@@ -208,120 +218,120 @@ class TestReading:
         with pytest.raises(JournalError, match="is not a valid journal file"):
             journal.read_run("other")
 
-    def test_newest_first_and_by_cluster(self, journal: Journal) -> None:
+    def test_runs_are_listed_newest_first_and_filtered_by_cluster(self, journal: Journal) -> None:
         for number, id_ in enumerate(("test-1", "test-2")):
-            record, _ = journal.open_run(procedure(check_step(), id_=id_), NOW + number)
+            record, _ = journal.open_run(make_procedure(make_check_step(), id_=id_), NOW + number)
             record.close()
         assert [r.id for r in journal.list_runs()] == ["test-2", "test-1"]
         assert journal.list_runs("other") == []
         assert [e.run for e in journal.iter_entries("prod")] == ["test-1", "test-2"]
 
-    def test_nothing_there(self, journal: Journal) -> None:
+    def test_empty_journal_lists_no_runs_and_rejects_an_unknown_id(self, journal: Journal) -> None:
         assert journal.list_runs() == []
         with pytest.raises(JournalError, match="There is no record"):
             journal.read_run("test-9")
 
-    def test_abandoned(self, journal: Journal) -> None:
-        begun(journal)
+    def test_abandoned_run_keeps_its_reason_and_cannot_be_resumed(self, journal: Journal) -> None:
+        write_started_run(journal)
         assert journal.read_run("test-1").is_resumable
         journal.abandon("test-1", "The host was rebuilt.", NOW + 9)
-        found = journal.read_run("test-1")
-        assert found.abandon_reason == "The host was rebuilt."
-        assert not found.is_unfinished and not found.is_resumable
+        run_record = journal.read_run("test-1")
+        assert run_record.abandon_reason == "The host was rebuilt."
+        assert not run_record.is_unfinished and not run_record.is_resumable
         with pytest.raises(NotAllowed, match="abandoned"):
             journal.open_run(PLAN, NOW)
 
 
 def open_run_and_die(directory: str) -> None:
     """Open a run, and kill this process while its record is open. This runs in a child process."""
-    _record, _ = Journal(Path(directory)).open_run(procedure(check_step()), 1.0)
+    _record, _ = Journal(Path(directory)).open_run(make_procedure(make_check_step()), 1.0)
     os.kill(os.getpid(), 9)
 
 
 class TestAlive:
-    def test_while_it_is_written(self, journal: Journal) -> None:
-        record, found = journal.open_run(PLAN, NOW)
-        assert found.is_alive and not found.is_resumable
+    def test_run_is_alive_while_its_record_is_open(self, journal: Journal) -> None:
+        record, run_record = journal.open_run(PLAN, NOW)
+        assert run_record.is_alive and not run_record.is_resumable
         record.close()
 
-    def test_a_process_that_was_killed(self, journal: Journal) -> None:
+    def test_run_of_a_killed_process_is_resumable(self, journal: Journal) -> None:
         code = f"import runpy; runpy.run_path({__file__!r})['open_run_and_die']({str(journal.directory)!r})"
-        subprocess.run([sys.executable, "-c", code], check=False, timeout=GIVE_UP)
-        found = journal.read_run("test-1")
-        assert found.is_unfinished and not found.is_alive and found.is_resumable
+        subprocess.run([sys.executable, "-c", code], check=False, timeout=WAIT_TIMEOUT)
+        run_record = journal.read_run("test-1")
+        assert run_record.is_unfinished and not run_record.is_alive and run_record.is_resumable
 
-    def test_another_process_of_the_same_number(self) -> None:
+    def test_process_with_a_reused_pid_is_not_considered_alive(self) -> None:
         me = get_current_process()
         assert me.is_alive is True
         assert OperatorProcess(me.user, me.host, me.pid, "another boot/1").is_alive is False
         assert OperatorProcess(me.user, "elsewhere", me.pid, me.started).is_alive is None
         assert OperatorProcess(me.user, me.host, 0, "").is_alive is False, "0 stands for a group of processes"
 
-    def test_a_process_that_is_gone(self) -> None:
+    def test_exited_process_is_not_alive(self) -> None:
         gone = subprocess.Popen([sys.executable, "-c", ""])
         gone.wait()
         assert read_process_start_time(gone.pid) == ""
         assert OperatorProcess("me", socket.gethostname(), gone.pid, "x/1").is_alive is False
 
 
-class TestListed:
-    def line(self, journal: Journal) -> str:
+class TestListing:
+    def format_last_line(self, journal: Journal) -> str:
         *header, line = format_journal(journal, None)
-        assert [one.split()[:3] for one in header] == [["STARTED", "STATE", "CLUSTER"]] * len(
+        assert [row.split()[:3] for row in header] == [["STARTED", "STATE", "CLUSTER"]] * len(
             journal.list_runs()
         )
         return line
 
-    def test_how_each_run_stands(self, journal: Journal) -> None:
-        assert "is empty" in self.line(journal)
+    def test_listing_shows_the_state_of_each_run(self, journal: Journal) -> None:
+        assert "is empty" in self.format_last_line(journal)
         record, _ = journal.open_run(PLAN, NOW)
-        assert "  running  " in self.line(journal) and "A test" in self.line(journal)
+        assert "  running  " in self.format_last_line(journal) and "A test" in self.format_last_line(journal)
         record.close()
-        assert "  interrupted  " in self.line(journal)
+        assert "  interrupted  " in self.format_last_line(journal)
         record, _ = journal.open_run(PLAN, NOW)
         record.write(NOW + 3, "finished", ending="done", sentence="It is done.")
         record.close()
-        assert "  done  " in self.line(journal)
+        assert "  done  " in self.format_last_line(journal)
 
     @pytest.mark.parametrize("stopped_before", [False, True])
-    def test_an_abandoned_run_says_why(self, journal: Journal, stopped_before: bool) -> None:
-        begun(journal)
+    def test_abandoned_run_is_listed_with_its_reason(self, journal: Journal, stopped_before: bool) -> None:
+        write_started_run(journal)
         if stopped_before:
             record, _ = journal.open_run(PLAN, NOW)
             record.write(NOW + 3, "finished", ending="stopped", sentence="Left.")
             record.close()
         journal.abandon("test-1", "The host \x1b[2J was rebuilt.", NOW + 9)
-        line = self.line(journal)
+        line = self.format_last_line(journal)
         assert "  abandoned  " in line and "The host \\x1b[2J was rebuilt." in line
         full = format_run_details(journal.read_run("test-1"))
         assert any(text.startswith("  abandoned: The host") for text in full)
 
-    def test_json_is_every_line_of_the_record(self, journal: Journal) -> None:
-        begun(journal)
-        told = [json.loads(line) for line in format_journal(journal, None, as_json=True)]
-        assert [(line["run"], line["kind"]) for line in told] == [("test-1", "header"), ("test-1", "state")]
+    def test_json_output_contains_every_line_of_the_record(self, journal: Journal) -> None:
+        write_started_run(journal)
+        lines = [json.loads(line) for line in format_journal(journal, None, as_json=True)]
+        assert [(line["run"], line["kind"]) for line in lines] == [("test-1", "header"), ("test-1", "state")]
 
 
-def test_printed_for_people(journal: Journal) -> None:
+def test_run_details_show_commands_and_results_without_escape_codes(journal: Journal) -> None:
     record, _ = journal.open_run(PLAN, NOW)
     record.write(NOW + 1, "command", "short", host="masternode2", argv=["sudo", "x y"])
     record.write(NOW + 2, "ended", "short", status=1, stdout="", stderr="bad \x1b[2J thing\n")
     record.write(NOW + 3, "finished", ending="failed", sentence="It failed.")
     record.close()
-    told = format_run_details(journal.read_run("test-1"))
-    text = "\n".join(told)
+    lines = format_run_details(journal.read_run("test-1"))
+    text = "\n".join(lines)
     assert "on masternode2 $ sudo 'x y'" in text
     assert "ended with exit code 1" in text and "failed: It failed." in text
     assert "\x1b" not in text
-    assert all("\n" not in line for line in told)
+    assert all("\n" not in line for line in lines)
     for line in (journal.directory / "test-1.jsonl").read_text().splitlines():
         json.loads(line)
 
 
-def test_how_a_run_ended_is_told_to_its_last_word(journal: Journal) -> None:
+def test_long_final_message_is_not_truncated_in_run_details(journal: Journal) -> None:
     record, _ = journal.open_run(PLAN, NOW)
     long = "Restart every controller that watches the API. " * 24 + "The report is /reports/one.md."
     record.write(NOW + 3, "finished", ending="done", sentence=long)
     record.close()
-    told = format_run_details(journal.read_run("test-1"))
-    assert told[2] == f"  done: {long}" and told[-1].endswith("The report is /reports/one.md.")
+    lines = format_run_details(journal.read_run("test-1"))
+    assert lines[2] == f"  done: {long}" and lines[-1].endswith("The report is /reports/one.md.")

@@ -14,114 +14,124 @@ from etcdtui.procedures.engine.events import StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.states import Ending, UserChoice
-from tests.procedures import Human, go, plan_of, run
-from tests.replacing import FakeApi, Situation, willing
-from tests.support.prechecks.scene import confirm_after
-from tests.support.procedures.replace_csrs import asked
+from tests.support.prechecks.scenario import confirm_after
+from tests.support.procedures.fake_replacement import FakeApi, FakeReplacementCluster, make_confirming_user
+from tests.support.procedures.fakes import FakeUser, answer_proceed, make_plan_without_history, run_procedure
+from tests.support.procedures.node_csrs import add_client_csr
 
 
-class Metal(Situation):
+class FakeBareMetalCluster(FakeReplacementCluster):
     """A cluster whose host is rebuilt by hand. The node appears once its CSR is approved."""
 
     def __init__(self) -> None:
         super().__init__(objects=FakeApi.openshift(machines=False))
 
-    def rebuilt(self) -> None:
-        asked(self.api_, "csr-ours", "masternode3")
-        asked(self.api_, "csr-stranger", "intruder")
+    def rebuild_host(self) -> None:
+        add_client_csr(self.fake_api, "csr-ours", "masternode3")
+        add_client_csr(self.fake_api, "csr-stranger", "intruder")
 
-    def lets_in(self, number: int) -> None:
+    def join_on_approval(self, number: int) -> None:
         """Make the node join the cluster and etcd as soon as a CSR is approved."""
-        plain: Any = self.api_.put
+        original_put: Any = self.fake_api.put
 
         def put(path: str, body: Any) -> dict[str, Any]:
-            told: dict[str, Any] = plain(path, body)
-            self.joined(number)
-            return told
+            response: dict[str, Any] = original_put(path, body)
+            self.join_member(number)
+            return response
 
-        self.api_.put = put  # type: ignore[method-assign]
+        self.fake_api.put = put  # type: ignore[method-assign]
 
-    def approved(self) -> list[str]:
+    def list_approved(self) -> list[str]:
         return [
             path.rpartition("/")[2]
-            for path, made in self.api_.objects.items()
-            if path.startswith(V1_PATH) and (made.get("status") or {}).get("conditions")
+            for path, csr in self.fake_api.objects.items()
+            if path.startswith(V1_PATH) and (csr.get("status") or {}).get("conditions")
         ]
 
 
-def guided(context: Metal, *first: UserAnswer) -> Human:
-    human = willing()
-    human.answers = list(first)
-    human.on.append(
-        (lambda e: isinstance(e, StepChanged) and e.step == "host", lambda engine: context.rebuilt())
+def make_rebuilding_user(context: FakeBareMetalCluster, *first: UserAnswer) -> FakeUser:
+    user = make_confirming_user()
+    user.answers = list(first)
+    user.reactions.append(
+        (lambda e: isinstance(e, StepChanged) and e.step == "host", lambda engine: context.rebuild_host())
     )
-    return human
+    return user
 
 
-def test_the_new_host_is_let_in_and_the_stranger_is_not(tmp_path: Path) -> None:
-    context = Metal()
-    context.lets_in(3)
-    human = guided(context)
-    finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
+def test_csr_of_the_new_host_is_approved_and_an_unknown_hosts_is_not(tmp_path: Path) -> None:
+    context = FakeBareMetalCluster()
+    context.join_on_approval(3)
+    user = make_rebuilding_user(context)
+    finished, _ = run_procedure(context.plan(), Journal(tmp_path), context=context, user=user)
     assert finished.ending is Ending.DONE, finished.message
-    assert context.approved() == ["csr-ours"]
-    question = next(q for q in human.questions if q.step == "csr client")
+    assert context.list_approved() == ["csr-ours"]
+    question = next(q for q in user.questions if q.step == "csr client")
     assert "csr-ours" in str(question.gate) and "masternode3" in str(question.gate)
     assert "intruder" not in str(question)
-    assert context.api_.objects[f"{V1_PATH}/csr-ours"]["metadata"]["resourceVersion"] == "7"
+    assert context.fake_api.objects[f"{V1_PATH}/csr-ours"]["metadata"]["resourceVersion"] == "7"
 
 
-def test_nothing_is_approved_without_a_yes(tmp_path: Path) -> None:
-    context = Metal()
-    human = guided(context)
-    human.on.append(
+def test_no_csr_is_approved_without_confirmation(tmp_path: Path) -> None:
+    context = FakeBareMetalCluster()
+    user = make_rebuilding_user(context)
+    user.reactions.append(
         (
             lambda e: (
                 isinstance(e, StepChanged) and e.step == "csr client" and UserChoice.PROCEED in e.choices
             ),
-            lambda engine: setattr(human, "answers", [UserAnswer(UserChoice.STOP)]),
+            lambda engine: setattr(user, "answers", [UserAnswer(UserChoice.STOP)]),
         )
     )
-    finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
-    assert finished.ending is Ending.STOPPED and context.approved() == []
+    finished, _ = run_procedure(context.plan(), Journal(tmp_path), context=context, user=user)
+    assert finished.ending is Ending.STOPPED and context.list_approved() == []
 
 
-def test_a_host_that_was_built_under_another_name_is_let_in_after_a_look(tmp_path: Path) -> None:
-    context = Metal()
-    context.lets_in(4)
-    context.rebuilt = lambda: asked(context.api_, "csr-other", "masternode4")  # type: ignore[method-assign]
-    human = guided(context)
-    finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
+def test_csr_of_a_host_with_a_new_name_is_approved_after_confirmation(tmp_path: Path) -> None:
+    context = FakeBareMetalCluster()
+    context.join_on_approval(4)
+    context.rebuild_host = lambda: add_client_csr(context.fake_api, "csr-other", "masternode4")  # type: ignore[method-assign]
+    user = make_rebuilding_user(context)
+    finished, _ = run_procedure(context.plan(), Journal(tmp_path), context=context, user=user)
     assert finished.ending is Ending.DONE, finished.message
-    assert context.approved() == ["csr-other"]
-    question = next(q for q in human.questions if q.step == "csr client")
+    assert context.list_approved() == ["csr-other"]
+    question = next(q for q in user.questions if q.step == "csr client")
     assert "csr-other" in str(question.gate) and "masternode4" in str(question.gate)
     assert "Its name is not masternode3. Is it the new host for masternode3?" in question.message
-    assert f"{NODES_PATH}/masternode3" not in context.api_.objects, "rollouts would wait for it"
-    assert "Delete the old node" in next(q for q in human.questions if q.step == "old node").message
+    assert f"{NODES_PATH}/masternode3" not in context.fake_api.objects, "rollouts would wait for it"
+    assert "Delete the old node" in next(q for q in user.questions if q.step == "old node").message
 
 
-def test_an_approval_whose_answer_was_lost_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_approval_is_reported_although_its_response_was_lost(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("etcdtui.procedures.engine.retry.RETRY_INTERVAL", 0.01)
-    context = Situation()
-    context.api_.objects[f"{NODES_PATH}/masternode3"] = {"metadata": {"name": "masternode3"}, "status": {}}
-    asked(context.api_, "csr-ours", "masternode3")
-    put, lost = context.api_.put, [WriteUnconfirmed("The connection to the API dropped.")]
+    context = FakeReplacementCluster()
+    context.fake_api.objects[f"{NODES_PATH}/masternode3"] = {
+        "metadata": {"name": "masternode3"},
+        "status": {},
+    }
+    add_client_csr(context.fake_api, "csr-ours", "masternode3")
+    put, lost = context.fake_api.put, [WriteUnconfirmed("The connection to the API dropped.")]
 
     def dropping(path: str, body: Any) -> dict[str, Any]:
         put(path, body)
         raise lost.pop()
 
-    context.api_.put = dropping  # type: ignore[method-assign]
-    finished, _ = run(plan_of(CsrRequest(), context), Journal(tmp_path), go(), context=context)
+    context.fake_api.put = dropping  # type: ignore[method-assign]
+    finished, _ = run_procedure(
+        make_plan_without_history(CsrRequest(), context), Journal(tmp_path), answer_proceed(), context=context
+    )
     assert (finished.ending, lost) == (Ending.DONE, [])
     assert finished.message.startswith("Approved: csr-ours.") and finished.next_steps
 
 
-def make_pending_request() -> Situation:
-    context = Situation()
-    context.api_.objects[f"{NODES_PATH}/masternode3"] = {"metadata": {"name": "masternode3"}, "status": {}}
-    asked(context.api_, "csr-ours", "masternode3")
+def make_pending_request() -> FakeReplacementCluster:
+    context = FakeReplacementCluster()
+    context.fake_api.objects[f"{NODES_PATH}/masternode3"] = {
+        "metadata": {"name": "masternode3"},
+        "status": {},
+    }
+    add_client_csr(context.fake_api, "csr-ours", "masternode3")
     return context
 
 
@@ -138,17 +148,25 @@ def delete_node(api: FakeApi) -> None:
 
 
 @pytest.mark.parametrize("fault", [recreate_request, deny_request, delete_node])
-def test_request_is_not_approved_after_a_change_at_the_gate(fault: Any, tmp_path: Path) -> None:
+def test_csr_is_not_approved_if_it_changed_during_the_prompt(fault: Any, tmp_path: Path) -> None:
     context = make_pending_request()
-    human = confirm_after(lambda: fault(context.api_))
-    run(plan_of(CsrRequest(), context), Journal(tmp_path), context=context, human=human)
-    assert human.questions and context.api_.wrote == []
+    user = confirm_after(lambda: fault(context.fake_api))
+    run_procedure(
+        make_plan_without_history(CsrRequest(), context), Journal(tmp_path), context=context, user=user
+    )
+    assert user.questions and context.fake_api.writes == []
 
 
 @pytest.mark.parametrize("fault", [recreate_request, deny_request, delete_node])
-def test_request_is_not_approved_after_a_change_during_another_approval(fault: Any, tmp_path: Path) -> None:
+def test_csr_is_not_approved_if_it_changed_during_another_approval(fault: Any, tmp_path: Path) -> None:
     context = make_pending_request()
-    asked(context.api_, "csr-first", "masternode3")
-    context.api_.on_write = lambda verb, path: fault(context.api_)
-    run(plan_of(CsrRequest(), context), Journal(tmp_path), go(), UserAnswer(UserChoice.STOP), context=context)
-    assert context.api_.wrote == [("put", "csr-first")]
+    add_client_csr(context.fake_api, "csr-first", "masternode3")
+    context.fake_api.on_write = lambda verb, path: fault(context.fake_api)
+    run_procedure(
+        make_plan_without_history(CsrRequest(), context),
+        Journal(tmp_path),
+        answer_proceed(),
+        UserAnswer(UserChoice.STOP),
+        context=context,
+    )
+    assert context.fake_api.writes == [("put", "csr-first")]

@@ -25,30 +25,34 @@ from etcdtui.procedures.repair.nospace_gain import (
     predict_gain,
 )
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
-from tests.procedures import FakeWorld, plan_of
-from tests.views import MIB, NOW, endpoint, healthy, status
+from tests.support.clusters.views import MIB, NOW, make_endpoint, make_healthy_view, make_member_status
+from tests.support.procedures.fakes import FakeContext, make_plan_without_history
 
 REPORTS = KeyGroup(
     "scanreports.audit.example.com", "blue", 9, 95 * MIB, 0, "/kubernetes.io/a.b/scanreports/blue/"
 )
 
 
-def make_full(version: str = "3.5.21") -> ClusterView:
-    told = {"db_size": 100 * MIB, "db_in_use": 98 * MIB, "quota": 100 * MIB, "version": version}
+def make_full_view(version: str = "3.5.21") -> ClusterView:
+    sizes = {"db_size": 100 * MIB, "db_in_use": 98 * MIB, "quota": 100 * MIB, "version": version}
     alarm = ("memberID:161 alarm:NOSPACE ",)
-    statuses = {n: Reading(replace(status(n), errors=alarm, **told), NOW - 0.5) for n in (1, 2, 3)}
-    return replace(healthy(), endpoints=tuple(endpoint(n, status=one) for n, one in statuses.items()))
+    statuses = {
+        n: Reading(replace(make_member_status(n), errors=alarm, **sizes), NOW - 0.5) for n in (1, 2, 3)
+    }
+    return replace(
+        make_healthy_view(), endpoints=tuple(make_endpoint(n, status=item) for n, item in statuses.items())
+    )
 
 
-def fill(*groups: KeyGroup) -> SpaceUsage:
+def make_usage(*groups: KeyGroup) -> SpaceUsage:
     return SpaceUsage(100 * MIB, 98 * MIB, groups)
 
 
-class Measured(FakeWorld):
+class FakeMeasuringContext(FakeContext):
     """A context whose snapshot takes ``seconds`` to download."""
 
     def __init__(self, space: SpaceUsage, seconds: int = 0) -> None:
-        super().__init__(make_full())
+        super().__init__(make_full_view())
         self.space, self.seconds, self.elapsed = space, seconds, 0
 
     def measure_space(
@@ -62,25 +66,25 @@ class Measured(FakeWorld):
         return self.space
 
 
-def test_plan_names_what_to_delete_before_its_first_change() -> None:
-    made = plan_of(NospaceRequest(), Measured(fill(REPORTS)))
+def test_plan_suggests_what_to_delete_before_it_changes_anything() -> None:
+    plan = make_plan_without_history(NospaceRequest(), FakeMeasuringContext(make_usage(REPORTS)))
     command = "oc delete scanreports.audit.example.com -n blue --all"
-    assert made.warning and made.summary[0][0] == GAIN_LABEL
-    assert command in dict(made.summary).values()
-    assert command in dict(made.get_step("compact").gate.facts).values()
-    assert not any("scanreports" in word for step in made.steps for word in step.argv)
+    assert plan.warning and plan.summary[0][0] == GAIN_LABEL
+    assert command in dict(plan.summary).values()
+    assert command in dict(plan.get_step("compact").gate.facts).values()
+    assert not any("scanreports" in arg for step in plan.steps for arg in step.argv)
 
 
-def test_plan_names_nothing_to_delete_where_history_fills_it() -> None:
-    space = fill(replace(REPORTS, live=10 * MIB, history=88 * MIB))
-    made = plan_of(NospaceRequest(), Measured(space))
-    assert space.size_after_defrag == 10 * MIB and "90M" in dict(made.summary)[GAIN_LABEL]
-    assert not made.warning and TOO_LARGE_LABEL not in dict(made.summary)
+def test_plan_suggests_no_deletion_when_history_fills_the_database() -> None:
+    space = make_usage(replace(REPORTS, live=10 * MIB, history=88 * MIB))
+    plan = make_plan_without_history(NospaceRequest(), FakeMeasuringContext(space))
+    assert space.size_after_defrag == 10 * MIB and "90M" in dict(plan.summary)[GAIN_LABEL]
+    assert not plan.warning and TOO_LARGE_LABEL not in dict(plan.summary)
 
 
 def test_plan_has_the_same_steps_when_measuring_fails() -> None:
-    failed = plan_of(NospaceRequest(), FakeWorld(make_full()))
-    measured = plan_of(NospaceRequest(), Measured(fill(REPORTS)))
+    failed = make_plan_without_history(NospaceRequest(), FakeContext(make_full_view()))
+    measured = make_plan_without_history(NospaceRequest(), FakeMeasuringContext(make_usage(REPORTS)))
     assert [step.key for step in failed.steps] == [step.key for step in measured.steps]
     assert "2.0M" in dict(failed.summary)[GAIN_LABEL] and not failed.warning
 
@@ -89,29 +93,38 @@ def test_plan_has_the_same_steps_when_measuring_fails() -> None:
     ("seconds", "most", "ends"),
     [(25, 25, True), (40, MEASURE_TIMEOUT, False), (600, SNAPSHOT_START_TIMEOUT + 1, False)],
 )
-def test_measuring_is_given_up_when_it_cannot_end_in_time(seconds: int, most: float, ends: bool) -> None:
-    context = Measured(fill(REPORTS), seconds)
-    predicted = predict_gain(context, context.shown, lambda: context.elapsed)
+def test_measuring_is_postponed_if_it_cannot_finish_in_time(seconds: int, most: float, ends: bool) -> None:
+    context = FakeMeasuringContext(make_usage(REPORTS), seconds)
+    predicted = predict_gain(context, context.current_view, lambda: context.elapsed)
     assert context.elapsed <= most and ends == (not predicted.postponed)
 
 
-def test_step_measures_a_large_database_and_names_what_to_delete(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_large_database_is_measured_in_a_step_that_suggests_deletions(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr("etcdtui.procedures.repair.nospace_gain.SNAPSHOT_START_TIMEOUT", -1.0)
-    context = Measured(fill(REPORTS), seconds=600)
-    made = plan_of(NospaceRequest(), context)
-    first, ask = made.steps[0], made.get_step("compact").make_gate
+    context = FakeMeasuringContext(make_usage(REPORTS), seconds=600)
+    plan = make_plan_without_history(NospaceRequest(), context)
+    first, make_gate = plan.steps[0], plan.get_step("compact").make_gate
     assert (
-        first.key == MEASURE_STEP_KEY and first.gate.optional and isinstance(first.action, LocalWork) and ask
+        first.key == MEASURE_STEP_KEY
+        and first.gate.optional
+        and isinstance(first.action, LocalWork)
+        and make_gate
     )
-    assert TOO_LARGE_LABEL not in dict(ask(context).facts) and GAIN_LABEL in dict(ask(context).facts)
+    assert TOO_LARGE_LABEL not in dict(make_gate(context).facts) and GAIN_LABEL in dict(
+        make_gate(context).facts
+    )
     report = Mock(cancelled=threading.Event())
-    context.ended[MEASURE_STEP_KEY] = first.action.run(context, report)
+    context.step_results[MEASURE_STEP_KEY] = first.action.run(context, report)
     assert report.report_progress.called
-    assert "oc delete scanreports.audit.example.com -n blue --all" in dict(ask(context).facts).values()
+    assert "oc delete scanreports.audit.example.com -n blue --all" in dict(make_gate(context).facts).values()
     report.cancelled.set()
     with pytest.raises(Cancelled):
         first.action.run(context, report)
-    assert first.action.run(FakeWorld(make_full()), report).allowed, "a failure must not hold up the repair"
+    assert first.action.run(FakeContext(make_full_view()), report).allowed, (
+        "a failure must not hold up the repair"
+    )
 
 
 @pytest.mark.parametrize(
@@ -136,22 +149,22 @@ def test_step_measures_a_large_database_and_names_what_to_delete(monkeypatch: py
         (KeyGroup("x", "", 1, MIB, 0, "/a\u200b/", kubernetes=False), "3.5.21", ""),
     ],
 )
-def test_command_deletes_only_what_the_cluster_can_do_without(
+def test_delete_command_is_suggested_only_for_nonessential_objects(
     group: KeyGroup, version: str, command: str
 ) -> None:
-    (deletion,) = advise_deletions(fill(group), assess_cluster_health(make_full(version)).members)
+    (deletion,) = advise_deletions(make_usage(group), assess_cluster_health(make_full_view(version)).members)
     assert deletion.command == command
 
 
-def test_groups_are_named_until_the_rest_fits() -> None:
+def test_largest_groups_are_suggested_until_the_rest_fits() -> None:
     groups = [replace(REPORTS, namespace=f"n{n}", live=(5 if n in (3, 7) else 1) * MIB) for n in range(90)]
-    named = advise_deletions(fill(*groups), assess_cluster_health(make_full()).members)
-    assert [one.group.namespace for one in named] == ["n3", "n7"]
+    named = advise_deletions(make_usage(*groups), assess_cluster_health(make_full_view()).members)
+    assert [item.group.namespace for item in named] == ["n3", "n7"]
 
 
-def test_kind_is_named_and_no_small_group_when_many_namespaces_fill_it() -> None:
+def test_whole_kind_is_suggested_when_it_is_spread_over_many_namespaces() -> None:
     events = [replace(REPORTS, kind="events", namespace=f"n{n}", live=MIB) for n in range(94)]
     (named,) = advise_deletions(
-        fill(replace(REPORTS, live=2 * MIB), *events), assess_cluster_health(make_full()).members
+        make_usage(replace(REPORTS, live=2 * MIB), *events), assess_cluster_health(make_full_view()).members
     )
     assert named.command == "oc get events -A"

@@ -27,60 +27,81 @@ from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.states import Ending, UserChoice
-from tests.procedures import FakeJobs, FakeWorld, dropped, limit_patience, plan_of, run
+from tests.support.clusters.views import (
+    MIB,
+    NOW,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_member_status,
+)
 from tests.support.prechecks.routine import make_verified_backup
-from tests.support.prechecks.scene import Confirmer
-from tests.views import MIB, NOW, api, endpoint, gone, healthy, host, status
+from tests.support.prechecks.scenario import GateConfirmingUser
+from tests.support.procedures.fakes import (
+    FakeContext,
+    FakeJobs,
+    make_connection_reset,
+    make_plan_without_history,
+    run_procedure,
+    with_goal_timeout,
+)
 
 ALL = (1, 2, 3)
 NOSPACE = ("memberID:161 alarm:NOSPACE ",)
 REQUESTS = {"defragment": DefragmentRequest(), "nospace": NospaceRequest()}
-URLS = {n: f"--endpoints={endpoint(n).url}" for n in ALL}
+URLS = {n: f"--endpoints={make_endpoint(n).url}" for n in ALL}
 
 
-def update(*nodes: int, state: NodeUpdate = NodeUpdate.RUNNING, deleting: bool = False) -> Reading[ApiFacts]:
-    return api(
+def make_updating_facts(
+    *nodes: int, state: NodeUpdate = NodeUpdate.RUNNING, deleting: bool = False
+) -> Reading[ApiFacts]:
+    return make_api_reading(
         nodes=tuple(NodeFacts(f"masternode{n}", "", True, update=state, deleting=deleting) for n in nodes)
     )
 
 
-class World(FakeWorld):
+class FakeFragmentedCluster(FakeContext):
     """Fragmented members that obey etcdctl. SSH reaches the hosts ``ssh``, the API the others."""
 
     def __init__(self, kind: str, ssh: tuple[int, ...] = ()) -> None:
         super().__init__(
-            healthy(
+            make_healthy_view(
                 hosts=tuple(
-                    host(n, access_method=AccessMethod.SSH if n in ssh else AccessMethod.API) for n in ALL
+                    make_host_view(n, access_method=AccessMethod.SSH if n in ssh else AccessMethod.API)
+                    for n in ALL
                 )
             )
         )
         self.kind, self.jobs, self.host = kind, FakeJobs(), self.runners["masternode2"]
         self.access = ClientAccess() if 2 in ssh else ClientAccess(sudo=build_exec_prefix("etcd-masternode2"))
-        self.change(*ALL, db_size=100 * MIB, db_in_use=10 * MIB, errors=NOSPACE * (kind == "nospace"))
+        self.change_status(*ALL, db_size=100 * MIB, db_in_use=10 * MIB, errors=NOSPACE * (kind == "nospace"))
         for verb in ("get", "compaction", "put", "del"):
             self.host.on(verb)
-        self.host.on("move-leader", does=partial(self.change, *ALL, leader_id=0xA2))
-        self.host.on("disarm", does=partial(self.change, *ALL, errors=()))
-        self.let_defragment()
+        self.host.on("move-leader", side_effect=partial(self.change_status, *ALL, leader_id=0xA2))
+        self.host.on("disarm", side_effect=partial(self.change_status, *ALL, errors=()))
+        self.allow_defragmentation()
 
-    def let_defragment(self) -> None:
+    def allow_defragmentation(self) -> None:
         for n in ALL:
-            self.host.on("defrag", URLS[n], does=partial(self.change, n, db_size=10 * MIB))
+            self.host.on("defrag", URLS[n], side_effect=partial(self.change_status, n, db_size=10 * MIB))
 
-    def change(self, *members: int, **changes: object) -> None:
-        endpoints = list(self.shown.endpoints)
+    def change_status(self, *members: int, **changes: object) -> None:
+        endpoints = list(self.current_view.endpoints)
         for n in members:
-            told = replace(endpoints[n - 1].status.value or status(n), **changes)
-            endpoints[n - 1] = endpoint(n, status=Reading(told, NOW - 0.5))
-        self.shown = replace(self.shown, endpoints=tuple(endpoints))
+            values = replace(endpoints[n - 1].status.value or make_member_status(n), **changes)
+            endpoints[n - 1] = make_endpoint(n, status=Reading(values, NOW - 0.5))
+        self.current_view = replace(self.current_view, endpoints=tuple(endpoints))
 
-    def tell_api(self, facts: Reading[ApiFacts]) -> None:
-        self.shown = replace(self.shown, api=facts)
+    def set_api_facts(self, facts: Reading[ApiFacts]) -> None:
+        self.current_view = replace(self.current_view, api=facts)
 
-    def lose(self, n: int) -> None:
-        endpoints = self.shown.endpoints
-        self.shown = replace(self.shown, endpoints=(*endpoints[: n - 1], gone(n), *endpoints[n:]))
+    def fail_member(self, n: int) -> None:
+        endpoints = self.current_view.endpoints
+        self.current_view = replace(
+            self.current_view, endpoints=(*endpoints[: n - 1], make_down_endpoint(n), *endpoints[n:])
+        )
 
     def find_etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
         return "masternode2", self.access
@@ -90,26 +111,30 @@ class World(FakeWorld):
         return AccessMethod.DEBUG_POD
 
     def plan(self) -> Procedure:
-        return plan_of(REQUESTS[self.kind], self)
+        return make_plan_without_history(REQUESTS[self.kind], self)
 
-    def run(self, made: Procedure, folder: Path) -> tuple[Ending, list[str]]:
+    def run(self, plan: Procedure, directory: Path) -> tuple[Ending, list[str]]:
         """Run the plan as with --yes. Return the ending and the printed lines."""
         out = io.StringIO()
-        console = Console(made, yes=True, out=out)
-        finished, _ = run(
-            replace(made, lockless=True), Journal(folder), context=self, jobs=self.jobs, human=console
+        console = Console(plan, yes=True, out=out)
+        finished, _ = run_procedure(
+            replace(plan, lockless=True), Journal(directory), context=self, jobs=self.jobs, user=console
         )
         return finished.ending, out.getvalue().splitlines()
 
-    def confirm_all(self, made: Procedure, folder: Path) -> tuple[Finished, Confirmer]:
+    def confirm_all(self, plan: Procedure, directory: Path) -> tuple[Finished, GateConfirmingUser]:
         """Run the plan as a user who types every phrase."""
-        return run(
-            replace(made, lockless=True), Journal(folder), context=self, jobs=self.jobs, human=Confirmer()
+        return run_procedure(
+            replace(plan, lockless=True),
+            Journal(directory),
+            context=self,
+            jobs=self.jobs,
+            user=GateConfirmingUser(),
         )
 
     @property
     def changes(self) -> list[str]:
-        commands = (*self.host.ran, *(one.job.argv for one in self.jobs.lying.values()))
+        commands = (*self.host.commands, *(item.job.argv for item in self.jobs.records.values()))
         return [
             w for argv in commands for w in argv if w in {"compaction", "defrag", "move-leader", "disarm"}
         ]
@@ -121,40 +146,42 @@ def _settle_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("kind", REQUESTS)
-def test_through_the_api_every_command_runs_in_the_etcd_pod_and_sizes_fall(kind: str, tmp_path: Path) -> None:
-    context = World(kind)
+def test_run_through_the_api_executes_in_the_etcd_pod_and_shrinks_the_databases(
+    kind: str, tmp_path: Path
+) -> None:
+    context = FakeFragmentedCluster(kind)
     ending, lines = context.run(context.plan(), tmp_path)
     assert ending is Ending.DONE and lines[-1].count("100M → 10M") == 3
-    assert context.jobs.begun == [] and all(map(has_exec_prefix, context.host.ran))
+    assert context.jobs.started == [] and all(map(has_exec_prefix, context.host.commands))
 
 
-def test_a_defragmentation_through_the_api_locks_and_outlasts_etcdctl() -> None:
-    made = World("defragment").plan()
-    step = made.get_step("defragment a2")
-    assert made.needs_locks and "--command-timeout=1800s" in step.argv and step.action.timeout > 1800
+def test_defragmentation_through_the_api_locks_and_times_out_later_than_etcdctl() -> None:
+    plan = FakeFragmentedCluster("defragment").plan()
+    step = plan.get_step("defragment a2")
+    assert plan.needs_locks and "--command-timeout=1800s" in step.argv and step.action.timeout > 1800
 
 
-def test_nospace_without_ssh_says_in_plan_and_question_that_backup_and_lock_are_missing(
+def test_nospace_without_ssh_warns_that_there_is_no_backup_and_no_lock(
     tmp_path: Path,
 ) -> None:
-    context = World("nospace")
-    made = context.plan()
-    assert made.steps[0].key == "compact" and not made.needs_locks
-    for told in map(dict, (made.summary, made.steps[0].gate.facts)):
-        assert told["Backup"].startswith("none: it needs SSH") and told["Lock"].startswith("none")
-    context.run(made, tmp_path)
-    assert not rebuild_for_resume(Journal(tmp_path).read_run(made.id)).needs_locks
+    context = FakeFragmentedCluster("nospace")
+    plan = context.plan()
+    assert plan.steps[0].key == "compact" and not plan.needs_locks
+    for values in map(dict, (plan.summary, plan.steps[0].gate.facts)):
+        assert values["Backup"].startswith("none: it needs SSH") and values["Lock"].startswith("none")
+    context.run(plan, tmp_path)
+    assert not rebuild_for_resume(Journal(tmp_path).read_run(plan.id)).needs_locks
 
 
 @pytest.mark.parametrize("number", ALL)
-def test_nospace_with_ssh_to_one_host_backs_up_there_and_locks(number: int) -> None:
-    made = World("nospace", ssh=(number,)).plan()
-    assert (made.steps[0].key, made.steps[0].host, made.needs_locks) == ("take", f"masternode{number}", True)
+def test_nospace_takes_a_backup_and_locks_if_any_host_has_ssh(number: int) -> None:
+    plan = FakeFragmentedCluster("nospace", ssh=(number,)).plan()
+    assert (plan.steps[0].key, plan.steps[0].host, plan.needs_locks) == ("take", f"masternode{number}", True)
 
 
 @pytest.mark.parametrize("ssh", [(), ALL], ids=["api", "ssh"])
-def test_a_failed_defragmentation_is_followed_by_nothing(ssh: tuple[int, ...], tmp_path: Path) -> None:
-    context = World("defragment", ssh)
+def test_run_stops_after_a_failed_defragmentation(ssh: tuple[int, ...], tmp_path: Path) -> None:
+    context = FakeFragmentedCluster("defragment", ssh)
     context.jobs.status = 1
     context.host.on("defrag", status=1, err="context deadline exceeded")
     ending, lines = context.run(context.plan(), tmp_path)
@@ -165,62 +192,66 @@ def test_a_failed_defragmentation_is_followed_by_nothing(ssh: tuple[int, ...], t
 
 
 @pytest.mark.parametrize("kind", REQUESTS)
-def test_a_run_whose_exec_is_cut_stops_and_resumes_once_the_member_responds(
-    kind: str, tmp_path: Path
-) -> None:
-    context = World(kind)
-    made = context.plan()
-    context.host.on("defrag", URLS[3], raises=dropped())
-    ending, lines = context.run(made, tmp_path)
+def test_run_stops_on_a_dropped_exec_and_resumes_once_the_member_responds(kind: str, tmp_path: Path) -> None:
+    context = FakeFragmentedCluster(kind)
+    plan = context.plan()
+    context.host.on("defrag", URLS[3], raises=make_connection_reset())
+    ending, lines = context.run(plan, tmp_path)
     assert ending is Ending.STOPPED and lines[-1].endswith("Defragmented: masternode2 (1 of 3).")
     assert "move-leader" not in context.changes
 
-    responding, again = context.shown, rebuild_for_resume(Journal(tmp_path).read_run(made.id))
-    context.host.ran.clear()
-    context.let_defragment()
-    context.lose(3)
+    responding, again = context.current_view, rebuild_for_resume(Journal(tmp_path).read_run(plan.id))
+    context.host.commands.clear()
+    context.allow_defragmentation()
+    context.fail_member(3)
     assert (context.run(again, tmp_path)[0], context.changes) == (Ending.STOPPED, [])
-    context.shown = responding
+    context.current_view = responding
     assert context.run(again, tmp_path)[0] is Ending.DONE
     assert context.changes[:3] == ["defrag", "move-leader", "defrag"]
 
 
-def test_a_compaction_found_done_is_awaited_while_pages_are_freed(
+def test_run_waits_for_pages_to_be_freed_after_an_earlier_compaction(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
         "etcdtui.procedures.repair.nospace_checks.COMPACTION_SETTLE_SECONDS", 1.0
     )  # this clock stands still
-    context = World("nospace")
+    context = FakeFragmentedCluster("nospace")
     context.host.on("get", status=1, err="required revision has been compacted")
-    made = context.plan()
-    _, lines = context.run(replace(made, steps=tuple(limit_patience(s, 0) for s in made.steps)), tmp_path)
+    plan = context.plan()
+    _, lines = context.run(replace(plan, steps=tuple(with_goal_timeout(s, 0) for s in plan.steps)), tmp_path)
     assert context.changes == [] and "The members are still freeing pages." in lines[-1]
 
 
-def test_defrag_by_a_reader_without_exec_names_that_right() -> None:
+def test_defrag_without_exec_permission_is_refused_and_names_the_permission() -> None:
     problem = Problem(Fault.PERMISSION, "ann lacks the right to get pods/exec.", "Ask an administrator.")
-    hosts = tuple(host(n, access_method=AccessMethod.API, link=Reading(problem=problem)) for n in ALL)
+    hosts = tuple(
+        make_host_view(n, access_method=AccessMethod.API, link=Reading(problem=problem)) for n in ALL
+    )
     with pytest.raises(NotAllowed, match="get pods/exec") as refusal:
-        plan_of(DefragmentRequest(), FakeWorld(ClusterView("prod", NOW, hosts=hosts)))
+        make_plan_without_history(DefragmentRequest(), FakeContext(ClusterView("prod", NOW, hosts=hosts)))
     assert refusal.value.hint == problem.hint
 
 
-TROUBLES = {
-    "masternode3 is down": lambda context: context.lose(3),
-    "is the leader": lambda context: context.change(*ALL, leader_id=0xA2),
-    "no longer raised": lambda context: context.change(*ALL, errors=()),
-    "clears all alarms at once": lambda context: context.change(
+FAULTS_BY_REASON = {
+    "masternode3 is down": lambda context: context.fail_member(3),
+    "is the leader": lambda context: context.change_status(*ALL, leader_id=0xA2),
+    "no longer raised": lambda context: context.change_status(*ALL, errors=()),
+    "clears all alarms at once": lambda context: context.change_status(
         *ALL, errors=(*NOSPACE, "memberID:162 alarm:CORRUPT ")
     ),
-    "Not enough space was freed": lambda context: context.change(3, quota=100 * MIB),
-    "is being updated": lambda context: context.tell_api(update(2)),
-    "not reporting its database size": lambda context: context.lose(3),
+    "Not enough space was freed": lambda context: context.change_status(3, quota=100 * MIB),
+    "is being updated": lambda context: context.set_api_facts(make_updating_facts(2)),
+    "not reporting its database size": lambda context: context.fail_member(3),
 }
 REFUSALS = [
     ("defragment", "check", "masternode3 is down"),
     *((kind, "lead a1", "masternode3 is down") for kind in REQUESTS),
-    *((kind, "defragment a2", why) for kind in REQUESTS for why in ("masternode3 is down", "is the leader")),
+    *(
+        (kind, "defragment a2", reason)
+        for kind in REQUESTS
+        for reason in ("masternode3 is down", "is the leader")
+    ),
     *(("defragment", key, "is being updated") for key in ("check", "lead a1", "defragment a2")),
     ("nospace", "compact", "masternode3 is down"),
     ("nospace", "compact", "no longer raised"),
@@ -231,53 +262,53 @@ REFUSALS = [
 
 
 @pytest.mark.parametrize("ssh", [(), ALL], ids=["api", "ssh"])
-@pytest.mark.parametrize(("kind", "key", "why"), REFUSALS)
-def test_a_step_after_a_change_since_its_plan_is_refused_and_runs_nothing(
-    kind: str, key: str, why: str, ssh: tuple[int, ...], tmp_path: Path
+@pytest.mark.parametrize(("kind", "key", "reason"), REFUSALS)
+def test_step_is_refused_if_the_cluster_changed_after_planning(
+    kind: str, key: str, reason: str, ssh: tuple[int, ...], tmp_path: Path
 ) -> None:
-    context = World(kind, ssh)
-    made = context.plan()
-    TROUBLES[why](context)
-    ending, lines = context.run(replace(made, steps=(made.get_step(key),)), tmp_path)
-    assert (ending, context.changes) == (Ending.REFUSED, []) and why in lines[-1]
+    context = FakeFragmentedCluster(kind, ssh)
+    plan = context.plan()
+    FAULTS_BY_REASON[reason](context)
+    ending, lines = context.run(replace(plan, steps=(plan.get_step(key),)), tmp_path)
+    assert (ending, context.changes) == (Ending.REFUSED, []) and reason in lines[-1]
 
 
 @pytest.mark.parametrize("kind", REQUESTS)
-def test_every_precheck_is_the_only_one_that_refuses_in_some_case_above(kind: str) -> None:
+def test_refusal_cases_cover_each_precheck_on_its_own(kind: str) -> None:
     """This way, a precheck cannot be dropped, or added without a test case, unnoticed."""
-    made, alone = World(kind).plan(), set()
-    for key, why in (case[1:] for case in REFUSALS if case[0] == kind):
-        context = World(kind)
-        TROUBLES[why](context)
-        refusing = [n for n, check in enumerate(made.get_step(key).prechecks) if not check(context).allowed]
+    plan, alone = FakeFragmentedCluster(kind).plan(), set()
+    for key, reason in (case[1:] for case in REFUSALS if case[0] == kind):
+        context = FakeFragmentedCluster(kind)
+        FAULTS_BY_REASON[reason](context)
+        refusing = [n for n, check in enumerate(plan.get_step(key).prechecks) if not check(context).allowed]
         alone.add((key.split()[0], *refusing))
-    assert alone == {(step.key.split()[0], n) for step in made.steps for n in range(len(step.prechecks))}
+    assert alone == {(step.key.split()[0], n) for step in plan.steps for n in range(len(step.prechecks))}
 
 
 DISTURBANCES = pytest.mark.parametrize(
     ("facts", "code"),
     [
-        (api(operators=(OperatorFacts("etcd", True, True, False),)), Refusal.ROLLOUT_RUNNING),
-        (update(2), Refusal.UPDATE_RUNNING),
-        (update(2, state=NodeUpdate.FAILED), Refusal.UPDATE_RUNNING),
-        (update(2, deleting=True), Refusal.NODE_DELETING),
+        (make_api_reading(operators=(OperatorFacts("etcd", True, True, False),)), Refusal.ROLLOUT_RUNNING),
+        (make_updating_facts(2), Refusal.UPDATE_RUNNING),
+        (make_updating_facts(2, state=NodeUpdate.FAILED), Refusal.UPDATE_RUNNING),
+        (make_updating_facts(2, deleting=True), Refusal.NODE_DELETING),
     ],
 )
 
 
 @DISTURBANCES
-def test_disturbance_only_warns_under_nospace(facts, code, tmp_path):
-    context = World("nospace")
-    context.tell_api(facts)
+def test_rollout_or_node_update_only_causes_a_warning_in_a_nospace_repair(facts, code, tmp_path):
+    context = FakeFragmentedCluster("nospace")
+    context.set_api_facts(facts)
     plan = context.plan()
     assert "Caution" in dict(plan.summary)
     assert context.run(plan, tmp_path)[0] is Ending.DONE
 
 
 @DISTURBANCES
-def test_defrag_during_a_disturbance_runs_after_typing_but_not_with_yes(facts, code, tmp_path):
-    context = World("defragment")
-    context.tell_api(facts)
+def test_defrag_during_a_rollout_or_update_needs_a_typed_phrase_even_with_yes(facts, code, tmp_path):
+    context = FakeFragmentedCluster("defragment")
+    context.set_api_facts(facts)
     plan = context.plan()
     assert [risk.key for risk in plan.decision.accept] == [code]
     ending, lines = context.run(plan, tmp_path / "yes")
@@ -290,27 +321,27 @@ def test_defrag_during_a_disturbance_runs_after_typing_but_not_with_yes(facts, c
 @pytest.mark.parametrize(
     ("change", "code"),
     [
-        (lambda context: context.tell_api(update(2, 3)), Refusal.UPDATE_RUNNING),
-        (lambda context: context.tell_api(update(2, deleting=True)), Refusal.NODE_DELETING),
-        (lambda context: context.lose(2), Refusal.QUORUM_AT_RISK),
+        (lambda context: context.set_api_facts(make_updating_facts(2, 3)), Refusal.UPDATE_RUNNING),
+        (lambda context: context.set_api_facts(make_updating_facts(2, deleting=True)), Refusal.NODE_DELETING),
+        (lambda context: context.fail_member(2), Refusal.QUORUM_AT_RISK),
     ],
 )
-def test_accepted_update_lets_nothing_else_pass(change, code, tmp_path):
-    context = World("defragment")
-    context.tell_api(update(2))
+def test_accepting_an_update_risk_does_not_cover_later_risks(change, code, tmp_path):
+    context = FakeFragmentedCluster("defragment")
+    context.set_api_facts(make_updating_facts(2))
     plan = context.plan()
     change(context)
     finished, _ = context.confirm_all(plan, tmp_path)
     assert (finished.code, context.changes) == (code, [])
 
 
-def test_defective_version_is_defragmented_after_a_fresh_backup_and_typing(tmp_path):
-    context = World("defragment")
-    context.change(*ALL, version="3.5.4")
+def test_defrag_of_a_defective_version_needs_a_fresh_backup_and_a_typed_phrase(tmp_path):
+    context = FakeFragmentedCluster("defragment")
+    context.change_status(*ALL, version="3.5.4")
 
     def back_up(age):
-        context.shown = replace(
-            context.shown,
+        context.current_view = replace(
+            context.current_view,
             locations=(LocationView(LOCAL_MACHINE, Reading((make_verified_backup(age),), NOW)),),
         )
 
@@ -326,24 +357,26 @@ def test_defective_version_is_defragmented_after_a_fresh_backup_and_typing(tmp_p
     assert context.confirm_all(plan, tmp_path)[0].ending is Ending.DONE
 
 
-@pytest.mark.parametrize(("quota", "asked"), [(12, False), (11, True)])
-def test_disarm_asks_only_above_nine_tenths_of_the_quota(quota, asked, tmp_path):
-    context = World("nospace")
-    context.change(3, quota=quota * MIB)
-    finished, human = context.confirm_all(context.plan(), tmp_path)
+@pytest.mark.parametrize(("quota", "prompts"), [(12, False), (11, True)])
+def test_disarm_prompts_only_above_90_percent_of_the_quota(quota, prompts, tmp_path):
+    context = FakeFragmentedCluster("nospace")
+    context.change_status(3, quota=quota * MIB)
+    finished, user = context.confirm_all(context.plan(), tmp_path)
     assert finished.ending is Ending.DONE
-    assert any(question.step == "disarm" for question in human.questions) is asked
+    assert any(question.step == "disarm" for question in user.questions) is prompts
 
 
 @pytest.mark.parametrize(("version", "command"), [("3.5.6", "etcdctl del"), ("3.5.7", "oc delete events")])
-def test_run_that_frees_too_little_ends_and_the_next_compacts_the_deletions(version, command, tmp_path):
-    context = World("nospace")
-    context.change(*ALL, quota=10 * MIB, version=version)
+def test_run_that_frees_too_little_fails_and_the_next_plan_uses_a_newer_revision(version, command, tmp_path):
+    context = FakeFragmentedCluster("nospace")
+    context.change_status(*ALL, quota=10 * MIB, version=version)
     first = context.plan()
-    finished, human = context.confirm_all(first, tmp_path)
+    finished, user = context.confirm_all(first, tmp_path)
     assert (finished.ending, finished.code) == (Ending.FAILED, Refusal.DATABASE_FULL)
-    assert command in finished.message and not any(UserChoice.RETRY in one.choices for one in human.questions)
+    assert command in finished.message and not any(
+        UserChoice.RETRY in item.choices for item in user.questions
+    )
     record = Journal(tmp_path).read_run(first.id)
     assert not record.is_resumable and not record.is_retriable
-    context.change(*ALL, revision=first.decision.revision + 1)
+    context.change_status(*ALL, revision=first.decision.revision + 1)
     assert context.plan().decision.revision == first.decision.revision + 1

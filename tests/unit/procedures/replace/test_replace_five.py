@@ -14,9 +14,19 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.replace import guard_reminder
 from etcdtui.procedures.states import Ending, StepState
-from tests.procedures import CutJournal, Killed, run
-from tests.replacing import FakeApi, Situation, Willing, reply
-from tests.support.procedures.replace_five import FIVE, FOUR, Five, two_down
+from tests.support.procedures.fake_replacement import (
+    ConfirmingUser,
+    FakeApi,
+    FakeReplacementCluster,
+    answer_question,
+)
+from tests.support.procedures.fakes import CrashingJournal, Killed, run_procedure
+from tests.support.procedures.five_member_cluster import (
+    FIFTH_MEMBER_ID,
+    FOURTH_MEMBER_ID,
+    FakeFiveMemberCluster,
+    make_view_with_two_members_down,
+)
 
 pytestmark = pytest.mark.long
 
@@ -28,38 +38,42 @@ PHRASES = {
 }
 
 
-class Agrees(Willing):
+class TwoMemberConfirmingUser(ConfirmingUser):
     def __call__(self, event: object) -> None:
         if isinstance(event, StepChanged) and event.choices and self.engine is not None:
             self.events.append(event)
-            self.engine.answer(reply(event, PHRASES))
+            self.engine.answer(answer_question(event, PHRASES))
         else:
             super().__call__(event)  # type: ignore[arg-type]
 
 
-def removals(context: Situation) -> list[str]:
-    return [argv[-1] for argv in context.ran if "remove" in argv]
+def list_removed_ids(context: FakeReplacementCluster) -> list[str]:
+    return [argv[-1] for argv in context.write_commands if "remove" in argv]
 
 
-def test_both_leave_before_one_comes_and_the_second_only_after_the_first(tmp_path: Path) -> None:
-    context, human = Five(), Agrees()
-    made = context.plan(FOUR, marked=[FOUR, FIVE])
-    assert made.title == "Replace masternode4 and masternode5 in prod"
-    assert any("are removed one after the other" in reason for reason in made.reasons)
-    reasons = " ".join(made.reasons)
+def test_both_failed_members_are_removed_before_the_new_members_join_in_turn(tmp_path: Path) -> None:
+    context, user = FakeFiveMemberCluster(), TwoMemberConfirmingUser()
+    plan = context.plan(FOURTH_MEMBER_ID, marked=[FOURTH_MEMBER_ID, FIFTH_MEMBER_ID])
+    assert plan.title == "Replace masternode4 and masternode5 in prod"
+    assert any("are removed one after the other" in reason for reason in plan.reasons)
+    reasons = " ".join(plan.reasons)
     assert "3 of 3 healthy afterwards, 2 needed; now 3 of 4" in reasons
-    assert made.get_step("scale 2").title == "Wait for the new member (masternode5)"
-    keys = [step.key for step in made.steps]
+    assert plan.get_step("scale 2").title == "Wait for the new member (masternode5)"
+    keys = [step.key for step in plan.steps]
     assert len(set(keys)) == len(keys)
     order = ["remove", "right one 2", "remove 2", "old node", "old node 2"]
     order += ["machine new", "scale", "machine new 2", "scale 2", "whole"]
     assert [key for key in keys if key in order] == order
-    finished, _ = run(made, Journal(tmp_path), context=context, human=human)
+    finished, _ = run_procedure(plan, Journal(tmp_path), context=context, user=user)
     assert finished.ending is Ending.DONE, finished.message
-    assert removals(context) == ["a4", "a5"] and not context.api_.guard_off and not context.locked
+    assert (
+        list_removed_ids(context) == ["a4", "a5"]
+        and not context.fake_api.is_guard_off
+        and not context.lock_holders
+    )
     assert {m.id for m in context.members} == {0xA1, 0xA2, 0xA3, 0xB6, 0xB7}
     done = {
-        e.step: e.message for e in human.events if isinstance(e, StepChanged) and e.state is StepState.DONE
+        e.step: e.message for e in user.events if isinstance(e, StepChanged) and e.state is StepState.DONE
     }
     assert "masternode6" in done["scale"] and "masternode7" in done["scale 2"]
     assert "masternode6" in done["node"] and "masternode7" in done["node 2"]
@@ -67,29 +81,42 @@ def test_both_leave_before_one_comes_and_the_second_only_after_the_first(tmp_pat
     assert "masternode4 (a4) and masternode5 (a5) were replaced by" in finished.message
 
 
-@pytest.mark.parametrize("cut", range(1, 200, 7))
-def test_killed_at_any_line_it_goes_on(tmp_path: Path, cut: int) -> None:
-    context = Five()
-    made = context.plan(FOUR, marked=[FOUR, FIVE])
+@pytest.mark.parametrize("crash_line", range(1, 200, 7))
+def test_replacement_killed_at_any_journal_line_resumes_and_finishes(tmp_path: Path, crash_line: int) -> None:
+    context = FakeFiveMemberCluster()
+    plan = context.plan(FOURTH_MEMBER_ID, marked=[FOURTH_MEMBER_ID, FIFTH_MEMBER_ID])
     try:
-        finished, _ = run(made, CutJournal(tmp_path, cut, "after"), context=context, human=Agrees())
+        finished, _ = run_procedure(
+            plan,
+            CrashingJournal(tmp_path, crash_line, "after"),
+            context=context,
+            user=TwoMemberConfirmingUser(),
+        )
     except Killed:
         runs = Journal(tmp_path).list_runs("prod")
-        assert bool(guard_reminder.find_guard_reminders(runs)) or not context.api_.guard_off
-        again = rebuild_for_resume(runs[0]) if runs else made
-        finished, _ = run(again, Journal(tmp_path), context=context, human=Agrees())
+        assert bool(guard_reminder.find_guard_reminders(runs)) or not context.fake_api.is_guard_off
+        again = rebuild_for_resume(runs[0]) if runs else plan
+        finished, _ = run_procedure(again, Journal(tmp_path), context=context, user=TwoMemberConfirmingUser())
     assert finished.ending is Ending.DONE, finished.message
-    assert removals(context) == ["a4", "a5"] and not context.api_.guard_off and not context.locked
-
-
-def test_what_was_decided_comes_back_from_the_record() -> None:
-    made = Five().plan(FOUR, marked=[FOUR, FIVE])
-    first, second = made.decision.members
-    assert [m.id for m in first.together] == [m.id for m in second.together] == [FOUR, FIVE]
-    assert (first.replaced_earlier, [m.id for m in first.replaced_later]) == ((), [FIVE])
-    assert ([m.id for m in second.replaced_earlier], second.replaced_later) == ([FOUR], ())
     assert (
-        FOUR not in {m.id for m in second.members}
+        list_removed_ids(context) == ["a4", "a5"]
+        and not context.fake_api.is_guard_off
+        and not context.lock_holders
+    )
+
+
+def test_decision_records_the_order_and_successors_of_both_members() -> None:
+    plan = FakeFiveMemberCluster().plan(FOURTH_MEMBER_ID, marked=[FOURTH_MEMBER_ID, FIFTH_MEMBER_ID])
+    first, second = plan.decision.members
+    assert (
+        [m.id for m in first.together]
+        == [m.id for m in second.together]
+        == [FOURTH_MEMBER_ID, FIFTH_MEMBER_ID]
+    )
+    assert (first.replaced_earlier, [m.id for m in first.replaced_later]) == ((), [FIFTH_MEMBER_ID])
+    assert ([m.id for m in second.replaced_earlier], second.replaced_later) == ([FOURTH_MEMBER_ID], ())
+    assert (
+        FOURTH_MEMBER_ID not in {m.id for m in second.members}
         and second.final_voter_count == 5
         and second.final_failure_tolerance == 2
     )
@@ -101,23 +128,23 @@ def test_what_was_decided_comes_back_from_the_record() -> None:
     }
 
 
-def test_the_second_that_failed_must_be_marked_too() -> None:
+def test_replacement_is_refused_unless_both_failed_members_are_marked() -> None:
     with pytest.raises(
         NotAllowed, match="masternode5 is unhealthy too, and the etcd operator adds no member"
     ):
-        Five().plan(FOUR, marked=[FOUR])
+        FakeFiveMemberCluster().plan(FOURTH_MEMBER_ID, marked=[FOURTH_MEMBER_ID])
 
 
-def test_where_etcd_adds_although_one_is_away_the_second_waits_for_its_own_guide() -> None:
-    told = tuple(
+def test_members_are_replaced_separately_if_etcd_can_add_while_a_member_is_down() -> None:
+    endpoints = tuple(
         replace(e, status=replace(e.status, value=replace(e.status.value, version="3.5.30")))  # type: ignore[type-var]
-        for e in two_down().endpoints
+        for e in make_view_with_two_members_down().endpoints
     )
-    context = Situation(two_down(endpoints=told), FakeApi())
-    assert find_addition_blocker(context.shown, operator=False) == ""
-    made = context.plan(FOUR, marked=[FOUR, FIVE])
-    assert [step.key for step in made.steps if step.key.startswith("remove")] == ["remove"]
-    old = Situation(two_down(), FakeApi())
-    assert find_addition_blocker(old.shown, operator=False) == "etcd 3.5.14"
-    keys = [step.key for step in old.plan(FOUR, marked=[FOUR, FIVE]).steps]
+    context = FakeReplacementCluster(make_view_with_two_members_down(endpoints=endpoints), FakeApi())
+    assert find_addition_blocker(context.current_view, operator=False) == ""
+    plan = context.plan(FOURTH_MEMBER_ID, marked=[FOURTH_MEMBER_ID, FIFTH_MEMBER_ID])
+    assert [step.key for step in plan.steps if step.key.startswith("remove")] == ["remove"]
+    old = FakeReplacementCluster(make_view_with_two_members_down(), FakeApi())
+    assert find_addition_blocker(old.current_view, operator=False) == "etcd 3.5.14"
+    keys = [step.key for step in old.plan(FOURTH_MEMBER_ID, marked=[FOURTH_MEMBER_ID, FIFTH_MEMBER_ID]).steps]
     assert keys.index("remove 2") < keys.index("add") < keys.index("add 2")

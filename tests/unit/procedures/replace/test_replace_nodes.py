@@ -18,10 +18,15 @@ from etcdtui.procedures.engine.procedure import WARNING_FACT
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending
-from tests.procedures import procedure, run
-from tests.replacing import FakeApi, Situation, Willing, one_down
 from tests.support.prechecks.replacement import ReplaceLostMachine
-from tests.support.prechecks.scene import fail_second_member
+from tests.support.prechecks.scenario import fail_second_member
+from tests.support.procedures.fake_replacement import (
+    ConfirmingUser,
+    FakeApi,
+    FakeReplacementCluster,
+    make_view_with_member_down,
+)
+from tests.support.procedures.fakes import make_procedure, run_procedure
 from tests.support.records import record_plan
 
 OLD_NODE = f"{NODES_PATH}/masternode3"
@@ -33,51 +38,55 @@ def list_keys(plan):
 
 
 def change_facts(cluster, **changes):
-    reading = cluster.shown.api
-    cluster.shown = replace(cluster.shown, api=replace(reading, value=replace(reading.value, **changes)))
+    reading = cluster.current_view.api
+    cluster.current_view = replace(
+        cluster.current_view, api=replace(reading, value=replace(reading.value, **changes))
+    )
 
 
 def add_unready_node(cluster, name):
-    change_facts(cluster, nodes=(*cluster.shown.api.value.nodes, NodeFacts(name, "", False)))
+    change_facts(cluster, nodes=(*cluster.current_view.api.value.nodes, NodeFacts(name, "", False)))
 
 
 @pytest.mark.parametrize("platform", [{}, {"sets": True}, {"machines": False}], ids=str)
 def test_node_is_deleted_once_between_removal_and_secrets(platform):
-    keys = list_keys(Situation(objects=FakeApi.openshift(**platform)).plan())
+    keys = list_keys(FakeReplacementCluster(objects=FakeApi.openshift(**platform)).plan())
     assert keys[keys.index("guard off") :][:4] == ["guard off", "remove", "old node", "secrets"]
     assert keys.count("old node") == 1
 
 
-def test_node_of_a_host_that_stays_is_not_touched():
-    cluster = Situation(one_down(crashing=True))
+def test_node_is_kept_when_the_host_is_not_rebuilt():
+    cluster = FakeReplacementCluster(make_view_with_member_down(crashing=True))
     assert {"old node", "static pods"}.isdisjoint(list_keys(cluster.plan()))
-    assert cluster.api_.tried == []
+    assert cluster.fake_api.dry_run_deletes == []
 
 
-def test_node_that_is_already_deleted_gets_no_step():
-    cluster = Situation(objects=FakeApi.openshift(machines=False))
-    del cluster.api_.objects[OLD_NODE]
+def test_plan_has_no_deletion_step_for_a_node_that_is_already_gone():
+    cluster = FakeReplacementCluster(objects=FakeApi.openshift(machines=False))
+    del cluster.fake_api.objects[OLD_NODE]
     assert "old node" not in list_keys(cluster.plan())
 
 
-def test_new_node_of_the_old_name_is_kept_while_it_is_not_ready(tmp_path):
-    scene = ReplaceLostMachine().advance_to("old node")
-    scene.context.api_.objects[OLD_NODE]["metadata"]["uid"] = "of-the-rebuilt-host"
-    finished, _ = run(procedure(scene.step), Journal(tmp_path), context=scene.context, human=Willing())
-    assert finished.ending is Ending.DONE and OLD_NODE in scene.context.api_.objects
+def test_rebuilt_node_with_the_same_name_is_not_deleted(tmp_path):
+    scenario = ReplaceLostMachine().advance_to("old node")
+    scenario.context.fake_api.objects[OLD_NODE]["metadata"]["uid"] = "of-the-rebuilt-host"
+    finished, _ = run_procedure(
+        make_procedure(scenario.step), Journal(tmp_path), context=scenario.context, user=ConfirmingUser()
+    )
+    assert finished.ending is Ending.DONE and OLD_NODE in scenario.context.fake_api.objects
 
 
-def test_node_that_is_ready_again_stays_with_a_warning_against_rebuilding_under_it():
-    cluster = Situation(objects=FakeApi.openshift(machines=False))
+def test_node_that_is_ready_again_is_kept_with_a_warning():
+    cluster = FakeReplacementCluster(objects=FakeApi.openshift(machines=False))
     step = cluster.plan().get_step("old node")
-    cluster.api_.objects[OLD_NODE]["status"]["conditions"][0]["status"] = "True"
+    cluster.fake_api.objects[OLD_NODE]["status"]["conditions"][0]["status"] = "True"
     result = step.already_done(cluster)
     assert result.allowed and DELETION in result.facts[WARNING_FACT]
 
 
 @pytest.mark.parametrize("machines", [True, False])
 def test_older_record_resumes_with_its_own_steps(machines):
-    record = record_plan(Situation(objects=FakeApi.openshift(machines=machines)).plan())
+    record = record_plan(FakeReplacementCluster(objects=FakeApi.openshift(machines=machines)).plan())
     del record.parameters["members"][0]["platform"]["node_uid"]
     deletion = next(step for step in record.steps if step.key == "old node")
     steps = [step for step in record.steps if step.key not in ("old node", "static pods")]
@@ -87,23 +96,23 @@ def test_older_record_resumes_with_its_own_steps(machines):
     assert list_keys(rebuild_for_resume(older)) == list_keys(older)
 
 
-def test_wait_for_a_host_under_its_old_node_names_the_deletion():
-    cluster = Situation(objects=FakeApi.openshift(machines=False))
+def test_wait_for_the_new_node_suggests_deleting_the_old_node():
+    cluster = FakeReplacementCluster(objects=FakeApi.openshift(machines=False))
     result = cluster.plan().get_step("node").goal.check(cluster)
     assert not result.allowed and DELETION in result.reason
 
 
-def test_wait_for_the_new_node_goes_on_while_the_old_one_is_registered_again():
-    cluster = Situation(objects=FakeApi.openshift(machines=False))
+def test_wait_for_the_new_node_continues_if_the_old_node_registers_again():
+    cluster = FakeReplacementCluster(objects=FakeApi.openshift(machines=False))
     check = cluster.plan().get_step("node").goal.check
-    cluster.joined(4)
+    cluster.join_member(4)
     assert check(cluster).allowed
     add_unready_node(cluster, "masternode3")
     assert not check(cluster).allowed and DELETION in check(cluster).reason
 
 
-def test_plan_warns_of_a_dead_node_that_it_does_not_replace():
-    cluster = Situation()
+def test_plan_warns_about_another_unready_node():
+    cluster = FakeReplacementCluster()
     assert "oc delete node" not in cluster.plan().warning
     add_unready_node(cluster, "masternode9")
     assert cluster.plan().warning.endswith("oc delete node masternode9")
@@ -112,11 +121,13 @@ def test_plan_warns_of_a_dead_node_that_it_does_not_replace():
 @pytest.mark.parametrize(
     ("progressing", "code"), [("True", Refusal.ROLLOUT_RUNNING), ("False", Refusal.QUORUM_AT_RISK)]
 )
-def test_member_that_the_operator_restarts_after_the_deletion_is_waited_for(progressing, code, tmp_path):
-    scene = ReplaceLostMachine().advance_to("secrets")
-    change_facts(scene.context, conditions=(OperatorCondition("NodeInstallerProgressing", progressing, ""),))
-    fail_second_member(scene)
-    finished, started = scene.run_step(tmp_path)
+def test_member_down_during_a_rollout_is_reported_as_a_rollout_not_a_quorum_risk(progressing, code, tmp_path):
+    scenario = ReplaceLostMachine().advance_to("secrets")
+    change_facts(
+        scenario.context, conditions=(OperatorCondition("NodeInstallerProgressing", progressing, ""),)
+    )
+    fail_second_member(scenario)
+    finished, started = scenario.run_step(tmp_path)
     assert (finished.code, started) == (code, False)
 
 
@@ -131,10 +142,10 @@ def test_member_that_the_operator_restarts_after_the_deletion_is_waited_for(prog
         ({"name": "unreadable"}, True, True),
     ],
 )
-def test_last_wait_covers_the_scheduler_on_the_rebuilt_host(changes, passes, warns):
-    cluster = Situation()
+def test_final_wait_includes_the_scheduler_on_the_rebuilt_host(changes, passes, warns):
+    cluster = FakeReplacementCluster()
     check = cluster.plan().get_step("static pods").goal.check
-    cluster.joined(3)
+    cluster.join_member(3)
     *others, scheduler = (OperatorFacts(name, True, False, False) for name in CONTROL_PLANE_OPERATORS)
     change_facts(cluster, operators=(*others, replace(scheduler, **changes)))
     result = check(cluster)
@@ -142,41 +153,44 @@ def test_last_wait_covers_the_scheduler_on_the_rebuilt_host(changes, passes, war
 
 
 def fail_at(cluster, verb, failing_path, error):
-    call = getattr(cluster.api_, verb)
+    call = getattr(cluster.fake_api, verb)
 
     def fail(path, **options):
         if path == failing_path:
             raise error
         return call(path, **options)
 
-    setattr(cluster.api_, verb, fail)
+    setattr(cluster.fake_api, verb, fail)
 
 
-def test_plan_tries_both_deletions_and_writes_nothing():
-    cluster = Situation()
+def test_planning_dry_runs_both_deletions_and_writes_nothing():
+    cluster = FakeReplacementCluster()
     cluster.plan()
-    assert (cluster.api_.tried, cluster.api_.wrote) == (["prod-master-2", "masternode3"], [])
+    assert (cluster.fake_api.dry_run_deletes, cluster.fake_api.writes) == (
+        ["prod-master-2", "masternode3"],
+        [],
+    )
 
 
 @pytest.mark.parametrize("error", [Forbidden, InvalidObject])
 @pytest.mark.parametrize("path", [f"{MACHINES_PATH}/prod-master-2", OLD_NODE])
 def test_plan_is_refused_when_a_webhook_denies_a_deletion(path, error):
-    cluster = Situation()
+    cluster = FakeReplacementCluster()
     fail_at(cluster, "delete", path, error('admission webhook "managed" denied the request.'))
     with pytest.raises(NotAllowed) as refusal:
         cluster.plan()
     assert refusal.value.code is Refusal.NO_ACCESS and refusal.value.hint
 
 
-def test_plan_is_made_when_a_webhook_cannot_do_a_dry_run():
-    cluster = Situation()
+def test_plan_is_allowed_when_a_webhook_does_not_support_dry_runs():
+    cluster = FakeReplacementCluster()
     fail_at(cluster, "delete", OLD_NODE, InvalidObject('admission webhook "old" does not support dry run.'))
     assert "old node" in list_keys(cluster.plan())
 
 
 @pytest.mark.parametrize("path", [MACHINES_PATH, MACHINE_SETS_PATH])
-def test_plan_is_refused_when_a_list_is_forbidden(path):
-    cluster = Situation(objects=FakeApi.openshift(sets=True))
+def test_plan_is_refused_when_machines_or_machine_sets_cannot_be_listed(path):
+    cluster = FakeReplacementCluster(objects=FakeApi.openshift(sets=True))
     fail_at(cluster, "get_list", path, Forbidden("It may not be listed.", "Ask for the right to list it."))
     with pytest.raises(NotAllowed) as refusal:
         cluster.plan()

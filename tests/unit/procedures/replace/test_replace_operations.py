@@ -21,155 +21,178 @@ from etcdtui.procedures.replace import guard_reminder
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState, UserChoice
-from tests.procedures import run
-from tests.replacing import DEAD, Situation, willing
-from tests.views import NOW, api, healthy
+from tests.support.clusters.views import NOW, make_api_reading, make_healthy_view
+from tests.support.procedures.fake_replacement import (
+    FAILED_MEMBER_ID,
+    FakeReplacementCluster,
+    make_confirming_user,
+)
+from tests.support.procedures.fakes import run_procedure
 
 
-class Opened(Situation):
+class FakeOpenedCluster(FakeReplacementCluster):
     """The fake cluster with the interface of an opened cluster."""
 
     name = "prod"
     read_only = False
 
     def wait(self, condition: Any, timeout: float) -> Any:
-        return self.shown
+        return self.current_view
 
 
-def operations(context: Opened, tmp_path: Path) -> Operations:
+def make_operations(context: FakeOpenedCluster, tmp_path: Path) -> Operations:
     return Operations(cast(Any, context), tmp_path)
 
 
-def left_after(context: Opened, tmp_path: Path, step: str) -> str:
+def interrupt_after(context: FakeOpenedCluster, tmp_path: Path, step: str) -> str:
     """Start a replacement, and leave it once ``step`` is done. Return its ID."""
-    made = operations(context, tmp_path).plan(ReplaceRequest(DEAD))
-    human = willing()
-    human.on.append(
+    plan = make_operations(context, tmp_path).plan(ReplaceRequest(FAILED_MEMBER_ID))
+    user = make_confirming_user()
+    user.reactions.append(
         (
             lambda e: isinstance(e, StepChanged) and e.step == step and e.state is StepState.DONE,
             lambda engine: engine.leave(),
         )
     )
-    finished, _ = run(made, Journal(tmp_path / "journal"), context=context, human=human)
+    finished, _ = run_procedure(plan, Journal(tmp_path / "journal"), context=context, user=user)
     assert finished.ending is Ending.STOPPED
-    return made.id
+    return plan.id
 
 
-def test_the_next_only_when_the_former_is_finished(tmp_path: Path) -> None:
-    context = Opened()
-    left_after(context, tmp_path, "guard off")
+def test_second_replacement_is_refused_while_the_first_is_unfinished(tmp_path: Path) -> None:
+    context = FakeOpenedCluster()
+    interrupt_after(context, tmp_path, "guard off")
     with pytest.raises(
         NotAllowed, match="“Replace masternode3 in prod” was started but not finished"
-    ) as told:
-        operations(context, tmp_path).plan(ReplaceRequest(DEAD))
-    assert ":resume" in told.value.hint, "the hint must name the command"
+    ) as refusal:
+        make_operations(context, tmp_path).plan(ReplaceRequest(FAILED_MEMBER_ID))
+    assert ":resume" in refusal.value.hint, "the hint must name the command"
 
 
-def test_after_it_was_abandoned_another_may_begin(tmp_path: Path) -> None:
-    context = Opened()
-    run_id = left_after(context, tmp_path, "guard off")
+def test_new_replacement_can_start_after_the_first_is_abandoned(tmp_path: Path) -> None:
+    context = FakeOpenedCluster()
+    run_id = interrupt_after(context, tmp_path, "guard off")
     Journal(tmp_path / "journal").abandon(run_id, "planned anew", NOW)
-    made = operations(context, tmp_path).plan(ReplaceRequest(DEAD))
+    plan = make_operations(context, tmp_path).plan(ReplaceRequest(FAILED_MEMBER_ID))
     # The guard is already off. The earlier run has the reminder, and it is not turned off twice.
-    assert "guard off" not in [step.key for step in made.steps]
-    assert len(operations(context, tmp_path).list_guard_reminders()) == 1
+    assert "guard off" not in [step.key for step in plan.steps]
+    assert len(make_operations(context, tmp_path).list_guard_reminders()) == 1
 
 
-def test_one_that_failed_in_the_middle_is_not_lost(tmp_path: Path) -> None:
-    context = Opened()
-    context.refuses = {"remove": "etcdserver: unhealthy cluster"}
-    ours = operations(context, tmp_path)
+def test_failed_replacement_blocks_new_replacements_and_can_be_resumed(tmp_path: Path) -> None:
+    context = FakeOpenedCluster()
+    context.command_errors = {"remove": "etcdserver: unhealthy cluster"}
+    service = make_operations(context, tmp_path)
     journal = Journal(tmp_path / "journal")
-    finished, _ = run(ours.plan(ReplaceRequest(DEAD)), journal, context=context, human=willing())
-    assert finished.ending is Ending.FAILED and context.api_.guard_off
+    finished, _ = run_procedure(
+        service.plan(ReplaceRequest(FAILED_MEMBER_ID)), journal, context=context, user=make_confirming_user()
+    )
+    assert finished.ending is Ending.FAILED and context.fake_api.is_guard_off
     with pytest.raises(NotAllowed, match="Two replacements at once"):
-        ours.plan(ReplaceRequest(DEAD))
-    context.refuses = {}
-    (found,) = ours.list_interrupted_runs(query_hosts=False)
-    human = willing()
-    human.answers = [UserAnswer(UserChoice.RETRY)]
-    finished, _ = run(ours.resume(found), journal, context=context, human=human)
-    assert finished.ending is Ending.DONE and not context.api_.guard_off
+        service.plan(ReplaceRequest(FAILED_MEMBER_ID))
+    context.command_errors = {}
+    (interruption,) = service.list_interrupted_runs(query_hosts=False)
+    user = make_confirming_user()
+    user.answers = [UserAnswer(UserChoice.RETRY)]
+    finished, _ = run_procedure(service.resume(interruption), journal, context=context, user=user)
+    assert finished.ending is Ending.DONE and not context.fake_api.is_guard_off
 
 
-def test_an_interrupted_one_goes_on_to_its_end(tmp_path: Path) -> None:
-    context = Opened()
-    left_after(context, tmp_path, "remove")
-    ours = operations(context, tmp_path)
-    (found,) = ours.list_interrupted_runs(query_hosts=False)
-    assert "“Replace masternode3 in prod” on prod was interrupted" in found.message
-    finished, _ = run(ours.resume(found), Journal(tmp_path / "journal"), context=context, human=willing())
+def test_interrupted_replacement_resumes_without_repeating_the_removal(tmp_path: Path) -> None:
+    context = FakeOpenedCluster()
+    interrupt_after(context, tmp_path, "remove")
+    service = make_operations(context, tmp_path)
+    (interruption,) = service.list_interrupted_runs(query_hosts=False)
+    assert "“Replace masternode3 in prod” on prod was interrupted" in interruption.message
+    finished, _ = run_procedure(
+        service.resume(interruption),
+        Journal(tmp_path / "journal"),
+        context=context,
+        user=make_confirming_user(),
+    )
     assert finished.ending is Ending.DONE
-    assert sum("remove" in argv for argv in context.ran) == 1
+    assert sum("remove" in argv for argv in context.write_commands) == 1
 
 
-def test_nothing_is_resumed_or_abandoned_in_read_only(tmp_path: Path) -> None:
-    context = Opened()
-    left_after(context, tmp_path, "guard off")
+def test_resume_and_abandon_are_refused_in_read_only_mode(tmp_path: Path) -> None:
+    context = FakeOpenedCluster()
+    interrupt_after(context, tmp_path, "guard off")
     context.read_only = True
-    ours = operations(context, tmp_path)
-    (found,) = ours.list_interrupted_runs(query_hosts=False)
+    service = make_operations(context, tmp_path)
+    (interruption,) = service.list_interrupted_runs(query_hosts=False)
     with pytest.raises(NotAllowed, match="read-only"):
-        ours.resume(found)
+        service.resume(interruption)
     with pytest.raises(NotAllowed, match="read-only"):
-        ours.abandon(found, "Not needed.")
+        service.abandon(interruption, "Not needed.")
 
 
-def test_nothing_is_resumed_by_the_command_line_in_read_only(
+def test_resume_command_is_refused_in_read_only_mode(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    context = Opened()
-    run_id = left_after(context, tmp_path, "guard off")
+    context = FakeOpenedCluster()
+    run_id = interrupt_after(context, tmp_path, "guard off")
     context.read_only = True
-    ours = operations(context, tmp_path)
-    monkeypatch.setattr(resume, "open_cluster", lambda config: nullcontext((context, ours)))
+    service = make_operations(context, tmp_path)
+    monkeypatch.setattr(resume, "open_cluster", lambda config: nullcontext((context, service)))
     assert resume.resume_procedure(ClusterConfig("prod"), run_id, yes=True, as_json=False) == 2
-    said = capsys.readouterr().out
-    assert said.startswith("refused   prod is open read-only") and context.ran == []
+    output = capsys.readouterr().out
+    assert output.startswith("refused   prod is open read-only") and context.write_commands == []
 
 
-def test_a_debt_is_paid_from_the_screen(tmp_path: Path) -> None:
-    context = Opened()
-    run_id = left_after(context, tmp_path, "guard off")
+def test_guard_left_off_by_an_abandoned_run_can_be_turned_back_on(tmp_path: Path) -> None:
+    context = FakeOpenedCluster()
+    run_id = interrupt_after(context, tmp_path, "guard off")
     journal = Journal(tmp_path / "journal")
     journal.abandon(run_id, "the machine came back", NOW)
-    ours = operations(context, tmp_path)
-    (debt,) = ours.list_guard_reminders()
-    made = ours.plan(guard_reminder.GuardRequest(debt))
-    assert made.kind == guard_reminder.KIND
-    finished, _ = run(made, journal, context=context, human=willing())
-    assert finished.ending is Ending.DONE and not context.api_.guard_off and not ours.list_guard_reminders()
+    service = make_operations(context, tmp_path)
+    (reminder,) = service.list_guard_reminders()
+    plan = service.plan(guard_reminder.GuardRequest(reminder))
+    assert plan.kind == guard_reminder.KIND
+    finished, _ = run_procedure(plan, journal, context=context, user=make_confirming_user())
+    assert (
+        finished.ending is Ending.DONE
+        and not context.fake_api.is_guard_off
+        and not service.list_guard_reminders()
+    )
 
 
 @pytest.mark.parametrize("others", [{}, {"x": 1}])
-def test_a_guard_that_somebody_else_turned_off(tmp_path: Path, others: dict[str, int]) -> None:
-    context = Opened()
-    context.api_.patch(ETCD_PATH, {"spec": {"unsupportedConfigOverrides": others}})
-    context.api_.patch(ETCD_PATH, quorum_guard.build_disable_patch())
-    ours = operations(context, tmp_path)
-    assert not ours.list_guard_reminders() and not guard_reminder.find_external_reminders(healthy())
-    (found,) = guard_reminder.find_external_reminders(healthy(api=api(quorum_guard_off=True)))
-    assert "no run on this machine turned it off" in found.describe(NOW)
-    made = ours.plan(guard_reminder.GuardRequest(found))
-    finished, _ = run(made, Journal(tmp_path / "journal"), context=context, human=willing())
+def test_guard_turned_off_outside_etcdtui_can_be_turned_back_on(
+    tmp_path: Path, others: dict[str, int]
+) -> None:
+    context = FakeOpenedCluster()
+    context.fake_api.patch(ETCD_PATH, {"spec": {"unsupportedConfigOverrides": others}})
+    context.fake_api.patch(ETCD_PATH, quorum_guard.build_disable_patch())
+    service = make_operations(context, tmp_path)
+    assert not service.list_guard_reminders() and not guard_reminder.find_external_reminders(
+        make_healthy_view()
+    )
+    (reminder,) = guard_reminder.find_external_reminders(
+        make_healthy_view(api=make_api_reading(quorum_guard_off=True))
+    )
+    assert "no run on this machine turned it off" in reminder.describe(NOW)
+    plan = service.plan(guard_reminder.GuardRequest(reminder))
+    finished, _ = run_procedure(
+        plan, Journal(tmp_path / "journal"), context=context, user=make_confirming_user()
+    )
     assert finished.ending is Ending.DONE
     # An empty object would count as an override, and block updates of OpenShift.
-    assert quorum_guard.get_overrides(context.api_.get(ETCD_PATH)) == (others or None)
+    assert quorum_guard.get_overrides(context.fake_api.get(ETCD_PATH)) == (others or None)
 
 
-def test_where_only_the_api_reaches_the_hosts_they_are_opened_for_the_lock(tmp_path: Path) -> None:
+def test_guard_plan_opens_debug_pods_to_lock_hosts_without_ssh(tmp_path: Path) -> None:
     """Otherwise no host could be locked, and the guard would stay off."""
-    context = Opened()
-    left_after(context, tmp_path, "guard off")
-    hosts = tuple(replace(host, access_method=AccessMethod.API) for host in context.shown.hosts)
-    context.shown = replace(context.shown, hosts=hosts)
-    ours = operations(context, tmp_path)
-    made = ours.plan(guard_reminder.GuardRequest(ours.list_guard_reminders()[0]))
-    assert [step.key for step in made.steps] == ["open masternode1", "open masternode2", "guard on"]
+    context = FakeOpenedCluster()
+    interrupt_after(context, tmp_path, "guard off")
+    hosts = tuple(replace(host, access_method=AccessMethod.API) for host in context.current_view.hosts)
+    context.current_view = replace(context.current_view, hosts=hosts)
+    service = make_operations(context, tmp_path)
+    plan = service.plan(guard_reminder.GuardRequest(service.list_guard_reminders()[0]))
+    assert [step.key for step in plan.steps] == ["open masternode1", "open masternode2", "guard on"]
 
 
 @pytest.mark.parametrize(
-    ("then", "truth"),
+    ("later_entries", "expected"),
     [
         ([], "“Remove masternode3 from the member list” had started."),
         (
@@ -182,46 +205,48 @@ def test_where_only_the_api_reaches_the_hosts_they_are_opened_for_the_lock(tmp_p
         ),
     ],
 )
-def test_what_was_answered_before_the_end_is_not_asked_again_in_words(
-    tmp_path: Path, then: list[tuple[str, dict[str, object]]], truth: str
+def test_interrupted_run_shows_its_command_state_instead_of_the_answered_prompt(
+    tmp_path: Path, later_entries: list[tuple[str, dict[str, object]]], expected: str
 ) -> None:
     """The run was killed during the removal, so the prompt for the member's name is out of date."""
-    context = Opened()
-    ours = operations(context, tmp_path)
-    made = ours.plan(ReplaceRequest(DEAD))
-    record, _ = Journal(tmp_path / "journal").open_run(made, NOW)
+    context = FakeOpenedCluster()
+    service = make_operations(context, tmp_path)
+    plan = service.plan(ReplaceRequest(FAILED_MEMBER_ID))
+    record, _ = Journal(tmp_path / "journal").open_run(plan, NOW)
     record.write(NOW, "state", "state", state="done", sentence="It is as planned.", choices=[])
-    asked = {"state": StepState.WAITING, "sentence": "Type masternode3 to remove it.", "choices": []}
-    record.write(NOW, "state", "remove", **asked)
+    prompt_fields = {"state": StepState.WAITING, "sentence": "Type masternode3 to remove it.", "choices": []}
+    record.write(NOW, "state", "remove", **prompt_fields)
     record.write(NOW, "answer", "remove", choice="go", text="masternode3")
     record.write(NOW, "state", "remove", state="running", sentence="", choices=[])
     record.write(NOW, "command", "remove", argv=["etcdctl"], host="masternode1")
-    for kind, facts in then:
+    for kind, facts in later_entries:
         record.write(NOW, kind, "remove", **facts)
     record.close()
-    (found,) = ours.list_interrupted_runs()
-    assert found.current_state == f"{truth} Its result is checked before the run continues."
-    assert "Type masternode3" not in found.details[2], "the line that tells how it ended"
-    assert ours.list_completed_steps(found) == [StepChanged("state", StepState.DONE, "It is as planned.")]
+    (interruption,) = service.list_interrupted_runs()
+    assert interruption.current_state == f"{expected} Its result is checked before the run continues."
+    assert "Type masternode3" not in interruption.details[2], "the line that tells how it ended"
+    assert service.list_completed_steps(interruption) == [
+        StepChanged("state", StepState.DONE, "It is as planned.")
+    ]
 
 
 def test_step_of_an_interrupted_run_keeps_its_warning(tmp_path: Path) -> None:
-    ours = operations(Opened(), tmp_path)
-    record, _ = Journal(tmp_path / "journal").open_run(ours.plan(ReplaceRequest(DEAD)), NOW)
+    service = make_operations(FakeOpenedCluster(), tmp_path)
+    record, _ = Journal(tmp_path / "journal").open_run(service.plan(ReplaceRequest(FAILED_MEMBER_ID)), NOW)
     record.write(NOW, "state", "state", state="done", sentence="Slow.", facts={"warning": "Slow."})
     record.close()
-    (found,) = ours.list_interrupted_runs()
-    assert ours.list_completed_steps(found) == [
+    (interruption,) = service.list_interrupted_runs()
+    assert service.list_completed_steps(interruption) == [
         StepChanged("state", StepState.DONE, "Slow.", warning="Slow.")
     ]
 
 
-def test_a_command_that_was_not_on_its_way_yet_has_not_begun(tmp_path: Path) -> None:
+def test_step_without_a_recorded_command_is_reported_as_not_started(tmp_path: Path) -> None:
     """A command is written to the record before it runs."""
-    ours = operations(Opened(), tmp_path)
-    made = ours.plan(ReplaceRequest(DEAD))
-    record, _ = Journal(tmp_path / "journal").open_run(made, NOW)
+    service = make_operations(FakeOpenedCluster(), tmp_path)
+    plan = service.plan(ReplaceRequest(FAILED_MEMBER_ID))
+    record, _ = Journal(tmp_path / "journal").open_run(plan, NOW)
     record.write(NOW, "state", "remove", state="running", sentence="", choices=[])
     record.close()
-    (found,) = ours.list_interrupted_runs()
-    assert found.current_state == "“Remove masternode3 from the member list” had not started."
+    (interruption,) = service.list_interrupted_runs()
+    assert interruption.current_state == "“Remove masternode3 from the member list” had not started."

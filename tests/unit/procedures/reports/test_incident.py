@@ -21,8 +21,8 @@ from etcdtui.procedures.journal.report_files import save_report
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.incident import Incident, Timeline, format_markdown
 from etcdtui.procedures.reports.incident_chart import draw_chart
-from tests.procedures import Decision, FakeWorld, run
-from tests.views import NOW, healthy, member
+from tests.support.clusters.views import NOW, make_healthy_view, make_member
+from tests.support.procedures.fakes import FakeContext, FakeDecision, run_procedure
 
 DOWN = Finding(
     FindingCode.MEMBER_FAILED,
@@ -42,10 +42,10 @@ def _utc(monkeypatch: pytest.MonkeyPatch) -> None:
     time.tzset()
 
 
-def incident(
+def make_incident(
     view: ClusterView | None = None, timeline: Timeline | None = None, *commands: CommandRecord
 ) -> Incident:
-    view, timeline = view or healthy(), timeline or Timeline()
+    view, timeline = view or make_healthy_view(), timeline or Timeline()
     return Incident(
         view,
         assess_cluster_health(view),
@@ -57,46 +57,46 @@ def incident(
     )
 
 
-def test_findings_come_and_go() -> None:
+def test_timeline_records_when_findings_appear_and_disappear() -> None:
     timeline = Timeline()
     timeline.update(NOW - 30, [DOWN])
     timeline.update(NOW - 20, [replace(DOWN, evidence="other words"), SLOW])
     timeline.update(NOW - 10, [SLOW])
-    told = [(h.at - NOW, h.appeared, h.finding.key) for h in timeline.events]
-    assert told == [(-30, True, "down"), (-20, True, "slow"), (-10, False, "down")]
+    events = [(event.at - NOW, event.appeared, event.finding.key) for event in timeline.events]
+    assert events == [(-30, True, "down"), (-20, True, "slow"), (-10, False, "down")]
     assert timeline.since == NOW - 30
 
 
-def test_one_that_grows_graver_is_told_again() -> None:
+def test_finding_is_recorded_again_when_its_severity_increases() -> None:
     timeline = Timeline()
     timeline.update(NOW, [SLOW])
     timeline.update(NOW, [replace(SLOW, severity=Severity.CRITICAL)])
-    assert [h.finding.severity for h in timeline.events] == [Severity.WARNING, Severity.CRITICAL]
+    assert [event.finding.severity for event in timeline.events] == [Severity.WARNING, Severity.CRITICAL]
 
 
-def test_a_timeline_is_bounded_and_says_what_it_forgot() -> None:
+def test_timeline_is_bounded_and_the_report_counts_dropped_events() -> None:
     timeline = Timeline(max_events=4)
     for n in range(6):
         timeline.update(NOW + n, [DOWN] if n % 2 == 0 else [])
     assert len(timeline.events) == 4
     assert timeline.dropped_count == 2
-    assert "2 older lines dropped" in format_markdown(incident(None, timeline), ())
+    assert "2 older lines dropped" in format_markdown(make_incident(None, timeline), ())
 
 
-def test_all_that_is_known_is_in_it(tmp_path: Path) -> None:
+def test_report_includes_members_findings_procedures_and_commands(tmp_path: Path) -> None:
     journal = Journal(tmp_path)
     step = Step("look", "Look at it", "To know.")
     procedure = Procedure(
-        "maintenance", "maintenance-1", "prod", "Maintenance of masternode2", Decision(), (step,)
+        "maintenance", "maintenance-1", "prod", "Maintenance of masternode2", FakeDecision(), (step,)
     )
-    run(procedure, journal, context=FakeWorld(healthy()))
+    run_procedure(procedure, journal, context=FakeContext(make_healthy_view()))
     timeline = Timeline()
     timeline.update(NOW - 30, [DOWN])
     timeline.update(NOW - 5, [])
     command = CommandRecord(
         1, NOW - 20, "masternode1", "sudo -n etcdctl member list", "…", 1, 0.5, "refused", repeat_count=3
     )
-    text = format_markdown(incident(None, timeline, command), journal.list_runs("prod"))
+    text = format_markdown(make_incident(None, timeline, command), journal.list_runs("prod"))
     assert text.startswith("# Incident on prod\n")
     assert "| masternode1 | 00000000000000a1 | healthy | leader |" in text or "| masternode1 |" in text
     assert "**critical**: masternode3 is down. connection refused" in text
@@ -106,23 +106,25 @@ def test_all_that_is_known_is_in_it(tmp_path: Path) -> None:
     assert "masternode1 $ sudo -n etcdctl member list  [exit 1 after 0.5 s, 3 times: refused]" in text
 
 
-def test_old_procedures_are_left_out(tmp_path: Path) -> None:
+def test_report_omits_old_procedures(tmp_path: Path) -> None:
     journal = Journal(tmp_path)
-    procedure = Procedure("x", "x-1", "prod", "Long ago", Decision(), (Step("a", "A", "B"),))
-    run(procedure, journal, context=FakeWorld(healthy()))
-    later = replace(healthy(), now=time.time() + NOW + 90_000)
-    assert "Long ago" not in format_markdown(incident(later), journal.list_runs())
+    procedure = Procedure("x", "x-1", "prod", "Long ago", FakeDecision(), (Step("a", "A", "B"),))
+    run_procedure(procedure, journal, context=FakeContext(make_healthy_view()))
+    later = replace(make_healthy_view(), now=time.time() + NOW + 90_000)
+    assert "Long ago" not in format_markdown(make_incident(later), journal.list_runs())
 
 
-def test_foreign_text_is_no_markup() -> None:
+def test_untrusted_text_cannot_inject_markup_or_escape_codes() -> None:
     nasty = "[x](http://evil) <script> `a` | **b** \x1b[2J # \u202egnp"
-    view = healthy()
-    told = view.members.value
-    assert told is not None
-    members = (replace(member(1), name=nasty), *told.members[1:])
-    view = replace(view, name=nasty, members=replace(view.members, value=replace(told, members=members)))
+    view = make_healthy_view()
+    member_list = view.members.value
+    assert member_list is not None
+    members = (replace(make_member(1), name=nasty), *member_list.members[1:])
+    view = replace(
+        view, name=nasty, members=replace(view.members, value=replace(member_list, members=members))
+    )
     command = CommandRecord(1, NOW, "masternode1", "echo '```\n# heading'", "…", 0, 0.1)
-    text = format_markdown(incident(view, None, command), ())
+    text = format_markdown(make_incident(view, None, command), ())
     assert "\x1b" not in text
     assert "\u202e" not in text
     assert "<script>" not in text
@@ -131,7 +133,7 @@ def test_foreign_text_is_no_markup() -> None:
     assert not [line for line in text.splitlines() if line.startswith("# heading")]
 
 
-def test_secrets_are_left_out() -> None:
+def test_report_redacts_secrets() -> None:
     command = CommandRecord(
         1,
         NOW,
@@ -144,49 +146,49 @@ def test_secrets_are_left_out() -> None:
     )
     timeline = Timeline()
     timeline.update(NOW, [replace(DOWN, evidence="secret_access_key=s3cr3t")])
-    text = format_markdown(incident(None, timeline, command), ())
+    text = format_markdown(make_incident(None, timeline, command), ())
     assert not [word for word in ("abc123", "pw1", "pw2", "t0k", "s3cr3t") if word in text]
 
 
-def test_it_is_kept_for_its_owner_alone(tmp_path: Path) -> None:
-    folder = tmp_path / "state" / "incidents"
-    first = save_report(folder, "prod/../[red]", "one\n", NOW)
-    second = save_report(folder, "prod/../[red]", "two\n", NOW)
-    assert first.parent == folder
+def test_saved_reports_are_private_and_never_overwritten(tmp_path: Path) -> None:
+    directory = tmp_path / "state" / "incidents"
+    first = save_report(directory, "prod/../[red]", "one\n", NOW)
+    second = save_report(directory, "prod/../[red]", "two\n", NOW)
+    assert first.parent == directory
     assert first != second, "no report is overwritten"
     assert (first.read_text(), second.read_text()) == ("one\n", "two\n")
     assert stat.S_IMODE(first.stat().st_mode) == 0o600
-    assert stat.S_IMODE(folder.stat().st_mode) == 0o700
+    assert stat.S_IMODE(directory.stat().st_mode) == 0o700
 
 
-def test_a_place_that_takes_nothing_is_told(tmp_path: Path) -> None:
+def test_saving_to_an_unwritable_directory_raises_an_error(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(EtcdTuiError, match="cannot be written"):
         save_report(tmp_path / "file" / "incidents", "prod", "x", NOW)
 
 
-def test_the_time_line_is_a_picture_of_what_came_and_went() -> None:
+def test_chart_draws_a_bar_for_the_duration_of_each_finding() -> None:
     timeline = Timeline()
     timeline.update(NOW - 600, [])
     timeline.update(NOW - 300, [DOWN])
     timeline.update(NOW - 150, [SLOW])
-    picture = draw_chart(timeline.events, (), NOW - 600, NOW)
-    axis, down, slow = picture
+    chart = draw_chart(timeline.events, (), NOW - 600, NOW)
+    axis, down, slow = chart
     assert axis.split() == ["14:03", "14:08", "14:13"]
-    assert all(len(line) <= 76 for line in picture)
+    assert all(len(line) <= 76 for line in chart)
     assert down.startswith("masternode3 is down.") and slow.startswith("masternode2 is slow.")
     assert len(down) == slow.index("━"), "the second begins where the first ends"
     assert len(slow) == 76, "the finding is still active"
     assert down.count("━") == slow.count("━")
 
 
-def test_without_trouble_there_is_no_picture() -> None:
+def test_chart_is_empty_when_there_is_only_advice() -> None:
     timeline = Timeline()
     timeline.update(NOW, [replace(SLOW, severity=Severity.ADVICE)])
     assert draw_chart(timeline.events, (), NOW, NOW) == []
 
 
-def test_what_became_mere_advice_is_no_trouble_until_now() -> None:
+def test_chart_bar_ends_when_a_finding_is_downgraded_to_advice() -> None:
     timeline = Timeline()
     timeline.update(NOW - 600, [SLOW])
     timeline.update(NOW - 300, [replace(SLOW, severity=Severity.ADVICE)])
@@ -195,17 +197,17 @@ def test_what_became_mere_advice_is_no_trouble_until_now() -> None:
     assert 16 <= slow.count("━") <= 19, "half of the time"
 
 
-def test_report_has_the_peaks_of_figures_and_the_elections() -> None:
-    began, history = NOW // 10 * 10 - 20, MetricHistory()
+def test_report_includes_metric_peaks_and_elections() -> None:
+    start, history = NOW // 10 * 10 - 20, MetricHistory()
     for after, name, value in (
         (0, "a|b", 0.002),
         (4, "a|b", 0.25),
         (10, "a|b", FAILED_READ),
         (12, "c", 0.003),
     ):
-        history = history.add_sample(GraphMetric.READ, name, began + after, value)
-    history = history.add_events([TimelineEvent(began, True, "c")])
-    lines = format_markdown(incident(replace(healthy(), history=history)), []).splitlines()
+        history = history.add_sample(GraphMetric.READ, name, start + after, value)
+    history = history.add_events([TimelineEvent(start, True, "c")])
+    lines = format_markdown(make_incident(replace(make_healthy_view(), history=history)), []).splitlines()
     first = lines.index(r"| From | a\|b | c |") + 2
     assert [line.split(" | ", 1)[1] for line in lines[first : first + 2]] == ["250 | – |", "failed | 3 |"]
     assert any(line.endswith("c elected") for line in lines)

@@ -9,8 +9,13 @@ from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed, ad
 from etcdtui.model.advice.surviving_data import DataPosition
 from etcdtui.model.cluster.probe import ContainerInfo, HostInspection, MemberProbeResult
 from etcdtui.procedures.restore import survey_data
-from tests.procedures import FakeWorld
-from tests.views import NOW, gone, leaderless, with_endpoints
+from tests.support.clusters.views import (
+    NOW,
+    make_down_endpoint,
+    make_leaderless_endpoint,
+    make_view_with_endpoints,
+)
+from tests.support.procedures.fakes import FakeContext
 
 CRASH, STOP = "walpb: crc mismatch", "received signal; shutting down"
 
@@ -26,24 +31,30 @@ CRASH, STOP = "walpb: crc mismatch", "received signal; shutting down"
 def test_member_with_a_damaged_log_is_neither_started_nor_restored_from(
     logs, need, started, survivor, monkeypatch
 ):
-    def examine(member_id, on_progress):
-        ended = ContainerInfo(
+    def probe_member(member_id, on_progress):
+        exited = ContainerInfo(
             "c", "exited", signatures=find_signatures([logs[member_id - 0xA2]], running=False)
         )
         return MemberProbeResult(
-            own_host=HostInspection("", runtime_responded=True, containers=(ended,)), duration=1
+            own_host=HostInspection("", runtime_responded=True, containers=(exited,)), duration=1
         )
 
-    def read_position(runner, sudo, folder):
+    def read_position(runner, sudo, directory):
         revision = 900 if runner.host == "masternode1" else 901
         return SimpleNamespace(position=DataPosition(revision + 100, revision), modified_at=NOW, size=1)
 
-    context = FakeWorld(with_endpoints(leaderless(1), gone(2), gone(3)))
-    context.probe_member, context.runner = examine, lambda host: SimpleNamespace(host=host)
+    context = FakeContext(
+        make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+    )
+    context.probe_member, context.runner = probe_member, lambda host: SimpleNamespace(host=host)
     monkeypatch.setattr(survey_data, "read_database_position", read_position)
     advice = advise_restore(*survey_data.find_survivors(context), ())
     assert advice.need is need
-    assert [way.member_id for way in advice.alternatives if way.kind is AlternativeKind.START] == started
+    assert [
+        alternative.member_id
+        for alternative in advice.alternatives
+        if alternative.kind is AlternativeKind.START
+    ] == started
     assert (
         advice.alternatives[-1].kind is AlternativeKind.QUORUM and survivor in advice.alternatives[-1].title
     )

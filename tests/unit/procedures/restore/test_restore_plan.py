@@ -16,130 +16,185 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.restore.selection import estimate_required_bytes
 from etcdtui.procedures.states import GateKind
-from tests.support.records import rebuild_from_record
-from tests.support.restore.plan import (
-    GIB,
-    decided,
-    keys,
-    looked,
-    lost,
-    placed,
-    plan,
-    report,
-    stamp_of,
-    step_of,
-    survivors,
+from tests.support.clusters.views import (
+    NOW,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_member,
 )
-from tests.views import NOW, api, endpoint, gone, healthy, host, member
+from tests.support.records import rebuild_from_record
+from tests.support.restore.builders import (
+    GIB,
+    format_stamp,
+    get_plan_step,
+    list_step_keys,
+    make_backup_copy,
+    make_host_report,
+    make_restore_decision,
+    make_restore_plan,
+    make_restore_survey,
+    make_survivors,
+    make_view_without_quorum,
+)
 
 # -- the backup
 
 
-def test_the_newest_proven_backup_of_this_cluster_is_taken_unless_another_is_named() -> None:
-    seen = looked(placed(ago=7200), placed(ago=90000), placed(ago=60, manifest=False))
-    assert decided(seen).backup.stamp == stamp_of(NOW - 7200)
-    assert decided(seen, backup=stamp_of(NOW - 90000)).backup.stamp == stamp_of(NOW - 90000)
+def test_newest_verified_backup_is_chosen_unless_another_is_named() -> None:
+    survey = make_restore_survey(
+        make_backup_copy(ago=7200), make_backup_copy(ago=90000), make_backup_copy(ago=60, manifest=False)
+    )
+    assert make_restore_decision(survey).backup.stamp == format_stamp(NOW - 7200)
+    assert make_restore_decision(survey, backup=format_stamp(NOW - 90000)).backup.stamp == format_stamp(
+        NOW - 90000
+    )
 
 
 @pytest.mark.parametrize(
-    ("wrong", "said"),
+    ("wrong", "expected"),
     [
-        (placed(manifest=False), "never verified"),
-        (placed(good=False), "never verified"),
-        (placed(only=1), "is incomplete"),
-        (placed(name="other", members=(member(9, peer_urls=(), client_urls=()),)), "from another cluster"),
-        (placed(Location(LocationKind.STORE, "nexus")), "only in nexus"),
+        (make_backup_copy(manifest=False), "never verified"),
+        (make_backup_copy(verified=False), "never verified"),
+        (make_backup_copy(file_count=1), "is incomplete"),
+        (
+            make_backup_copy(name="other", members=(make_member(9, peer_urls=(), client_urls=()),)),
+            "from another cluster",
+        ),
+        (make_backup_copy(Location(LocationKind.STORE, "nexus")), "only in nexus"),
     ],
 )
-def test_what_must_not_be_restored_is_refused(wrong: BackupCopy, said: str) -> None:
-    with pytest.raises(NotAllowed, match=said):
-        plan(looked(wrong), backup=wrong.file_set.stamp)
+def test_unverified_incomplete_foreign_or_remote_backup_is_refused(wrong: BackupCopy, expected: str) -> None:
+    with pytest.raises(NotAllowed, match=expected):
+        make_restore_plan(make_restore_survey(wrong), backup=wrong.file_set.stamp)
 
 
-def test_without_any_and_with_an_unknown_stamp_it_is_refused() -> None:
+def test_plan_is_refused_without_a_backup_or_with_an_unknown_stamp() -> None:
     with pytest.raises(NotAllowed, match="No verified backup"):
-        plan(looked())
+        make_restore_plan(make_restore_survey())
     with pytest.raises(NotAllowed, match="There is no backup called"):
-        plan(looked(placed()), backup="2020-01-01_000000")
+        make_restore_plan(make_restore_survey(make_backup_copy()), backup="2020-01-01_000000")
 
 
-def test_another_release_has_to_be_typed_and_so_has_an_unknown_one() -> None:
-    (ack,) = decided(looked(placed(version="4.16.2"), found=survivors(700, 700, 700))).accept
-    assert ack.key == "release" and ack.phrase == "accept 4.16.2 on 4.16.3"
-    (ack,) = decided(looked(placed(version="4.15.9"), found=survivors(700, 700, 700))).accept
-    assert ack.title == "Accept another minor release" and ack.phrase == "accept 4.15.9 on 4.16.3"
-    (ack,) = decided(looked(placed(version=""), found=survivors(700, 700, 700))).accept
-    assert "does not record its release" in ack.sentence
-    assert decided(looked(placed(), found=survivors(700, 700, 700))).accept == ()
-
-
-def test_whose_it_is_has_to_be_typed_where_neither_an_id_nor_an_address_tells() -> None:
-    elsewhere = (member(9, peer_urls=("https://10.9.9.9:2380",), client_urls=()),)
-    (ack,) = decided(looked(placed(members=elsewhere), found=survivors(700, 700, 700))).accept
-    assert ack.key == "identity" and ack.phrase == f"{stamp_of(NOW - 7200)} is of prod"
-    assert "would then destroy prod" in ack.sentence and "another cluster" in ack.sentence
-
-
-def test_newer_data_of_a_living_member_has_to_be_given_up_in_so_many_words() -> None:
-    dead = survivors(900, 900, 900, running=frozenset())
-    assert decided(looked(placed(), found=dead)).accept == ()
-    made = plan(looked(placed(), found=survivors(900, 850, 0, running=frozenset({2}))))
-    step = step_of(made, "accept newer")
-    assert step.gate.kind is GateKind.PHRASE and step.gate.phrase == "lose 50 revisions"
-    assert not step.skippable and keys(made).index("accept newer") < keys(made).index("prove")
-
-
-def test_a_cluster_that_answers_and_a_forced_backup_have_to_be_typed() -> None:
-    seen = looked(placed(dirty=True), view=healthy(), found=survivors(800, 800, 800))
-    # A forced backup is used only if it is named
-    told = decided(seen, backup=stamp_of(NOW - 7200))
-    assert told.accept[0].phrase == "take prod back"
-    assert any(ack.key == "dirty" for ack in told.accept)
-
-
-def test_a_cluster_of_which_nobody_can_tell_has_to_be_typed_too() -> None:
-    found = survivors(700, 700, 700, running=frozenset())
-    reads = healthy(endpoints=(endpoint(1), gone(2), gone(3)))
-    (ack,) = decided(looked(placed(), view=reads, found=found)).accept
-    assert ack.phrase == "take prod back" and ack.sentence.startswith("etcd has quorum. masternode2 is")
-    unknown = healthy(
-        endpoints=(), hosts=tuple(host(n) for n in (1, 2, 3)), api=Reading(api().value, NOW - 900)
+def test_backup_of_a_different_or_unknown_release_requires_a_typed_phrase() -> None:
+    (risk,) = make_restore_decision(
+        make_restore_survey(make_backup_copy(version="4.16.2"), surviving=make_survivors(700, 700, 700))
+    ).accept
+    assert risk.key == "release" and risk.phrase == "accept 4.16.2 on 4.16.3"
+    (risk,) = make_restore_decision(
+        make_restore_survey(make_backup_copy(version="4.15.9"), surviving=make_survivors(700, 700, 700))
+    ).accept
+    assert risk.title == "Accept another minor release" and risk.phrase == "accept 4.15.9 on 4.16.3"
+    (risk,) = make_restore_decision(
+        make_restore_survey(make_backup_copy(version=""), surviving=make_survivors(700, 700, 700))
+    ).accept
+    assert "does not record its release" in risk.sentence
+    assert (
+        make_restore_decision(
+            make_restore_survey(make_backup_copy(), surviving=make_survivors(700, 700, 700))
+        ).accept
+        == ()
     )
-    (ack,) = decided(looked(placed(), view=unknown, found=found)).accept
-    assert ack.phrase == "take prod back" and ack.title == "Accept that quorum is unknown"
-    assert ack.key != "answers"  # the undo would take that key to mean that there was a quorum
-    assert ack.sentence.startswith("It is unknown whether etcd has quorum")
+
+
+def test_backup_whose_cluster_cannot_be_identified_requires_a_typed_phrase() -> None:
+    elsewhere = (make_member(9, peer_urls=("https://10.9.9.9:2380",), client_urls=()),)
+    (risk,) = make_restore_decision(
+        make_restore_survey(make_backup_copy(members=elsewhere), surviving=make_survivors(700, 700, 700))
+    ).accept
+    assert risk.key == "identity" and risk.phrase == f"{format_stamp(NOW - 7200)} is of prod"
+    assert "would then destroy prod" in risk.sentence and "another cluster" in risk.sentence
+
+
+def test_discarding_newer_data_of_a_running_member_requires_a_typed_phrase() -> None:
+    all_stopped = make_survivors(900, 900, 900, running=frozenset())
+    assert make_restore_decision(make_restore_survey(make_backup_copy(), surviving=all_stopped)).accept == ()
+    restore_plan = make_restore_plan(
+        make_restore_survey(make_backup_copy(), surviving=make_survivors(900, 850, 0, running=frozenset({2})))
+    )
+    step = get_plan_step(restore_plan, "accept newer")
+    assert step.gate.kind is GateKind.PHRASE and step.gate.phrase == "lose 50 revisions"
+    assert not step.skippable and list_step_keys(restore_plan).index("accept newer") < list_step_keys(
+        restore_plan
+    ).index("prove")
+
+
+def test_healthy_cluster_and_forced_backup_each_require_a_typed_phrase() -> None:
+    survey = make_restore_survey(
+        make_backup_copy(dirty=True), view=make_healthy_view(), surviving=make_survivors(800, 800, 800)
+    )
+    # A forced backup is used only if it is named
+    decision = make_restore_decision(survey, backup=format_stamp(NOW - 7200))
+    assert decision.accept[0].phrase == "take prod back"
+    assert any(risk.key == "dirty" for risk in decision.accept)
+
+
+def test_confirmed_or_unknown_quorum_requires_a_typed_phrase() -> None:
+    surviving = make_survivors(700, 700, 700, running=frozenset())
+    reads = make_healthy_view(endpoints=(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)))
+    (risk,) = make_restore_decision(
+        make_restore_survey(make_backup_copy(), view=reads, surviving=surviving)
+    ).accept
+    assert risk.phrase == "take prod back" and risk.sentence.startswith("etcd has quorum. masternode2 is")
+    unknown = make_healthy_view(
+        endpoints=(),
+        hosts=tuple(make_host_view(n) for n in (1, 2, 3)),
+        api=Reading(make_api_reading().value, NOW - 900),
+    )
+    (risk,) = make_restore_decision(
+        make_restore_survey(make_backup_copy(), view=unknown, surviving=surviving)
+    ).accept
+    assert risk.phrase == "take prod back" and risk.title == "Accept that quorum is unknown"
+    assert risk.key != "answers"  # the undo would take that key to mean that there was a quorum
+    assert risk.sentence.startswith("It is unknown whether etcd has quorum")
 
 
 # -- the host
 
 
-def test_a_host_whose_member_lives_comes_before_newer_data_and_a_near_copy() -> None:
-    found = survivors(900, 950, 900, running=frozenset({3}))
-    made = plan(looked(placed(), found=found))
-    assert made.decision.recovery.host == "masternode3"
-    assert any(r.startswith("masternode3: SSH ok") for r in made.reasons)
-    assert decided(looked(placed(), found=found), host="masternode1").recovery.host == "masternode1"
+def test_host_with_a_running_member_is_preferred_over_newer_data() -> None:
+    surviving = make_survivors(900, 950, 900, running=frozenset({3}))
+    restore_plan = make_restore_plan(make_restore_survey(make_backup_copy(), surviving=surviving))
+    assert restore_plan.decision.recovery.host == "masternode3"
+    assert any(r.startswith("masternode3: SSH ok") for r in restore_plan.reasons)
+    assert (
+        make_restore_decision(
+            make_restore_survey(make_backup_copy(), surviving=surviving), host="masternode1"
+        ).recovery.host
+        == "masternode1"
+    )
 
 
-def test_the_arbiter_is_the_last_choice_though_its_member_lives_with_the_newest_data() -> None:
+def test_arbiter_is_the_last_choice_even_with_the_newest_data() -> None:
     """An arbiter has no API server, so its etcd would have no clients after the restore."""
 
     def with_pods(number: int, *pods: str) -> HostView:
-        seen = host(number)
-        assert seen.facts.value is not None
-        return replace(seen, facts=Reading(replace(seen.facts.value, manifests=pods), NOW))
+        host_view = make_host_view(number)
+        assert host_view.facts.value is not None
+        return replace(host_view, facts=Reading(replace(host_view.facts.value, manifests=pods), NOW))
 
-    masters = [with_pods(n, "etcd-pod.yaml", "kube-apiserver-pod.yaml") for n in (1, 2)]
-    view = lost(hosts=(*masters, with_pods(3, "etcd-pod.yaml")))
-    found = survivors(900, 900, 950, running=frozenset({3}))
-    assert decided(looked(placed(), view=view, found=found)).recovery.host == "masternode1"
-    unfit = {n: report(n, has_crictl=False) for n in (1, 2)}
-    assert decided(looked(placed(), view=view, found=found, reports=unfit)).recovery.host == "masternode3"
+    nodes = [with_pods(n, "etcd-pod.yaml", "kube-apiserver-pod.yaml") for n in (1, 2)]
+    view = make_view_without_quorum(hosts=(*nodes, with_pods(3, "etcd-pod.yaml")))
+    surviving = make_survivors(900, 900, 950, running=frozenset({3}))
+    assert (
+        make_restore_decision(
+            make_restore_survey(make_backup_copy(), view=view, surviving=surviving)
+        ).recovery.host
+        == "masternode1"
+    )
+    unfit = {n: make_host_report(n, has_crictl=False) for n in (1, 2)}
+    assert (
+        make_restore_decision(
+            make_restore_survey(make_backup_copy(), view=view, surviving=surviving, reports=unfit)
+        ).recovery.host
+        == "masternode3"
+    )
 
 
 @pytest.mark.parametrize(
-    ("changes", "said"),
+    ("changes", "expected"),
     [
         ({"script": "#!/bin/sh\n"}, "does not recognise the cluster-restore.sh"),
         ({"certificates": {"peer": "valid", "serving": "ended"}}, "serving certificate has expired"),
@@ -150,92 +205,131 @@ def test_the_arbiter_is_the_last_choice_though_its_member_lives_with_the_newest_
         ({"disks": {}}, "free disk space is unknown"),
     ],
 )
-def test_a_host_that_cannot_take_it_is_not_taken(changes: dict[str, object], said: str) -> None:
-    seen = looked(placed(), reports={1: report(1, **changes)})
-    assert decided(seen).recovery.host != "masternode1"
-    with pytest.raises(NotAllowed, match=said):
-        plan(seen, host="masternode1")
+def test_unsuitable_host_is_not_proposed_and_is_refused_if_named(
+    changes: dict[str, object], expected: str
+) -> None:
+    survey = make_restore_survey(make_backup_copy(), reports={1: make_host_report(1, **changes)})
+    assert make_restore_decision(survey).recovery.host != "masternode1"
+    with pytest.raises(NotAllowed, match=expected):
+        make_restore_plan(survey, host="masternode1")
 
 
-def test_room_on_one_disk_is_added_up() -> None:
+def test_space_needed_on_the_same_disk_is_added_up() -> None:
     """The data, its copy and the backup may each fit, but not all together."""
     small = {name: (GIB + (50 << 20), "/dev/sda4") for name in ("data", "parent", "folder")}
     with pytest.raises(NotAllowed, match=r"its /dev/sda4 has .* free but needs"):
-        plan(looked(placed(), reports={1: report(1, disks=small)}), host="masternode1")
+        make_restore_plan(
+            make_restore_survey(make_backup_copy(), reports={1: make_host_report(1, disks=small)}),
+            host="masternode1",
+        )
     apart = {name: (GIB + (50 << 20), f"/dev/{name}") for name in ("data", "parent", "folder")}
     # The copy is made on the parent's disk, and the script then moves the data there too.
     with pytest.raises(NotAllowed, match=r"its /dev/parent has .* free but needs 2[.]0G"):
-        plan(looked(placed(), reports={1: report(1, disks=apart)}), host="masternode1")
+        make_restore_plan(
+            make_restore_survey(make_backup_copy(), reports={1: make_host_report(1, disks=apart)}),
+            host="masternode1",
+        )
     apart["parent"] = (2 * GIB + (50 << 20), "/dev/parent")
-    assert decided(looked(placed(), reports={1: report(1, disks=apart)}), host="masternode1")
+    assert make_restore_decision(
+        make_restore_survey(make_backup_copy(), reports={1: make_host_report(1, disks=apart)}),
+        host="masternode1",
+    )
 
 
-def test_what_is_moved_out_of_the_data_folder_needs_room_on_another_disk_alone() -> None:
+def test_files_moved_out_of_the_data_directory_need_space_only_on_another_disk() -> None:
     """Archives of members that were replaced are each as large as the database."""
-    one = {name: (5 * GIB, "/dev/sda4") for name in ("data", "parent", "folder", "kept")}
-    told = report(1, disks=one, other_files_size=20 * GIB, old_data_size=20 * GIB)
-    assert estimate_required_bytes(told, (100, 10))["parent"] == GIB + 100
-    apart = one | {"data": (5 * GIB, "/dev/sdb")}
+    same_disk = {name: (5 * GIB, "/dev/sda4") for name in ("data", "parent", "folder", "kept")}
+    host_report = make_host_report(1, disks=same_disk, other_files_size=20 * GIB, old_data_size=20 * GIB)
+    assert estimate_required_bytes(host_report, (100, 10))["parent"] == GIB + 100
+    apart = same_disk | {"data": (5 * GIB, "/dev/sdb")}
     assert (
-        estimate_required_bytes(replace(told, disks=apart), (100, 10))["parent"] == GIB + 100 + 20 * GIB + GIB
+        estimate_required_bytes(replace(host_report, disks=apart), (100, 10))["parent"]
+        == GIB + 100 + 20 * GIB + GIB
     )
     assert (
-        estimate_required_bytes(replace(told, disks=apart), (0, 0))["parent"] == GIB + 20 * GIB
+        estimate_required_bytes(replace(host_report, disks=apart), (0, 0))["parent"] == GIB + 20 * GIB
     )  # a quorum restore moves nothing
-    apart = one | {"kept": (5 * GIB, "/dev/sdc")}
-    assert estimate_required_bytes(replace(told, disks=apart), (100, 10))["parent"] == GIB + 100 + 20 * GIB
+    apart = same_disk | {"kept": (5 * GIB, "/dev/sdc")}
+    assert (
+        estimate_required_bytes(replace(host_report, disks=apart), (100, 10))["parent"]
+        == GIB + 100 + 20 * GIB
+    )
     with pytest.raises(NotAllowed, match=r"its /dev/sda4 has .* free but needs"):
-        plan(looked(placed(), reports={1: replace(told, disks=apart)}), host="masternode1")
+        make_restore_plan(
+            make_restore_survey(make_backup_copy(), reports={1: replace(host_report, disks=apart)}),
+            host="masternode1",
+        )
 
 
-def test_a_clock_that_is_off_forbids_a_host() -> None:
-    late = host(1)
+def test_host_with_a_skewed_clock_is_refused() -> None:
+    late = make_host_view(1)
     assert late.facts.value is not None
     late = replace(late, facts=Reading(replace(late.facts.value, clock_offset=-30.0), NOW))
-    seen = looked(placed(), view=lost(hosts=(late, host(2), host(3))))
+    survey = make_restore_survey(
+        make_backup_copy(), view=make_view_without_quorum(hosts=(late, make_host_view(2), make_host_view(3)))
+    )
     with pytest.raises(NotAllowed, match="clock is 30 s behind"):
-        plan(seen, host="masternode1")
+        make_restore_plan(survey, host="masternode1")
 
 
-def test_a_wrong_clock_of_this_machine_forbids_no_host() -> None:
+def test_skewed_local_clock_does_not_rule_out_any_host() -> None:
     def late(number: int) -> HostView:
-        one = host(number)
-        assert one.facts.value is not None
-        return replace(one, facts=Reading(replace(one.facts.value, clock_offset=-30.0), NOW))
+        host_view = make_host_view(number)
+        assert host_view.facts.value is not None
+        return replace(host_view, facts=Reading(replace(host_view.facts.value, clock_offset=-30.0), NOW))
 
-    assert plan(looked(placed(), view=lost(hosts=(late(1), late(2), late(3)))))
-    alone = replace(host(2), facts=Reading()), replace(host(3), facts=Reading())
-    assert plan(looked(placed(), view=lost(hosts=(late(1), *alone))), host="masternode1")
+    assert make_restore_plan(
+        make_restore_survey(
+            make_backup_copy(), view=make_view_without_quorum(hosts=(late(1), late(2), late(3)))
+        )
+    )
+    alone = replace(make_host_view(2), facts=Reading()), replace(make_host_view(3), facts=Reading())
+    assert make_restore_plan(
+        make_restore_survey(make_backup_copy(), view=make_view_without_quorum(hosts=(late(1), *alone))),
+        host="masternode1",
+    )
 
 
-def test_a_backup_that_failed_its_rehearsal_is_restored_only_if_that_is_typed() -> None:
-    here, there = placed(), placed(Location(LocationKind.HOST, "masternode2"))
-    two = host(2)
-    assert here.manifest is not None and two.facts.value is not None
-    two = replace(two, facts=Reading(replace(two.facts.value, backups=there.file_set.files), NOW))
-    view = lost(hosts=(host(1), two, host(3)))
-    assert "accept rehearsal" not in keys(plan(looked(here, there, view=view)))
+def test_backup_that_failed_its_rehearsal_requires_a_typed_phrase() -> None:
+    local_copy, host_copy = make_backup_copy(), make_backup_copy(Location(LocationKind.HOST, "masternode2"))
+    second_host = make_host_view(2)
+    assert local_copy.manifest is not None and second_host.facts.value is not None
+    second_host = replace(
+        second_host, facts=Reading(replace(second_host.facts.value, backups=host_copy.file_set.files), NOW)
+    )
+    view = make_view_without_quorum(hosts=(make_host_view(1), second_host, make_host_view(3)))
+    assert "accept rehearsal" not in list_step_keys(
+        make_restore_plan(make_restore_survey(local_copy, host_copy, view=view))
+    )
     failed = Check("restored", CheckOutcome.FAILED, "It is NOT what was verified.")
-    here = replace(here, manifest=replace(here.manifest, checks=(*here.manifest.checks, failed)))
-    step = step_of(plan(looked(here, there, view=view)), "accept rehearsal")
+    local_copy = replace(
+        local_copy, manifest=replace(local_copy.manifest, checks=(*local_copy.manifest.checks, failed))
+    )
+    step = get_plan_step(
+        make_restore_plan(make_restore_survey(local_copy, host_copy, view=view)), "accept rehearsal"
+    )
     assert step.gate.phrase.startswith("restore ") and failed.message in step.explanation
 
 
-def test_a_member_whose_host_nobody_named_stops_the_plan() -> None:
-    found = (*survivors(900, 900, 900), Survivor("masternode4", "", error="Unknown."))
+def test_plan_is_refused_if_the_host_of_a_member_is_unknown() -> None:
+    surviving = (*make_survivors(900, 900, 900), Survivor("masternode4", "", error="Unknown."))
     with pytest.raises(NotAllowed, match="host of masternode4 is unknown"):
-        plan(looked(placed(), found=found))
+        make_restore_plan(make_restore_survey(make_backup_copy(), surviving=surviving))
 
 
-def test_a_host_whose_etcd_could_not_be_asked_afterwards_is_not_taken() -> None:
+def test_host_without_a_known_client_url_is_refused() -> None:
     """The check after the script could never pass."""
-    silent = member(1, name="masternode1", client_urls=())
-    listing = replace(healthy().members.value, members=(silent, member(2), member(3)))  # type: ignore[type-var]
-    view = lost(members=Reading(listing, NOW - 1))
-    found = survivors(900, 900, 900, running=frozenset())
+    silent = make_member(1, name="masternode1", client_urls=())
+    listing = replace(make_healthy_view().members.value, members=(silent, make_member(2), make_member(3)))  # type: ignore[type-var]
+    view = make_view_without_quorum(members=Reading(listing, NOW - 1))
+    surviving = make_survivors(900, 900, 900, running=frozenset())
     with pytest.raises(NotAllowed, match="client URL of etcd on masternode1 is unknown"):
-        plan(looked(placed(), view=view, found=found), host="masternode1")
-    assert plan(looked(placed(), view=view, found=found), host="masternode2")
+        make_restore_plan(
+            make_restore_survey(make_backup_copy(), view=view, surviving=surviving), host="masternode1"
+        )
+    assert make_restore_plan(
+        make_restore_survey(make_backup_copy(), view=view, surviving=surviving), host="masternode2"
+    )
 
 
 @pytest.mark.parametrize(
@@ -249,22 +343,33 @@ def test_a_host_whose_etcd_could_not_be_asked_afterwards_is_not_taken() -> None:
         ("4.9.1", "", False),
     ],
 )
-def test_where_the_release_is_not_known_the_guard_is_taken_off(api: str, backup: str, guard: bool) -> None:
-    base = lost()
+def test_quorum_guard_is_turned_off_unless_the_release_is_known_to_predate_it(
+    api: str, backup: str, guard: bool
+) -> None:
+    base = make_view_without_quorum()
     assert base.api.value is not None
     view = replace(base, api=Reading(replace(base.api.value, version=api), NOW - 900))
-    found = survivors(700, 700, 700, running=frozenset())
-    assert decided(looked(placed(version=backup), view=view, found=found)).guard is guard
+    surviving = make_survivors(700, 700, 700, running=frozenset())
+    assert (
+        make_restore_decision(
+            make_restore_survey(make_backup_copy(version=backup), view=view, surviving=surviving)
+        ).guard
+        is guard
+    )
 
 
 # -- the steps
 
 
-def test_the_steps_come_in_an_order_in_which_nothing_is_lost() -> None:
-    made = plan(looked(placed(), found=survivors(900, 900, 900, running=frozenset({3}))))
-    order = [k for k in keys(made) if not k.startswith("accept")]
+def test_steps_are_ordered_so_that_no_data_is_lost() -> None:
+    restore_plan = make_restore_plan(
+        make_restore_survey(
+            make_backup_copy(), surviving=make_survivors(900, 900, 900, running=frozenset({3}))
+        )
+    )
+    order = [k for k in list_step_keys(restore_plan) if not k.startswith("accept")]
     assert order[:5] == ["check", "prove", "deliver", "fresh", "without"]
-    first = [f"{what} masternode1" for what in ("stop etcd", "stop kube-apiserver")]
+    first = [f"{action} masternode1" for action in ("stop etcd", "stop kube-apiserver")]
     assert order[5:9] == ["no rollout", "begin", *first]
     assert order.index("aside masternode1") > order.index("stop kube-scheduler masternode1")
     assert order.index("stop etcd masternode3") > order.index("aside masternode2")
@@ -285,102 +390,154 @@ def test_the_steps_come_in_an_order_in_which_nothing_is_lost() -> None:
     assert len(set(order)) == len(order)
 
 
-def test_the_gates_name_cluster_point_in_time_and_what_is_lost() -> None:
-    made = plan(looked(placed(), found=survivors(900, 900, 900, running=frozenset({3}))))
+def test_gates_name_the_cluster_the_backup_time_and_the_loss() -> None:
+    restore_plan = make_restore_plan(
+        make_restore_survey(
+            make_backup_copy(), surviving=make_survivors(900, 900, 900, running=frozenset({3}))
+        )
+    )
     # It prompts even if everything is already stopped
-    assert step_of(made, "begin").already_done is None
-    assert step_of(made, "begin").gate.phrase == "prod"
+    assert get_plan_step(restore_plan, "begin").already_done is None
+    assert get_plan_step(restore_plan, "begin").gate.phrase == "prod"
     when = time.strftime("%Y-%m-%d %H:%M", time.localtime(NOW - 7200))
-    gate = step_of(made, "restore").gate
+    gate = get_plan_step(restore_plan, "restore").gate
     assert gate.kind is GateKind.PHRASE and gate.phrase == f"prod {when}"
     assert f"100 revisions: everything written since {when}." in gate.prompt
 
 
-def test_nothing_is_deleted_and_nothing_is_written_over() -> None:
-    made = plan(looked(placed(), found=survivors(900, 900, 900, running=frozenset({3}))))
-    for step in made.steps:
-        words = step.argv[2:] if step.argv[:2] == ("sudo", "-n") else step.argv
-        if words[:1] == ("mv",) or step.key.startswith("stop"):
-            assert "mv -n" in " ".join(words), step.argv
-        assert "rm" not in words
+def test_no_step_deletes_or_overwrites_a_file() -> None:
+    restore_plan = make_restore_plan(
+        make_restore_survey(
+            make_backup_copy(), surviving=make_survivors(900, 900, 900, running=frozenset({3}))
+        )
+    )
+    for step in restore_plan.steps:
+        args = step.argv[2:] if step.argv[:2] == ("sudo", "-n") else step.argv
+        if args[:1] == ("mv",) or step.key.startswith("stop"):
+            assert "mv -n" in " ".join(args), step.argv
+        assert "rm" not in args
         if step.key.startswith("aside"):
             assert step.argv[-1] == "/var/lib/etcd-restore-20260921-143000"
 
 
-def test_a_host_that_does_not_answer_has_to_be_off_by_somebodys_word() -> None:
-    silent = replace(host(2), link=Reading(None, None, Problem(Fault.SILENT, "No answer."), NOW - 60))
-    seen = looked(placed(), view=lost(hosts=(host(1), silent, host(3))), reports={2: "No answer."})
-    made = plan(seen, host="masternode3")
-    assert [m.host for m in made.decision.powered_off_others] == ["masternode2"]
-    step = step_of(made, "off masternode2")
+def test_unreachable_host_must_be_confirmed_as_powered_off() -> None:
+    silent = replace(
+        make_host_view(2), link=Reading(None, None, Problem(Fault.SILENT, "No answer."), NOW - 60)
+    )
+    survey = make_restore_survey(
+        make_backup_copy(),
+        view=make_view_without_quorum(hosts=(make_host_view(1), silent, make_host_view(3))),
+        reports={2: "No answer."},
+    )
+    restore_plan = make_restore_plan(survey, host="masternode3")
+    assert [m.host for m in restore_plan.decision.powered_off_others] == ["masternode2"]
+    step = get_plan_step(restore_plan, "off masternode2")
     assert step.gate.phrase == "masternode2 is off" and not step.skippable
-    assert not any(key.startswith("stop") and key.endswith("masternode2") for key in keys(made))
-    assert keys(made).index("off masternode2") < keys(made).index("stop etcd masternode1")
+    assert not any(
+        key.startswith("stop") and key.endswith("masternode2") for key in list_step_keys(restore_plan)
+    )
+    assert list_step_keys(restore_plan).index("off masternode2") < list_step_keys(restore_plan).index(
+        "stop etcd masternode1"
+    )
 
 
-def test_with_hosts_that_are_off_the_end_is_done_but_not_whole() -> None:
+def test_plan_with_hosts_that_are_off_is_marked_incomplete() -> None:
     silent = Reading[float](None, None, Problem(Fault.SILENT, "No answer."), NOW - 60)
-    off = [replace(host(n), link=silent) for n in (1, 2)]
-    told = {1: "No answer.", 2: "No answer."}
-    both = plan(looked(placed(), view=lost(hosts=(*off, host(3))), reports=told), host="masternode3")
-    assert both.incomplete == "2 control plane nodes are missing"
-    assert rebuild_from_record(both).incomplete == both.incomplete
-    one = plan(looked(placed(), view=lost(hosts=(host(1), off[1], host(3))), reports={2: "No answer."}))
-    assert one.incomplete == "1 control plane node is missing"
-    assert plan(looked(placed())).incomplete == ""
+    off = [replace(make_host_view(n), link=silent) for n in (1, 2)]
+    errors = {1: "No answer.", 2: "No answer."}
+    both_off = make_restore_plan(
+        make_restore_survey(
+            make_backup_copy(), view=make_view_without_quorum(hosts=(*off, make_host_view(3))), reports=errors
+        ),
+        host="masternode3",
+    )
+    assert both_off.incomplete == "2 control plane nodes are missing"
+    assert rebuild_from_record(both_off).incomplete == both_off.incomplete
+    single_off = make_restore_plan(
+        make_restore_survey(
+            make_backup_copy(),
+            view=make_view_without_quorum(hosts=(make_host_view(1), off[1], make_host_view(3))),
+            reports={2: "No answer."},
+        )
+    )
+    assert single_off.incomplete == "1 control plane node is missing"
+    assert make_restore_plan(make_restore_survey(make_backup_copy())).incomplete == ""
 
 
-def test_what_is_down_already_is_not_said_to_go_down() -> None:
-    begin = step_of(plan(looked(placed())), "begin")
-    assert begin.title == "Confirm stopping prod" and "has already lost quorum" in begin.explanation
-    answers = looked(placed(), view=healthy(), found=survivors(900, 900, 900))
-    begin = step_of(plan(answers), "begin")
-    assert "prod will be down until" in begin.explanation
+def test_first_gate_warns_of_downtime_only_if_the_cluster_has_quorum() -> None:
+    first_gate = get_plan_step(make_restore_plan(make_restore_survey(make_backup_copy())), "begin")
+    assert first_gate.title == "Confirm stopping prod" and "has already lost quorum" in first_gate.explanation
+    healthy_survey = make_restore_survey(
+        make_backup_copy(), view=make_healthy_view(), surviving=make_survivors(900, 900, 900)
+    )
+    first_gate = get_plan_step(make_restore_plan(healthy_survey), "begin")
+    assert "prod will be down until" in first_gate.explanation
 
 
-def test_one_number_says_everywhere_what_the_newest_data_has_beyond_the_backup() -> None:
+def test_lost_revision_count_is_consistent_across_the_plan() -> None:
     """Revisions that were observed on a member that is gone are reported separately."""
-    seen = looked(placed(), found=survivors(850, 840, 840, running=frozenset({1})))
-    made = plan(seen)
-    assert "You will lose 50 revisions that masternode1 has" in step_of(made, "accept newer").explanation
-    assert step_of(made, "accept newer").gate.phrase == "lose 50 revisions"
-    told = made.decision
-    assert told.lost.startswith("50 revisions that masternode1 has, and 50 more seen earlier: ")
-    assert told.highest_revision == 900, "API clients may remember that revision"
-    assert plan(looked(placed())).decision.lost.startswith("100 revisions: ")
+    survey = make_restore_survey(
+        make_backup_copy(), surviving=make_survivors(850, 840, 840, running=frozenset({1}))
+    )
+    restore_plan = make_restore_plan(survey)
+    assert (
+        "You will lose 50 revisions that masternode1 has"
+        in get_plan_step(restore_plan, "accept newer").explanation
+    )
+    assert get_plan_step(restore_plan, "accept newer").gate.phrase == "lose 50 revisions"
+    decision = restore_plan.decision
+    assert decision.lost.startswith("50 revisions that masternode1 has, and 50 more seen earlier: ")
+    assert decision.highest_revision == 900, "API clients may remember that revision"
+    assert make_restore_plan(make_restore_survey(make_backup_copy())).decision.lost.startswith(
+        "100 revisions: "
+    )
 
 
-def test_a_cluster_that_has_the_name_of_its_host_is_told_from_it() -> None:
+def test_cluster_named_after_its_host_is_prefixed_with_cluster() -> None:
     """With --ssh it is named after the host."""
-    made = plan(looked(placed(), view=lost(name="masternode1")), host="masternode1")
-    assert made.title.startswith("Restore cluster masternode1 from")
-    begin, script = step_of(made, "begin"), step_of(made, "restore")
-    assert begin.gate.phrase == "cluster masternode1" == begin.title.removeprefix("Confirm stopping ")
+    restore_plan = make_restore_plan(
+        make_restore_survey(make_backup_copy(), view=make_view_without_quorum(name="masternode1")),
+        host="masternode1",
+    )
+    assert restore_plan.title.startswith("Restore cluster masternode1 from")
+    first_gate, script = get_plan_step(restore_plan, "begin"), get_plan_step(restore_plan, "restore")
+    assert (
+        first_gate.gate.phrase == "cluster masternode1" == first_gate.title.removeprefix("Confirm stopping ")
+    )
     assert script.gate.phrase.startswith("cluster masternode1 20")
 
 
-def test_without_a_kubeconfig_the_rollouts_are_left_to_the_human_in_full() -> None:
-    made = plan(looked(placed(), view=lost(api_configured=False)))
-    assert "redeploy etcd" not in keys(made) and "guard off" not in keys(made)
-    commands = " ".join(manual.command for manual in step_of(made, "by hand").manual_commands)
+def test_rollouts_are_manual_commands_without_a_kubeconfig() -> None:
+    restore_plan = make_restore_plan(
+        make_restore_survey(make_backup_copy(), view=make_view_without_quorum(api_configured=False))
+    )
+    assert "redeploy etcd" not in list_step_keys(restore_plan) and "guard off" not in list_step_keys(
+        restore_plan
+    )
+    commands = " ".join(manual.command for manual in get_plan_step(restore_plan, "by hand").manual_commands)
     assert all(f"oc patch {name}/cluster" in commands for name in ("etcd", "kubeapiserver", "kubescheduler"))
 
 
-def test_it_is_made_again_from_its_record_step_by_step() -> None:
-    made = plan(looked(placed(version="4.16.2")))
-    again = rebuild_from_record(made)
+def test_plan_is_rebuilt_identically_from_its_record() -> None:
+    restore_plan = make_restore_plan(make_restore_survey(make_backup_copy(version="4.16.2")))
+    again = rebuild_from_record(restore_plan)
     assert [(s.key, s.host, s.argv, s.gate) for s in again.steps] == [
-        (s.key, s.host, s.argv, s.gate) for s in made.steps
+        (s.key, s.host, s.argv, s.gate) for s in restore_plan.steps
     ]
 
 
 def test_every_step_has_an_estimate() -> None:
-    made = plan(looked(placed()))
-    assert all(0 < step.duration <= 3600 for step in made.steps)
+    restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
+    assert all(0 < step.duration <= 3600 for step in restore_plan.steps)
 
 
-def test_a_loss_that_is_unknown_is_not_called_certain() -> None:
+def test_loss_that_cannot_be_counted_is_described_as_possible() -> None:
     restored = DataPosition(1000, 900, 7, members=(0xB1, 0xB2))
-    found = tuple(replace(one, position=restored, last_write_time=None) for one in survivors(900, 900, 900))
-    step = step_of(plan(looked(placed(), found=found)), "accept newer")
+    surviving = tuple(
+        replace(survivor, position=restored, last_write_time=None)
+        for survivor in make_survivors(900, 900, 900)
+    )
+    step = get_plan_step(
+        make_restore_plan(make_restore_survey(make_backup_copy(), surviving=surviving)), "accept newer"
+    )
     assert "may be lost" in step.explanation and step.gate.phrase == "lose newer data"

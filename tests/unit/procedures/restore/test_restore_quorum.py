@@ -22,158 +22,195 @@ from etcdtui.procedures.restore.steps import quorum_script
 from etcdtui.procedures.restore.steps.run_script import make_safety_copy_steps
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.states import GateKind
-from tests.procedures import FakeRunner, FakeWorld
-from tests.support.records import rebuild_from_record, store
-from tests.support.restore.back import member_list, status
-from tests.support.restore.etcd_alone import newest, stopped_by
-from tests.support.restore.plan import keys, lost
-from tests.support.restore.quorum import decided, plan, seen
-from tests.support.restore.steps import Place, place
-from tests.support.restore.undo import OLD, carry_out, mark, old_again, run_of
-from tests.views import endpoint, gone, healthy, host
+from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_healthy_view, make_host_view
+from tests.support.procedures.fakes import FakeContext, FakeRunner
+from tests.support.records import rebuild_from_record, serialize_decision
+from tests.support.restore.builders import list_step_keys, make_view_without_quorum
+from tests.support.restore.etcd_only_release import etcd_only_sandbox, get_stopped_manifests_dir
+from tests.support.restore.etcdctl_responses import format_endpoint_status, format_member_list
+from tests.support.restore.quorum_builders import make_quorum_decision, make_quorum_plan, make_quorum_survey
+from tests.support.restore.sandbox import RestoreSandbox, sandbox
+from tests.support.restore.sandbox_undo import (
+    OLD,
+    assert_original_state,
+    make_stopped_run,
+    mark_original_data,
+    run_plan_commands,
+)
 
-__all__ = ["newest", "place"]
+__all__ = ["etcd_only_sandbox", "sandbox"]
 
 
 # -- what is planned
 
 
-def test_the_newest_data_goes_on_and_no_backup_is_needed() -> None:
-    made = plan(seen(900, 950, 900))
-    told = made.decision
-    assert told.recovery.host == "masternode2" and told.revision == 950 and told.accept == ()
-    assert told.lost == "nothing: masternode2 has the newest data"
-    assert made.kind == "quorum-restore" and made.needs_locks
-    assert [k for k in keys(made) if not k.startswith(("stop", "aside"))] == [
+def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
+    restore_plan = make_quorum_plan(make_quorum_survey(900, 950, 900))
+    decision = restore_plan.decision
+    assert decision.recovery.host == "masternode2" and decision.revision == 950 and decision.accept == ()
+    assert decision.lost == "nothing: masternode2 has the newest data"
+    assert restore_plan.kind == "quorum-restore" and restore_plan.needs_locks
+    assert [k for k in list_step_keys(restore_plan) if not k.startswith(("stop", "aside"))] == [
         *("check", "no rollout", "begin", "safe", "restore", "etcd", "api"),
         *("asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
     ]
-    assert keys(made).index("aside masternode3") < keys(made).index("stop etcd masternode2")
-    run = made.get_step("restore")
+    assert list_step_keys(restore_plan).index("aside masternode3") < list_step_keys(restore_plan).index(
+        "stop etcd masternode2"
+    )
+    run = restore_plan.get_step("restore")
     assert isinstance(run.action, HostJob) and run.argv == ("sudo", "-n", "/usr/local/bin/quorum-restore.sh")
     assert run.gate.kind is GateKind.PHRASE and run.gate.phrase == "prod goes on from masternode2"
-    assert not run.skippable and all(step.duration > 0 for step in made.steps)
+    assert not run.skippable and all(step.duration > 0 for step in restore_plan.steps)
 
 
-def test_data_of_others_that_is_newer_has_to_be_given_up_in_so_many_words() -> None:
-    told = decided(seen(900, 950, 900), "masternode1")
-    assert [a.phrase for a in told.accept] == [
+def test_discarding_newer_data_of_another_member_requires_a_typed_phrase() -> None:
+    decision = make_quorum_decision(make_quorum_survey(900, 950, 900), "masternode1")
+    assert [a.phrase for a in decision.accept] == [
         "lose 50 revisions"
-    ] and told.lost == "50 revisions of masternode2"
-    assert "1 revision of masternode2" in decided(seen(900, 901, 900), "masternode1").lost
-    raised = decided(seen(900, 1_000_000_950, 900), "masternode1").lost
+    ] and decision.lost == "50 revisions of masternode2"
+    assert (
+        "1 revision of masternode2"
+        in make_quorum_decision(make_quorum_survey(900, 901, 900), "masternode1").lost
+    )
+    raised = make_quorum_decision(make_quorum_survey(900, 1_000_000_950, 900), "masternode1").lost
     assert "revisions (including those that a restore skipped) of masternode2" in raised
-    without = decided(seen(900, 950, 900, without=frozenset({2})))
+    without = make_quorum_decision(make_quorum_survey(900, 950, 900, without_script=frozenset({2})))
     assert without.recovery.host in ("masternode1", "masternode3") and without.accept[0].key == "newer"
 
 
-def test_data_that_nobody_sees_has_to_be_accepted_and_its_host_to_be_off() -> None:
-    silent = replace(host(2), link=Reading(None, None, Problem(Fault.SILENT, "No answer."), 1.0))
-    found = (
+def test_unreachable_host_must_be_accepted_as_lost_and_confirmed_as_off() -> None:
+    silent = replace(make_host_view(2), link=Reading(None, None, Problem(Fault.SILENT, "No answer."), 1.0))
+    surviving = (
         Survivor("masternode1", "masternode1", True, DataPosition(1000, 900, 7)),
         Survivor("masternode2", "masternode2", error="No answer."),
         Survivor("masternode3", "masternode3", False, DataPosition(990, 890, 7)),
     )
-    view = lost(hosts=(host(1), silent, host(3)))
-    made = plan(seen(view=view, found=found, reports={2: "No answer."}))
-    told = made.decision
-    assert told.recovery.host == "masternode1"
-    assert [a.phrase for a in told.accept] == ["go on without masternode2"]
-    assert made.get_step("off masternode2").gate.phrase == "masternode2 is off"
-    view = lost(hosts=(host(1), silent, replace(silent, name="masternode3", address="192.168.50.13")))
-    found = (found[0], found[1], Survivor("masternode3", "masternode3", error="No answer."))
-    made = plan(seen(view=view, found=found, reports={2: "No answer.", 3: "No answer."}))
-    phrases = [a.phrase for a in made.decision.accept]
+    view = make_view_without_quorum(hosts=(make_host_view(1), silent, make_host_view(3)))
+    restore_plan = make_quorum_plan(
+        make_quorum_survey(view=view, surviving=surviving, reports={2: "No answer."})
+    )
+    decision = restore_plan.decision
+    assert decision.recovery.host == "masternode1"
+    assert [a.phrase for a in decision.accept] == ["go on without masternode2"]
+    assert restore_plan.get_step("off masternode2").gate.phrase == "masternode2 is off"
+    view = make_view_without_quorum(
+        hosts=(make_host_view(1), silent, replace(silent, name="masternode3", address="192.168.50.13"))
+    )
+    surviving = (surviving[0], surviving[1], Survivor("masternode3", "masternode3", error="No answer."))
+    restore_plan = make_quorum_plan(
+        make_quorum_survey(view=view, surviving=surviving, reports={2: "No answer.", 3: "No answer."})
+    )
+    phrases = [a.phrase for a in restore_plan.decision.accept]
     assert phrases == ["go on without masternode2 and masternode3"]
-    assert "does not wait for masternode2 and masternode3" in made.get_step("redeploy etcd").explanation
-    assert made.get_step("members").title == "Check the member on masternode1"
-    assert made.get_step("members").explanation == "It is the only member until the other hosts are rebuilt."
+    assert (
+        "does not wait for masternode2 and masternode3" in restore_plan.get_step("redeploy etcd").explanation
+    )
+    assert restore_plan.get_step("members").title == "Check the member on masternode1"
+    assert (
+        restore_plan.get_step("members").explanation
+        == "It is the only member until the other hosts are rebuilt."
+    )
 
 
-def test_a_host_without_data_has_nothing_to_be_given_up() -> None:
-    found = (
+def test_host_without_data_requires_no_typed_phrase() -> None:
+    surviving = (
         Survivor("masternode1", "masternode1", True, DataPosition(1000, 900, 7)),
         Survivor("masternode2", "masternode2", error="There is no database.", has_no_data=True),
         Survivor("masternode3", "masternode3", False, DataPosition(990, 890, 7)),
     )
-    told = decided(seen(found=found))
-    assert told.accept == () and told.lost == "nothing: masternode1 has the newest data"
+    decision = make_quorum_decision(make_quorum_survey(surviving=surviving))
+    assert decision.accept == () and decision.lost == "nothing: masternode1 has the newest data"
 
 
-def test_no_step_speaks_of_a_backup_from_which_nothing_is_restored() -> None:
-    made = plan(seen(900, 950, 900))
-    told = {
+def test_no_step_of_a_quorum_restore_mentions_a_backup() -> None:
+    restore_plan = make_quorum_plan(make_quorum_survey(900, 950, 900))
+    texts = {
         step.key: f"{step.explanation} {step.goal and step.goal.alternatives}".replace("etcd-backup", "")
-        for step in made.steps
+        for step in restore_plan.steps
     }
-    assert [key for key, said in told.items() if "the backup" in said or "cluster-backup" in said] == []
-    assert "script" not in told["safe"], "quorum-restore.sh keeps no copy"
+    assert [key for key, text in texts.items() if "the backup" in text or "cluster-backup" in text] == []
+    assert "script" not in texts["safe"], "quorum-restore.sh keeps no copy"
 
 
-def test_a_cluster_with_its_quorum_needs_none() -> None:
+def test_quorum_restore_is_refused_for_a_cluster_with_quorum() -> None:
     with pytest.raises(NotAllowed, match="prod has quorum"):
-        plan(seen(view=healthy()))
+        make_quorum_plan(make_quorum_survey(view=make_healthy_view()))
 
 
-def test_a_cluster_that_may_have_its_quorum_needs_none_either() -> None:
+def test_quorum_restore_is_refused_if_the_cluster_may_still_have_quorum() -> None:
     """A single confirmed read shows a quorum, even if too few members are reachable from here."""
     with pytest.raises(NotAllowed, match=r"prod has quorum, .* still serves quorum reads"):
-        plan(seen(view=healthy(endpoints=(endpoint(1), gone(2), gone(3)))))
+        make_quorum_plan(
+            make_quorum_survey(
+                view=make_healthy_view(
+                    endpoints=(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+                )
+            )
+        )
     silent = Problem(Fault.NOT_QUERIED, "Nobody asked.")
     unasked = (
-        endpoint(n, status=Reading(None, None, silent), reads=Reading(None, None, silent)) for n in (1, 2, 3)
+        make_endpoint(n, status=Reading(None, None, silent), reads=Reading(None, None, silent))
+        for n in (1, 2, 3)
     )
     with pytest.raises(NotAllowed, match="unknown whether prod has quorum"):
-        plan(seen(view=healthy(endpoints=tuple(unasked), api=Reading())))
+        make_quorum_plan(make_quorum_survey(view=make_healthy_view(endpoints=tuple(unasked), api=Reading())))
 
 
-def test_an_older_release_has_no_such_script_and_is_told_what_else_would_do() -> None:
+def test_quorum_restore_is_refused_on_an_older_release_or_an_unknown_host() -> None:
     with pytest.raises(NotAllowed) as refused:
-        plan(seen(without=frozenset({1, 2, 3})))
+        make_quorum_plan(make_quorum_survey(without_script=frozenset({1, 2, 3})))
     assert "it lacks quorum-restore.sh or its pod" in str(refused.value)
     assert "4.18" in refused.value.hint and "restore a backup" in refused.value.hint
     with pytest.raises(NotAllowed, match="elsewhere is not a host of prod"):
-        plan(seen(), "elsewhere")
+        make_quorum_plan(make_quorum_survey(), "elsewhere")
 
 
-def test_a_host_without_data_of_this_cluster_does_not_go_on() -> None:
+def test_quorum_restore_is_refused_if_no_host_has_data() -> None:
     bare = tuple(Survivor(f"masternode{n}", f"masternode{n}", error="There is none.") for n in (1, 2, 3))
     with pytest.raises(NotAllowed, match="no usable data from this cluster: There is none"):
-        plan(seen(found=bare))
+        make_quorum_plan(make_quorum_survey(surviving=bare))
 
 
-def test_it_is_made_again_from_its_record_step_by_step() -> None:
-    made = plan(seen(900, 950, 940), "masternode3")
-    again = rebuild_from_record(made)
+def test_quorum_plan_is_rebuilt_identically_from_its_record() -> None:
+    restore_plan = make_quorum_plan(make_quorum_survey(900, 950, 940), "masternode3")
+    again = rebuild_from_record(restore_plan)
     assert [(s.key, s.host, s.argv, s.gate) for s in again.steps] == [
-        (s.key, s.host, s.argv, s.gate) for s in made.steps
+        (s.key, s.host, s.argv, s.gate) for s in restore_plan.steps
     ]
 
 
 # -- the advice
 
 
-def test_the_adviser_offers_it_where_the_newest_data_has_the_script() -> None:
-    def said(told: Survey) -> str:
-        shown = replace(told.view, endpoints=(gone(1), gone(2), gone(3)))
+def test_quorum_restore_is_advised_if_the_host_with_the_newest_data_has_the_script() -> None:
+    def describe_advice(survey: Survey) -> str:
+        view = replace(
+            survey.view, endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+        )
         return " ".join(
-            way.description
-            for way in advise_restore(shown, told.survivors, (), told.hosts_with_quorum_restore).alternatives
+            alternative.description
+            for alternative in advise_restore(
+                view, survey.survivors, (), survey.hosts_with_quorum_restore
+            ).alternatives
         )
 
-    assert "Quorum restore from masternode2" in said(seen(900, 950, 900))
-    assert "is on masternode1 and masternode3" in said(seen(900, 950, 900, without=frozenset({2})))
-    assert "Quorum restore" not in said(seen(900, 950, 900, without=frozenset({1, 2, 3})))
+    assert "Quorum restore from masternode2" in describe_advice(make_quorum_survey(900, 950, 900))
+    assert "is on masternode1 and masternode3" in describe_advice(
+        make_quorum_survey(900, 950, 900, without_script=frozenset({2}))
+    )
+    assert "Quorum restore" not in describe_advice(
+        make_quorum_survey(900, 950, 900, without_script=frozenset({1, 2, 3}))
+    )
 
 
 # -- checks and undo
 
 
-def quorum(place: Place) -> QuorumDecision:
-    base = place.decided
-    told: dict[str, Any] = {
+def make_sandbox_decision(restore_sandbox: RestoreSandbox) -> QuorumDecision:
+    base = restore_sandbox.decision
+    targets: dict[str, Any] = {
         name: getattr(base, name)
         for name in (
             "cluster",
@@ -186,92 +223,108 @@ def quorum(place: Place) -> QuorumDecision:
             "data_size",
         )
     }
-    return QuorumDecision(**told, lost="Nothing is lost.", etcd_only=True, revision=4)
+    return QuorumDecision(**targets, lost="Nothing is lost.", etcd_only=True, revision=4)
 
 
-def run_step(place: Place) -> list[str]:
+def list_script_refusals(restore_sandbox: RestoreSandbox) -> list[str]:
     """Return the reasons of the prechecks that block the script."""
-    step = next(s for s in quorum_plan.build("q", "prod", quorum(place), ()).steps if s.key == "restore")
-    return [v.reason for check in step.prechecks if not (v := check(place.context)).allowed]
+    step = next(
+        s
+        for s in quorum_plan.build("q", "prod", make_sandbox_decision(restore_sandbox), ()).steps
+        if s.key == "restore"
+    )
+    return [v.reason for check in step.prechecks if not (v := check(restore_sandbox.context)).allowed]
 
 
-def stopped(place: Place) -> None:
-    place.runs()
-    for step in quorum_plan.build("q", "prod", quorum(place), ()).steps:
+def stop_hosts(restore_sandbox: RestoreSandbox) -> None:
+    restore_sandbox.set_running()
+    for step in quorum_plan.build("q", "prod", make_sandbox_decision(restore_sandbox), ()).steps:
         if step.key.startswith(("stop", "aside", "safe")):
             subprocess.run(step.argv, capture_output=True, check=True)
 
 
-def test_the_script_runs_only_on_data_that_is_there(newest: Place) -> None:
-    stopped(newest)
-    assert run_step(newest) == []
-    data = newest.one.at("/var/lib/etcd/member")
+def test_script_is_refused_if_the_data_is_missing(etcd_only_sandbox: RestoreSandbox) -> None:
+    stop_hosts(etcd_only_sandbox)
+    assert list_script_refusals(etcd_only_sandbox) == []
+    data = etcd_only_sandbox.recovery_host.path("/var/lib/etcd/member")
     data.rename(data.with_name("elsewhere"))
-    assert any("etcd would start empty" in said for said in run_step(newest))
+    assert any("etcd would start empty" in reason for reason in list_script_refusals(etcd_only_sandbox))
 
 
-def test_nor_while_a_host_that_is_said_to_be_off_answers(newest: Place) -> None:
-    stopped(newest)
-    newest.decided = replace(newest.decided, others=(replace(newest.other, reached=False),))
-    said = run_step(newest)
-    assert len(said) == 1 and "masternode2 responds over SSH again" in said[0]
+def test_script_is_refused_if_a_host_confirmed_as_off_responds(etcd_only_sandbox: RestoreSandbox) -> None:
+    stop_hosts(etcd_only_sandbox)
+    etcd_only_sandbox.decision = replace(
+        etcd_only_sandbox.decision, others=(replace(etcd_only_sandbox.other_node, reached=False),)
+    )
+    reasons = list_script_refusals(etcd_only_sandbox)
+    assert len(reasons) == 1 and "masternode2 responds over SSH again" in reasons[0]
 
 
-def test_an_etcd_with_less_than_its_data_had_is_not_its_data(monkeypatch: pytest.MonkeyPatch) -> None:
-    told = decided(seen(900, 950, 900))
+def test_check_fails_if_etcd_is_behind_its_data_or_has_other_members(monkeypatch: pytest.MonkeyPatch) -> None:
+    decision = make_quorum_decision(make_quorum_survey(900, 950, 900))
     runner = FakeRunner("masternode2")
     monkeypatch.setattr(quorum_script, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
-    runner.on("member", "list", out=member_list("masternode2"))
-    step = quorum_plan.build("q", "prod", told, ()).get_step("etcd")
+    runner.on("member", "list", out=format_member_list("masternode2"))
+    step = quorum_plan.build("q", "prod", decision, ()).get_step("etcd")
     assert step.goal is not None
-    context = cast(StepContext, FakeWorld(healthy(), runner))
-    runner.on("endpoint", "status", out=status(cast(Any, told), revision=960))
+    context = cast(StepContext, FakeContext(make_healthy_view(), runner))
+    runner.on("endpoint", "status", out=format_endpoint_status(cast(Any, decision), revision=960))
     assert "No data is lost" in step.goal.check(context).reason
-    given = (
-        quorum_plan.build("q", "prod", decided(seen(900, 950, 970), "masternode2"), ()).get_step("etcd").goal
+    lossy_goal = (
+        quorum_plan.build(
+            "q", "prod", make_quorum_decision(make_quorum_survey(900, 950, 970), "masternode2"), ()
+        )
+        .get_step("etcd")
+        .goal
     )
-    assert given is not None and "Lost: 20 revisions of masternode3." in given.check(context).reason
-    runner.on("endpoint", "status", out=status(cast(Any, told), revision=949))
+    assert lossy_goal is not None and "Lost: 20 revisions of masternode3." in lossy_goal.check(context).reason
+    runner.on("endpoint", "status", out=format_endpoint_status(cast(Any, decision), revision=949))
     assert not step.goal.check(context).allowed and "not the same data" in step.goal.check(context).reason
-    runner.on("member", "list", out=member_list("masternode9"))
+    runner.on("member", "list", out=format_member_list("masternode9"))
     assert "should be the only member" in step.goal.check(context).reason
 
 
-def test_the_way_back_knows_it_and_the_hosts_own_script(newest: Place) -> None:
+def test_undo_of_a_quorum_restore_brings_back_the_data_and_the_manifests(
+    etcd_only_sandbox: RestoreSandbox,
+) -> None:
     """The original data comes from the safety copy, and what etcd wrote since is kept."""
-    mark(newest)
-    stopped(newest)
-    assert Path(stopped_by(newest.two), "etcd-pod.yaml").exists()
-    one = newest.one
-    one.at("/var/lib/etcd/member/old").write_text("written on")
-    one.at("/etc/kubernetes/manifests/etcd-pod.yaml").write_text("quorum restore pod")
+    mark_original_data(etcd_only_sandbox)
+    stop_hosts(etcd_only_sandbox)
+    assert Path(get_stopped_manifests_dir(etcd_only_sandbox.other_host), "etcd-pod.yaml").exists()
+    recovery_host = etcd_only_sandbox.recovery_host
+    recovery_host.path("/var/lib/etcd/member/old").write_text("written on")
+    recovery_host.path("/etc/kubernetes/manifests/etcd-pod.yaml").write_text("quorum restore pod")
     run = replace(
-        run_of(newest, ["stop etcd masternode2", "safe", "restore"]),
+        make_stopped_run(etcd_only_sandbox, ["stop etcd masternode2", "safe", "restore"]),
         kind="quorum-restore",
-        parameters=store(quorum(newest)),
+        parameters=serialize_decision(make_sandbox_decision(etcd_only_sandbox)),
     )
-    made = undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000")
-    assert made.title == "Undo the quorum restore on masternode1"
-    assert not any("kube-apiserver" in step.key for step in made.steps)
-    carry_out(newest, made)
-    for each in (one, newest.two):
-        assert each.at("/var/lib/etcd/member/old").read_text() == OLD
-    old_again(newest.two)
-    assert one.at("/etc/kubernetes/manifests/etcd-pod.yaml").read_text() == "etcd"
-    assert one.at("/var/lib/etcd-restore-20260921-160000/old").read_text() == "written on"
-    again = rebuild_from_record(made)
-    assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in made.steps]
+    restore_plan = undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000")
+    assert restore_plan.title == "Undo the quorum restore on masternode1"
+    assert not any("kube-apiserver" in step.key for step in restore_plan.steps)
+    run_plan_commands(etcd_only_sandbox, restore_plan)
+    for sandbox_host in (recovery_host, etcd_only_sandbox.other_host):
+        assert sandbox_host.path("/var/lib/etcd/member/old").read_text() == OLD
+    assert_original_state(etcd_only_sandbox.other_host)
+    assert recovery_host.path("/etc/kubernetes/manifests/etcd-pod.yaml").read_text() == "etcd"
+    assert recovery_host.path("/var/lib/etcd-restore-20260921-160000/old").read_text() == "written on"
+    again = rebuild_from_record(restore_plan)
+    assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in restore_plan.steps]
 
 
-def test_the_way_back_before_the_script_ran_moves_the_data_nowhere(newest: Place) -> None:
-    mark(newest)
-    stopped(newest)
+def test_undo_before_the_script_ran_leaves_the_original_data_in_place(
+    etcd_only_sandbox: RestoreSandbox,
+) -> None:
+    mark_original_data(etcd_only_sandbox)
+    stop_hosts(etcd_only_sandbox)
     run = replace(
-        run_of(newest, ["stop etcd masternode2", "safe"]),
+        make_stopped_run(etcd_only_sandbox, ["stop etcd masternode2", "safe"]),
         kind="quorum-restore",
-        parameters=store(quorum(newest)),
+        parameters=serialize_decision(make_sandbox_decision(etcd_only_sandbox)),
     )
-    carry_out(newest, undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000"))
-    old_again(newest.one)
-    old_again(newest.two)
-    assert make_safety_copy_steps(quorum(newest))[1].already_done is not None
+    run_plan_commands(
+        etcd_only_sandbox, undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000")
+    )
+    assert_original_state(etcd_only_sandbox.recovery_host)
+    assert_original_state(etcd_only_sandbox.other_host)
+    assert make_safety_copy_steps(make_sandbox_decision(etcd_only_sandbox))[1].already_done is not None

@@ -15,110 +15,127 @@ from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps.moved_files import make_move_change
 from etcdtui.procedures.states import GateKind
 from tests.support.records import rebuild_from_record
-from tests.support.restore.steps import Place, place
-from tests.support.restore.undo import OLD, carry_out, mark, old_again, run_of, script_ran, undo
+from tests.support.restore.sandbox import RestoreSandbox, sandbox
+from tests.support.restore.sandbox_undo import (
+    OLD,
+    assert_original_state,
+    make_stopped_run,
+    make_undo_plan,
+    mark_original_data,
+    run_plan_commands,
+    simulate_restore_script,
+)
 
 pytestmark = pytest.mark.long
 
-__all__ = ["place"]
+__all__ = ["sandbox"]
 
 
-def test_after_a_whole_restore_everything_old_is_back_and_the_new_is_kept(place: Place) -> None:
-    mark(place)
-    place.stop_all()
-    place.do("stop etcd masternode1")
-    place.do("safe")
-    script_ran(place)
-    made = undo(place, ["stop etcd masternode2", "safe", "restore"])
-    carry_out(place, made)
-    old_again(place.one)
-    old_again(place.two)
-    for host in (place.one, place.two):
-        kept = host.at("/var/lib/etcd-restore-20260921-160000/new")
+def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(
+    sandbox: RestoreSandbox,
+) -> None:
+    mark_original_data(sandbox)
+    sandbox.stop_all()
+    sandbox.run_command("stop etcd masternode1")
+    sandbox.run_command("safe")
+    simulate_restore_script(sandbox)
+    plan = make_undo_plan(sandbox, ["stop etcd masternode2", "safe", "restore"])
+    run_plan_commands(sandbox, plan)
+    assert_original_state(sandbox.recovery_host)
+    assert_original_state(sandbox.other_host)
+    for host in (sandbox.recovery_host, sandbox.other_host):
+        kept = host.path("/var/lib/etcd-restore-20260921-160000/new")
         assert kept.read_text() == "restored"
-    assert Path(place.decided.safety_copy, "member", "old").read_text() == OLD  # the copy stays
+    assert Path(sandbox.decision.safety_copy, "member", "old").read_text() == OLD  # the copy stays
 
 
-def test_after_a_restore_that_was_stopped_early_what_it_moved_is_back(place: Place) -> None:
-    mark(place)
-    place.runs()
-    place.do("stop etcd masternode2")
-    carry_out(place, undo(place, ["stop etcd masternode2"]))
-    old_again(place.one)
-    old_again(place.two)
+def test_undo_of_a_partial_restore_moves_back_what_it_moved(sandbox: RestoreSandbox) -> None:
+    mark_original_data(sandbox)
+    sandbox.set_running()
+    sandbox.run_command("stop etcd masternode2")
+    run_plan_commands(sandbox, make_undo_plan(sandbox, ["stop etcd masternode2"]))
+    assert_original_state(sandbox.recovery_host)
+    assert_original_state(sandbox.other_host)
 
 
-def test_nothing_is_put_back_while_anything_runs(place: Place) -> None:
-    mark(place)
-    place.stop_all()
-    made = undo(place, ["stop etcd masternode2"])
-    step = next(s for s in made.steps if s.key == "data masternode2")
-    verdict = step.prechecks[0](place.context)
+def test_data_is_not_moved_back_while_any_host_is_still_running(sandbox: RestoreSandbox) -> None:
+    mark_original_data(sandbox)
+    sandbox.stop_all()
+    plan = make_undo_plan(sandbox, ["stop etcd masternode2"])
+    step = next(s for s in plan.steps if s.key == "data masternode2")
+    verdict = step.prechecks[0](sandbox.context)
     assert not verdict.allowed and "is still on masternode1" in verdict.reason
 
 
-def test_the_first_gate_wants_the_cluster_named_and_nothing_is_deleted(place: Place) -> None:
-    made = undo(place, ["stop etcd masternode2", "restore"])
-    gate = made.get_step("begin").gate
+def test_undo_requires_the_cluster_name_and_deletes_nothing(sandbox: RestoreSandbox) -> None:
+    plan = make_undo_plan(sandbox, ["stop etcd masternode2", "restore"])
+    gate = plan.get_step("begin").gate
     assert gate.kind is GateKind.PHRASE and gate.phrase == "put prod back"
-    assert all("rm" not in step.argv for step in made.steps) and made.needs_locks
-    again = rebuild_from_record(made)
-    assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in made.steps]
+    assert all("rm" not in step.argv for step in plan.steps) and plan.needs_locks
+    again = rebuild_from_record(plan)
+    assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in plan.steps]
 
 
-def test_data_is_set_aside_for_the_old_data_not_to_join_anew(place: Place) -> None:
-    steps = undo(place, ["stop etcd masternode2", "restore"]).steps
+def test_undo_explains_that_data_is_moved_aside_for_the_old_data(sandbox: RestoreSandbox) -> None:
+    steps = make_undo_plan(sandbox, ["stop etcd masternode2", "restore"]).steps
     assert any(step.key.startswith("aside ") for step in steps)
     for step in steps:
         if step.key.startswith("aside "):
             assert "makes way for the old data" in step.explanation and "new member" not in step.explanation
 
 
-def test_what_cannot_be_undone_is_refused(place: Place) -> None:
+def test_undo_is_refused_for_an_unfinished_unchanged_or_running_restore(sandbox: RestoreSandbox) -> None:
     with pytest.raises(NotAllowed, match="has not finished"):
-        undo_plan.plan_undo(run_of(place, ["restore"], abandoned=False), procedure_id="u", stamp="s")
+        undo_plan.plan_undo(
+            make_stopped_run(sandbox, ["restore"], abandoned=False), procedure_id="u", stamp="s"
+        )
     with pytest.raises(NotAllowed, match="nothing to undo"):
-        undo(place, ["prove"])
+        make_undo_plan(sandbox, ["prove"])
     with pytest.raises(NotAllowed, match="may still be running on masternode1"):
         undo_plan.plan_undo(
-            run_of(place, ["stop etcd masternode2", "restore"], ["stop etcd masternode2"]),
+            make_stopped_run(sandbox, ["stop etcd masternode2", "restore"], ["stop etcd masternode2"]),
             procedure_id="u",
             stamp="s",
         )
 
 
-def test_any_other_file_that_a_step_moves_returns_to_its_place(
-    place: Place, monkeypatch: pytest.MonkeyPatch
+def test_undo_moves_back_any_other_file_that_a_step_declares(
+    sandbox: RestoreSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The undo does not need to know the step, because the step declares what it moves."""
-    told, path = place.decided, "/etc/kubernetes/some.conf"
-    at = {host.name: str(host.at(path)) for host in (place.one, place.two)}
+    decision, path = sandbox.decision, "/etc/kubernetes/some.conf"
+    paths = {host.name: str(host.path(path)) for host in (sandbox.recovery_host, sandbox.other_host)}
     steps = [
         Step(
-            f"conf {master.host}",
+            f"conf {node.host}",
             "Move a file",
             "",
-            host=master.host,
+            host=node.host,
             action=HostCommand(
-                build_move_command((), at[master.host], told.get_moved_file_path(at[master.host]))
+                build_move_command((), paths[node.host], decision.get_moved_file_path(paths[node.host]))
             ),
             changes=(
                 make_move_change(
-                    master, at[master.host], told.get_moved_file_path(at[master.host]), description="a file"
+                    node,
+                    paths[node.host],
+                    decision.get_moved_file_path(paths[node.host]),
+                    description="a file",
                 ),
             ),
         )
-        for master in (told.recovery, *told.reachable_others)
+        for node in (decision.recovery, *decision.reachable_others)
     ]
     monkeypatch.setattr(
         undo_steps, "make_steps_for_decision", lambda decision: (*make_steps_for_decision(decision), *steps)
     )
-    place.one.at(path).write_text("old")  # the other host has no such file
-    place.stop_all()
+    sandbox.recovery_host.path(path).write_text("old")  # the other host has no such file
+    sandbox.stop_all()
     for step in steps:
         subprocess.run(step.argv, check=True)
-    assert not place.one.at(path).exists()
-    place.one.at(path).write_text("new")
-    carry_out(place, undo(place, ["stop etcd masternode2"]))
-    assert place.one.at(path).read_text() == "old" and not place.two.at(path).exists()
-    assert place.one.at(f"{path}.restore-20260921-160000").read_text() == "new"
+    assert not sandbox.recovery_host.path(path).exists()
+    sandbox.recovery_host.path(path).write_text("new")
+    run_plan_commands(sandbox, make_undo_plan(sandbox, ["stop etcd masternode2"]))
+    assert (
+        sandbox.recovery_host.path(path).read_text() == "old" and not sandbox.other_host.path(path).exists()
+    )
+    assert sandbox.recovery_host.path(f"{path}.restore-20260921-160000").read_text() == "new"

@@ -9,102 +9,111 @@ from etcdtui.procedures.engine.procedure import JobStatus
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.script_progress import make_script_watcher
 from etcdtui.procedures.restore.steps.run_script import make_restore_script_steps
-from tests.procedures import QUICK, FakeJobs, Human, job_step, procedure, run
-from tests.support.restore.etcd_alone import made
-from tests.support.restore.quorum import plan, seen
-from tests.support.restore.steps import Place, place
+from tests.support.procedures.fakes import (
+    FAST_INTERVALS,
+    FakeJobs,
+    FakeUser,
+    make_job_step,
+    make_procedure,
+    run_procedure,
+)
+from tests.support.restore.etcd_only_release import make_etcd_only_plan
+from tests.support.restore.quorum_builders import make_quorum_plan, make_quorum_survey
+from tests.support.restore.sandbox import RestoreSandbox, sandbox
 
-__all__ = ["place"]
+__all__ = ["sandbox"]
 
-BEGAN = "...stopping etcd-pod.yaml\nWaiting for container etcd to stop\n"
-
-
-def sight(place: Place, said: str, quiet: float = 0.0) -> JobStatus:
-    return make_script_watcher(place.decided)(place.context, said, quiet)
+WAITING_OUTPUT = "...stopping etcd-pod.yaml\nWaiting for container etcd to stop\n"
 
 
-def test_a_wait_that_is_as_long_as_usual_is_no_alarm(place: Place) -> None:
-    found = sight(place, f"{BEGAN}{'.' * 8}")
+def watch_script(restore_sandbox: RestoreSandbox, output: str, quiet: float = 0.0) -> JobStatus:
+    return make_script_watcher(restore_sandbox.decision)(restore_sandbox.context, output, quiet)
+
+
+def test_wait_of_normal_length_raises_no_alarm(sandbox: RestoreSandbox) -> None:
+    status = watch_script(sandbox, f"{WAITING_OUTPUT}{'.' * 8}")
     assert (
-        found.message == "It has waited 8 s for the container etcd to stop (usually up to 40 s)."
-        and not found.alarm
+        status.message == "It has waited 8 s for the container etcd to stop (usually up to 40 s)."
+        and not status.alarm
     )
 
 
-def test_a_longer_one_says_what_runs_what_crictl_says_and_the_ways_out(place: Place) -> None:
-    place.runs("etcd")
-    place.one.at("/etc/kubernetes/manifests/etcd-pod.yaml").unlink()
-    found = sight(place, f"{BEGAN}{'.' * 45}")
-    assert "waited 45 s for the container etcd to stop (usually up to 40 s)" in found.alarm
-    assert "it is still running (crictl: 0123456789abcdef Running etcd)" in found.alarm
-    assert "sudo crictl stop ID" in found.alarm
-    assert found.alarm_key == "etcd" and "etcd-pod.yaml" not in found.alarm
+def test_long_wait_raises_an_alarm_with_the_container_and_the_options(sandbox: RestoreSandbox) -> None:
+    sandbox.set_running("etcd")
+    sandbox.recovery_host.path("/etc/kubernetes/manifests/etcd-pod.yaml").unlink()
+    status = watch_script(sandbox, f"{WAITING_OUTPUT}{'.' * 45}")
+    assert "waited 45 s for the container etcd to stop (usually up to 40 s)" in status.alarm
+    assert "it is still running (crictl: 0123456789abcdef Running etcd)" in status.alarm
+    assert "sudo crictl stop ID" in status.alarm
+    assert status.alarm_key == "etcd" and "etcd-pod.yaml" not in status.alarm
 
 
-def test_a_manifest_that_somebody_put_back_is_the_reason(place: Place) -> None:
-    place.runs("etcd")
-    found = sight(place, f"{BEGAN}{'.' * 45}")
-    assert "etcd-pod.yaml is back, so the kubelet keeps starting it" in found.alarm
+def test_alarm_names_a_restored_manifest_as_the_cause(sandbox: RestoreSandbox) -> None:
+    sandbox.set_running("etcd")
+    status = watch_script(sandbox, f"{WAITING_OUTPUT}{'.' * 45}")
+    assert "etcd-pod.yaml is back, so the kubelet keeps starting it" in status.alarm
 
 
-def test_a_crictl_that_hangs_prints_no_dots_and_is_noticed(
-    place: Place, monkeypatch: pytest.MonkeyPatch
+def test_alarm_reports_that_crictl_is_not_responding(
+    sandbox: RestoreSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
-    assert "crictl is not responding there" in sight(place, f"{BEGAN}..", quiet=60).alarm
+    assert "crictl is not responding there" in watch_script(sandbox, f"{WAITING_OUTPUT}..", quiet=60).alarm
 
 
-def test_silence_outside_of_a_wait_is_told_with_what_lies_where(place: Place) -> None:
-    said = f"{BEGAN}complete\nMoving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-backup\n"
-    assert sight(place, said, quiet=20) == JobStatus("It has moved the old data away.")
-    found = sight(place, said, quiet=300)
-    assert "printed nothing for 5 min" in found.alarm and ":undo" in found.alarm
+def test_long_silence_outside_a_wait_raises_an_alarm_that_offers_undo(sandbox: RestoreSandbox) -> None:
+    output = f"{WAITING_OUTPUT}complete\nMoving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-backup\n"
+    assert watch_script(sandbox, output, quiet=20) == JobStatus("It has moved the old data away.")
+    status = watch_script(sandbox, output, quiet=300)
+    assert "printed nothing for 5 min" in status.alarm and ":undo" in status.alarm
 
 
-def test_the_restore_step_is_watched(place: Place) -> None:
-    (step,) = [s for s in make_restore_script_steps(place.decided) if s.key == "restore"]
+def test_restore_step_has_a_watchdog(sandbox: RestoreSandbox) -> None:
+    (step,) = [s for s in make_restore_script_steps(sandbox.decision) if s.key == "restore"]
     assert step.action.watch is not None
 
 
-def test_the_other_scripts_are_watched_too_and_called_by_their_names(place: Place) -> None:
-    newest = made()
+def test_other_scripts_have_watchdogs_that_name_the_script(sandbox: RestoreSandbox) -> None:
+    newest = make_etcd_only_plan()
     steps = [s for s in newest.steps if s.argv[-1:] == ("/usr/local/bin/disable-etcd.sh",)]
     assert len(steps) == 2 and all(
         s.goal.usual_seconds and "crictl stop" in s.goal.alternatives for s in steps
     )
-    for step in (*steps, plan(seen(900, 950, 900)).get_step("restore")):
+    for step in (*steps, make_quorum_plan(make_quorum_survey(900, 950, 900)).get_step("restore")):
         assert step.action.watch is not None
-        found = step.action.watch(place.context, "", 300.0)
-        assert f"{step.argv[-1].rpartition('/')[2]} on {step.host} has printed nothing" in found.alarm
-        assert "To undo it" in found.alarm
+        status = step.action.watch(sandbox.context, "", 300.0)
+        assert f"{step.argv[-1].rpartition('/')[2]} on {step.host} has printed nothing" in status.alarm
+        assert "To undo it" in status.alarm
 
 
-def test_a_wait_of_another_script_is_looked_at_on_its_own_host(place: Place) -> None:
-    place.runs("etcd")
-    found = make_script_watcher(place.decided, place.decided.recovery, "disable-etcd.sh", "Move it back.")(
-        place.context, f"{BEGAN}{'.' * 45}", 0.0
+def test_alarm_for_another_script_names_that_script_and_its_host(sandbox: RestoreSandbox) -> None:
+    sandbox.set_running("etcd")
+    status = make_script_watcher(
+        sandbox.decision, sandbox.decision.recovery, "disable-etcd.sh", "Move it back."
+    )(sandbox.context, f"{WAITING_OUTPUT}{'.' * 45}", 0.0)
+    assert status.alarm.startswith("disable-etcd.sh on masternode1 has waited 45 s")
+
+
+def test_engine_shows_the_job_status_and_records_each_alarm_once(journal: Journal) -> None:
+    polls: list[str] = []
+
+    def watch(context: object, output: str, quiet: float) -> JobStatus:
+        polls.append(output)
+        return JobStatus("It waits for etcd.", f"Too long, look {len(polls)}.", "etcd")
+
+    watched_plan = make_procedure(make_job_step(watch=watch))
+    intervals = type(FAST_INTERVALS)(
+        **{f: getattr(FAST_INTERVALS, f) for f in FAST_INTERVALS.__slots__} | {"job_watch_interval": 0.0}
     )
-    assert found.alarm.startswith("disable-etcd.sh on masternode1 has waited 45 s")
-
-
-def test_the_engine_shows_what_is_seen_and_tells_and_records_an_alarm_once(journal_dir: Journal) -> None:
-    looks: list[str] = []
-
-    def looking(context: object, said: str, quiet: float) -> JobStatus:
-        looks.append(said)
-        return JobStatus("It waits for etcd.", f"Too long, look {len(looks)}.", "etcd")
-
-    made = procedure(job_step(watch=looking))
-    pace = type(QUICK)(**{f: getattr(QUICK, f) for f in QUICK.__slots__} | {"job_watch_interval": 0.0})
-    human = Human()
-    run(made, journal_dir, human=human, jobs=FakeJobs(needs=6), pace=pace)
-    assert len(looks) > 2
-    assert any("It waits for etcd." in said for said in human.awaited)
-    told = [e for e in human.events if isinstance(e, StepChanged) and e.message.startswith("Too long")]
-    recorded = [e for e in journal_dir.read_run(made.id).entries if e.kind == "trouble"]
-    assert [e.message for e in told] == [e.get_text("sentence") for e in recorded] == ["Too long, look 1."]
+    user = FakeUser()
+    run_procedure(watched_plan, journal, user=user, jobs=FakeJobs(polls_needed=6), intervals=intervals)
+    assert len(polls) > 2
+    assert any("It waits for etcd." in output for output in user.awaited)
+    alarms = [e for e in user.events if isinstance(e, StepChanged) and e.message.startswith("Too long")]
+    recorded = [e for e in journal.read_run(watched_plan.id).entries if e.kind == "trouble"]
+    assert [e.message for e in alarms] == [e.get_text("sentence") for e in recorded] == ["Too long, look 1."]
 
 
 @pytest.fixture
-def journal_dir(tmp_path: object) -> Journal:
+def journal(tmp_path: object) -> Journal:
     return Journal(tmp_path)  # type: ignore[arg-type]

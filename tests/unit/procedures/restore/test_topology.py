@@ -17,17 +17,22 @@ from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.host_selection import require_backup_possible
 from etcdtui.procedures.restore.plan import refuse_if_managed_elsewhere
-from tests.support.restore.plan import looked, placed, plan, report
-from tests.views import NOW, gone, healthy, leaderless
+from tests.support.clusters.views import NOW, make_down_endpoint, make_healthy_view, make_leaderless_endpoint
+from tests.support.restore.builders import (
+    make_backup_copy,
+    make_host_report,
+    make_restore_plan,
+    make_restore_survey,
+)
 
 
-def of(topology: str) -> ClusterView:
-    view = healthy()
+def make_view_with_topology(topology: str) -> ClusterView:
+    view = make_healthy_view()
     assert view.api.value is not None
     return replace(view, api=replace(view.api, value=replace(view.api.value, topology=topology)))
 
 
-def test_a_hosted_control_plane_is_called_so() -> None:
+def test_hosted_control_plane_is_reported_and_all_operations_are_refused() -> None:
     api = Reading(ApiFacts(version="4.18.1", topology="External"), NOW)
     view = ClusterView("prod", NOW, api=api, api_configured=True)
     health = assess_cluster_health(view)
@@ -43,32 +48,36 @@ def test_a_hosted_control_plane_is_called_so() -> None:
         find_member(view, "masternode1")
 
 
-def test_two_nodes_with_fencing_are_left_to_pacemaker() -> None:
-    view = of("DualReplica")
+def test_two_node_fencing_cluster_allows_backups_but_leaves_recovery_to_pacemaker() -> None:
+    view = make_view_with_topology("DualReplica")
     answer = check_take_down(view, 0xA1)
     assert not answer.allowed and "pacemaker" in answer.message
     with pytest.raises(NotAllowed, match="pacemaker"):
         refuse_if_managed_elsewhere(view, False)
     require_backup_possible(view)  # a backup is taken there as anywhere
-    lost = replace(view, endpoints=(gone(1), gone(2), leaderless(3)))
+    lost = replace(
+        view, endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_leaderless_endpoint(3))
+    )
     advice = advise_restore(lost, (), ())
     assert advice.answer.startswith("NOT KNOWN. Pacemaker runs etcd")
-    assert [way.kind for way in advice.alternatives] == [None] and "fencing" in advice.alternatives[0].title
+    assert [alternative.kind for alternative in advice.alternatives] == [
+        None
+    ] and "fencing" in advice.alternatives[0].title
 
 
 @pytest.mark.parametrize("topology", ["HighlyAvailable", "HighlyAvailableArbiter", "SingleReplica", ""])
-def test_the_others_are_looked_after_here(topology: str) -> None:
-    refuse_if_managed_elsewhere(of(topology), False)
-    assert "pacemaker" not in check_take_down(of(topology), 0xA1).message
+def test_other_topologies_are_not_treated_as_externally_managed(topology: str) -> None:
+    refuse_if_managed_elsewhere(make_view_with_topology(topology), False)
+    assert "pacemaker" not in check_take_down(make_view_with_topology(topology), 0xA1).message
 
 
-def test_the_hosts_show_pacemaker_while_the_api_is_down() -> None:
+def test_pacemaker_is_detected_on_the_hosts_while_the_api_is_down() -> None:
     """As after a loss of quorum, when a restore is considered."""
-    view = replace(healthy(), api=Reading())
+    view = replace(make_healthy_view(), api=Reading())
     facts = Reading(HostFacts("masternode1", has_pacemaker=True), NOW)
     view = replace(view, hosts=(replace(view.hosts[0], facts=facts), *view.hosts[1:]))
     with pytest.raises(NotAllowed, match="pacemaker"):
         refuse_if_managed_elsewhere(view, False)
-    reports = {n: report(n, related_files=frozenset({"corosync.conf"})) for n in (1, 2, 3)}
+    reports = {n: make_host_report(n, related_files=frozenset({"corosync.conf"})) for n in (1, 2, 3)}
     with pytest.raises(NotAllowed, match="pacemaker"):
-        plan(looked(placed(), reports=reports))
+        make_restore_plan(make_restore_survey(make_backup_copy(), reports=reports))

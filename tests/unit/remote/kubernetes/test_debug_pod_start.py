@@ -16,7 +16,7 @@ from etcdtui.remote.kubernetes import debug_pod
 from etcdtui.remote.kubernetes.debug_pod import DebugPod
 from etcdtui.remote.kubernetes.node_runner import NodeRunner
 from etcdtui.remote.kubernetes.pod_runner import PodRunner
-from tests.waiting import GIVE_UP
+from tests.support.waiting import WAIT_TIMEOUT
 
 
 class PendingApi:
@@ -25,14 +25,14 @@ class PendingApi:
     namespace = ""
 
     def __init__(self) -> None:
-        self.asked, self.node = threading.Event(), {}
+        self.pod_polled, self.node = threading.Event(), {}
 
     def get(self, path: str) -> dict[str, Any]:
         if path.endswith(etcd_pod.format_pod_name("node1")):
             return {"spec": {"containers": [{"name": "etcd", "image": "quay.io/etcd"}]}}
         if "/nodes/" in path:
             return self.node
-        self.asked.set()
+        self.pod_polled.set()
         return {"status": {"phase": "Pending"}}
 
     def get_list(self, path: str, query: object) -> list[dict[str, Any]]:
@@ -46,7 +46,7 @@ class PendingApi:
         return body
 
 
-def test_whoever_leaves_does_not_wait_for_it() -> None:
+def test_close_interrupts_the_wait_for_a_pending_pod() -> None:
     api = PendingApi()
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)  # type: ignore[arg-type, return-value]
     errors: list[EtcdTuiError] = []
@@ -56,11 +56,11 @@ def test_whoever_leaves_does_not_wait_for_it() -> None:
             pod.ensure_runner()
         errors.append(caught.value)
 
-    starting = threading.Thread(target=start)
-    starting.start()
-    assert api.asked.wait(GIVE_UP)
+    start_thread = threading.Thread(target=start)
+    start_thread.start()
+    assert api.pod_polled.wait(WAIT_TIMEOUT)
     pod.close()
-    starting.join()
+    start_thread.join()
     assert "stopped waiting for the debug pod" in errors[0].message
 
 
@@ -69,13 +69,13 @@ class RunningApi(PendingApi):
 
     def __init__(self) -> None:
         super().__init__()
-        self.made = 0
+        self.created_count = 0
 
     def get(self, path: str) -> dict[str, Any]:
         return super().get(path) | ({} if "/nodes/" in path else {"status": {"phase": "Running"}})
 
     def create(self, path: str, body: dict[str, Any], *, dry_run: bool = False) -> dict[str, Any]:
-        self.made += not dry_run
+        self.created_count += not dry_run
         self.spec = body["spec"]
         return super().create(path, body) | {"metadata": {"name": "debug-1"}}
 
@@ -83,48 +83,48 @@ class RunningApi(PendingApi):
         pass
 
 
-def test_a_command_that_finds_its_pod_removed_makes_no_other(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_running_command_does_not_recreate_a_removed_debug_pod(monkeypatch: pytest.MonkeyPatch) -> None:
     """A new pod would keep full privileges on the host until etcdtui exits."""
     api = RunningApi()
     node = NodeRunner("m1", lambda: "node1", "/jobs", lambda: api)  # type: ignore[arg-type, return-value]
 
-    def too_late(*_: object, **__: object) -> None:
+    def remove_pod_and_fail(*_: object, **__: object) -> None:
         node.remove_debug_pod()
         raise NotFound("There is no pod debug-1.")
 
     monkeypatch.setattr(debug_pod, "is_job_running", lambda *_: False)
-    monkeypatch.setattr(PodRunner, "run", too_late)
+    monkeypatch.setattr(PodRunner, "run", remove_pod_and_fail)
     node.allow_debug_pod()
     with pytest.raises(Unreachable, match="released its debug pod"):
-        node.run(("true",), timeout=GIVE_UP)
-    assert api.made == 1
+        node.run(("true",), timeout=WAIT_TIMEOUT)
+    assert api.created_count == 1
     node.close()
 
 
-@pytest.mark.parametrize("job", [False, True])
-def test_pod_of_a_killed_run_is_not_used_and_goes_at_the_end_unless_a_job_runs(job, monkeypatch):
-    dead = f"{get_current_process()} 0 {get_current_process().started}"
+@pytest.mark.parametrize("has_job", [False, True])
+def test_pod_left_by_a_killed_run_is_deleted_on_removal_unless_a_job_is_running(has_job, monkeypatch):
+    dead_owner = f"{get_current_process()} 0 {get_current_process().started}"
     earlier = [
-        pods.build_manifest(node, "etcd", jobs, made_by, mark) | {"status": {"phase": "Running"}}
-        for node, jobs, made_by, mark in (
-            ("node1", "/jobs", dead, "left"),
-            ("node1", "/other-jobs", dead, "other"),
-            ("node2", "/jobs", dead, "left"),
+        pods.build_manifest(node, "etcd", jobs, owner, suffix) | {"status": {"phase": "Running"}}
+        for node, jobs, owner, suffix in (
+            ("node1", "/jobs", dead_owner, "left"),
+            ("node1", "/other-jobs", dead_owner, "other"),
+            ("node2", "/jobs", dead_owner, "left"),
             ("node1", "/jobs", "jane@elsewhere 1 2", "jane"),
         )
     ]
-    api, gone = RunningApi(), []
+    api, deleted = RunningApi(), []
     api.get_list = lambda path, query: earlier if path == pods.build_pods_path("default") else []
-    api.delete = lambda path, body: gone.append(path.rpartition("/")[2])
-    monkeypatch.setattr(debug_pod, "is_job_running", lambda *_: job)
+    api.delete = lambda path, body: deleted.append(path.rpartition("/")[2])
+    monkeypatch.setattr(debug_pod, "is_job_running", lambda *_: has_job)
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)
     own = pod.ensure_runner().container.pod
     pod.remove()
-    assert api.made == 1
-    assert gone == ([] if job else [own, "node1-debug-left"])
+    assert api.created_count == 1
+    assert deleted == ([] if has_job else [own, "node1-debug-left"])
 
 
-def test_pod_is_deleted_although_single_requests_fail(monkeypatch):
+def test_pod_deletion_is_retried_after_failed_requests(monkeypatch):
     api = RunningApi()
     api.delete = Mock(side_effect=[WriteUnconfirmed("The API gave no answer."), {}])
     monkeypatch.setattr(PodRunner, "run", Mock(side_effect=[TimedOut("No answer."), Mock(ok=False)]))
@@ -136,7 +136,7 @@ def test_pod_is_deleted_although_single_requests_fail(monkeypatch):
     ]
 
 
-def test_pod_that_two_commands_find_gone_is_replaced_once():
+def test_missing_pod_discarded_by_two_commands_is_replaced_only_once():
     api = RunningApi()
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)
     gone = pod.ensure_runner()
@@ -144,18 +144,18 @@ def test_pod_that_two_commands_find_gone_is_replaced_once():
         pod.discard_runner(gone)
         assert pod.ensure_runner() is not gone
     pod.close()
-    assert api.made == 2
+    assert api.created_count == 2
 
 
-class BusyApi(RunningApi):
+class LossyApi(RunningApi):
     """An API that loses its responses to the pod's creation and to the first poll."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.lost = False
+        self.has_lost_poll = False
 
     def create(self, path: str, body: dict[str, Any], *, dry_run: bool = False) -> dict[str, Any]:
-        if self.made:
+        if self.created_count:
             raise AlreadyExists("It is there.")
         created = super().create(path, body, dry_run=dry_run)
         if not dry_run:
@@ -163,22 +163,22 @@ class BusyApi(RunningApi):
         return created
 
     def get(self, path: str) -> dict[str, Any]:
-        if self.made and not self.lost:
-            self.lost = True
+        if self.created_count and not self.has_lost_poll:
+            self.has_lost_poll = True
             raise TimedOut("The API gave no answer.")
         return super().get(path)
 
 
-def test_a_lost_answer_does_not_cost_the_pod() -> None:
-    api = BusyApi()
+def test_pod_starts_despite_lost_api_responses() -> None:
+    api = LossyApi()
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)  # type: ignore[arg-type, return-value]
     assert pod.ensure_runner().container.pod.startswith("node1-debug-")
-    assert api.made == 1 and api.lost
+    assert api.created_count == 1 and api.has_lost_poll
     pod.close()
 
 
 @pytest.mark.parametrize(("pressure", "priority"), [("True", "system-node-critical"), ("False", None)])
-def test_pod_is_critical_only_under_disk_pressure(pressure, priority):
+def test_pod_gets_critical_priority_only_under_disk_pressure(pressure, priority):
     api = RunningApi()
     api.node = {"status": {"conditions": [{"type": "DiskPressure", "status": pressure}]}}
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)

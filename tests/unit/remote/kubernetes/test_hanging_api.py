@@ -10,7 +10,7 @@ from etcdtui.remote.kubernetes import api_client, pod_runner, request_times
 from etcdtui.remote.kubernetes.pod_exec import ExecTarget, PodExecStream
 
 CONTAINER = ExecTarget("m0", "openshift-etcd", "etcd-m0", "etcdctl")
-POST = 'error sending request: Post \\"https://192.0.2.10:10250/exec\\": '
+POST_ERROR_PREFIX = 'error sending request: Post \\"https://192.0.2.10:10250/exec\\": '
 
 
 @pytest.fixture
@@ -22,7 +22,7 @@ def clock(monkeypatch):
 
 
 def make_api(clock, durations):
-    def ask(method, request, query, content_type):
+    def send_request(method, request, query, content_type):
         needed = durations.pop(0)
         clock.now += min(needed, request.timeout[1])
         if needed > request.timeout[1]:
@@ -30,16 +30,16 @@ def make_api(clock, durations):
         return 200, b"{}"
 
     client = api_client.ApiClient()
-    client._send_request = ask
+    client._send_request = send_request
     return client
 
 
-def test_read_that_hangs_is_repeated_soon(clock):
+def test_hanging_read_is_retried_after_a_short_timeout(clock):
     assert make_api(clock, [60, 60, 0]).get("/x") == {}
     assert clock.now == 2 * request_times.MIN_SHORT_TIMEOUT
 
 
-def test_reads_of_a_slow_api_are_repeated_only_at_first(clock):
+def test_timeout_adapts_to_a_slow_api_so_later_reads_are_not_retried(clock):
     client = make_api(clock, [2] * 20)
     client.get("/x")
     clock.now = 0
@@ -48,8 +48,8 @@ def test_reads_of_a_slow_api_are_repeated_only_at_first(clock):
     assert clock.now == 8 * 2
 
 
-def test_long_command_is_not_started_long_after_its_checks(clock, monkeypatch):
-    def hang(api, container, words, deadline):
+def test_starting_a_command_times_out_regardless_of_its_long_run_timeout(clock, monkeypatch):
+    def hang(api, container, argv, deadline):
         clock.now = deadline
         raise RequestTimedOut("No answer.")
 
@@ -68,10 +68,10 @@ def time_start(clock, monkeypatch):
     client = api_client.ApiClient()
 
     def time_start(*durations):
-        left = list(durations)
+        remaining = list(durations)
 
-        def start(api, container, words, deadline):
-            ready = clock.now + (left.pop(0) if len(left) > 1 else left[0])
+        def start(api, container, argv, deadline):
+            ready = clock.now + (remaining.pop(0) if len(remaining) > 1 else remaining[0])
             clock.now = min(ready, deadline)
             if ready > deadline:
                 raise RequestTimedOut("No answer.")
@@ -90,28 +90,28 @@ def time_start(clock, monkeypatch):
 
 
 @pytest.mark.parametrize(("handshake", "first"), [(2, 6.5), (4, None), (7.5, None)])
-def test_commands_of_a_slow_api_start_at_once_after_the_first(time_start, handshake, first):
+def test_timeout_adapts_to_slow_handshakes_after_the_first_command(time_start, handshake, first):
     assert [time_start(handshake) for _ in range(4)] == [first, handshake, handshake, handshake]
 
 
 @pytest.mark.parametrize("failures", [0, 1, 2, 3])
-def test_handshake_that_hangs_is_repeated_soon_after_an_outage(time_start, failures):
+def test_hanging_handshake_is_still_retried_quickly_after_an_outage(time_start, failures):
     assert [time_start(60) for _ in range(failures)] == [None] * failures
     assert time_start(0.25) == 0.25
     assert time_start(60, 0.25) == request_times.MIN_SHORT_TIMEOUT + 0.25
 
 
 @pytest.mark.parametrize(
-    ("before", "cause", "error"),
+    ("prefix", "cause", "error"),
     [
-        (POST, "connect: connection refused", KubeletUnreachable),
-        (POST, "x509: certificate has expired", Unreachable),
+        (POST_ERROR_PREFIX, "connect: connection refused", KubeletUnreachable),
+        (POST_ERROR_PREFIX, "x509: certificate has expired", Unreachable),
         ("unable to upgrade connection: ", "container not found", PodMissing),
         ("failed to exec in container: ", "cannot exec in a stopped state", PodMissing),
     ],
 )
-def test_failure_before_the_first_output_keeps_its_cause(before, cause, error):
-    status = f'\x03{{"status": "Failure", "message": "{before}{cause}"}}'.encode()
+def test_exec_failure_before_any_output_is_classified_by_its_cause(prefix, cause, error):
+    status = f'\x03{{"status": "Failure", "message": "{prefix}{cause}"}}'.encode()
     with pytest.raises(Unreachable, match=cause) as failure:
         PodExecStream(CONTAINER, Mock(last_sent_at=0, receive=lambda deadline: [status])).wait_until_started(
             0

@@ -15,29 +15,29 @@ from kubernetes.config import kube_config
 from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.remote.kubernetes import kubeconfig_loader, websocket
 from etcdtui.remote.kubernetes.api_client import ApiClient
-from tests.data.record import Authority
-from tests.support.clusters.api_identity import Served
-from tests.waiting import GIVE_UP
+from tests.data.record import CertificateAuthority
+from tests.support.clusters.header_recording_api import FakeApiServer
+from tests.support.waiting import WAIT_TIMEOUT
 
 
 @pytest.fixture(scope="module")
 def authority(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("pki"))
+    return CertificateAuthority(tmp_path_factory.mktemp("pki"))
 
 
 @pytest.fixture(scope="module")
-def served(authority):
-    served = Served()
+def api_server(authority):
+    fake_api = FakeApiServer()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*authority.issue("server"))
-    served.server.socket = context.wrap_socket(served.server.socket, server_side=True)
-    with served.server as server:
+    fake_api.server.socket = context.wrap_socket(fake_api.server.socket, server_side=True)
+    with fake_api.server as server:
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-        yield served
+        yield fake_api
         server.shutdown()
 
 
-def written(path, cluster=None, user=None, current="x"):
+def write_kubeconfig(path, cluster=None, user=None, current="x"):
     """Write a kubeconfig, or a partial one that holds only the cluster or only the user."""
     path.parent.mkdir(exist_ok=True)
     text = {"current-context": current, "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}]}
@@ -47,7 +47,7 @@ def written(path, cluster=None, user=None, current="x"):
     return str(path)
 
 
-def token_seen(served, kubeconfig=None):
+def get_sent_authorization(fake_api, kubeconfig=None):
     """Return the Authorization header that the API receives, which must be the same for WebSockets."""
     api = ApiClient(kubeconfig)
     api.load()
@@ -57,9 +57,9 @@ def token_seen(served, kubeconfig=None):
             websocket.open_websocket(api.settings, "/exec", [], 5.0)
     finally:
         api.close()
-    ways = [dict((name.lower(), value) for name, value in seen) for seen in served.seen[-2:]]
-    assert ways[0]["authorization"] == ways[1]["authorization"]
-    return ways[0]["authorization"]
+    sent_headers = [dict((name.lower(), value) for name, value in headers) for headers in fake_api.seen[-2:]]
+    assert sent_headers[0]["authorization"] == sent_headers[1]["authorization"]
+    return sent_headers[0]["authorization"]
 
 
 @pytest.mark.parametrize(
@@ -70,43 +70,55 @@ def token_seen(served, kubeconfig=None):
         {"tokenFile": "token", "token": "of yesterday"},
     ],
 )
-def test_a_token_however_it_is_kept(served, authority, tmp_path, user):
+def test_token_is_trimmed_and_a_token_file_takes_precedence(api_server, authority, tmp_path, user):
     (tmp_path / "token").write_text("secret\n")
-    cluster = {"server": f"https://127.0.0.1:{served.port}", "certificate-authority": str(authority.ca)}
-    assert token_seen(served, written(tmp_path / "config", cluster, user)) == "Bearer secret"
+    cluster = {"server": f"https://127.0.0.1:{api_server.port}", "certificate-authority": str(authority.ca)}
+    assert (
+        get_sent_authorization(api_server, write_kubeconfig(tmp_path / "config", cluster, user))
+        == "Bearer secret"
+    )
 
 
 @pytest.mark.parametrize("scheme", ["", "HTTPS://"])
-def test_a_server_as_people_write_it(served, authority, tmp_path, scheme):
+def test_server_url_is_accepted_with_a_missing_or_uppercase_scheme(api_server, authority, tmp_path, scheme):
     cluster = {
-        "server": f"{scheme}127.0.0.1:{served.port}/",
+        "server": f"{scheme}127.0.0.1:{api_server.port}/",
         "certificate-authority-data": "",
         "certificate-authority": str(authority.ca),
     }
-    assert token_seen(served, written(tmp_path / "config", cluster, {"token": "secret"})) == "Bearer secret"
+    assert (
+        get_sent_authorization(
+            api_server, write_kubeconfig(tmp_path / "config", cluster, {"token": "secret"})
+        )
+        == "Bearer secret"
+    )
 
 
-def test_several_files_each_with_its_own_folder(served, authority, tmp_path, monkeypatch):
+def test_relative_paths_resolve_against_each_kubeconfig_files_directory(
+    api_server, authority, tmp_path, monkeypatch
+):
     certificate, key = authority.issue("client")
     (tmp_path / "empty").write_text("")
-    cluster = {"server": f"https://127.0.0.1:{served.port}", "certificate-authority": "ca.crt"}
-    one = written(tmp_path / "clusters" / "config", cluster, current="")
+    cluster = {"server": f"https://127.0.0.1:{api_server.port}", "certificate-authority": "ca.crt"}
+    cluster_file = write_kubeconfig(tmp_path / "clusters" / "config", cluster, current="")
     (tmp_path / "clusters" / "ca.crt").write_bytes(authority.ca.read_bytes())
     user = {"client-certificate": "me.crt", "client-key": "me.key", "token": "secret"}
-    two = written(tmp_path / "users" / "config", user=user)
+    user_file = write_kubeconfig(tmp_path / "users" / "config", user=user)
     (tmp_path / "users" / "me.crt").write_bytes(certificate.read_bytes())
     (tmp_path / "users" / "me.key").write_bytes(key.read_bytes())
-    monkeypatch.setenv("KUBECONFIG", f"{tmp_path / 'empty'}:{one}::{two}:/nonexistent")
-    assert token_seen(served) == "Bearer secret"
+    monkeypatch.setenv("KUBECONFIG", f"{tmp_path / 'empty'}:{cluster_file}::{user_file}:/nonexistent")
+    assert get_sent_authorization(api_server) == "Bearer secret"
 
 
-def test_without_a_current_context_the_way_to_choose_one_is_named(tmp_path):
-    path = written(tmp_path / "config", {"server": "https://127.0.0.1:1"}, {"token": "x"}, current="")
+def test_missing_current_context_suggests_use_context(tmp_path):
+    path = write_kubeconfig(
+        tmp_path / "config", {"server": "https://127.0.0.1:1"}, {"token": "x"}, current=""
+    )
     with pytest.raises(ConfigError, match="oc config use-context"):
         ApiClient(path).load()
 
 
-def test_a_file_far_too_large_is_refused_by_its_size(tmp_path, monkeypatch):
+def test_oversized_kubeconfig_is_refused_before_parsing(tmp_path, monkeypatch):
     """Parsing a huge YAML file takes minutes and gigabytes."""
     monkeypatch.setattr(kubeconfig_loader, "MAX_KUBECONFIG_BYTES", 1 << 20)
     path = tmp_path / "config"
@@ -117,7 +129,7 @@ def test_a_file_far_too_large_is_refused_by_its_size(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "expected"),
     [
         ("", "is empty"),
         ("apiVersion: v1\nclusters:\n\t- name: x", "line 3: found character"),
@@ -125,20 +137,20 @@ def test_a_file_far_too_large_is_refused_by_its_size(tmp_path, monkeypatch):
         ("```yaml\napiVersion: v1\n```", "Line 1 contains a Markdown code fence"),
     ],
 )
-def test_a_file_that_was_not_saved_well_is_told_by_its_line(tmp_path, text, words):
+def test_kubeconfig_syntax_error_names_the_line_and_the_cause(tmp_path, text, expected):
     (tmp_path / "config").write_text(text, encoding="utf-8")
-    with pytest.raises(ConfigError, match=words):
+    with pytest.raises(ConfigError, match=expected):
         ApiClient(str(tmp_path / "config")).load()
 
 
-def test_a_pipe_cannot_be_read_twice(tmp_path):
+def test_kubeconfig_that_is_a_pipe_is_refused(tmp_path):
     """As in --kubeconfig <(command)."""
     os.mkfifo(tmp_path / "config")
     with pytest.raises(ConfigError, match=r"is a pipe.*Write it to a file"):
         ApiClient(str(tmp_path / "config")).load()
 
 
-class Proxy(http.server.BaseHTTPRequestHandler):
+class RejectingProxyHandler(http.server.BaseHTTPRequestHandler):
     """A proxy that rejects every request and records the credentials it received."""
 
     def do_CONNECT(self):
@@ -151,19 +163,19 @@ class Proxy(http.server.BaseHTTPRequestHandler):
         pass
 
 
-@pytest.mark.parametrize("named", ["proxy-url", "https_proxy"])
-def test_the_login_of_a_proxy(tmp_path, monkeypatch, named):
+@pytest.mark.parametrize("setting", ["proxy-url", "https_proxy"])
+def test_proxy_credentials_are_sent_but_not_shown_in_errors(tmp_path, monkeypatch, setting):
     """The environment variable often holds the proxy without a scheme."""
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy) as proxy:
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), RejectingProxyHandler) as proxy:
         proxy.shown = []
         threading.Thread(target=proxy.serve_forever, args=(0.02,), daemon=True).start()
-        through = f"joe:p%40%E2%82%AC@127.0.0.1:{proxy.server_address[1]}"
+        proxy_address = f"joe:p%40%E2%82%AC@127.0.0.1:{proxy.server_address[1]}"
         cluster = {"server": "https://api.private.invalid:6443"}
-        if named == "proxy-url":
-            cluster[named] = f"http://{through}"
+        if setting == "proxy-url":
+            cluster[setting] = f"http://{proxy_address}"
         else:
-            monkeypatch.setenv(named, through)
-        api = ApiClient(written(tmp_path / "config", cluster, {"token": "x"}))
+            monkeypatch.setenv(setting, proxy_address)
+        api = ApiClient(write_kubeconfig(tmp_path / "config", cluster, {"token": "x"}))
         api.load()
         with pytest.raises(Unreachable, match="USER:PASSWORD@") as caught:
             api.get("/version")
@@ -176,54 +188,54 @@ def test_the_login_of_a_proxy(tmp_path, monkeypatch, named):
 
 
 @pytest.mark.parametrize(
-    ("proxy", "says"),
+    ("proxy", "expected"),
     [
         ("socks4://joe:secret@127.0.0.1:1", "socks4://"),
         ("http://joe:secret@127.0.0.1:port", "its host or port is invalid"),
         ("http://joe:secret#more@127.0.0.1:1", "its host or port is invalid"),
     ],
 )
-def test_the_password_of_a_proxy_that_cannot_be_used_is_not_shown(tmp_path, proxy, says):
+def test_invalid_proxy_url_error_does_not_show_the_password(tmp_path, proxy, expected):
     cluster = {"server": "https://127.0.0.1:1", "proxy-url": proxy}
-    with pytest.raises(ConfigError, match=says) as caught:
-        ApiClient(written(tmp_path / "config", cluster, {"token": "x"})).load()
+    with pytest.raises(ConfigError, match=expected) as caught:
+        ApiClient(write_kubeconfig(tmp_path / "config", cluster, {"token": "x"})).load()
     assert "secret" not in str(caught.value)
 
 
-def test_two_that_log_in_at_once_both_get_the_whole_authority(served, authority, tmp_path, monkeypatch):
+def test_concurrent_loads_both_read_the_complete_ca_certificate(api_server, authority, tmp_path, monkeypatch):
     """The library hands out the name of its temporary file before it has written the certificate."""
     data = base64.b64encode(authority.ca.read_bytes()).decode()
-    cluster = {"server": f"https://127.0.0.1:{served.port}", "certificate-authority-data": data}
-    file = written(tmp_path / "kubeconfig", cluster, {"token": "t"})
-    begun, second = threading.Event(), threading.Event()
-    read = []
+    cluster = {"server": f"https://127.0.0.1:{api_server.port}", "certificate-authority-data": data}
+    file = write_kubeconfig(tmp_path / "kubeconfig", cluster, {"token": "t"})
+    opening, second_loaded = threading.Event(), threading.Event()
+    contents = []
 
-    def slowly(*words):
-        begun.set()
-        second.wait(0.5)  # without a lock, the second load finishes first
-        return open(*words)
+    def open_slowly(*args):
+        opening.set()
+        second_loaded.wait(0.5)  # without a lock, the second load finishes first
+        return open(*args)
 
     def load():
         api = ApiClient(file)
         api.load()
-        with open(api.settings.ssl_ca_cert, "rb") as known:
-            read.append(known.read())
+        with open(api.settings.ssl_ca_cert, "rb") as ca_file:
+            contents.append(ca_file.read())
         api.close()
 
-    monkeypatch.setattr(kube_config, "open", slowly, raising=False)
+    monkeypatch.setattr(kube_config, "open", open_slowly, raising=False)
     monkeypatch.setattr(kube_config, "_temp_files", {})
     first = threading.Thread(target=load)
     first.start()
-    assert begun.wait(GIVE_UP)
+    assert opening.wait(WAIT_TIMEOUT)
     load()
-    second.set()
+    second_loaded.set()
     first.join()
-    assert read == [authority.ca.read_bytes()] * 2
+    assert contents == [authority.ca.read_bytes()] * 2
 
 
 @pytest.mark.parametrize("server", ["https://127.0.0.1:port", "https://", ""])
-def test_a_server_that_is_none_is_named(tmp_path, server):
+def test_invalid_or_missing_server_url_raises_config_error(tmp_path, server):
     cluster = {"server": server} if server else {"certificate-authority": "ca.crt"}
     (tmp_path / "ca.crt").write_text("")
     with pytest.raises(ConfigError, match="config has an invalid server address"):
-        ApiClient(written(tmp_path / "config", cluster, {"token": "x"})).load()
+        ApiClient(write_kubeconfig(tmp_path / "config", cluster, {"token": "x"})).load()

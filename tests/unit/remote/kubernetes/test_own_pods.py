@@ -12,13 +12,13 @@ from etcdtui.openshift import debug_pod
 from etcdtui.remote.kubernetes.own_pods import delete_stale_pods, format_pod_owner
 
 
-class Pods:
+class FakePodApi:
     """An API with one debug pod, which has ended."""
 
     namespace = ""
 
-    def __init__(self, made_by: str) -> None:
-        self.pod = debug_pod.build_manifest("node1", "quay.io/etcd", "/jobs", made_by, "abc")
+    def __init__(self, owner: str) -> None:
+        self.pod = debug_pod.build_manifest("node1", "quay.io/etcd", "/jobs", owner, "abc")
         self.deleted: list[str] = []
 
     def get_list(self, path: str, query: object) -> list[dict[str, Any]]:
@@ -28,24 +28,27 @@ class Pods:
         self.deleted.append(path)
 
 
-ME = get_current_process()
+CURRENT_PROCESS = get_current_process()
 
 
 @pytest.mark.parametrize(
-    ("made_by", "left"),
+    ("owner", "is_stale"),
     [
         (format_pod_owner(), False),
-        (f"{ME} {os.getpid()} another boot/1", True),  # this PID belongs to another program by now
-        (f"{ME} 0 {ME.started}", True),
+        (
+            f"{CURRENT_PROCESS} {os.getpid()} another boot/1",
+            True,
+        ),  # this PID belongs to another program by now
+        (f"{CURRENT_PROCESS} 0 {CURRENT_PROCESS.started}", True),
         (f"jane@elsewhere {os.getpid()} another boot/1", False),
-        (f"{ME.user}x@{ME.host} {os.getpid()} another boot/1", False),
+        (f"{CURRENT_PROCESS.user}x@{CURRENT_PROCESS.host} {os.getpid()} another boot/1", False),
         ("", False),
-        (f"{ME} x", False),
+        (f"{CURRENT_PROCESS} x", False),
     ],
     # The values contain a PID, and every xdist worker must collect the same test IDs.
     ids=["running", "PID reused", "ended", "other host", "other user", "no owner", "no PID"],
 )
-def test_only_one_whose_process_is_gone_is_deleted(made_by: str, left: bool) -> None:
-    api = Pods(made_by)
-    assert delete_stale_pods(api) == (["node1"] if left else [])  # type: ignore[arg-type]
-    assert len(api.deleted) == left
+def test_debug_pod_is_deleted_only_if_its_owner_process_has_exited(owner: str, is_stale: bool) -> None:
+    api = FakePodApi(owner)
+    assert delete_stale_pods(api) == (["node1"] if is_stale else [])  # type: ignore[arg-type]
+    assert len(api.deleted) == is_stale

@@ -16,7 +16,7 @@ NOT_IN_POD = (400, "container {} is not valid for pod etcd-node1")
 NOT_ON_NODE = (500, 'unable to upgrade connection: container not found ("{}")')
 
 
-class Pod:
+class FakeEtcdPod:
     """Handles ``pods/exec`` requests. ``refusals`` maps a container to an HTTP status and message."""
 
     def __init__(self, monkeypatch, **refusals):
@@ -44,8 +44,8 @@ class Pod:
 
 
 @pytest.mark.parametrize("refusal", [NOT_IN_POD, NOT_ON_NODE])
-def test_command_runs_in_the_etcd_container_until_the_usual_pod_is_back(monkeypatch, refusal):
-    pod = Pod(monkeypatch, etcdctl=refusal)
+def test_command_falls_back_to_the_etcd_container_while_etcdctl_is_missing(monkeypatch, refusal):
+    pod = FakeEtcdPod(monkeypatch, etcdctl=refusal)
     assert pod.start_command() == "etcd"
     pod.refusals.clear()
     assert pod.start_command() == "etcdctl"
@@ -53,11 +53,11 @@ def test_command_runs_in_the_etcd_container_until_the_usual_pod_is_back(monkeypa
 
 def test_restore_pod_whose_etcd_is_down_counts_as_missing(monkeypatch):
     with pytest.raises(PodMissing, match=r'\("etcd"\)'):
-        Pod(monkeypatch, etcdctl=NOT_IN_POD, etcd=NOT_ON_NODE).start_command()
+        FakeEtcdPod(monkeypatch, etcdctl=NOT_IN_POD, etcd=NOT_ON_NODE).start_command()
 
 
 def test_forbidden_command_is_not_retried_in_the_etcd_container(monkeypatch):
-    pod = Pod(monkeypatch, etcdctl=(403, "forbidden"))
+    pod = FakeEtcdPod(monkeypatch, etcdctl=(403, "forbidden"))
     with pytest.raises(Forbidden):
         pod.start_command()
     assert pod.requested == ["etcdctl"]

@@ -15,7 +15,7 @@ from etcdtui.remote.ssh.config import resolve_target
 from etcdtui.remote.ssh.ssh_config import parse_settings, read_ssh_settings
 
 HOST = ConfiguredHost("m1", "m1")
-G = """user anna
+SSH_G_OUTPUT = """user anna
 hostname 10.0.0.1
 port 2222
 identitiesonly yes
@@ -28,13 +28,13 @@ identityagent none
 """
 
 
-def from_g(text):
+def make_settings_reader(text):
     """Return a reader that always returns the settings in ``text``, which is output of ``ssh -G``."""
     return lambda *_: parse_settings(text)
 
 
-def test_ssh_config_fills_what_the_configuration_leaves_open():
-    target = resolve_target(HOST, SshOptions(), settings_reader=from_g(G))
+def test_ssh_config_supplies_settings_that_are_not_configured():
+    target = resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(SSH_G_OUTPUT))
     home = str(Path.home())
     assert (target.name, target.address, target.port, target.user) == ("m1", "10.0.0.1", 2222, "anna")
     assert target.identities == (f"{home}/.ssh/id_a", "/keys/10.0.0.1-anna-2222")
@@ -48,28 +48,32 @@ def test_ssh_config_fills_what_the_configuration_leaves_open():
     assert (target.agent, target.jumps, target.proxy_command) == ("", (), "")
 
 
-def test_who_has_no_name_on_this_machine_is_known_by_a_number(monkeypatch):
+def test_uid_is_used_as_the_user_name_when_it_has_no_passwd_entry(monkeypatch):
     """OpenShift runs pods under an arbitrary UID that is not in /etc/passwd."""
 
-    def nobody():
+    def raise_unknown_uid():
         raise KeyError("getpwuid(): uid not found: 1000660000")
 
-    monkeypatch.setattr(getpass, "getuser", nobody)
+    monkeypatch.setattr(getpass, "getuser", raise_unknown_uid)
     target = resolve_target(HOST, SshOptions(config="none"))
     assert target.user == str(os.getuid())
 
 
-def test_configuration_comes_before_ssh_config():
+def test_configured_options_take_precedence_over_ssh_config():
     options = SshOptions(user="core", port=23, identity="/mine", known_hosts="/known")
-    target = resolve_target(ConfiguredHost("m1", "192.0.2.1"), options, settings_reader=from_g(G))
+    target = resolve_target(
+        ConfiguredHost("m1", "192.0.2.1"), options, settings_reader=make_settings_reader(SSH_G_OUTPUT)
+    )
     assert (target.address, target.port, target.user) == ("192.0.2.1", 23, "core")
     assert target.identities[0] == "/mine"
     assert target.known_hosts == ("/known",)
-    own = resolve_target(ConfiguredHost("m1", "m1", 24, "root"), options, settings_reader=from_g(G))
+    own = resolve_target(
+        ConfiguredHost("m1", "m1", 24, "root"), options, settings_reader=make_settings_reader(SSH_G_OUTPUT)
+    )
     assert (own.port, own.user) == (24, "root")
 
 
-def test_none_reads_no_ssh_config():
+def test_config_none_skips_reading_ssh_config():
     def refuse(*_):
         raise AssertionError("ssh_config was read")
 
@@ -80,7 +84,7 @@ def test_none_reads_no_ssh_config():
     assert (only.identities, only.identities_only) == (("/key",), True)
 
 
-def test_the_agent(monkeypatch):
+def test_identity_agent_setting_selects_the_agent_socket(monkeypatch):
     monkeypatch.setenv("SSH_AUTH_SOCK", "/run/agent")
     monkeypatch.setenv("OTHER", "/run/other")
     for setting, path in (
@@ -90,10 +94,10 @@ def test_the_agent(monkeypatch):
         ("identityagent ~/agent", str(Path.home() / "agent")),
         ("identityagent none", ""),
     ):
-        assert resolve_target(HOST, SshOptions(), settings_reader=from_g(setting)).agent == path
+        assert resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(setting)).agent == path
 
 
-def test_jumps_in_order_each_with_its_own_settings():
+def test_jump_hosts_are_resolved_in_order_with_their_own_settings():
     files = {
         "m1": "proxyjump anna@one:2022,ssh://two,[2001:db8::1]:23\nuser core",
         "one": "user x\nport 22\nproxyjump zero\nuserknownhostsfile /one",
@@ -102,13 +106,15 @@ def test_jumps_in_order_each_with_its_own_settings():
         "2001:db8::1": "user v",
         "ignored": "user i",
     }
-    asked = []
+    requested_names = []
 
-    def ssh_g(name, file, address, user, port):
-        asked.append(name)
+    def read_settings(name, file, address, user, port):
+        requested_names.append(name)
         return parse_settings(files[name])
 
-    target = resolve_target(HOST, SshOptions(identity="/mine", known_hosts="/ours"), settings_reader=ssh_g)
+    target = resolve_target(
+        HOST, SshOptions(identity="/mine", known_hosts="/ours"), settings_reader=read_settings
+    )
     hops = [(hop.user, hop.address, hop.port) for hop in target.jumps]
     assert hops == [
         ("z", "10.9.9.9", 22),
@@ -121,18 +127,18 @@ def test_jumps_in_order_each_with_its_own_settings():
     assert "/mine" not in target.jumps[1].identities
 
 
-def test_a_proxy_command_with_tokens():
+def test_tokens_in_a_proxy_command_are_expanded():
     text = "hostname 10.0.0.1\nuser core\nproxycommand nc -X %% %h %p %r"
     assert (
-        resolve_target(HOST, SshOptions(), settings_reader=from_g(text)).proxy_command
+        resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(text)).proxy_command
         == "nc -X % 10.0.0.1 22 core"
     )
     both = text + "\nproxyjump none"
-    assert resolve_target(HOST, SshOptions(), settings_reader=from_g(both)).proxy_command
+    assert resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(both)).proxy_command
 
 
 @pytest.mark.parametrize(
-    ("host", "text", "words"),
+    ("host", "text", "expected"),
     [
         (ConfiguredHost("-oProxyCommand=x", "m1"), "", "not a valid host name"),
         (ConfiguredHost("m1", "-x"), "", "not a valid host name"),
@@ -142,13 +148,13 @@ def test_a_proxy_command_with_tokens():
         (HOST, "proxyjump a:b", "cannot be read"),
     ],
 )
-def test_what_cannot_be_is_said(host, text, words):
-    with pytest.raises(ConfigError, match=words):
-        resolve_target(host, SshOptions(), settings_reader=from_g(text))
+def test_invalid_host_port_or_jump_setting_raises_config_error(host, text, expected):
+    with pytest.raises(ConfigError, match=expected):
+        resolve_target(host, SshOptions(), settings_reader=make_settings_reader(text))
 
 
 @pytest.mark.skipif(not shutil.which("ssh"), reason="no ssh on this machine")
-def test_ssh_itself_reads_the_file_with_include_and_match(tmp_path):
+def test_include_and_match_are_evaluated_when_ssh_is_installed(tmp_path):
     (tmp_path / "more").write_text("Host m*\n  Port 2022\n")
     file = tmp_path / "config"
     file.write_text(
@@ -163,7 +169,7 @@ def test_ssh_itself_reads_the_file_with_include_and_match(tmp_path):
 
 
 @pytest.mark.skipif(not shutil.which("ssh"), reason="no ssh on this machine")
-def test_a_broken_ssh_config_is_told(tmp_path):
+def test_invalid_ssh_config_raises_config_error_with_the_message_from_ssh(tmp_path):
     file = tmp_path / "config"
     file.write_text("Nonsense yes\n")
     read_ssh_settings.cache_clear()
@@ -171,7 +177,7 @@ def test_a_broken_ssh_config_is_told(tmp_path):
         resolve_target(HOST, SshOptions(config=str(file)))
 
 
-def test_without_ssh_the_file_is_read_all_the_same(tmp_path, monkeypatch):
+def test_ssh_config_is_parsed_when_ssh_is_not_installed(tmp_path, monkeypatch):
     file = tmp_path / "config"
     file.write_text(
         "Host m1\n  HostName 10.0.0.9\n  User anna\n  IdentityFile /a\n  IdentityFile /b\n"
@@ -191,7 +197,7 @@ def test_without_ssh_the_file_is_read_all_the_same(tmp_path, monkeypatch):
     assert os.environ["PATH"] == str(tmp_path)
 
 
-def test_without_ssh_match_exec_is_evaluated(tmp_path, monkeypatch):
+def test_match_exec_is_evaluated_when_ssh_is_not_installed(tmp_path, monkeypatch):
     file = tmp_path / "config"
     file.write_text('Match exec "true"\n  User anna\nMatch exec "false"\n  Port 23\n')
     monkeypatch.setenv("PATH", str(tmp_path))
@@ -202,56 +208,58 @@ def test_without_ssh_match_exec_is_evaluated(tmp_path, monkeypatch):
 
 
 @pytest.mark.skipif(not shutil.which("ssh"), reason="no ssh on this machine")
-def test_the_zone_of_an_address_is_no_token(tmp_path):
+def test_ipv6_zone_id_is_not_expanded_as_a_token(tmp_path):
     (tmp_path / "config").write_text("Host *\n  ProxyCommand nc %h %p\n")
     options = SshOptions(user="core", config=str(tmp_path / "config"))
     target = resolve_target(ConfiguredHost("m1", "fe80::1%eth0"), options)
     assert (target.address, target.proxy_command) == ("fe80::1%eth0", "nc fe80::1%eth0 22")
 
 
-def test_tokens_of_a_jump_are_those_of_the_host_behind_it():
+def test_tokens_in_proxy_jump_expand_to_the_destination_hosts_values():
     text = "user anna\nhostname 10.0.0.1\nproxyjump %r@gw-%p"
 
-    def ssh_g(name, *_):
+    def read_settings(name, *_):
         return parse_settings(text if name == "m1" else "user other")
 
-    (hop,) = resolve_target(HOST, SshOptions(), settings_reader=ssh_g).jumps
+    (hop,) = resolve_target(HOST, SshOptions(), settings_reader=read_settings).jumps
     assert (hop.user, hop.address) == ("anna", "gw-22")
 
 
-def test_tokens_that_ssh_computes_and_those_of_a_jump_host():
+def test_connection_hash_and_jump_host_tokens_are_expanded():
     text = "controlpath 1afc0d\nproxyjump one\nidentityfile /keys/%C-%j\nidentityfile /keys/%%C"
 
-    def ssh_g(name, *_):
+    def read_settings(name, *_):
         return parse_settings(text if name == "m1" else "user other")
 
-    assert resolve_target(HOST, SshOptions(), settings_reader=ssh_g).identities == (
+    assert resolve_target(HOST, SshOptions(), settings_reader=read_settings).identities == (
         "/keys/1afc0d-one",
         "/keys/%C",
     )
 
 
-def test_a_proxy_command_keeps_its_quotes():
+def test_proxy_command_keeps_its_quotes():
     text = """proxycommand sh -c "connect '%h'" """.strip()
     assert (
-        resolve_target(HOST, SshOptions(), settings_reader=from_g(text)).proxy_command
+        resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(text)).proxy_command
         == """sh -c "connect 'm1'\""""
     )
 
 
-def test_files_with_spaces_in_their_names():
+def test_file_paths_with_spaces_are_not_split():
     """ssh -G prints them without quotes."""
     text = "identityfile /a b/key\nuserknownhostsfile /with space/known ~/other"
-    target = resolve_target(HOST, SshOptions(), settings_reader=from_g(text))
+    target = resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(text))
     assert target.identities == ("/a b/key",)
     assert target.known_hosts[:2] == ("/with space/known", str(Path.home() / "other"))
 
 
-def test_what_cannot_be_followed_is_named():
+def test_unsupported_ssh_config_options_are_listed_in_the_notes():
     usual = "proxyusefdpass no\npkcs11provider none\nhostbasedauthentication no\nverifyhostkeydns false"
-    assert resolve_target(HOST, SshOptions(), settings_reader=from_g(usual)).notes == ()
+    assert resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(usual)).notes == ()
     text = "proxyusefdpass yes\nbindinterface eth1\npkcs11provider /x.so\nhostbasedauthentication yes"
-    target = resolve_target(HOST, SshOptions(), settings_reader=from_g(f"{text}\nverifyhostkeydns true"))
+    target = resolve_target(
+        HOST, SshOptions(), settings_reader=make_settings_reader(f"{text}\nverifyhostkeydns true")
+    )
     options = (
         "ProxyUseFdpass",
         "BindInterface",
@@ -262,15 +270,15 @@ def test_what_cannot_be_followed_is_named():
     assert target.notes == tuple(f"{option} in ssh_config is ignored." for option in options)
 
 
-def test_where_ssh_remembers_no_host_a_file_of_our_own_does(monkeypatch):
+def test_own_known_hosts_file_is_used_when_ssh_config_points_to_dev_null(monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", "/state")
     text = "userknownhostsfile /dev/null\nglobalknownhostsfile /etc/ssh/ssh_known_hosts"
-    target = resolve_target(HOST, SshOptions(), settings_reader=from_g(text))
+    target = resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(text))
     assert target.known_hosts == ("/state/etcdtui/known_hosts", "/etc/ssh/ssh_known_hosts")
 
 
 @pytest.mark.skipif(not shutil.which("ssh"), reason="no ssh on this machine")
-def test_lines_for_the_address_of_a_host_that_is_known_by_name(tmp_path):
+def test_host_blocks_for_both_the_name_and_the_address_apply(tmp_path):
     file = tmp_path / "config"
     file.write_text(
         "Host m1\n  User named\nHost 10.0.*\n  User addressed\n  Port 2022\n  ProxyJump bastion\n"
@@ -278,19 +286,24 @@ def test_lines_for_the_address_of_a_host_that_is_known_by_name(tmp_path):
     )
     read_ssh_settings.cache_clear()
     options = SshOptions(config=str(file))
-    one, two = (resolve_target(ConfiguredHost(name, "10.0.0.1"), options) for name in ("m1", "m2"))
-    assert (one.user, one.port, [hop.name for hop in one.jumps]) == ("named", 2022, ["bastion"])
-    assert (two.user, two.port, two.address, two.identities) == ("addressed", 2022, "10.0.0.1", ("/all",))
+    first, second = (resolve_target(ConfiguredHost(name, "10.0.0.1"), options) for name in ("m1", "m2"))
+    assert (first.user, first.port, [hop.name for hop in first.jumps]) == ("named", 2022, ["bastion"])
+    assert (second.user, second.port, second.address, second.identities) == (
+        "addressed",
+        2022,
+        "10.0.0.1",
+        ("/all",),
+    )
 
 
 @pytest.mark.skipif(not shutil.which("ssh"), reason="no ssh on this machine")
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_a_file_that_ssh_cannot_read_for_its_encoding(tmp_path, encoding):
+def test_ssh_config_with_a_byte_order_mark_is_refused_with_a_hint(tmp_path, encoding):
     file = tmp_path / "config"
     file.write_bytes("Host m1\r\n  User anna\r\n".encode(encoding))
     read_ssh_settings.cache_clear()
-    with pytest.raises(ConfigError) as told:
+    with pytest.raises(ConfigError) as caught:
         resolve_target(HOST, SshOptions(config=str(file)))
-    assert "byte-order mark" in told.value.hint
+    assert "byte-order mark" in caught.value.hint
     file.write_bytes(b"Host m1\r\n  User anna\r\n")
     assert resolve_target(HOST, SshOptions(config=str(file))).user == "anna"

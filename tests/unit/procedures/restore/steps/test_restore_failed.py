@@ -13,27 +13,39 @@ from etcdtui.procedures.engine.procedure import Failure, StepContext
 from etcdtui.procedures.restore.steps import run_script
 from etcdtui.procedures.restore.steps.failed_script import make_failure_diagnoser
 from etcdtui.procedures.states import Ending, StepState, UserChoice
-from tests.procedures import Human
-from tests.restoring import OLD, RESTORED, Restoring, Typist, decided
-from tests.support.restore.words import MOVED, STARTED
+from tests.support.procedures.fakes import FakeUser
+from tests.support.restore.fake_restore import (
+    OLD,
+    RESTORED,
+    FakeRestore,
+    PhraseTypingUser,
+    make_two_node_decision,
+)
+from tests.support.restore.script_transcripts import OUTPUT_AFTER_MOVE, OUTPUT_AFTER_START
 
-LATE = MOVED + "starting restore-etcd static pod\nkube-apiserver-pod.yaml does not exist in /b/x.tar.gz\n"
+LATE = (
+    OUTPUT_AFTER_MOVE
+    + "starting restore-etcd static pod\nkube-apiserver-pod.yaml does not exist in /b/x.tar.gz\n"
+)
 ETCD = "/etc/kubernetes/manifests/etcd-pod.yaml"
 
 
 @pytest.fixture
-def hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Restoring:
-    sums = {f"{decided().restore_directory}/{f.name}": f.sha256 for f in decided().backup.files}
+def hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeRestore:
+    sums = {
+        f"{make_two_node_decision().restore_directory}/{f.name}": f.sha256
+        for f in make_two_node_decision().backup.files
+    }
     monkeypatch.setattr(run_script, "compute_digest_on_host", lambda runner, sudo, path: sums[path])
-    return Restoring(tmp_path)
+    return FakeRestore(tmp_path)
 
 
-def found(hosts: Restoring, said: str, status: int = 1) -> Failure:
-    return make_failure_diagnoser(hosts.decided)(cast(StepContext, hosts.context), status, said)
+def diagnose_failure(hosts: FakeRestore, output: str, status: int = 1) -> Failure:
+    return make_failure_diagnoser(hosts.decision)(cast(StepContext, hosts.context), status, output)
 
 
 @pytest.mark.parametrize(
-    ("said", "reason"),
+    ("output", "reason"),
     [
         ("This script must be run as root\n", "sudo did not run it as root"),
         (
@@ -43,73 +55,81 @@ def found(hosts: Restoring, said: str, status: int = 1) -> Failure:
         ("etcd snapshot /b/snapshot_x.db does not exist\n", "/b/snapshot_x.db does not exist"),
     ],
 )
-def test_a_failure_before_anything_changed_says_so(hosts: Restoring, said: str, reason: str) -> None:
-    told = found(hosts, said)
-    assert reason in told.message and "It did not change anything." in told.message
-    assert "exited with code 1" in told.message and told.can_retry and not told.continue_message
+def test_early_script_failure_reports_that_nothing_changed(
+    hosts: FakeRestore, output: str, reason: str
+) -> None:
+    failure = diagnose_failure(hosts, output)
+    assert reason in failure.message and "It did not change anything." in failure.message
+    assert "exited with code 1" in failure.message and failure.can_retry and not failure.continue_message
 
 
-def test_a_failure_half_way_says_what_is_where_and_the_way_back(hosts: Restoring) -> None:
-    hosts.one.paths.clear()
-    told = found(hosts, MOVED)
-    assert "It has moved the old data away. Nothing is running on masternode1 now." in told.message
-    assert ":undo" in told.message
-    assert told.can_retry and not told.continue_message
+def test_failure_after_the_data_move_reports_the_state_and_offers_undo(hosts: FakeRestore) -> None:
+    hosts.recovery_node.paths.clear()
+    failure = diagnose_failure(hosts, OUTPUT_AFTER_MOVE)
+    assert "It has moved the old data away. Nothing is running on masternode1 now." in failure.message
+    assert ":undo" in failure.message
+    assert failure.can_retry and not failure.continue_message
 
 
 @pytest.mark.parametrize(
-    ("said", "why"),
+    ("output", "detail"),
     [
         (
-            MOVED + "tar: static-pod-resources: No space left on device\n",
+            OUTPUT_AFTER_MOVE + "tar: static-pod-resources: No space left on device\n",
             ": tar: static-pod-resources: No space",
         ),
-        (STARTED + "static-pod-resources/kube-apiserver-pod-9/kube-apiserver-pod.yaml\n", ". "),
-        (MOVED, ". "),
-        (STARTED, ". "),
+        (OUTPUT_AFTER_START + "static-pod-resources/kube-apiserver-pod-9/kube-apiserver-pod.yaml\n", ". "),
+        (OUTPUT_AFTER_MOVE, ". "),
+        (OUTPUT_AFTER_START, ". "),
     ],
 )
-def test_what_is_not_known_here_is_told_in_its_last_words(hosts: Restoring, said: str, why: str) -> None:
-    hosts.one.paths.clear()
-    assert f"exited with code 1{why}" in found(hosts, said).message
-
-
-def test_nothing_is_called_stopped_that_runs(hosts: Restoring) -> None:
-    del hosts.one.paths[ETCD]
-    told = found(hosts, MOVED)
-    assert "kube-apiserver, kube-controller-manager and kube-scheduler are still running" in told.message
-    assert "Nothing is running" not in told.message
-
-
-def test_a_restored_etcd_that_was_started_is_gone_on_with_or_put_back_never_restored_over(
-    hosts: Restoring,
+def test_unrecognised_failure_quotes_the_scripts_last_error_line(
+    hosts: FakeRestore, output: str, detail: str
 ) -> None:
-    told = found(hosts, LATE)
-    assert told.message.startswith("The script failed, but it started the restored etcd on masternode1.")
-    assert "kube-apiserver-pod.yaml does not exist in /b/x.tar.gz" in told.message
-    assert "If you continue, etcd is checked next" in told.message and ":undo" in told.message
-    assert not told.can_retry and told.continue_message
+    hosts.recovery_node.paths.clear()
+    assert f"exited with code 1{detail}" in diagnose_failure(hosts, output).message
 
 
-def test_a_script_that_was_killed_is_looked_at_too(hosts: Restoring) -> None:
+def test_failure_message_lists_the_containers_that_are_still_running(hosts: FakeRestore) -> None:
+    del hosts.recovery_node.paths[ETCD]
+    failure = diagnose_failure(hosts, OUTPUT_AFTER_MOVE)
+    assert "kube-apiserver, kube-controller-manager and kube-scheduler are still running" in failure.message
+    assert "Nothing is running" not in failure.message
+
+
+def test_failure_after_etcd_started_offers_continue_or_undo_but_not_retry(
+    hosts: FakeRestore,
+) -> None:
+    failure = diagnose_failure(hosts, LATE)
+    assert failure.message.startswith("The script failed, but it started the restored etcd on masternode1.")
+    assert "kube-apiserver-pod.yaml does not exist in /b/x.tar.gz" in failure.message
+    assert "If you continue, etcd is checked next" in failure.message and ":undo" in failure.message
+    assert not failure.can_retry and failure.continue_message
+
+
+def test_killed_script_is_diagnosed_from_its_output_and_the_host(hosts: FakeRestore) -> None:
     """The host rebooted, so only the script's output and the files show how far it got."""
-    told = found(hosts, STARTED, status=-1)
-    assert "disappeared without an exit code" in told.message and told.continue_message and not told.can_retry
-    hosts.one.paths.clear()
-    told = found(hosts, "", status=-1)
-    assert "Nothing is running on masternode1 now." in told.message and told.can_retry
+    failure = diagnose_failure(hosts, OUTPUT_AFTER_START, status=-1)
+    assert (
+        "disappeared without an exit code" in failure.message
+        and failure.continue_message
+        and not failure.can_retry
+    )
+    hosts.recovery_node.paths.clear()
+    failure = diagnose_failure(hosts, "", status=-1)
+    assert "Nothing is running on masternode1 now." in failure.message and failure.can_retry
 
 
-def test_a_host_that_cannot_be_looked_at_is_not_called_stopped(hosts: Restoring) -> None:
-    hosts.one.silent = 1
-    told = found(hosts, LATE)
-    assert "The state of the host is unknown" in told.message and told.can_retry
+def test_host_state_is_reported_as_unknown_if_the_host_is_unreachable(hosts: FakeRestore) -> None:
+    hosts.recovery_node.unreachable_calls = 1
+    failure = diagnose_failure(hosts, LATE)
+    assert "The state of the host is unknown" in failure.message and failure.can_retry
     with pytest.raises(Unreachable):
-        hosts.one.silent = 1
-        hosts.one.run(("true",), timeout=1)
+        hosts.recovery_node.unreachable_calls = 1
+        hosts.recovery_node.run(("true",), timeout=1)
 
 
-class Choosing(Typist):
+class ChoosingUser(PhraseTypingUser):
     """Picks ``choice`` when the script has failed, and records the choices that were offered."""
 
     choice = UserChoice.PROCEED
@@ -117,7 +137,7 @@ class Choosing(Typist):
 
     def __call__(self, event: Event) -> None:
         if isinstance(event, StepChanged) and event.state is StepState.FAILED and event.choices:
-            Human.__call__(self, event)
+            FakeUser.__call__(self, event)
             self.offered = event.choices
             assert self.engine is not None
             self.engine.answer(UserAnswer(self.choice, "", event.step))
@@ -125,37 +145,37 @@ class Choosing(Typist):
             super().__call__(event)
 
 
-def test_gone_on_with_the_run_comes_to_its_end_with_the_restored_etcd(hosts: Restoring) -> None:
-    hosts.jobs.fail = "late"
-    human = Choosing(hosts.procedure)
-    finished, _ = hosts.run(human=human)
-    assert human.offered == (UserChoice.PROCEED, UserChoice.STOP)
-    assert finished.ending is Ending.DONE and hosts.one.paths[ETCD] == RESTORED
-    assert hosts.one.did.count(("cluster-restore.sh",)) == 1
+def test_continuing_after_a_late_failure_finishes_without_rerunning_the_script(hosts: FakeRestore) -> None:
+    hosts.jobs.fail_at = "late"
+    user = ChoosingUser(hosts.procedure)
+    finished, _ = hosts.run(user=user)
+    assert user.offered == (UserChoice.PROCEED, UserChoice.STOP)
+    assert finished.ending is Ending.DONE and hosts.recovery_node.paths[ETCD] == RESTORED
+    assert hosts.recovery_node.changes.count(("cluster-restore.sh",)) == 1
 
 
-def test_stopped_there_it_can_be_gone_on_with_later(hosts: Restoring) -> None:
-    hosts.jobs.fail = "late"
-    human = Choosing(hosts.procedure)
-    human.choice = UserChoice.STOP
-    finished, _ = hosts.run(human=human)
+def test_run_stopped_after_a_late_failure_can_be_continued_later(hosts: FakeRestore) -> None:
+    hosts.jobs.fail_at = "late"
+    user = ChoosingUser(hosts.procedure)
+    user.choice = UserChoice.STOP
+    finished, _ = hosts.run(user=user)
     assert finished.ending is Ending.FAILED and ":undo" in finished.message
-    assert hosts.one.paths[f"{hosts.decided.moved_data}/member"] == OLD
-    human = Choosing(hosts.procedure)
-    finished, _ = hosts.run(human=human)
-    assert human.offered == (UserChoice.PROCEED, UserChoice.STOP) and finished.ending is Ending.DONE
-    assert hosts.one.did.count(("cluster-restore.sh",)) == 1
+    assert hosts.recovery_node.paths[f"{hosts.decision.moved_data}/member"] == OLD
+    user = ChoosingUser(hosts.procedure)
+    finished, _ = hosts.run(user=user)
+    assert user.offered == (UserChoice.PROCEED, UserChoice.STOP) and finished.ending is Ending.DONE
+    assert hosts.recovery_node.changes.count(("cluster-restore.sh",)) == 1
 
 
-def test_a_second_try_of_an_earlier_version_finds_what_the_first_has_started(hosts: Restoring) -> None:
+def test_retry_recorded_by_an_older_version_does_not_rerun_the_script(hosts: FakeRestore) -> None:
     """Older versions offered a retry after a late failure, which would move the restored data away."""
-    hosts.jobs.fail = "late"
-    human = Choosing(hosts.procedure)
-    human.choice = UserChoice.STOP
-    hosts.run(human=human)
+    hosts.jobs.fail_at = "late"
+    user = ChoosingUser(hosts.procedure)
+    user.choice = UserChoice.STOP
+    hosts.run(user=user)
     record, _ = hosts.journal.open_run(hosts.procedure, 1.0)
     record.write(1.0, "attempt", "restore", number=2)
     record.close()
     finished, _ = hosts.run()
     assert finished.ending is Ending.DONE
-    assert hosts.one.did.count(("cluster-restore.sh",)) == 1
+    assert hosts.recovery_node.changes.count(("cluster-restore.sh",)) == 1

@@ -28,71 +28,75 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import lock
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.lock import LockClaim
-from tests.procedures import (
+from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_healthy_view
+from tests.support.procedures.fakes import (
+    FakeContext,
     FakeRunner,
-    FakeWorld,
-    Human,
+    FakeUser,
     UserAnswer,
-    check_step,
-    command_step,
-    go,
-    procedure,
-    run,
+    answer_proceed,
+    make_check_step,
+    make_command_step,
+    make_procedure,
+    run_procedure,
 )
-from tests.restoring import Restoring
-from tests.support.restore.plan import (
+from tests.support.restore.builders import (
     GIB,
-    decided,
-    looked,
-    lost,
-    member,
-    placed,
-    plan,
-    report,
-    survivors,
+    make_backup_copy,
+    make_host_report,
+    make_member,
+    make_restore_decision,
+    make_restore_plan,
+    make_restore_survey,
+    make_survivors,
+    make_view_without_quorum,
 )
-from tests.support.restore.steps import Place, place
-from tests.views import endpoint, gone, healthy
+from tests.support.restore.fake_restore import FakeRestore
+from tests.support.restore.sandbox import RestoreSandbox, sandbox
 
-__all__ = ["place"]
+__all__ = ["sandbox"]
 
-FOREIGN = placed(name="other", members=(member(9, peer_urls=(), client_urls=()),))
+FOREIGN = make_backup_copy(name="other", members=(make_member(9, peer_urls=(), client_urls=()),))
 FULL = {name: (GIB >> 4, "/dev/sda4") for name in ("data", "parent", "folder")}
 
 
 @pytest.mark.parametrize(
-    ("backup", "said"),
+    ("backup", "reason"),
     [
-        (placed(manifest=False), "never verified"),
-        (placed(only=1), "is incomplete"),
+        (make_backup_copy(manifest=False), "never verified"),
+        (make_backup_copy(file_count=1), "is incomplete"),
         (FOREIGN, "from another cluster"),
     ],
     ids=["unverified", "incomplete", "foreign"],
 )
-def test_a_backup_that_must_not_be_restored_has_no_plan(backup: BackupCopy, said: str) -> None:
-    with pytest.raises(NotAllowed, match=said):
-        plan(looked(backup), backup=backup.file_set.stamp)
+def test_unverified_incomplete_or_foreign_backup_is_refused(backup: BackupCopy, reason: str) -> None:
+    with pytest.raises(NotAllowed, match=reason):
+        make_restore_plan(make_restore_survey(backup), backup=backup.file_set.stamp)
 
 
-def test_too_little_disk_has_no_plan() -> None:
-    full = {n: report(n, disks=FULL) for n in (1, 2, 3)}
+def test_restore_is_refused_without_enough_disk_space() -> None:
+    full = {n: make_host_report(n, disks=FULL) for n in (1, 2, 3)}
     with pytest.raises(NotAllowed, match="64M free but needs"):
-        plan(looked(placed(), reports=full))
+        make_restore_plan(make_restore_survey(make_backup_copy(), reports=full))
 
 
 # -- typed phrases
 
 
-def typed(made: Procedure, key: str, text: str, tmp_path: Path) -> tuple[Ending, list[str]]:
+def run_step_with_phrase(
+    restore_plan: Procedure, key: str, text: str, tmp_path: Path
+) -> tuple[Ending, list[str]]:
     """Run a single step, type ``text`` at its gate, and stop at any further prompt."""
-    human = Human(go(text), UserAnswer(UserChoice.STOP))
+    user = FakeUser(answer_proceed(text), UserAnswer(UserChoice.STOP))
     ran: list[str] = []
-    after = check_step(
+    after = make_check_step(
         key="after", prechecks=(lambda context: ran.append("after") or CheckResult(True, "So."),)
     )
-    alone = procedure(made.get_step(key), after, id_=f"typed-{len(list(tmp_path.iterdir()))}")
-    finished, human = run(alone, Journal(tmp_path), human=human, context=FakeWorld(lost()))
-    return finished.ending, [*ran, *(q.message for q in human.questions)]
+    alone = make_procedure(restore_plan.get_step(key), after, id_=f"typed-{len(list(tmp_path.iterdir()))}")
+    finished, user = run_procedure(
+        alone, Journal(tmp_path), user=user, context=FakeContext(make_view_without_quorum())
+    )
+    return finished.ending, [*ran, *(q.message for q in user.questions)]
 
 
 @pytest.mark.parametrize(
@@ -103,41 +107,47 @@ def typed(made: Procedure, key: str, text: str, tmp_path: Path) -> tuple[Ending,
     ],
     ids=["other z-stream", "older than current data"],
 )
-def test_what_may_go_wrong_goes_on_only_when_it_is_typed_exactly(
+def test_risk_is_accepted_only_by_typing_the_exact_phrase(
     key: str, phrase: str, changes: dict[str, str], tmp_path: Path
 ) -> None:
-    seen = looked(placed(**changes), found=survivors(900, 900, 900, running=frozenset({1})))  # type: ignore[arg-type]
-    made = plan(seen)
-    assert made.get_step(key).gate.phrase == phrase and not made.get_step(key).skippable
+    survey = make_restore_survey(
+        make_backup_copy(**changes), surviving=make_survivors(900, 900, 900, running=frozenset({1}))
+    )  # type: ignore[arg-type]
+    restore_plan = make_restore_plan(survey)
+    assert restore_plan.get_step(key).gate.phrase == phrase and not restore_plan.get_step(key).skippable
     for wrong in ("yes", phrase.upper(), phrase[:-1], ""):
-        ending, said = typed(made, key, wrong, tmp_path)
-        assert ending is Ending.CANCELLED and "after" not in said, wrong
-        assert any("Nothing has run" in sentence for sentence in said), wrong
-    ending, said = typed(made, key, phrase, tmp_path)
-    assert ending is Ending.DONE and "after" in said
+        ending, messages = run_step_with_phrase(restore_plan, key, wrong, tmp_path)
+        assert ending is Ending.CANCELLED and "after" not in messages, wrong
+        assert any("Nothing has run" in message for message in messages), wrong
+    ending, messages = run_step_with_phrase(restore_plan, key, phrase, tmp_path)
+    assert ending is Ending.DONE and "after" in messages
 
 
 # -- a host that the user confirms to be off
 
 
 @pytest.mark.parametrize("running", [True, False])
-def test_a_host_whose_etcd_runs_is_not_off_by_being_typed_so(
-    place: Place, tmp_path: Path, running: bool
+def test_host_cannot_be_confirmed_as_off_while_its_etcd_is_running(
+    sandbox: RestoreSandbox, tmp_path: Path, running: bool
 ) -> None:
-    url = healthy().endpoints[1].url
-    silent = replace(place.other, reached=False, client_url=url)
-    place.decided = replace(place.decided, others=(silent,))
+    url = make_healthy_view().endpoints[1].url
+    silent = replace(sandbox.other_node, reached=False, client_url=url)
+    sandbox.decision = replace(sandbox.decision, others=(silent,))
     runner = FakeRunner("masternode2")
     runner.on("true", raises=Unreachable("masternode2: no route to host."))
-    view = healthy() if running else healthy(endpoints=(endpoint(1), gone(2), endpoint(3)))
-    (step,) = make_confirm_off_steps(place.decided)
-    human = Human(go("masternode2 is off"))
-    finished, human = run(
-        procedure(step), Journal(tmp_path / "j"), human=human, context=FakeWorld(view, runner)
+    view = (
+        make_healthy_view()
+        if running
+        else make_healthy_view(endpoints=(make_endpoint(1), make_down_endpoint(2), make_endpoint(3)))
+    )
+    (step,) = make_confirm_off_steps(sandbox.decision)
+    user = FakeUser(answer_proceed("masternode2 is off"))
+    finished, user = run_procedure(
+        make_procedure(step), Journal(tmp_path / "j"), user=user, context=FakeContext(view, runner)
     )
     if running:
         assert finished.ending is Ending.REFUSED and "the host is not off" in finished.message
-        assert not human.questions  # refused before the prompt
+        assert not user.questions  # refused before the prompt
     else:
         assert finished.ending is Ending.DONE
 
@@ -145,91 +155,102 @@ def test_a_host_whose_etcd_runs_is_not_off_by_being_typed_so(
 # -- a quorum that came back
 
 
-def test_a_quorum_that_came_back_after_the_plan_is_not_taken_down() -> None:
-    dead = survivors(700, 700, 700, running=frozenset())
-    made = decided(looked(placed(), found=dead))
+def test_restore_is_refused_if_quorum_returned_after_planning() -> None:
+    stopped = make_survivors(700, 700, 700, running=frozenset())
+    decision = make_restore_decision(make_restore_survey(make_backup_copy(), surviving=stopped))
 
-    def told(view: ClusterView, of: RestoreDecision = made) -> tuple[bool, str]:
-        verdict = check_quorum_still_lost(of)(cast(StepContext, FakeWorld(view)))
+    def check_view(view: ClusterView, checked: RestoreDecision = decision) -> tuple[bool, str]:
+        verdict = check_quorum_still_lost(checked)(cast(StepContext, FakeContext(view)))
         return verdict.allowed, verdict.reason
 
-    assert told(lost())[0]
-    for view in (healthy(), healthy(endpoints=(endpoint(1), gone(2), gone(3)))):
-        allowed, said = told(view)
-        assert not allowed and "has returned" in said and "Plan again" in said
-    allowed, said = told(healthy(endpoints=(), api=Reading()))
-    assert not allowed and "its state is unknown now" in said and "plan again" in said
+    assert check_view(make_view_without_quorum())[0]
+    for view in (
+        make_healthy_view(),
+        make_healthy_view(endpoints=(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))),
+    ):
+        allowed, reason = check_view(view)
+        assert not allowed and "has returned" in reason and "Plan again" in reason
+    allowed, reason = check_view(make_healthy_view(endpoints=(), api=Reading()))
+    assert not allowed and "its state is unknown now" in reason and "plan again" in reason
     # The user accepted the loss of a healthy cluster when this plan was made.
-    accepted = decided(looked(placed(), view=healthy(), found=dead))
-    assert told(healthy(), accepted)[0]
+    accepted = make_restore_decision(
+        make_restore_survey(make_backup_copy(), view=make_healthy_view(), surviving=stopped)
+    )
+    assert check_view(make_healthy_view(), accepted)[0]
 
 
-def test_the_quorum_is_read_again_with_hosts_and_scripts(tmp_path: Path) -> None:
-    dead = survivors(700, 700, 700, running=frozenset())
-    step = plan(looked(placed(), found=dead)).get_step("check")
+def test_first_check_of_a_restore_also_rechecks_the_quorum(tmp_path: Path) -> None:
+    stopped = make_survivors(700, 700, 700, running=frozenset())
+    step = make_restore_plan(make_restore_survey(make_backup_copy(), surviving=stopped)).get_step("check")
     runners = [FakeRunner(f"masternode{n}") for n in (1, 2, 3)]
     for runner in runners:
         runner.on("true")
-    finished, _ = run(procedure(step), Journal(tmp_path), context=FakeWorld(healthy(), *runners))
+    finished, _ = run_procedure(
+        make_procedure(step), Journal(tmp_path), context=FakeContext(make_healthy_view(), *runners)
+    )
     assert finished.ending is Ending.REFUSED and "has returned" in finished.message
 
 
-def test_a_plan_that_waited_until_the_members_were_back_stops_nothing(tmp_path: Path) -> None:
-    hosts = Restoring(tmp_path)
-    hosts.context.shown = healthy()
+def test_no_host_is_stopped_if_the_members_recovered_before_the_run(tmp_path: Path) -> None:
+    hosts = FakeRestore(tmp_path)
+    hosts.context.current_view = make_healthy_view()
     finished, _ = hosts.run()
     assert finished.ending is Ending.REFUSED and "has returned" in finished.message
-    assert hosts.old and not hosts.one.did and not hosts.two.did
+    assert hosts.is_unchanged and not hosts.recovery_node.changes and not hosts.other_node.changes
 
 
-def test_where_no_other_host_is_reached_it_is_asked_all_the_same(place: Place) -> None:
+def test_phrase_is_required_even_if_no_other_host_is_reachable(sandbox: RestoreSandbox) -> None:
     """The recovery host's own etcd, the only one left, is stopped too."""
-    silent = replace(place.other, reached=False)
+    silent = replace(sandbox.other_node, reached=False)
     for others in ((), (silent,)):
-        told = replace(place.decided, others=others)
-        for steps in (make_stop_other_hosts_steps(told), etcd_only.make_stop_etcd_steps(told)):
-            (begin,) = steps
-            assert begin.key == "begin" and begin.gate.phrase == "prod" and not begin.skippable
-            assert "masternode1" in begin.gate.prompt and "masternode2" not in begin.gate.prompt
+        decision = replace(sandbox.decision, others=others)
+        for steps in (make_stop_other_hosts_steps(decision), etcd_only.make_stop_etcd_steps(decision)):
+            (first_gate,) = steps
+            assert first_gate.key == "begin" and first_gate.gate.phrase == "prod" and not first_gate.skippable
+            assert "masternode1" in first_gate.gate.prompt and "masternode2" not in first_gate.gate.prompt
 
 
 # -- another user holds the lock
 
 
-def test_another_operator_at_work_refuses_before_anything_is_done(place: Place, tmp_path: Path) -> None:
+def test_restore_is_refused_while_another_user_holds_the_lock(
+    sandbox: RestoreSandbox, tmp_path: Path
+) -> None:
     layout = Layout(root=str(tmp_path / "lock"), sudo=())
-    place.world.layout = layout
+    sandbox.fake_context.layout = layout
     runner = LocalRunner("masternode1")
     claim = LockClaim("replace-of-john", "john@desk", "Replace masternode2", "prod")
     lock.acquire_lock(runner, layout, claim, 10.0)
-    change = command_step(host="masternode1", argv=("touch", str(tmp_path / "touched")))
-    made = replace(procedure(change), kind="restore")
-    place.world.shown = healthy(hosts=tuple(h for h in healthy().hosts if h.name == "masternode1"))
-    finished, human = run(made, Journal(tmp_path / "j"), context=place.world)
-    assert finished.ending is Ending.REFUSED, human.questions
+    change = make_command_step(host="masternode1", argv=("touch", str(tmp_path / "touched")))
+    restore_plan = replace(make_procedure(change), kind="restore")
+    sandbox.fake_context.current_view = make_healthy_view(
+        hosts=tuple(h for h in make_healthy_view().hosts if h.name == "masternode1")
+    )
+    finished, user = run_procedure(restore_plan, Journal(tmp_path / "j"), context=sandbox.fake_context)
+    assert finished.ending is Ending.REFUSED, user.questions
     assert "john@desk" in finished.message and not (tmp_path / "touched").exists()
 
 
 def test_a_restore_locks_the_hosts() -> None:
-    assert plan(looked(placed())).needs_locks
+    assert make_restore_plan(make_restore_survey(make_backup_copy())).needs_locks
 
 
 # -- a whole run
 
 
-def test_a_host_that_was_started_again_meanwhile_stops_the_script(tmp_path: Path) -> None:
+def test_script_does_not_run_if_etcd_was_restarted_on_another_host(tmp_path: Path) -> None:
     """Someone restores etcd's manifest on another host while the safety copy is being made."""
-    hosts = Restoring(tmp_path)
-    made = hosts.procedure
+    hosts = FakeRestore(tmp_path)
+    restore_plan = hosts.procedure
 
-    class Meddling(Human):
+    class Meddling(FakeUser):
         def __call__(self, event: object) -> None:
             if isinstance(event, StepChanged) and (event.step, event.state) == ("safe", StepState.DONE):
-                hosts.two.paths["/etc/kubernetes/manifests/etcd-pod.yaml"] = "again"
+                hosts.other_node.paths["/etc/kubernetes/manifests/etcd-pod.yaml"] = "again"
             super().__call__(event)  # type: ignore[arg-type]
 
-    phrases = [s.gate.phrase for s in made.steps if s.gate.phrase]
-    human = Meddling(go(phrases[0]), UserAnswer(UserChoice.STOP))
-    finished, human = hosts.run(made, human=human)  # type: ignore[arg-type]
-    assert finished.ending is Ending.STOPPED and ("cluster-restore.sh",) not in hosts.one.did
+    phrases = [s.gate.phrase for s in restore_plan.steps if s.gate.phrase]
+    user = Meddling(answer_proceed(phrases[0]), UserAnswer(UserChoice.STOP))
+    finished, user = hosts.run(restore_plan, user=user)  # type: ignore[arg-type]
+    assert finished.ending is Ending.STOPPED and ("cluster-restore.sh",) not in hosts.recovery_node.changes
     assert "masternode2" in finished.message and "put it back" in finished.message

@@ -1,0 +1,50 @@
+"""``python -m tests.bench.faults.false_alarms CONFIG MINUTES``: watch as the dashboard does, and list all
+warnings.
+
+It runs in its own process, so that it does not share the interpreter lock with the load.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from pathlib import Path
+
+from etcdtui.cli.cluster import make_cluster
+from etcdtui.cli.session import ETCD_CONNECT_TIMEOUT, SOURCES_TIMEOUT, wait_for_sources
+from etcdtui.config.clusters import load_config
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.findings.finding import Severity
+
+
+def watch_for_warnings(config: Path, minutes: float) -> int:
+    cluster = make_cluster(load_config(config).get_cluster(None))
+    cluster.start()
+    cluster.start_diagnosing()
+    started, count, previous = time.monotonic(), 0, dict[str, str]()
+    try:
+        wait_for_sources(cluster, SOURCES_TIMEOUT, ETCD_CONNECT_TIMEOUT)
+        while (seconds := time.monotonic() - started) < minutes * 60:
+            view = cluster.view()
+            health = assess_cluster_health(view)
+            warnings = {
+                f"{finding.code} {finding.key}": finding.summary
+                for finding in collect_findings(view, health)
+                if finding.severity in (Severity.CRITICAL, Severity.WARNING)
+            }
+            if health.level is not HealthLevel.HEALTHY:
+                warnings["verdict"] = health.level.name
+            for key in warnings.keys() - previous.keys():
+                count += 1
+                print(f"{seconds:4.0f} s  {key}: {warnings[key]}", flush=True)
+            previous = warnings
+            time.sleep(0.5)
+    finally:
+        cluster.close()
+    print(f"{count} warnings in {minutes:g} minutes")
+    return int(count > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(watch_for_warnings(Path(sys.argv[1]), float(sys.argv[2])))

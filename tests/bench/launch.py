@@ -1,0 +1,38 @@
+"""Runs the real program as a user does: precompiled, in a terminal, with its own state directory."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Mapping
+from pathlib import Path
+
+from etcdtui.child_processes import processes
+from tests.bench.terminal import TerminalProgram
+
+PANE_TITLES = ("1 Members", "2 Latency", "3 Backups", "4 Findings")
+
+
+def make_environment(directory: Path) -> dict[str, str]:
+    """Return an environment with bytecode and state in ``directory``, like an installed package."""
+    env = processes.make_python_environment()
+    for name in ("PYTHONDONTWRITEBYTECODE", "NO_COLOR", "TEXTUAL_THEME", "COLUMNS", "LINES"):
+        env.pop(name, None)
+    state = {"XDG_STATE_HOME": str(directory / "state"), "PYTHONPYCACHEPREFIX": str(directory / "pycache")}
+    return {**env, **state, "TERM": "xterm-256color", "COLORTERM": "truecolor"}
+
+
+def start_dashboard(
+    config: Path, env: Mapping[str, str], *, option: str = "--config", columns: int = 120, lines: int = 36
+) -> TerminalProgram:
+    argv = [sys.executable, "-m", "etcdtui", option, str(config)]
+    return TerminalProgram(argv, env, columns=columns, lines=lines)
+
+
+def time_python_startup(env: Mapping[str, str]) -> float:
+    """Seconds for ``python -c pass``, the minimum start-up time of a Python program."""
+    started = time.perf_counter()
+    subprocess.run([sys.executable, "-c", "pass"], env=dict(env), cwd=os.sep, check=True)
+    return time.perf_counter() - started

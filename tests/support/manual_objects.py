@@ -1,0 +1,45 @@
+"""Kubernetes objects in the manual, with the rules of their roles."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+import yaml
+
+from etcdtui.manual.pages import find_page
+
+PAGE = "cronjob"
+
+
+def load_manual_objects() -> list[dict[str, Any]]:
+    blocks = re.findall(r"^```yaml\n(.*?)^```", find_page(PAGE).text, re.DOTALL | re.MULTILINE)
+    return [document for block in blocks for document in yaml.safe_load_all(block)]
+
+
+def list_account_rules(account: str, namespace: str) -> list[dict[str, Any]]:
+    """Return the rules of all roles bound to a service account, each with its namespace."""
+    roles = {
+        (obj["kind"], obj["metadata"].get("namespace", ""), obj["metadata"]["name"]): obj
+        for obj in load_manual_objects()
+    }
+    bound_rules = []
+    for binding in load_manual_objects():
+        subject = {"kind": "ServiceAccount", "name": account, "namespace": namespace}
+        if binding["kind"].endswith("Binding") and subject in binding["subjects"]:
+            binding_namespace = binding["metadata"].get("namespace", "")
+            role = roles[binding["roleRef"]["kind"], binding_namespace, binding["roleRef"]["name"]]
+            bound_rules += [{**rule, "namespace": binding_namespace} for rule in role["rules"]]
+    return bound_rules
+
+
+def read_job_config() -> str:
+    """Return the CronJob's clusters.toml."""
+    config_maps = [obj for obj in load_manual_objects() if obj["kind"] == "ConfigMap"]
+    return str(config_maps[0]["data"]["clusters.toml"])
+
+
+def read_job_pod_spec() -> dict[str, Any]:
+    """Return the CronJob's pod spec."""
+    jobs = [obj for obj in load_manual_objects() if obj["kind"] == "CronJob"]
+    return dict(jobs[0]["spec"]["jobTemplate"]["spec"]["template"]["spec"])

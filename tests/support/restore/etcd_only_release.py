@@ -1,0 +1,64 @@
+"""Surveys, plans and hosts of OpenShift 4.18 and later, where a restore stops only etcd."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from etcdtui.lab import host_files
+from etcdtui.lab.releases import LAB_RELEASES
+from etcdtui.procedures.engine.procedure import (
+    Procedure,
+)
+from etcdtui.procedures.restore.survey import Survey
+from tests.support.restore.builders import (
+    make_backup_copy,
+    make_host_report,
+    make_restore_plan,
+    make_restore_survey,
+    make_survivors,
+)
+from tests.support.restore.sandbox import RestoreSandbox, SandboxHost
+
+NEWEST = LAB_RELEASES["newest"]
+SCRIPT = host_files.load_release_script(NEWEST, NEWEST.scripts["cluster-restore.sh"])
+RELATED_FILES = frozenset({"disable-etcd.sh", "quorum-restore.sh", "quorum-restore-pod.yaml"})
+
+
+def make_etcd_only_survey(*, related_files: frozenset[str] = RELATED_FILES, **changes: Any) -> Survey:
+    reports = {
+        n: make_host_report(n, script=SCRIPT, related_files=related_files, **changes) for n in (1, 2, 3)
+    }
+    return make_restore_survey(
+        make_backup_copy(), reports=reports, surviving=make_survivors(900, 900, 900, running=frozenset({3}))
+    )
+
+
+def make_etcd_only_plan() -> Procedure:
+    return make_restore_plan(make_etcd_only_survey())
+
+
+@pytest.fixture
+def etcd_only_sandbox(place: RestoreSandbox, monkeypatch: pytest.MonkeyPatch) -> RestoreSandbox:
+    """The two hosts, with the scripts that a lab of the newest release has."""
+    monkeypatch.setenv("LAB_SUDO", "yes")
+    for host in (place.recovery_host, place.other_host):
+        scripts = {"/usr/local/bin/disable-etcd.sh": "disable-etcd.sh"}
+        directory = "/etc/kubernetes/static-pod-resources/etcd-certs/configmaps/etcd-scripts"
+        for path, name in {**scripts, f"{directory}/etcd-common-tools": "etcd-common-tools"}.items():
+            host.path(path).write_text(
+                host_files.load_release_script(NEWEST, name).replace("@ROOT@", str(host.root))
+            )
+            host.path(path).chmod(0o755)
+        host.path(f"{directory}/etcd.env").write_text('export ETCDCTL_API="3"\n')
+    other = replace(place.other_node, disabled=get_stopped_manifests_dir(place.other_host))
+    place.decision = replace(
+        place.decision, others=(other,), etcd_only=True, waiting_pods=("etcd", "etcdctl", "etcd-rev")
+    )
+    return place
+
+
+def get_stopped_manifests_dir(host: SandboxHost) -> str:
+    return str(host.root / "home/core/assets/manifests-stopped")

@@ -1,0 +1,37 @@
+"""Waits for events in tests, however slow the machine is. Speed is measured by the benchmarks."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import TypeVar
+
+T = TypeVar("T")
+
+WAIT_TIMEOUT = 120.0  # seconds to wait for an expected event
+HANG_SECONDS = 600  # how long a simulated hang lasts
+NO_HANG_SECONDS = 60.0  # code that does not hang finishes within this time even on the slowest machine
+
+
+def poll_until(
+    condition: Callable[[], T],
+    message: Callable[[], object] | str = "the condition never became true",
+    *,
+    timeout: float = WAIT_TIMEOUT,
+    interval: float = 0.02,
+) -> T:
+    """Poll ``condition`` and return its first truthy result. Fail with ``message`` after the timeout."""
+    deadline = time.monotonic() + timeout
+    while not (result := condition()):
+        assert time.monotonic() < deadline, message if isinstance(message, str) else message()
+        time.sleep(interval)
+    return result
+
+
+@contextmanager
+def assert_does_not_hang() -> Iterator[None]:
+    """Check that the block does not wait for something that hangs."""
+    started = time.monotonic()
+    yield
+    assert time.monotonic() - started < NO_HANG_SECONDS

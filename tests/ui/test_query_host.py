@@ -1,0 +1,123 @@
+"""The screen shows which host queries etcd, and how. The run time of etcdctl is not shown as latency."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.readings import Reading
+from etcdtui.ui.dashboard.latency import render_latency_table
+from etcdtui.ui.members.details import make_latency_document, make_member_document
+from etcdtui.ui.rendering.styled_text import to_plain_text
+from etcdtui.ui.rendering.symbols import describe_query_host
+from etcdtui.ui.screen_state import ScreenState
+from tests.support.ui import fakes
+from tests.support.ui.driver import drive_app
+
+
+@pytest.mark.parametrize(
+    ("indexes", "expected"),
+    [
+        ((), "via masternode1"),
+        ((1,), "via masternode1, 1 of 3 using etcdctl"),
+        ((0, 1, 2), "via masternode1, using etcdctl"),
+    ],
+)
+def test_query_host_label_names_the_host_and_any_use_of_etcdctl(
+    indexes: tuple[int, ...], expected: str
+) -> None:
+    view = fakes.make_etcdctl_view(indexes)
+    assert describe_query_host(view) == expected
+    assert describe_query_host(replace(view, query_host="")) == ""
+
+
+def test_query_host_label_omits_a_shared_domain() -> None:
+    view = fakes.make_healthy_view([f"master-{n}.ocp4.example.com" for n in range(3)])
+    assert describe_query_host(view) == "via master-0"
+
+
+@pytest.mark.parametrize("size", [(80, 24), (160, 50)])
+async def test_dashboard_shows_the_current_query_host(size: tuple[int, int]) -> None:
+    async with drive_app(size=size) as driver:
+        assert "via masternode1" in driver.text
+        await driver.show_view(replace(fakes.make_healthy_view(), query_host="masternode2"))
+        assert "via masternode2" in driver.text
+        await driver.press("slash", *"node3", "enter")
+        assert "1 of 3  via masternode2" in driver.text, "beside the filter"
+
+
+@pytest.mark.parametrize("width", [45, 76, 140])
+def test_latency_table_shows_no_numbers_for_a_member_queried_by_etcdctl(width: int) -> None:
+    lines = [
+        to_plain_text(line)
+        for line in render_latency_table(assess_cluster_health(fakes.make_etcdctl_view((1,))), width)
+    ]
+    member_line = next(line for line in lines if line.startswith("masternode2"))
+    assert "via etcdctl" in member_line
+    assert not any(character.isdigit() for character in member_line.removeprefix("masternode2"))
+    assert "latency is not measured" in " ".join(" ".join(lines).split())
+    assert not any(
+        "reconnects" in to_plain_text(line)
+        for line in render_latency_table(assess_cluster_health(fakes.make_healthy_view()), width)
+    )
+
+
+def test_details_label_the_run_time_of_etcdctl() -> None:
+    view = fakes.make_etcdctl_view()
+    state = ScreenState(view, assess_cluster_health(view))
+    member = make_member_document(state, 0xA1)
+    assert member is not None
+    for document in (member, make_latency_document(state)):
+        text = "\n".join(to_plain_text(p.line) for p in document.paragraphs)
+        assert text.count("43.1") == text.count("etcdctl took 43.1 ms including connection setup") > 0
+        assert "there is no openssl" in text
+
+
+def _with_operator_report(view: ClusterView, available: int) -> ClusterView:
+    assert view.api.value is not None and view.api.value.member_report is not None
+    report = replace(view.api.value.member_report, available=available)
+    return replace(view, api=Reading(replace(view.api.value, member_report=report), view.now - 3))
+
+
+@pytest.mark.parametrize(
+    ("view", "expected"),
+    [
+        (fakes.make_healthy_view(), "· live\n"),
+        (_with_operator_report(fakes.make_healthy_view(), 2), "· ▲ operator says 2/3"),
+        (fakes.make_member_down_view(), "· ▲ operator says 3/3"),
+        (fakes.make_stale_view(), "· live\n"),
+        (fakes.make_api_only_view(), "NOT CHECKED  etcd operator: 3/3 available"),
+        (replace(fakes.make_healthy_view(), api=Reading()), "· live\n"),
+    ],
+)
+@pytest.mark.parametrize("size", [(80, 24), (120, 36)])
+async def test_header_shows_the_operators_count_only_when_it_adds_information(
+    view: ClusterView, expected: str, size: tuple[int, int]
+) -> None:
+    async with drive_app(view, size) as driver:
+        assert expected in driver.text
+
+
+async def test_long_header_is_wrapped_instead_of_truncated() -> None:
+    cluster = fakes.FakeCluster(
+        replace(fakes.make_no_quorum_view(), name="production-of-the-northern-region")
+    )
+    cluster.read_only = True
+    async with drive_app(cluster=cluster) as driver:
+        await driver.press("p")
+        driver.time[0] += 4000
+        driver.app.update_state()
+        await driver.settle()
+        top = " ".join(driver.text.split())
+        for expected in (
+            "READ-ONLY",
+            "PAUSED",
+            "etcd 3.5.14",
+            "NO QUORUM",
+            "2 needed",
+            "operator says 3/3 40 s ago",
+        ):
+            assert expected in top

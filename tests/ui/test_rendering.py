@@ -1,0 +1,132 @@
+"""Pure parts of the screen: wrapping, fitting, arranging, sparklines, ASCII."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from enum import Enum
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from rich.cells import cell_len
+
+from etcdtui.model.cluster.health import HealthLevel, MemberState
+from etcdtui.model.cluster.key_hashes import HashVerdict
+from etcdtui.model.cluster.measurements.latency import LatencySeries
+from etcdtui.model.diagnosis.causes import Confidence, RecommendedAction
+from etcdtui.model.diagnosis.layers import LayerStatus
+from etcdtui.model.findings.finding import Severity
+from etcdtui.procedures.replace.judgement import RemovalStatus
+from etcdtui.procedures.states import Ending, StepState
+from etcdtui.ui.dashboard.layout import arrange_panes
+from etcdtui.ui.members import diagnosis_text, key_hashes, marks
+from etcdtui.ui.rendering.ascii import is_utf8, to_ascii
+from etcdtui.ui.rendering.latency_bars import render_sparkline
+from etcdtui.ui.rendering.styled_text import (
+    Role,
+    align_left_and_right,
+    fit_to_width,
+    measure_width,
+    to_plain_text,
+    wrap_line,
+)
+from etcdtui.ui.rendering.symbols import (
+    ENDING_SYMBOLS,
+    LEVEL_SYMBOLS,
+    MEMBER_STATE_SYMBOLS,
+    SEVERITY_SYMBOLS,
+    STEP_SYMBOLS,
+    shorten_host_names,
+)
+
+TEXT = st.text(st.characters(exclude_categories=("Cc", "Cs")), max_size=60)
+
+
+@pytest.mark.parametrize(
+    ("symbols", "values"),
+    [
+        (MEMBER_STATE_SYMBOLS, MemberState),
+        (LEVEL_SYMBOLS, HealthLevel),
+        (SEVERITY_SYMBOLS, Severity),
+        (STEP_SYMBOLS, StepState),
+        (ENDING_SYMBOLS, Ending),
+        (marks._STANDING_SYMBOLS, RemovalStatus),
+        (key_hashes.SAMENESS_SYMBOLS, HashVerdict),
+        (diagnosis_text._OUTCOME_SYMBOLS, LayerStatus),
+        (diagnosis_text._ADVICE_ROLES, RecommendedAction),
+        (diagnosis_text._CONFIDENCE_LABELS, Confidence),
+    ],
+)
+def test_every_enum_value_has_a_symbol(symbols: Collection[Enum], values: type[Enum]) -> None:
+    """A missing symbol would crash the program when the value is shown."""
+    assert set(symbols) == set(values)
+
+
+@given(TEXT, st.integers(1, 40))
+def test_fit_to_width_returns_exactly_the_given_width(text: str, width: int) -> None:
+    assert cell_len(fit_to_width(text, width)) == width
+
+
+@given(TEXT, st.integers(8, 40), st.integers(0, 3))
+def test_wrapping_loses_no_word_and_keeps_the_width(text: str, width: int, indent: int) -> None:
+    lines = wrap_line(((text, Role.PLAIN),), width, indent)
+    assert all(measure_width(line) <= width for line in lines)
+    assert "".join("".join(to_plain_text(line) for line in lines).split()) == "".join(text.split())
+
+
+def test_wrapped_lines_get_a_hanging_indent() -> None:
+    line = (("▲ ", Role.WARN), ("one two three four five", Role.PLAIN))
+    assert [to_plain_text(part) for part in wrap_line(line, 12, 2)] == ["▲ one two", "  three four", "  five"]
+
+
+def test_left_and_right_text_take_two_lines_when_they_do_not_fit() -> None:
+    left, right = (("left", Role.PLAIN),), (("right", Role.PLAIN),)
+    assert [to_plain_text(line) for line in align_left_and_right(left, right, 12)] == ["left   right"]
+    assert len(align_left_and_right(left, right, 9)) == 2
+
+
+@given(
+    st.sampled_from([80, 100, 120, 160]), st.integers(12, 60), st.integers(0, 9), st.sampled_from([2, 3, 4])
+)
+def test_layout_always_shows_the_members_and_never_overflows(
+    width: int, height: int, members: int, selected: int
+) -> None:
+    layout = arrange_panes(width, height, member_lines=members, latency_lines=members + 2, selected=selected)
+    assert {1, selected} <= set(layout.visible_panes)
+    fixed = sum(lines for _, lines in layout.heights)
+    assert layout.is_grid or height < 16 or fixed + 3 <= height
+
+
+def test_maximised_pane_hides_all_other_panes() -> None:
+    assert arrange_panes(160, 50, member_lines=3, latency_lines=5, selected=4, maximised=3).visible_panes == (
+        3,
+    )
+
+
+def test_sparkline_uses_a_fixed_scale_and_marks_failed_reads() -> None:
+    series = LatencySeries((0.0005, 0.002, None, 0.009, 0.5))
+    assert to_plain_text(render_sparkline(series, 8)) == "   ▁▂×▄█"
+    assert to_plain_text(render_sparkline(series, 2)) == "▄█"
+    assert render_sparkline(series, 0) == ()
+
+
+def test_shared_domain_is_removed_from_host_names() -> None:
+    names = ["master-0.ocp4.example.com", "master-1.ocp4.example.com"]
+    assert list(shorten_host_names(names).values()) == ["master-0", "master-1"]
+    assert shorten_host_names(["10.0.0.1", "10.0.0.2"]) == {"10.0.0.1": "10.0.0.1", "10.0.0.2": "10.0.0.2"}
+    alike = ["m1.ocp.lab", "m2.ocp.lab (10.0.0.2)", "m2.ocp.lab (10.0.0.3)"]
+    assert list(shorten_host_names(alike).values()) == ["m1", "m2 (10.0.0.2)", "m2 (10.0.0.3)"]
+    assert shorten_host_names(["a.x", "b.y"]) == {"a.x": "a.x", "b.y": "b.y"}
+
+
+@given(TEXT)
+def test_to_ascii_returns_only_ascii_for_any_text(text: str) -> None:
+    converted = to_ascii(text)
+    assert converted.isascii()
+
+
+def test_symbols_have_ascii_replacements_and_utf8_is_detected() -> None:
+    assert to_ascii("● healthy ╭─╮ ▁█ 主") == "* healthy +-+ _@ ??"
+    assert is_utf8("UTF-8")
+    assert not is_utf8("ANSI_X3.4-1968")
+    assert not is_utf8(None)

@@ -1,0 +1,379 @@
+"""The journal, the incident report, the key hashes, and reminders about the quorum guard and interrupted
+runs.
+"""
+
+from __future__ import annotations
+
+import json
+import stat
+import threading
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.model.cluster.key_hashes import HashResponse, compare_key_hashes
+from etcdtui.model.cluster.platform import OperatorCondition
+from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.interruptions import UnclearRun
+from etcdtui.procedures.journal.reader import RunRecord, read_record
+from etcdtui.procedures.journal.writer import JournalError
+from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardRequest
+from etcdtui.procedures.states import Ending
+from tests.support.ui import fakes
+from tests.support.ui.driver import drive_app
+from tests.support.ui.frames import assert_frame
+
+
+def write_run_record(
+    directory: Path, number: int, title: str, *lines: dict[str, object], ago: float = 600
+) -> RunRecord:
+    timestamp = fakes.NOW - ago
+    header = {
+        "at": timestamp,
+        "kind": "header",
+        "procedure": "backup",
+        "cluster": "prod",
+        "title": title,
+        "parameters": {},
+        "steps": [{"key": "take", "title": "Take the backup", "host": "masternode2", "argv": ["true"]}],
+        "user": "alice",
+        "host": "bastion",
+        "pid": 1,
+        "started": "",
+        "version": "0.4",
+    }
+    path = directory / f"backup-{number}.jsonl"
+    path.write_text("".join(json.dumps({"at": timestamp, **line}) + "\n" for line in (header, *lines)))
+    record = read_record(path)
+    assert record is not None
+    return record
+
+
+@pytest.fixture
+def runs(tmp_path: Path) -> list[RunRecord]:
+    """Newest first."""
+    done = {"kind": "finished", "ending": "done", "sentence": "Two files, 92M."}
+    step_output = {"kind": "ended", "step": "take", "status": 1, "stdout": "[/red] \x1b[2J\n", "stderr": ""}
+    failed = {"kind": "finished", "ending": "failed", "sentence": "The script [/red] \x1b[2J failed."}
+    abandoned = {"kind": "abandoned", "reason": "Wrong cluster.", "user": "bob", "host": "bastion"}
+    return [
+        write_run_record(tmp_path, 4, "Backup of prod", done, ago=600),
+        write_run_record(tmp_path, 3, "Backup [/red] \x1b[2J of prod", step_output, failed, ago=4000),
+        write_run_record(tmp_path, 2, "Maintenance of masternode3", abandoned, ago=7200),
+        write_run_record(tmp_path, 1, "Replace masternode3 in prod", ago=90_000),
+    ]
+
+
+async def test_journal_lists_runs_and_shows_their_details(runs: list[RunRecord]) -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(journal=runs)) as driver:
+        await driver.press("J")
+        await driver.wait_until(lambda: "4 runs" in driver.text)
+        assert_frame(driver.app, "journal-80x24")
+        await driver.press("j")
+        assert "The script [/red] \\x1b[2J failed." in driver.text
+        await driver.press("enter")
+        assert_frame(driver.app, "journal-run-80x24")
+        await driver.press("escape", "j")
+        assert "Wrong cluster." in driver.text
+        await driver.press("escape")
+        assert driver.screen_name == "DashboardScreen"
+
+
+async def test_wide_journal_shows_the_user_and_r_reloads_it(runs: list[RunRecord]) -> None:
+    async with drive_app(size=(160, 50), procedures=fakes.FakeProcedures(journal=runs)) as driver:
+        await driver.press("colon", *"journal", "enter")
+        await driver.wait_until(lambda: "4 runs" in driver.text)
+        assert "alice@bastion" in driver.text
+        driver.procedures.journal = runs[:1]
+        await driver.press("r")
+        await driver.wait_until(lambda: "1 run" in driver.text and "4 runs" not in driver.text)
+
+
+async def test_unreadable_journal_shows_an_error() -> None:
+    procedures = fakes.FakeProcedures(journal=JournalError("The journal /s cannot be read."))
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("J")
+        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        assert "The journal /s cannot be read." in driver.text
+
+
+async def test_empty_journal_shows_a_placeholder() -> None:
+    async with drive_app() as driver:
+        await driver.press("J")
+        await driver.wait_until(lambda: "0 runs" in driver.text)
+        assert "No procedure has run on this cluster" in driver.text
+
+
+def find_report(directory: Path) -> Path:
+    (path,) = directory.glob("*.md")
+    return path
+
+
+@pytest.mark.parametrize("keys", [("E",), ("colon", *"export", "enter"), ("J", "E")])
+async def test_incident_report_is_saved_and_shown(
+    tmp_path: Path, runs: list[RunRecord], keys: tuple[str, ...]
+) -> None:
+    directory = tmp_path / "incidents"
+    procedures = fakes.FakeProcedures(journal=runs, report_directory=directory)
+    async with drive_app(procedures=procedures, size=(120, 36)) as driver:
+        await driver.show_view(fakes.make_member_down_view())
+        await driver.show_view(fakes.make_healthy_view())
+        await driver.press(*keys)
+        await driver.wait_until(lambda: driver.screen_name == "DocumentScreen")
+        path = find_report(directory)
+        assert str(path) in "".join(driver.text.split()) or path.name in driver.text
+        assert stat.S_IMODE(path.stat().st_mode) == 0o600
+        text = path.read_text()
+        assert "**critical**: masternode3: etcd is not running" in text
+        assert "cleared: masternode3: etcd is not running" in text
+        assert "### Backup of prod" in text
+
+
+async def test_incident_report_includes_events_from_while_the_dashboard_was_paused(tmp_path: Path) -> None:
+    procedures = fakes.FakeProcedures(report_directory=tmp_path)
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("p")
+        await driver.show_view(fakes.make_member_down_view())
+        assert "masternode3: down" not in driver.text
+        await driver.press("E")
+        await driver.wait_until(lambda: driver.screen_name == "DocumentScreen")
+        assert "**critical**: masternode3: etcd is not running" in find_report(tmp_path).read_text()
+
+
+async def test_failure_to_save_the_incident_report_shows_an_error() -> None:
+    async with drive_app() as driver:
+        await driver.press("E")
+        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        await driver.wait_until(lambda: "this machine: full." in driver.text)
+
+
+NAMES = ("masternode1", "masternode2", "master [/red] \x1b[2J")
+IDENTICAL_HASHES = compare_key_hashes(
+    18_442_107, [HashResponse(name, 0xABCDEF01, 18_000_000) for name in NAMES]
+)
+DIFFERENT_HASHES = compare_key_hashes(
+    18_442_107,
+    [HashResponse(name, 0xABCDEF01 + n // 2, 18_000_000) for n, name in enumerate(NAMES)],
+)
+INCOMPLETE_HASHES = compare_key_hashes(
+    7,
+    [
+        HashResponse("masternode1", 1, -1),
+        HashResponse("masternode2", error="context deadline exceeded [/red]"),
+    ],
+    ["masternode3"],
+)
+
+
+@pytest.mark.parametrize(
+    ("comparison", "label"),
+    [
+        (IDENTICAL_HASHES, "● identical"),
+        (DIFFERENT_HASHES, "✗ different"),
+        (INCOMPLETE_HASHES, "○ could not compare"),
+    ],
+)
+async def test_hash_comparison_matches_its_frame_for_each_verdict(comparison: object, label: str) -> None:
+    procedures = fakes.FakeProcedures(hashes=comparison)  # type: ignore[arg-type]
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("colon", *"hashes", "enter")
+        await driver.wait_until(lambda: label in driver.text)
+        assert "\x1b" not in driver.text
+        assert_frame(driver.app, f"hashes-{label.split()[1]}-80x24")
+
+
+async def test_hashes_are_compared_in_the_background() -> None:
+    hang = threading.Event()
+    procedures = fakes.FakeProcedures(hashes=IDENTICAL_HASHES, hang=hang)
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("colon", *"hashes", "enter")
+        assert "querying all members" in driver.text
+        await driver.press("r", "escape")
+        assert driver.screen_name == "DashboardScreen"
+        hang.set()
+
+
+async def test_failed_hash_comparison_shows_an_error_and_can_be_retried() -> None:
+    procedures = fakes.FakeProcedures(hashes=Unreachable("No host can be reached.", "Look at the findings."))
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("colon", *"hashes", "enter")
+        await driver.wait_until(lambda: "No host can be reached." in driver.text)
+        driver.procedures.hashes = IDENTICAL_HASHES
+        await driver.press("r")
+        await driver.wait_until(lambda: "● identical" in driver.text)
+        assert "No host can be reached." not in driver.text
+
+
+GUARD_REMINDER = GuardReminder(
+    "replace-1", "prod", "Replace masternode3 [/red]", "alice@bastion", fakes.NOW - 840
+)
+
+
+async def test_guard_reminder_appears_at_startup_and_plans_turning_the_guard_on() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert_frame(driver.app, "debt-80x24")
+        driver.time[0] += 2
+        await driver.press("p")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert driver.procedures.requests == [GuardRequest(GUARD_REMINDER)]
+        assert driver.procedures.started == [], "the plan is shown first"
+
+
+async def test_dismissed_guard_reminder_can_be_reopened_by_command() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.press("escape")
+        await driver.show_view(fakes.make_healthy_view())
+        assert driver.screen_name == "DashboardScreen", "asked once, not again and again"
+        assert driver.procedures.requests == []
+        await driver.press("colon", *"debts", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        driver.time[0] += 2
+        await driver.press("escape")
+        driver.procedures.guard_reminders = []
+        await driver.press("colon", *"debts", "enter")
+        await driver.wait_until(lambda: "The quorum guard is on" in driver.text)
+
+
+async def test_guard_turned_off_by_someone_else_can_be_turned_on_by_command() -> None:
+    view = fakes.make_healthy_view()
+    assert view.api.value is not None
+    off = replace(view, api=replace(view.api, value=replace(view.api.value, quorum_guard_off=True)))
+    async with drive_app(cluster=fakes.FakeCluster(off)) as driver:
+        await driver.show_view(off)
+        assert driver.screen_name == "DashboardScreen", "no automatic prompt: somebody else may be at work"
+        await driver.press("colon", *"debts", "enter")
+        await driver.wait_until(lambda: "no run on this machine turned it" in " ".join(driver.text.split()))
+        driver.time[0] += 2
+        await driver.press("p")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        (request,) = driver.procedures.requests
+        assert isinstance(request, GuardRequest) and not request.reminder.run
+
+
+async def test_no_reminder_is_shown_when_the_guard_was_turned_on_by_hand() -> None:
+    view = fakes.make_healthy_view()
+    assert view.api.value is not None
+    conditions = (OperatorCondition("EtcdMembersAvailable", "True"),)
+    view = replace(view, api=replace(view.api, value=replace(view.api.value, conditions=conditions)))
+    async with drive_app(view, procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
+        await driver.press("colon", *"debts", "enter")
+        await driver.wait_until(lambda: "The quorum guard is on" in driver.text)
+        assert driver.screen_name == "DashboardScreen"
+
+
+async def test_several_guard_reminders_share_a_single_prompt() -> None:
+    """There is only one quorum guard."""
+    async with drive_app(
+        procedures=fakes.FakeProcedures(
+            guard_reminders=[GUARD_REMINDER, replace(GUARD_REMINDER, run="replace-0")]
+        )
+    ) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert "after this one" not in driver.text
+
+
+async def test_guard_reminder_comes_after_the_prompt_about_an_interrupted_run() -> None:
+    procedures = fakes.FakeProcedures(
+        guard_reminders=[GUARD_REMINDER], interrupted_runs=[fakes.FakeInterruptedRun()]
+    )
+    async with drive_app(procedures=procedures) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert "was interrupted" in driver.text
+        driver.time[0] += 2
+        await driver.press("l")
+        await driver.show_view(fakes.make_healthy_view())
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert "guard" in driver.text
+
+
+async def test_guard_cannot_be_turned_on_in_read_only_mode() -> None:
+    cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
+    async with drive_app(
+        cluster=cluster, procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])
+    ) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert "is open read-only, so the quorum guard cannot" in " ".join(driver.text.split())
+        assert "Turn on now" not in driver.text
+        driver.time[0] += 2
+        await driver.press("p")
+        assert driver.procedures.requests == []
+
+
+async def test_unreadable_guard_reminders_show_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    procedures = fakes.FakeProcedures()
+
+    def unreadable() -> list[GuardReminder]:
+        raise EtcdTuiError("The journal /s cannot be read.")
+
+    monkeypatch.setattr(procedures, "list_guard_reminders", unreadable)
+    async with drive_app(procedures=procedures) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        assert "The journal /s cannot be read." in driver.text
+
+
+@pytest.mark.parametrize("ending", [Ending.STOPPED, Ending.DONE])
+async def test_guard_reminder_appears_after_leaving_a_finished_run(ending: Ending) -> None:
+    """Even a successful run may have found the guard off, and left it off."""
+    async with drive_app() as driver:
+        await driver.press("b")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.press("enter")
+        driver.procedures.guard_reminders = [GUARD_REMINDER]
+        await driver.emit([*fakes.make_events_until_gate(), Finished(ending, "It has ended.")])
+        await driver.show_view(fakes.make_healthy_view())
+        assert driver.screen_name == "ProcedureScreen", "the user reads the result first"
+        await driver.press("escape")
+        await driver.show_view(fakes.make_healthy_view())
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert "guard" in driver.text
+
+
+async def test_resume_command_reopens_the_prompt_about_an_interrupted_run() -> None:
+    procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
+    async with drive_app(procedures=procedures) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        driver.time[0] += 2
+        await driver.press("l", "colon", *"resume", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert "was interrupted" in driver.text
+        driver.time[0] += 2
+        await driver.press("l")
+        driver.procedures.interrupted_runs = []
+        await driver.press("colon", *"resume", "enter")
+        await driver.wait_until(lambda: "No interrupted procedure." in driver.text)
+
+
+async def test_unattributed_run_is_mentioned_at_startup_and_by_the_resume_command() -> None:
+    procedures = fakes.FakeProcedures(
+        unattributed_runs=[UnclearRun("prune-3", "etcdtui resume prune-3 --adopt")]
+    )
+    async with drive_app(procedures=procedures) as driver:
+        await driver.wait_until(lambda: "prune-3 --adopt" in driver.text)
+        procedures.unattributed_runs = [UnclearRun("prune-4", "etcdtui resume prune-4 --adopt")]
+        await driver.press("colon", *"resume", "enter")
+        await driver.wait_until(lambda: "prune-4 --adopt" in driver.text)
+        assert "No interrupted procedure." not in driver.text
+
+
+async def test_resume_command_is_refused_in_read_only_mode() -> None:
+    cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
+    async with drive_app(cluster=cluster) as driver:
+        await driver.press("colon", *"resume", "enter")
+        assert "prod is open read-only." in driver.text
+
+
+@pytest.mark.parametrize("locked", [False, True])
+async def test_read_only_mode_only_offers_to_abandon_an_interrupted_run_without_a_lock(locked: bool) -> None:
+    cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
+    procedures = fakes.FakeProcedures(
+        interrupted_runs=[fakes.FakeInterruptedRun(can_undo=True, holds_lock=locked)]
+    )
+    async with drive_app(cluster=cluster, procedures=procedures) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        assert "start etcdtui without --read-only" in " ".join(driver.text.replace("│", " ").split())
+        assert "Resume" not in driver.text and "Undo…" not in driver.text
+        assert ("Abandon…" in driver.text) is not locked

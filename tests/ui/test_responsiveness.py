@@ -1,0 +1,189 @@
+"""The screen stays responsive with hanging sources, floods of updates and thousands of rows."""
+
+from __future__ import annotations
+
+import gc
+import subprocess
+import sys
+import threading
+import time
+from dataclasses import replace
+
+import pytest
+from textual.widget import Widget
+
+from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.readings import Reading
+from etcdtui.ui.app import MIN_UPDATE_INTERVAL, EtcdTui
+from tests.support.ui import fakes
+from tests.support.ui.driver import drive_app, poll_until
+from tests.support.waiting import NO_HANG_SECONDS, assert_does_not_hang
+
+pytestmark = pytest.mark.long
+
+
+async def test_keys_work_while_a_source_hangs() -> None:
+    cluster = fakes.FakeCluster(fakes.make_healthy_view(), hang=threading.Event())
+    try:
+        async with drive_app(cluster=cluster) as driver:
+            await driver.press("H")
+            assert "running for" in driver.text
+            await driver.press("escape", "3")
+            assert driver.app.focused is driver.app.dashboard.backups
+            await driver.press("question_mark")
+            assert driver.screen_name == "HelpScreen"
+            assert not cluster.hang.is_set()  # type: ignore[union-attr]
+            cluster.hang.set()  # type: ignore[union-attr]
+    finally:
+        cluster.hang.set()  # type: ignore[union-attr]
+
+
+async def test_dashboard_is_up_to_date_as_soon_as_the_covering_screen_closes() -> None:
+    """A member that was repaired in the meantime is not shown as down, even for a moment."""
+    async with drive_app(fakes.make_member_down_view()) as driver:
+        await driver.press("question_mark")
+        await driver.show_view(fakes.make_healthy_view())
+        members = driver.app.dashboard.members
+        assert any("down" in text for row in members._all_rows for text, _ in members._get_row_cells(row))
+        driver.app.pop_screen()
+        assert not any("down" in text for row in members._all_rows for text, _ in members._get_row_cells(row))
+
+
+async def test_quitting_does_not_wait_for_a_hanging_call() -> None:
+    hang = threading.Event()
+    cluster = fakes.FakeCluster(fakes.make_healthy_view(), hang=hang)
+    try:
+        with assert_does_not_hang():
+            async with drive_app(cluster=cluster) as driver:
+                await driver.press("H", "escape", "q")
+        assert "close" in cluster.calls
+    finally:
+        hang.set()
+
+
+def test_process_exits_while_a_thread_hangs() -> None:
+    """No thread may keep the interpreter alive."""
+    code = (
+        "import sys, threading, asyncio, time\n"
+        f"sys.path[:0] = {sys.path!r}\n"
+        "import tests.support.ui.fakes\n"
+        "from etcdtui.ui.app import EtcdTui\n"
+        "async def main():\n"
+        "    view = tests.support.ui.fakes.make_healthy_view()\n"
+        "    cluster = tests.support.ui.fakes.FakeCluster(view, hang=threading.Event())\n"
+        "    app = EtcdTui(cluster, tests.support.ui.fakes.FakeProcedures())\n"
+        "    async with app.run_test() as pilot:\n"
+        "        await pilot.press('H')\n"
+        "        await pilot.pause()\n"
+        "        await pilot.press('escape', 'q')\n"
+        "asyncio.run(main())\n"
+    )
+    subprocess.run([sys.executable, "-c", code], timeout=NO_HANG_SECONDS, check=True)
+
+
+async def test_flood_of_updates_causes_few_redraws() -> None:
+    view_times: list[float] = []
+
+    class Counting(fakes.FakeCluster):
+        def view(self) -> ClusterView:
+            view_times.append(time.monotonic())
+            return super().view()
+
+    cluster = Counting(fakes.make_healthy_view())
+    app = EtcdTui(cluster, fakes.FakeProcedures(), tick=3600.0)
+    async with app.run_test(size=(80, 24), notifications=True, tooltips=True) as pilot:
+        await poll_until(pilot, lambda: view_times)
+        await pilot.pause(0.2)
+        view_times.clear()
+        started = time.monotonic()
+        threads = [
+            threading.Thread(target=lambda: [cluster.on_change() for _ in range(500)]) for _ in range(4)
+        ]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        await poll_until(pilot, lambda: view_times)
+        await pilot.pause(0.5)
+        assert 1 <= len(view_times) <= 2 * (1 + (time.monotonic() - started) / MIN_UPDATE_INTERVAL)
+
+
+async def test_unchanged_view_is_not_repainted(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with drive_app() as driver:
+        painted: list[object] = []
+        for pane in driver.app.dashboard.panes.values():
+            monkeypatch.setattr(pane, "refresh", lambda *a, p=pane, **k: painted.append(p.id))
+        view = driver.cluster.current_view
+        await driver.show_view(replace(view))
+        assert painted == []
+
+
+async def test_widgets_of_closed_screens_are_garbage_collected() -> None:
+    def count_widgets() -> int:
+        gc.collect()
+        return sum(isinstance(thing, Widget) for thing in gc.get_objects())
+
+    async with drive_app() as driver:
+        await driver.press("2", "1", "question_mark", "escape")
+        before = count_widgets()
+        for _ in range(10):
+            await driver.press("2", "1", "question_mark", "escape")
+        assert count_widgets() <= before
+
+
+def make_view_with_many_backups(count: int) -> ClusterView:
+    view = fakes.make_healthy_view()
+    files: list[ListedFile] = []
+    for n in range(count):
+        stamp = f"20{10 + n // 336:02d}-{1 + n // 28 % 12:02d}-{1 + n % 28:02d}_020000"
+        files.append(ListedFile("masternode1", "/b", f"snapshot_{stamp}.db", 92 * fakes.MIB + 32, 0.0))
+        files.append(ListedFile("masternode1", "/b", f"static_kuberesources_{stamp}.tar.gz", 70_000, 0.0))
+    host = view.hosts[0]
+    facts = replace(host.facts.value, backups=tuple(files))  # type: ignore[type-var]
+    return replace(view, hosts=(replace(host, facts=Reading(facts, view.now)), *view.hosts[1:]))
+
+
+async def test_table_of_five_thousand_backups_can_be_scrolled_sorted_and_filtered() -> None:
+    async with drive_app(make_view_with_many_backups(5000)) as driver:
+        table = driver.app.dashboard.backups
+        assert table.row_counts[1] == 5001
+        await driver.press("3", "G", "g", "pagedown", "s", "slash", *"2015-07", "enter")
+        assert table.row_counts[0] == 28
+
+
+def test_importing_the_app_loads_no_ssh_or_kubernetes_library() -> None:
+    code = (
+        "import sys\n"
+        f"sys.path[:0] = {sys.path!r}\n"
+        "import etcdtui.ui.app\n"
+        "print([m for m in ('paramiko', 'kubernetes', 'urllib3', 'cryptography') if m in sys.modules])\n"
+    )
+    completed = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert completed.stdout.strip() == "[]"
+
+
+async def test_monitoring_starts_after_the_first_frame() -> None:
+    sizes: list[str] = []
+
+    class Late(fakes.FakeCluster):
+        def start(self, on_change: object) -> None:
+            sizes.append(app.screen.query_one("#members").region.size.__repr__())
+            super().start(on_change)  # type: ignore[arg-type]
+
+    app = EtcdTui(Late(fakes.make_healthy_view()), fakes.FakeProcedures())
+    async with app.run_test() as pilot:
+        await pilot.pause()
+    assert sizes and "width=0" not in sizes[0]
+
+
+@pytest.mark.logs_exception("ValueError")
+async def test_bug_in_a_background_call_is_reported_and_the_app_keeps_running() -> None:
+    class Broken(fakes.FakeCluster):
+        def run_etcdctl_health(self) -> tuple[str, str, str]:
+            raise ValueError("odd [/red]")
+
+    async with drive_app(cluster=Broken(fakes.make_healthy_view())) as driver:
+        await driver.press("H")
+        await driver.wait_until(lambda: "Internal error in etcdtui" in driver.text)
+        assert "odd [/red]" in driver.text

@@ -1,0 +1,324 @@
+"""Findings about the backups in all locations, each with a summary, evidence and a next step."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from etcdtui.cli.status_text import status_to_json
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
+from etcdtui.model.backups.manifest import Manifest
+from etcdtui.model.backups.verification import Check, CheckOutcome
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.ui.backups.symbols import format_backup_status
+from tests.support.backups.listed_copies import (
+    FOREIGN_MEMBERS,
+    NEXUS,
+    NODE1_LOCATION,
+    PASSED_CHECKS,
+    SNAPSHOT_BYTES,
+    make_copy,
+    make_manifest,
+    make_view_with_copies,
+)
+from tests.support.clusters.views import NOW, make_healthy_view, make_host_view
+
+
+def stamp_hours_ago(hours: float) -> str:
+    return datetime.fromtimestamp(NOW - hours * 3600, UTC).strftime("%Y-%m-%d_%H%M%S")
+
+
+def make_aged_manifest(hours: float, **changes: object) -> Manifest:
+    when = datetime.fromtimestamp(NOW - hours * 3600, UTC)
+    return make_manifest(stamp_hours_ago(hours), **{"verified_at": when, **changes})
+
+
+def make_verified_copy(location: Location, hours: float, **changes: object) -> BackupCopy:
+    return make_copy(location, make_aged_manifest(hours, **changes), stamp=stamp_hours_ago(hours))
+
+
+def find_findings(view: ClusterView, key: str) -> list[Finding]:
+    return [f for f in collect_findings(view, assess_cluster_health(view)) if key in f.key]
+
+
+def get_single_finding(view: ClusterView, key: str) -> Finding:
+    (finding,) = find_findings(view, key)
+    assert finding.summary.endswith(".") and (finding.next_step or finding.severity is Severity.GOOD)
+    return finding
+
+
+def test_recent_verified_backup_off_the_cluster_is_reported_as_good() -> None:
+    finding = get_single_finding(
+        make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), make_verified_copy(NEXUS, 2)), "backup"
+    )
+    assert finding.severity is Severity.GOOD
+    assert "off the cluster: 2 h old" in finding.summary
+    assert finding.evidence == f"{stamp_hours_ago(2)}, here and in nexus."
+
+
+def test_location_with_two_copies_of_a_backup_is_named_once() -> None:
+    again = replace(
+        make_verified_copy(NEXUS, 2),
+        file_set=replace(make_verified_copy(NEXUS, 2).file_set, directory="restore-1"),
+    )
+    view = make_view_with_copies(make_verified_copy(NEXUS, 2), again, make_verified_copy(LOCAL_MACHINE, 2))
+    assert len(view.known_backups[0].copies) == 3
+    assert get_single_finding(view, "backup").evidence.count("nexus") == 1
+
+
+def test_missing_backup_is_a_warning_that_names_the_unreachable_stores() -> None:
+    problem = Problem(Fault.REFUSED, "nexus: connection refused.")
+    finding = get_single_finding(make_view_with_copies(problem=problem), "backup")
+    assert finding.severity is Severity.WARNING and finding.summary == "No backup found."
+    assert finding.evidence == "Could not reach nexus." and "Press b" in finding.next_step
+
+
+def test_unverified_or_foreign_backups_do_not_count_as_verified() -> None:
+    view = make_view_with_copies(make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(2)))
+    assert "No backup has been verified" in get_single_finding(view, "backup").summary
+    assert stamp_hours_ago(2) in get_single_finding(view, "backup").evidence
+    foreign = make_verified_copy(LOCAL_MACHINE, 1, cluster="test", members=FOREIGN_MEMBERS)
+    assert (
+        "No backup has been verified" in get_single_finding(make_view_with_copies(foreign), "backup").summary
+    )
+
+
+def test_verified_backup_older_than_the_configured_limit_is_reported() -> None:
+    view = make_view_with_copies(
+        make_verified_copy(LOCAL_MACHINE, 30),
+        make_verified_copy(NEXUS, 30),
+        make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(1)),
+    )
+    finding = get_single_finding(view, "backup")
+    assert finding.summary == "The last verified backup is 30 h old."
+    assert (
+        f"The limit is 24 h. {stamp_hours_ago(30)}, here and in nexus. Not verified: "
+        f"{stamp_hours_ago(1)}, here." == finding.evidence
+    )
+    assert get_single_finding(replace(view, max_backup_age=36 * 3600.0), "backup").severity is Severity.GOOD
+
+
+def test_backup_dated_in_the_future_does_not_count_as_recent() -> None:
+    finding = get_single_finding(make_view_with_copies(make_verified_copy(LOCAL_MACHINE, -48)), "backup")
+    assert "dated in the future" in finding.summary and "Compare this machine's clock" in finding.evidence
+    assert (
+        "2 h old"
+        in get_single_finding(
+            make_view_with_copies(
+                make_verified_copy(LOCAL_MACHINE, -48), make_verified_copy(LOCAL_MACHINE, 2)
+            ),
+            "backup",
+        ).summary
+    )
+    assert (
+        "30 h old"
+        in get_single_finding(
+            make_view_with_copies(
+                make_verified_copy(LOCAL_MACHINE, -48), make_verified_copy(LOCAL_MACHINE, 30)
+            ),
+            "backup",
+        ).summary
+    )
+    assert (
+        get_single_finding(make_view_with_copies(make_verified_copy(LOCAL_MACHINE, -0.01)), "backup").severity
+        is Severity.GOOD
+    )  # clocks differ a little
+
+
+def test_backup_that_exists_only_on_the_cluster_is_reported() -> None:
+    hosts, copies = put_copy_on_host(make_verified_copy(NODE1_LOCATION, 2))
+    finding = get_single_finding(make_view_with_copies(*copies, hosts=hosts), "backup")
+    assert finding.summary == "The last backup (2 h old) is on the cluster only."
+    assert "on masternode1" in finding.evidence
+    older = get_single_finding(
+        make_view_with_copies(*copies, make_verified_copy(LOCAL_MACHINE, 50), hosts=hosts), "backup"
+    )
+    assert "off the cluster is 2 d 2 h old" in older.summary and stamp_hours_ago(50) in older.evidence
+
+
+def test_local_copy_is_not_off_the_cluster_when_etcdtui_runs_on_a_cluster_host() -> None:
+    here = replace(LOCAL_MACHINE, on_host=True)
+    finding = get_single_finding(make_view_with_copies(make_verified_copy(here, 2)), "backup")
+    assert "on the cluster only" in finding.summary
+    assert finding.evidence == f"{stamp_hours_ago(2)}, here (a host of the cluster)."
+    assert (
+        "off the cluster: 2 h"
+        in get_single_finding(
+            make_view_with_copies(make_verified_copy(here, 2), make_verified_copy(NEXUS, 2)), "backup"
+        ).summary
+    )
+    broken = LocationView(here, Reading(None, None, Problem(Fault.REFUSED, "Permission denied.")))
+    assert (
+        "on this machine cannot be listed"
+        in get_single_finding(make_healthy_view(locations=(broken,)), "place-here").summary
+    )
+
+
+def put_copy_on_host(copy: BackupCopy) -> tuple[tuple[HostView, ...], list[BackupCopy]]:
+    facts = make_host_view(1).facts.value
+    assert facts is not None
+    view = make_host_view(1, facts=Reading(replace(facts, backups=copy.file_set.files), NOW))
+    return (view,), [copy]  # as listed, and as read with its manifest
+
+
+@pytest.mark.parametrize(
+    "copies", [(), (make_verified_copy(LOCAL_MACHINE, 50),)], ids=["nothing known", "only an old backup"]
+)
+def test_no_backup_is_reported_missing_until_every_location_has_been_listed(
+    copies: Sequence[BackupCopy],
+) -> None:
+    view = make_view_with_copies(*copies)
+    waiting = replace(view, locations=(view.locations[0], LocationView(NEXUS)))
+    assert not find_findings(waiting, "backup")
+    listed = replace(waiting, locations=(view.locations[0], LocationView(NEXUS, Reading((), NOW))))
+    assert find_findings(listed, "backup")
+
+
+def test_unreachable_store_is_reported_instead_of_its_pending_uploads() -> None:
+    problem = Problem(Fault.LOGIN, "nexus: the server says 401.", "Check the password.")
+    finding = get_single_finding(
+        make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), problem=problem), "place-nexus"
+    )
+    assert finding.summary == "Backups in “nexus” cannot be listed."
+    assert "says 401" in finding.evidence and finding.next_step == "Check the password."
+    assert not find_findings(
+        make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), problem=problem), "owed"
+    )
+
+
+def test_pending_uploads_become_a_warning_once_they_are_overdue() -> None:
+    finding = get_single_finding(
+        make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), make_verified_copy(LOCAL_MACHINE, 3)),
+        "owed-nexus",
+    )
+    assert finding.severity is Severity.WARNING
+    assert finding.summary == "Store “nexus” is missing 2 verified backups."
+    assert finding.evidence.startswith(f"{stamp_hours_ago(2)} and {stamp_hours_ago(3)}.")
+    assert (
+        get_single_finding(
+            make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 0.1)), "owed-nexus"
+        ).severity
+        is Severity.ADVICE
+    )
+    assert not find_findings(
+        make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), make_verified_copy(NEXUS, 2)), "owed"
+    )
+
+
+def test_incomplete_backup_is_reported_unless_it_is_still_being_written() -> None:
+    half = make_copy(NEXUS, stamp=stamp_hours_ago(5), sizes=(SNAPSHOT_BYTES,))
+    finding = get_single_finding(make_view_with_copies(half), "half-nexus")
+    assert finding.summary == "1 incomplete backup in “nexus”."
+    assert finding.evidence.startswith(f"{stamp_hours_ago(5)} (only the snapshot).")
+    arriving = replace(half, file_set=replace(half.file_set, writing=True))
+    assert not find_findings(make_view_with_copies(arriving), "half")
+
+
+def test_several_incomplete_backups_give_a_single_finding() -> None:
+    halves = [
+        make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(n), sizes=(SNAPSHOT_BYTES,)) for n in range(1, 6)
+    ]
+    finding = get_single_finding(make_view_with_copies(*halves), "half-here")
+    assert finding.summary == "5 incomplete backups on this machine." and "and 2 more" in finding.evidence
+
+
+@pytest.mark.parametrize(
+    ("copy", "expected"),
+    [
+        (
+            replace(make_verified_copy(LOCAL_MACHINE, 2), manifest=None, manifest_error="It is not JSON."),
+            "not JSON",
+        ),
+        (
+            make_copy(
+                LOCAL_MACHINE,
+                make_aged_manifest(2),
+                stamp=stamp_hours_ago(2),
+                sizes=(SNAPSHOT_BYTES + 512, 70_000),
+            ),
+            "other file names or sizes",
+        ),
+        (
+            make_verified_copy(
+                LOCAL_MACHINE, 2, checks=(*PASSED_CHECKS, Check("structure", CheckOutcome.FAILED, "No."))
+            ),
+            "failed checks: structure",
+        ),
+    ],
+)
+def test_unreadable_mismatched_or_failed_manifest_is_a_warning(copy: BackupCopy, expected: str) -> None:
+    finding = get_single_finding(make_view_with_copies(copy), "manifest-here")
+    assert finding.severity is Severity.WARNING and expected in finding.evidence
+    assert "verify" in finding.next_step
+
+
+def test_forced_backups_are_reported_as_possibly_inconsistent() -> None:
+    dirty = make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(2), suffix="__POSSIBLY_DIRTY__")
+    finding = get_single_finding(make_view_with_copies(dirty, make_verified_copy(LOCAL_MACHINE, 3)), "dirty")
+    assert "may be inconsistent" in finding.summary and f"{stamp_hours_ago(2)} (here)" in finding.evidence
+
+
+def test_safety_backup_of_a_restore_is_labelled_and_causes_no_finding() -> None:
+    def view_forced_backup(directory: str) -> ClusterView:
+        forced = make_copy(NODE1_LOCATION, stamp=stamp_hours_ago(2), suffix="__POSSIBLY_DIRTY__")
+        files = tuple(replace(file, directory=directory) for file in forced.file_set.files)
+        hosts, _ = put_copy_on_host(replace(forced, file_set=replace(forced.file_set, files=files)))
+        return make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 3), hosts=hosts)
+
+    def find_codes(view: ClusterView) -> set[FindingCode]:
+        return {finding.code for finding in collect_findings(view, assess_cluster_health(view))}
+
+    by_hand = view_forced_backup("/home/core/backup")
+    by_restore = view_forced_backup("/home/core/backup/before-restore-20260921-143000")
+    assert FindingCode.BACKUP_DIRTY in find_codes(by_hand)
+    assert find_codes(by_restore) == find_codes(by_hand) - {FindingCode.BACKUP_DIRTY}
+    assert format_backup_status(by_restore.known_backups[0], is_foreign=None)[0] == "– pre-restore"
+
+
+def test_empty_host_location_does_not_change_the_findings() -> None:
+    assert "on the cluster only" in get_single_finding(make_healthy_view(), "backup").summary
+    only_hosts = make_healthy_view(locations=(LocationView(NODE1_LOCATION, Reading((), NOW)),))
+    assert collect_findings(only_hosts, assess_cluster_health(only_hosts)) == collect_findings(
+        make_healthy_view(), assess_cluster_health(make_healthy_view())
+    )
+
+
+def test_status_json_lists_the_locations_and_the_latest_verified_backup() -> None:
+    view = make_view_with_copies(
+        make_verified_copy(LOCAL_MACHINE, 2),
+        make_verified_copy(NEXUS, 2),
+        make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(1)),
+    )
+    health = assess_cluster_health(view)
+    document = status_to_json(view, health, collect_findings(view, health))
+    assert json.loads(json.dumps(document)) == document
+    assert [(p["kind"], p["name"], p["answers"]) for p in document["places"]] == [
+        ("here", "here", True),
+        ("store", "nexus", True),
+    ]
+    assert [(b["stamp"], b["proven"]) for b in document["known_backups"]] == [
+        (stamp_hours_ago(1), False),
+        (stamp_hours_ago(2), True),
+    ]
+    last = document["last_proven"]
+    assert last == document["known_backups"][1] and last["off_cluster"] and last["taken_at"] == NOW - 7200
+    assert [copy["place"] for copy in last["copies"]] == ["here", "nexus"]
+    assert status_to_json(make_healthy_view(), health, ())["last_proven"] is None
+
+
+def test_good_backups_raise_no_warning() -> None:
+    view = make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), make_verified_copy(NEXUS, 2))
+    assert not find_findings(view, "place-") and not find_findings(view, "manifest-")
+    assert not [
+        f for f in collect_findings(view, assess_cluster_health(view)) if f.severity is Severity.WARNING
+    ]

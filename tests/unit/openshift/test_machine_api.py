@@ -1,0 +1,190 @@
+"""Machine objects: finding a node's machine, describing its state and building a replacement."""
+
+from __future__ import annotations
+
+import copy
+from typing import Any
+
+import pytest
+import yaml
+
+from etcdtui.openshift import machine_api
+
+OLD_MACHINE: dict[str, Any] = {
+    "apiVersion": "machine.openshift.io/v1beta1",
+    "kind": "Machine",
+    "metadata": {
+        "name": "prod-8qw5l-master-2",
+        "namespace": "openshift-machine-api",
+        "uid": "u-2",
+        "resourceVersion": "77",
+        "generation": 3,
+        "creationTimestamp": "2026-01-01T00:00:00Z",
+        "annotations": {"machine.openshift.io/instance-state": "running"},
+        "finalizers": ["machine.machine.openshift.io"],
+        "ownerReferences": [{"kind": "ControlPlaneMachineSet"}],
+        "managedFields": [{}],
+        "selfLink": "/x",
+        "labels": {"machine.openshift.io/cluster-api-machine-role": "master"},
+    },
+    "spec": {
+        "lifecycleHooks": {"preDrain": [{"name": "EtcdQuorumOperator", "owner": "clusteroperator/etcd"}]},
+        "providerID": "aws:///a/i-0",
+        "providerSpec": {"value": {"instanceType": "m6i.xlarge", "tags": [{"name": "a"}]}},
+        "taints": [],
+    },
+    "status": {
+        "phase": "Running",
+        "nodeRef": {"name": "masternode3"},
+        "providerStatus": {"instanceState": "terminated"},
+        "addresses": [
+            {"type": "InternalIP", "address": "10.0.0.3"},
+            {"type": "InternalDNS", "address": "masternode3"},
+            {"type": "Hostname", "address": "masternode3"},
+        ],
+    },
+}
+
+
+def make_machine(name: str, **status: Any) -> dict[str, Any]:
+    return {"metadata": {"name": name}, "spec": {}, "status": status}
+
+
+def test_replacement_manifest_copies_the_machine_without_instance_specific_fields() -> None:
+    before = copy.deepcopy(OLD_MACHINE)
+    new = machine_api.build_replacement_manifest(OLD_MACHINE, ["prod-8qw5l-master-0", "prod-8qw5l-master-1"])
+    assert new == {
+        "apiVersion": "machine.openshift.io/v1beta1",
+        "kind": "Machine",
+        "metadata": {
+            "name": "prod-8qw5l-master-3",
+            "namespace": "openshift-machine-api",
+            "labels": {"machine.openshift.io/cluster-api-machine-role": "master"},
+        },
+        "spec": {
+            "providerSpec": {"value": {"instanceType": "m6i.xlarge", "tags": [{"name": "a"}]}},
+            "taints": [],
+        },
+    }
+    new["spec"]["providerSpec"]["value"]["tags"].append("x")
+    assert before == OLD_MACHINE
+
+
+@pytest.mark.parametrize(
+    ("name", "names", "new"),
+    [
+        ("a-master-0", ["a-master-1", "a-master-2", "a-worker-9"], "a-master-3"),
+        ("a-master-2", ["a-master-10"], "a-master-11"),
+        ("a-master", [], "a-master-0"),
+        ("a.b-master-1", ["aXb-master-7"], "a.b-master-2"),
+        ("a-master-x7k2p-0", ["a-master-1"], "a-master-x7k2p-1"),
+    ],
+)
+def test_next_machine_name_increments_the_highest_index(name: str, names: list[str], new: str) -> None:
+    assert machine_api.choose_next_name(name, names) == new
+
+
+def test_displayed_yaml_matches_the_replacement_manifest() -> None:
+    new = machine_api.build_replacement_manifest(OLD_MACHINE, [])
+    text = machine_api.format_yaml(new)
+    assert yaml.safe_load(text) == new
+    assert text.splitlines()[:2] == ["apiVersion: machine.openshift.io/v1beta1", "kind: Machine"]
+
+
+def test_machine_is_found_by_its_node_reference() -> None:
+    others = [make_machine("a", nodeRef={"name": "masternode1"}), make_machine("b")]
+    assert machine_api.find_machine_of_node([*others, OLD_MACHINE], "masternode3") is OLD_MACHINE
+    assert machine_api.find_machine_of_node(others, "masternode3") is None
+    assert machine_api.find_machine_of_node([OLD_MACHINE], "") is None
+
+
+def test_machine_without_a_node_reference_is_found_by_its_dns_name() -> None:
+    lost = make_machine("m2", addresses=[{"type": "InternalDNS", "address": "masternode3"}])
+    assert machine_api.find_machine_of_node([make_machine("b"), lost], "masternode3") is lost
+
+
+def test_machine_is_not_matched_by_a_reassigned_or_ambiguous_hostname() -> None:
+    moved = make_machine(
+        "m2", nodeRef={"name": "other"}, addresses=[{"type": "Hostname", "address": "masternode3"}]
+    )
+    assert machine_api.find_machine_of_node([moved], "masternode3") is None
+    lost = make_machine("m3", addresses=[{"type": "Hostname", "address": "masternode3"}])
+    assert machine_api.find_machine_of_node([lost, copy.deepcopy(lost)], "masternode3") is None
+
+
+@pytest.mark.parametrize(
+    ("state", "active"), [("Active", True), ("Inactive", False), (None, False), ("active", False)]
+)
+def test_machine_set_is_active_only_in_the_active_state(state: Any, active: bool) -> None:
+    document = {"metadata": {"name": "cluster"}, "spec": {"state": state, "replicas": 3}}
+    assert machine_api.has_active_machine_set([document]) is active
+    machine_set = machine_api.parse_machine_set(document)
+    assert machine_set is not None and (machine_set.replicas, machine_set.ready) == (3, 0)
+
+
+def test_missing_or_empty_machine_set_is_not_active() -> None:
+    assert not machine_api.has_active_machine_set([])
+    assert not machine_api.has_active_machine_set([{}])
+
+
+def test_parse_machine_reads_phase_node_addresses_and_hooks() -> None:
+    machine = machine_api.parse_machine(OLD_MACHINE)
+    assert machine is not None
+    assert (machine.uid, machine.phase, machine.node) == (
+        "u-2",
+        machine_api.MachinePhase.RUNNING,
+        "masternode3",
+    )
+    assert (machine.names, machine.addresses) == (("masternode3",), ("10.0.0.3",))
+    assert (machine.hooks, machine.control_plane) == (("clusteroperator/etcd",), True)
+    assert machine.description == (
+        "The machine prod-8qw5l-master-2 is running as node masternode3; its instance is terminated."
+    )
+
+
+@pytest.mark.parametrize(
+    ("status", "expected"),
+    [
+        ({}, "is waiting for the Machine API"),
+        ({"phase": "Provisioning"}, "is being created"),
+        ({"phase": "Provisioned"}, "not a node yet"),
+        ({"phase": "Running"}, "is running."),
+        ({"phase": "Failed", "errorMessage": "no quota\x1b[2J"}, "failed: no quota"),
+        ({"phase": "Dreaming"}, "unknown phase"),
+    ],
+)
+def test_description_explains_the_machine_phase(status: dict[str, Any], expected: str) -> None:
+    machine = machine_api.parse_machine(make_machine("m3", **status))
+    assert machine is not None
+    assert expected in machine.description and "\x1b" not in machine.description
+
+
+def test_description_names_the_hook_that_delays_deletion() -> None:
+    document = copy.deepcopy(OLD_MACHINE)
+    document["metadata"]["deletionTimestamp"] = "2026-11-24T00:00:00Z"
+    machine = machine_api.parse_machine(document)
+    assert machine is not None
+    assert "is being deleted; the deletion is still held up by clusteroperator/etcd" in machine.description
+
+
+@pytest.mark.parametrize(
+    ("role", "is_control_plane"),
+    [("master", True), ("arbiter", True), ("worker", False), (None, False), (["x"], False)],
+)
+def test_master_and_arbiter_roles_count_as_control_plane(role: Any, is_control_plane: bool) -> None:
+    document = copy.deepcopy(OLD_MACHINE)
+    document["metadata"]["labels"] = {"machine.openshift.io/cluster-api-machine-role": role}
+    machine = machine_api.parse_machine(document)
+    assert machine is not None and machine.control_plane is is_control_plane
+
+
+@pytest.mark.parametrize("malformed", [{}, {"metadata": None}, {"metadata": {"name": 7}}])
+def test_object_without_a_name_is_not_parsed_as_a_machine(malformed: dict[str, Any]) -> None:
+    assert machine_api.parse_machine(malformed) is None
+    assert machine_api.find_machine_of_node([malformed], "masternode3") is None
+
+
+@pytest.mark.parametrize("malformed", [None, [], "x", 7])
+def test_malformed_spec_and_status_are_ignored(malformed: Any) -> None:
+    machine = machine_api.parse_machine({"metadata": {"name": "m"}, "spec": malformed, "status": malformed})
+    assert machine is not None and machine.phase is machine_api.MachinePhase.NONE

@@ -1,0 +1,54 @@
+"""Every restore step declares its changes and its phase, and has a short title in plain English."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from etcdtui.procedures.engine.phases import group_into_phases
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Procedure
+from tests.support.procedures.restore_variants import RESTORE_VARIANTS
+
+RUNNING_ACTIONS = HostCommand | HostJob | LocalWork
+BACKUP_STEP_PREFIXES = (
+    "take",
+    "verify",
+    "bring",
+    "prove anew",
+    "manifest",
+    "store ",
+)  # steps of another procedure
+VERBS = {
+    *("Accept", "Approve", "Back", "Check", "Compare", "Confirm", "Continue", "Copy", "Move", "Put"),
+    *("Redeploy", "Restart", "Restore", "Start", "Stop", "Test", "Turn", "Verify", "Wait", "Write"),
+}
+BANNED_PATTERN = re.compile(
+    r"\b(anew|masters?|proven|whole again|set aside|lies? (on|in)|goes on|go on|outlives?|the way back|"
+    r"mind|mend|debt|owed|nobody|as of now|can lose)\b"
+)
+"""Words that must not appear in text for users."""
+
+
+@pytest.mark.parametrize("plan", RESTORE_VARIANTS.values(), ids=RESTORE_VARIANTS)
+def test_step_that_runs_something_declares_its_duration_and_changes(plan: Procedure) -> None:
+    runs = [step for step in plan.steps if isinstance(step.action, RUNNING_ACTIONS)]
+    assert [step.key for step in runs if step.changes is None or not step.estimate] == []
+
+
+@pytest.mark.parametrize("plan", RESTORE_VARIANTS.values(), ids=RESTORE_VARIANTS)
+def test_plan_has_few_phases_and_short_plain_step_titles(plan: Procedure) -> None:
+    assert len(group_into_phases(plan.steps)) <= 7 and all(step.phase for step in plan.steps)
+    for step in plan.steps:
+        if step.key.startswith(BACKUP_STEP_PREFIXES):
+            continue
+        title_parts = step.title.split()
+        assert title_parts[0].rstrip(",") in VERBS and len(title_parts) <= 6, step.title
+        for text in (
+            step.title,
+            step.explanation,
+            step.gate.prompt,
+            step.cancel_note,
+            step.goal.alternatives if step.goal else "",
+        ):
+            assert not BANNED_PATTERN.search(text), f"{step.key}: {text}"

@@ -1,0 +1,168 @@
+"""The restore of OpenShift 4.18 and later, which stops only etcd."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+from etcdtui.procedures.engine.procedure import (
+    HostCommand,
+    HostJob,
+    Step,
+)
+from etcdtui.procedures.restore.decision import RestoreDecision
+from etcdtui.procedures.restore.host_state import check_other_hosts_stopped
+from etcdtui.procedures.restore.script_output import parse_script_progress
+from etcdtui.procedures.restore.steps import etcd_only
+from tests.support.records import rebuild_from_record
+from tests.support.restore.builders import (
+    get_plan_step,
+    list_step_keys,
+    make_backup_copy,
+    make_host_report,
+    make_restore_plan,
+    make_restore_survey,
+    make_survivors,
+)
+from tests.support.restore.etcd_only_release import (
+    RELATED_FILES,
+    SCRIPT,
+    etcd_only_sandbox,
+    get_stopped_manifests_dir,
+    make_etcd_only_plan,
+    make_etcd_only_survey,
+)
+from tests.support.restore.sandbox import RestoreSandbox, sandbox
+
+__all__ = ["etcd_only_sandbox", "sandbox"]
+
+NODES = ("masternode1", "masternode2", "masternode3")
+
+
+def make_etcd_only_decision() -> RestoreDecision:
+    return make_etcd_only_plan().decision
+
+
+# -- the plan
+
+
+def test_plan_stops_only_etcd_and_uses_disable_etcd_sh() -> None:
+    steps = [key for key in list_step_keys(make_etcd_only_plan()) if not key.startswith("accept")]
+    assert steps[:5] == ["check", "prove", "deliver", "fresh", "without"]
+    assert steps[5:] == [
+        *("no rollout", "begin"),
+        *("stop etcd masternode1", "aside masternode1", "stop etcd masternode2", "aside masternode2"),
+        *("stop etcd masternode3", "safe", "restore", "etcd", "keys", "api"),
+        *("asking", "approve client", "nodes", "approve serving"),
+        *("guard off", "redeploy etcd", "members", "guard on", "stable"),
+        *("approve late", "whole", "write", "past", "watchers"),
+        *("take", "verify", "bring", "prove anew", "manifest", "report"),
+    ]
+    stop = get_plan_step(make_etcd_only_plan(), "stop etcd masternode1")
+    assert isinstance(stop.action, HostJob) and stop.argv == ("sudo", "-n", "/usr/local/bin/disable-etcd.sh")
+    assert "/home/core/assets/manifests-stopped/etcd-pod.yaml" in stop.cancel_note
+    assert not stop.skippable and not get_plan_step(make_etcd_only_plan(), "aside masternode1").skippable
+
+
+def test_manifest_is_moved_directly_if_disable_etcd_sh_is_missing() -> None:
+    stop = make_restore_plan(make_etcd_only_survey(related_files=frozenset())).get_step(
+        "stop etcd masternode1"
+    )
+    assert isinstance(stop.action, HostCommand) and "mv -n" in " ".join(stop.argv)
+
+
+def test_restore_method_follows_the_recovery_host_not_an_already_updated_host() -> None:
+    reports = {
+        n: make_host_report(n, **({"script": SCRIPT, "related_files": RELATED_FILES} if n == 1 else {}))
+        for n in (1, 2, 3)
+    }
+    surviving = make_survivors(900, 900, 900, running=frozenset({3}))
+    decision = make_restore_plan(
+        make_restore_survey(make_backup_copy(), reports=reports, surviving=surviving), host="masternode3"
+    ).decision
+    assert not decision.etcd_only and not any(m.disabled for m in decision.others)
+    assert not make_etcd_only_decision().recovery.disabled and all(
+        m.disabled for m in make_etcd_only_decision().others
+    )
+
+
+def test_etcd_only_plan_is_rebuilt_identically_from_its_record() -> None:
+    first = make_etcd_only_plan()
+    again = rebuild_from_record(first)
+    assert [(s.key, s.host, s.argv, s.gate) for s in again.steps] == [
+        (s.key, s.host, s.argv, s.gate) for s in first.steps
+    ]
+    assert again.decision == first.decision
+
+
+def test_every_step_has_an_estimate_and_the_patch_is_shown() -> None:
+    assert all(step.duration > 0 for step in make_etcd_only_plan().steps)
+    assert "forceRedeploymentReason" in " ".join(get_plan_step(make_etcd_only_plan(), "redeploy etcd").argv)
+
+
+# -- what the scripts print and do
+
+
+def test_completion_banner_and_nonempty_directory_error_are_parsed() -> None:
+    before = "...stopping etcd-pod.yaml\nWaiting for container etcd to stop\n..complete\n"
+    moved = f"{before}Moving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-backup\n"
+    progress = parse_script_progress(
+        f"{moved}starting restore-etcd static pod\n##\n#  SNAPSHOT RESTORE COMPLETED  #\n##\n"
+    )
+    assert progress.completed and progress.restore_pod_started and not progress.error
+    assert "reports that the restore is complete" in progress.message
+    full = parse_script_progress(
+        f"{moved}folder /var/lib/etcd is not empty, please review and remove all files in it\n"
+    )
+    assert "contains other files" in full.error and full.old_data_moved and not full.completed
+
+
+def get_stop_step(sandbox: RestoreSandbox) -> Step:
+    return next(
+        s for s in etcd_only.make_stop_etcd_steps(sandbox.decision) if s.key == "stop etcd masternode2"
+    )
+
+
+def test_disable_etcd_sh_stops_etcd_and_leaves_the_other_pods(etcd_only_sandbox: RestoreSandbox) -> None:
+    stop = get_stop_step(etcd_only_sandbox)
+    assert stop.goal is not None
+    assert not stop.goal.check(etcd_only_sandbox.context).allowed
+    etcd_only_sandbox.set_running()
+    output = subprocess.run(stop.argv, capture_output=True, text=True, check=True).stdout
+    assert (
+        parse_script_progress(output).moved_manifests == ("etcd",)
+        and "etcd-rev" in parse_script_progress(output).stopped_containers
+    )
+    assert (
+        Path(get_stopped_manifests_dir(etcd_only_sandbox.other_host), "etcd-pod.yaml").read_text() == "etcd"
+    )
+    assert etcd_only_sandbox.other_host.path("/etc/kubernetes/manifests/kube-apiserver-pod.yaml").exists()
+    result = stop.goal.check(etcd_only_sandbox.context)
+    assert (
+        result.allowed
+        and f"its manifest is {get_stopped_manifests_dir(etcd_only_sandbox.other_host)}/etcd-pod.yaml"
+        in result.reason
+    )
+    subprocess.run(stop.argv, capture_output=True, check=True)  # running it twice is harmless
+    etcd_only_sandbox.set_running("etcd-rev")
+    assert "etcd-rev is still running" in stop.goal.check(etcd_only_sandbox.context).reason
+    etcd_only_sandbox.set_running()
+    etcd_only_sandbox.run_command("aside masternode2")
+    assert check_other_hosts_stopped(etcd_only_sandbox.decision)(etcd_only_sandbox.context).allowed
+
+
+def test_safety_copy_leaves_the_revision_file_in_place_for_the_script(
+    etcd_only_sandbox: RestoreSandbox,
+) -> None:
+    etcd_only_sandbox.set_running()
+    etcd_only_sandbox.run_command("stop etcd masternode1")
+    etcd_only_sandbox.recovery_host.path("/var/lib/etcd/revision.json").write_text('{"maxRaftIndex": 900}')
+    etcd_only_sandbox.recovery_host.path("/var/lib/etcd/member-removed-archive-1/db").write_text("old")
+    for _ in range(2):
+        etcd_only_sandbox.run_command("safe")
+        assert etcd_only_sandbox.check_goal("safe")[0], etcd_only_sandbox.check_goal("safe")
+    data = etcd_only_sandbox.recovery_host.path("/var/lib/etcd/member").parent
+    assert {p.name for p in data.iterdir()} == {"member", "revision.json"}
+    assert (
+        Path(etcd_only_sandbox.decision.safety_copy, "revision.json").read_text() == '{"maxRaftIndex": 900}'
+    )

@@ -1,0 +1,225 @@
+"""What an undo checks in the current cluster: running jobs, unknown members, and quorum."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, cast
+
+import pytest
+
+from etcdtui.errors import NotAllowed, Unreachable
+from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, Procedure, StepContext
+from etcdtui.procedures.engine.unfinished_jobs import list_unfinished_jobs
+from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.restore import undo_plan
+from etcdtui.procedures.restore.undo_steps import make_wait_for_old_cluster_step
+from etcdtui.remote.runner import Runner
+from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_healthy_view
+from tests.support.procedures.fakes import FakeRunner
+from tests.support.records import rebuild_from_record
+from tests.support.restore.fake_restore import FakeNode, FakeRestore
+from tests.support.restore.sandbox import RestoreSandbox, sandbox
+from tests.support.restore.sandbox_undo import make_stopped_run
+
+__all__ = ["sandbox"]
+
+STARTED_AT = 1_000.0
+
+
+def make_entry(kind: str, at: float = STARTED_AT, **facts: Any) -> JournalEntry:
+    return JournalEntry("r", at, kind, "restore", facts)
+
+
+def make_command_entry(job: str) -> JournalEntry:
+    return make_entry(
+        "command", host="masternode1", job=job, directory="/var/tmp/etcdtui", argv=["/script", "/b"]
+    )
+
+
+LOST = [make_command_entry("one"), make_entry("started")]
+SECOND = [
+    make_command_entry("one"),
+    make_entry("ended", status=1),
+    make_entry("attempt", number=2),
+    make_command_entry("one-2"),
+]
+
+
+def make_run_with(restore_sandbox: RestoreSandbox, entries: Sequence[JournalEntry]) -> RunRecord:
+    first = make_stopped_run(restore_sandbox, ["stop etcd masternode2"])
+    return replace(first, entries=(*first.entries[:-2], *entries, *first.entries[-2:]))
+
+
+def plan_undo_of(run: RunRecord, runner: Any = None, view: ClusterView | None = None) -> Procedure:
+    def runner_of(host: str) -> Runner:
+        return cast(Runner, runner)
+
+    return undo_plan.plan_undo(
+        run,
+        procedure_id="undo-1",
+        stamp="20260921-160000",
+        view=view,
+        get_runner=runner_of if runner else None,
+    )
+
+
+# -- jobs
+
+
+@pytest.mark.parametrize(("entries", "job"), [(LOST, "one"), (SECOND, "one-2")])
+def test_undo_is_blocked_while_a_job_of_any_attempt_is_running(
+    sandbox: RestoreSandbox, entries: Sequence[JournalEntry], job: str
+) -> None:
+    run, node = make_run_with(sandbox, entries), FakeNode("masternode1", jobs={job: "running"})
+    assert [item.job.id for item in list_unfinished_jobs(run.entries)] == [job]
+    with pytest.raises(NotAllowed, match=f"still running on masternode1 as job {job}"):
+        plan_undo_of(run, node)
+    undo_procedure = plan_undo_of(run)  # the host was not queried, so the precheck queries it
+    sandbox.fake_context.runners = cast(Any, {"masternode1": node})
+    check = undo_procedure.get_step("begin").prechecks[0]
+    assert not check(sandbox.context).allowed
+    again = rebuild_from_record(undo_procedure)
+    assert not again.get_step("begin").prechecks[0](sandbox.context).allowed
+    node.jobs[job] = "ended"
+    assert check(sandbox.context).allowed
+
+
+@pytest.mark.parametrize("job_state", ["vanished", "absent", "ended"])
+def test_job_that_no_longer_runs_does_not_block_the_undo(sandbox: RestoreSandbox, job_state: str) -> None:
+    undo_procedure = plan_undo_of(
+        make_run_with(sandbox, LOST), FakeNode("masternode1", jobs={"one": job_state})
+    )
+    sandbox.fake_context.runners = cast(
+        Any, {"masternode1": FakeNode("masternode1", jobs={"one": job_state})}
+    )
+    assert undo_procedure.get_step("begin").prechecks[0](sandbox.context).allowed
+
+
+def test_undo_can_be_planned_but_not_started_while_the_jobs_host_is_unreachable(
+    sandbox: RestoreSandbox,
+) -> None:
+    runner = FakeRunner("masternode1")
+    runner.on("etcdtui-job", raises=Unreachable("masternode1: no route to host."))
+    undo_procedure = plan_undo_of(make_run_with(sandbox, LOST), runner)
+    sandbox.fake_context.runners = {"masternode1": runner}
+    with pytest.raises(Unreachable):
+        undo_procedure.get_step("begin").prechecks[0](sandbox.context)
+
+
+# -- members added since the restore
+
+
+def test_undo_is_refused_if_a_member_was_added_on_a_host_it_does_not_stop(sandbox: RestoreSandbox) -> None:
+    script_entries = [make_command_entry("one"), make_entry("ended", status=0)]
+    view = make_healthy_view()  # of three members; the restore knows two hosts
+    view = replace(view, members=replace(view.members, read_at=STARTED_AT + 60))
+    with pytest.raises(NotAllowed, match="masternode3 is a member of the restored cluster"):
+        plan_undo_of(make_run_with(sandbox, script_entries), view=view)
+    undo_procedure = plan_undo_of(make_run_with(sandbox, script_entries))
+    sandbox.fake_context.current_view = view
+    verdict = undo_procedure.get_step("begin").prechecks[1](sandbox.context)
+    assert not verdict.allowed and "form a second cluster" in verdict.reason
+    # A member list from before the script says nothing about the restored cluster.
+    plan_undo_of(
+        make_run_with(sandbox, script_entries),
+        view=replace(view, members=replace(view.members, read_at=STARTED_AT - 60)),
+    )
+    plan_undo_of(make_run_with(sandbox, script_entries), view=replace(view, members=Reading()))
+    plan_undo_of(
+        make_run_with(sandbox, []), view=view
+    )  # nothing was restored: they are all of the old cluster
+    assert view.members.value is not None
+    two = replace(view.members.value, members=view.members.value.members[:2])
+    plan_undo_of(
+        make_run_with(sandbox, script_entries), view=replace(view, members=replace(view.members, value=two))
+    )
+
+
+def test_undo_prompt_shows_the_age_of_the_restore(sandbox: RestoreSandbox) -> None:
+    undo_procedure = plan_undo_of(
+        make_run_with(sandbox, [make_command_entry("one"), make_entry("ended", status=0)])
+    )
+    make_gate = undo_procedure.get_step("begin").make_gate
+    assert make_gate is not None
+    sandbox.fake_context.now = lambda: STARTED_AT + 3 * 86400 + 3600  # type: ignore[method-assign]
+    gate = make_gate(sandbox.context)
+    assert (
+        "which was run 3 d 1 h ago" in gate.prompt
+        and gate.phrase == undo_procedure.get_step("begin").gate.phrase
+    )
+
+
+# -- the quorum
+
+
+def test_undo_waits_for_quorum_only_if_the_cluster_had_quorum_before(tmp_path: Path) -> None:
+    hosts = FakeRestore(tmp_path)
+    hosts.context.current_view = make_healthy_view(
+        endpoints=(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+    )
+    before = hosts.decision
+    context = cast(StepContext, hosts.context)
+    step = make_wait_for_old_cluster_step(before)
+    assert step.goal is not None
+    verdict = step.goal.check(context)
+    assert verdict.allowed and "still without quorum" in verdict.reason
+    del hosts.other_node.paths["/etc/kubernetes/manifests/etcd-pod.yaml"]
+    assert step.goal.check(context).reason == "etcd on masternode2 is not running yet."
+    with_quorum = replace(
+        before, accept=(AcceptableRisk("answers", "The cluster answers", "It does.", "take prod back"),)
+    )
+    quorum_goal = make_wait_for_old_cluster_step(with_quorum).goal
+    assert quorum_goal is not None and "No quorum yet" in quorum_goal.check(context).reason
+
+
+def test_undo_advises_restarting_clients_only_if_the_script_ran(tmp_path: Path) -> None:
+    hosts = FakeRestore(tmp_path)
+    context = cast(StepContext, hosts.context)
+    hosts.context.current_view = make_healthy_view()
+    before = replace(hosts.decision, etcd_only=True)
+    never, ran = (
+        make_wait_for_old_cluster_step(before).goal.check,
+        make_wait_for_old_cluster_step(before, script_ran=True).goal.check,
+    )
+    assert never is not None and ran is not None and not never(context).facts
+    verdict = ran(context)
+    assert verdict.allowed and "Clients may still hold the state of the restored cluster" in verdict.reason
+    first, *others = verdict.facts[NEXT_STEPS_FACT]
+    assert "sudo crictl stop" in first, "the API servers were not stopped with etcd"
+    assert any("systemctl restart kubelet" in item for item in others)
+    verdict = cast(Any, make_wait_for_old_cluster_step(hosts.decision, script_ran=True).goal).check(context)
+    assert not any("crictl" in item for item in verdict.facts[NEXT_STEPS_FACT])
+
+
+# -- hosts without data
+
+
+def test_undo_has_no_data_step_for_a_host_that_had_no_data(sandbox: RestoreSandbox) -> None:
+    fields = {"state": "done", "sentence": "There is no data of etcd on masternode2."}
+    ran = [make_command_entry("one"), make_entry("ended", status=0)]
+    undo_procedure = plan_undo_of(
+        make_run_with(sandbox, [JournalEntry("r", 1.0, "state", "aside masternode2", fields), *ran])
+    )
+    keys = [step.key for step in undo_procedure.steps]
+    assert "data masternode1" in keys and "data masternode2" not in keys
+    assert (
+        "manifest etcd masternode2" in keys
+        and len(undo_procedure.get_step("manifest etcd masternode2").prechecks) == 1
+    )
+    again = rebuild_from_record(undo_procedure)
+    assert [step.key for step in again.steps] == keys
+
+
+def test_undo_takes_old_data_only_from_the_directories_of_the_restore(sandbox: RestoreSandbox) -> None:
+    undo_procedure = plan_undo_of(
+        make_run_with(sandbox, [make_command_entry("one"), make_entry("ended", status=0)])
+    )
+    argv = undo_procedure.get_step("data masternode2").argv
+    data = f"{sandbox.other_host.root}/var/lib/etcd"
+    kept = (f"{data}/member-restore-20260921-143000", f"{data}-restore-20260921-143000")
+    assert argv[-3:] == (f"{data}/member", *kept)

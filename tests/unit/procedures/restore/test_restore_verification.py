@@ -1,0 +1,212 @@
+"""After the script, etcd must respond, be the only member, and have the keys of the backup."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import cast
+
+import pytest
+
+from etcdtui.etcd.commands import ClientAccess
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.openshift.operators import get_redeployment_reason
+from etcdtui.procedures.engine.procedure import StepContext
+from etcdtui.procedures.restore.decision import RestoreDecision
+from etcdtui.procedures.restore.steps import bring_up_api, check_etcd, final_checks, rollout
+from tests.support.clusters.views import NODE_NAMES, NOW, make_down_endpoint, make_endpoint, make_healthy_view
+from tests.support.operated_cluster import OperatedCluster
+from tests.support.procedures.fakes import FakeContext, FakeRunner
+from tests.support.restore.builders import make_view_without_quorum
+from tests.support.restore.etcdctl_responses import (
+    format_endpoint_status,
+    format_member_list,
+    make_decision_for_first_node,
+    register_bumped_revision,
+)
+
+
+@pytest.fixture
+def restored_member(monkeypatch: pytest.MonkeyPatch) -> tuple[RestoreDecision, FakeRunner, FakeContext]:
+    """The recovery host as it should be after a restore."""
+    decision = make_decision_for_first_node()
+    runner = FakeRunner(decision.recovery.host)
+    monkeypatch.setattr(check_etcd, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
+    runner.on("member", "list", out=format_member_list(decision.recovery.node))
+    runner.on("endpoint", "status", out=format_endpoint_status(decision))
+    runner.on("get", "--limit=1", out='{"header":{},"kvs":[{"key":"YQ=="}],"more":true,"count":700}')
+    return decision, runner, FakeContext(make_healthy_view(), runner)
+
+
+def check_restored(decision: RestoreDecision, context: FakeContext) -> CheckResult:
+    return check_etcd.check_backup_restored(decision)(cast(StepContext, context))
+
+
+def test_check_passes_for_a_single_member_with_all_keys_of_the_backup(
+    restored_member: tuple[RestoreDecision, FakeRunner, FakeContext],
+) -> None:
+    decision, runner, context = restored_member
+    result = check_restored(decision, context)
+    assert result.allowed and "all 700 keys of the backup" in result.reason
+    assert any("--rev=800" in argv for argv in runner.commands)
+
+
+def test_highest_known_revision_includes_writes_made_after_planning(
+    restored_member: tuple[RestoreDecision, FakeRunner, FakeContext],
+) -> None:
+    decision, runner, context = restored_member
+    runner.on("endpoint", "status", out=format_endpoint_status(decision, revision=1_000))
+    assert "the highest revision seen before was 900" in check_restored(decision, context).reason
+    context.step_results["safe"] = CheckResult(True, "", {"revision": 1_400})
+    assert "the highest revision seen before" not in check_restored(decision, context).reason
+
+
+def test_check_fails_for_a_wrong_key_count_revision_leader_or_member(
+    restored_member: tuple[RestoreDecision, FakeRunner, FakeContext],
+) -> None:
+    decision, runner, context = restored_member
+    runner.on("get", "--limit=1", out='{"header":{},"count":699}')
+    assert "has 699 keys, but the backup has 700" in check_restored(decision, context).reason
+    runner.on("endpoint", "status", out=format_endpoint_status(decision, revision=799))
+    assert "is at revision 799, but the backup is at 800" in check_restored(decision, context).reason
+    runner.on("endpoint", "status", out=format_endpoint_status(decision, leader=0))
+    assert "no leader yet" in check_restored(decision, context).reason
+    runner.on("member", "list", out=format_member_list("masternode7"))
+    assert "should be the only member" in check_restored(decision, context).reason
+    runner.on("member", "list", status=1, err="Error: context deadline exceeded\n")
+    assert "is not responding yet" in check_restored(decision, context).reason
+    assert not check_restored(decision, context).allowed
+
+
+def test_key_count_is_not_reported_if_the_revision_is_already_compacted(
+    restored_member: tuple[RestoreDecision, FakeRunner, FakeContext],
+) -> None:
+    decision, runner, context = restored_member
+    runner.on("get", "--limit=1", status=1, err="etcdserver: mvcc: required revision has been compacted")
+    decision = replace(decision, bump=False)
+    result = check_restored(decision, context)
+    assert result.allowed and "keys" not in result.reason
+
+
+def test_keys_are_counted_at_the_bumped_revision(
+    restored_member: tuple[RestoreDecision, FakeRunner, FakeContext],
+) -> None:
+    decision, runner, context = restored_member
+    assert decision.bump
+    register_bumped_revision(decision, runner, 700)
+    result = check_restored(decision, context)
+    assert (
+        result.allowed
+        and "all 700 keys of the backup; the highest revision seen before was 900" in result.reason
+    )
+    assert "revision 1,000,000,812" in result.reason
+    register_bumped_revision(decision, runner, 699)
+    result = check_restored(decision, context)
+    assert not result.allowed and "has 699 keys, but the backup has 700" in result.reason
+
+
+def test_key_count_mismatch_is_tolerated_if_the_size_of_the_bump_is_unknown(
+    restored_member: tuple[RestoreDecision, FakeRunner, FakeContext],
+) -> None:
+    decision, runner, context = restored_member
+    decision = replace(decision, bump=False, etcd_only=True)
+    register_bumped_revision(decision, runner, 700, revision=15_000)
+    assert "all 700 keys of the backup" in check_restored(decision, context).reason
+    register_bumped_revision(decision, runner, 699, revision=15_000)
+    result = check_restored(decision, context)
+    assert result.allowed and "keys" not in result.reason
+    runner.on("watch", "--rev=800", status=1, err="Error: context deadline exceeded\n")
+    assert (
+        check_restored(decision, context).allowed and "keys" not in check_restored(decision, context).reason
+    )
+
+
+# -- rollouts
+
+
+def run_redeploy_step(decision: RestoreDecision, cluster: OperatedCluster) -> CheckResult:
+    step = next(s for s in rollout.make_rollout_steps(decision) if s.key == "redeploy etcd")
+    return cluster.run_step(step)[0]
+
+
+def test_a_rollout_is_done_when_every_node_has_a_newer_revision() -> None:
+    decision, cluster = make_decision_for_first_node(), OperatedCluster("4.16")
+    assert run_redeploy_step(decision, cluster).allowed
+    assert cluster.rollout.current == dict.fromkeys(NODE_NAMES, 8)
+    assert get_redeployment_reason(cluster.get(ETCD_PATH)) == f"recovery-{decision.stamp}-from-7"
+
+
+def test_redeployment_is_not_requested_again_when_the_step_is_repeated() -> None:
+    decision, cluster = make_decision_for_first_node(), OperatedCluster("4.16")
+    assert run_redeploy_step(decision, cluster).allowed and run_redeploy_step(decision, cluster).allowed
+    assert cluster.rollout.latest == 8 and cluster.stays_stable()
+
+
+def test_nodes_that_are_off_are_not_waited_for() -> None:
+    decision, cluster = make_decision_for_first_node(), OperatedCluster("4.16")
+    decision = replace(decision, others=tuple(replace(m, reached=False) for m in decision.others))
+    cluster.restore(down_nodes=NODE_NAMES[1:])
+    cluster.set_quorum_guard(off=True)
+    assert run_redeploy_step(decision, cluster).allowed
+    assert cluster.rollout.latest > 7 and cluster.events == []
+
+
+# -- the end
+
+
+def test_remaining_manual_tasks_are_listed() -> None:
+    decision = replace(make_decision_for_first_node(), highest_revision=10_000)
+    context = cast(StepContext, FakeContext(make_healthy_view()))
+    tasks = " ".join(final_checks.list_remaining_tasks(decision, context))
+    assert "operators (delete their pods" in tasks and "routers" in tasks
+    assert decision.safety_copy in tasks and all(
+        decision.get_moved_data_path(m) in tasks for m in decision.others
+    )
+    unreachable = tuple(replace(m, reached=False) for m in decision.others)
+    assert "with empty disks, one at a time. Keep them off" in " ".join(
+        final_checks.list_remaining_tasks(
+            replace(decision, others=unreachable), cast(StepContext, FakeContext(make_view_without_quorum()))
+        )
+    )
+
+
+def test_final_check_fails_while_a_member_is_down() -> None:
+    (step,) = [
+        s for s in final_checks.make_final_check_steps(make_decision_for_first_node()) if s.key == "whole"
+    ]
+    assert step.goal is not None
+    context = FakeContext(
+        make_healthy_view(endpoints=(make_endpoint(1), make_down_endpoint(2), make_endpoint(3)), now=NOW)
+    )
+    result = step.goal.check(cast(StepContext, context))
+    assert not result.allowed and "not healthy yet" in result.reason
+
+
+# -- the API, when etcdtui has no kubeconfig
+
+
+@pytest.mark.parametrize(
+    ("status_code", "output", "allowed", "expected"),
+    [
+        (0, "ok\n", True, "is ready"),
+        (
+            1,
+            "The connection to the server localhost:6443 was refused\n",
+            False,
+            "not ready yet: The connection",
+        ),
+        (1, "", False, "no reason given"),
+        (0, "not asked\n", True, "could not be checked"),
+    ],
+)
+def test_api_readiness_is_checked_on_the_host_without_a_kubeconfig(
+    status_code: int, output: str, allowed: bool, expected: str
+) -> None:
+    decision = replace(make_decision_for_first_node(), api=False)
+    runner = FakeRunner(decision.recovery.host)
+    runner.on("etcdtui-restore-state", out="state\nrunning kube-apiserver\nend\n")
+    runner.on("etcdtui-api-ready", status=status_code, out=output)
+    step = next(s for s in bring_up_api.make_bring_up_steps(decision) if s.key == "api")
+    assert step.goal is not None
+    result = step.goal.check(cast(StepContext, FakeContext(make_healthy_view(), runner)))
+    assert result.allowed is allowed and expected in result.reason
