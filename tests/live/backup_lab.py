@@ -36,12 +36,12 @@ HOST = "masternode2"
 FAULTY_SUDO_SCRIPT = """#!/bin/sh
 case "$3,$6,$7" in
   sh,send-file,*.db)
-    if at=$(cat {folder}/drop 2>/dev/null); then
+    if at=$(cat {directory}/drop 2>/dev/null); then
       "$@" | head -c $((at - $8 * 1048576))
       exec sleep 60
     fi ;;
   */cluster-backup.sh,*)
-    if [ -e {folder}/full ]; then ulimit -f 8000; fi ;;
+    if [ -e {directory}/full ]; then ulimit -f 8000; fi ;;
 esac
 exec "$@"
 """
@@ -55,7 +55,7 @@ class BackupLab:
     def __init__(self, lab: Lab, directory: Path, stores: str = "") -> None:
         self.lab, self.directory = lab, directory
         faulty_sudo = directory / "faulty"
-        faulty_sudo.write_text(FAULTY_SUDO_SCRIPT.format(folder=directory))
+        faulty_sudo.write_text(FAULTY_SUDO_SCRIPT.format(directory=directory))
         faulty_sudo.chmod(0o755)
         self.config = directory / "clusters.toml"
         config_text = lab.config.read_text().replace(

@@ -26,15 +26,15 @@ NGINX = shutil.which("nginx", path="/usr/sbin:" + os.environ.get("PATH", ""))
 LOGIN = ("backup", "s3cret: ü")
 
 NGINX_CONFIG = """
-daemon off; master_process off; pid {folder}/pid; error_log {folder}/error.log; events {{}}
+daemon off; master_process off; pid {directory}/pid; error_log {directory}/error.log; events {{}}
 http {{
-  access_log {folder}/access.log; client_body_temp_path {folder}/body; client_max_body_size 8m;
-  proxy_temp_path {folder}/p; fastcgi_temp_path {folder}/f; uwsgi_temp_path {folder}/u;
-  scgi_temp_path {folder}/s;
+  access_log {directory}/access.log; client_body_temp_path {directory}/body; client_max_body_size 8m;
+  proxy_temp_path {directory}/p; fastcgi_temp_path {directory}/f; uwsgi_temp_path {directory}/u;
+  scgi_temp_path {directory}/s;
   server {{
     listen 127.0.0.1:{port} ssl; ssl_certificate {tls}/crt; ssl_certificate_key {tls}/key;
-    auth_basic etcd; auth_basic_user_file {folder}/users;
-    location /repository/etcd/ {{ root {folder}/data; dav_methods PUT DELETE; create_full_put_path on; }}
+    auth_basic etcd; auth_basic_user_file {directory}/users;
+    location /repository/etcd/ {{ root {directory}/data; dav_methods PUT DELETE; create_full_put_path on; }}
     location /repository/closed/ {{ return 403; }}
     location / {{ return 404; }}
   }}
@@ -79,7 +79,7 @@ def serve_nginx(directory: Path, certificate: Path) -> Iterator[tuple[Path, str]
         ["openssl", "passwd", "-apr1", "-stdin"], input=LOGIN[1].encode(), check=True, capture_output=True
     )
     (directory / "users").write_text(f"{LOGIN[0]}:{password_hash.stdout.decode()}")
-    (directory / "conf").write_text(NGINX_CONFIG.format(folder=directory, port=port, tls=certificate))
+    (directory / "conf").write_text(NGINX_CONFIG.format(directory=directory, port=port, tls=certificate))
     process = subprocess.Popen([NGINX, "-c", directory / "conf", "-e", directory / "error.log"])
     try:
         poll_until(lambda: is_listening(port) or process.poll() is not None)

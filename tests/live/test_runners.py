@@ -79,9 +79,9 @@ def test_unknown_command_returns_status_127(runner):
 
 @settings(max_examples=15, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(st.lists(st.text(st.characters(exclude_characters="\0", exclude_categories=("Cs",))), max_size=4))
-def test_arguments_arrive_unchanged(runner, words):
-    result = runner.run(("printf", "%s\\0", "", *words), timeout=WAIT_TIMEOUT)
-    assert result.stdout_text().split("\0")[1:-1] == words
+def test_arguments_arrive_unchanged(runner, arguments):
+    result = runner.run(("printf", "%s\\0", "", *arguments), timeout=WAIT_TIMEOUT)
+    assert result.stdout_text().split("\0")[1:-1] == arguments
 
 
 def test_large_stdout_and_stderr_do_not_deadlock(runner):

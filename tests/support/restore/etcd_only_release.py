@@ -41,10 +41,10 @@ def make_etcd_only_plan() -> Procedure:
 
 
 @pytest.fixture
-def etcd_only_sandbox(place: RestoreSandbox, monkeypatch: pytest.MonkeyPatch) -> RestoreSandbox:
+def etcd_only_sandbox(sandbox: RestoreSandbox, monkeypatch: pytest.MonkeyPatch) -> RestoreSandbox:
     """The two hosts, with the scripts that a lab of the newest release has."""
     monkeypatch.setenv("LAB_SUDO", "yes")
-    for host in (place.recovery_host, place.other_host):
+    for host in (sandbox.recovery_host, sandbox.other_host):
         scripts = {"/usr/local/bin/disable-etcd.sh": "disable-etcd.sh"}
         directory = "/etc/kubernetes/static-pod-resources/etcd-certs/configmaps/etcd-scripts"
         for path, name in {**scripts, f"{directory}/etcd-common-tools": "etcd-common-tools"}.items():
@@ -53,11 +53,11 @@ def etcd_only_sandbox(place: RestoreSandbox, monkeypatch: pytest.MonkeyPatch) ->
             )
             host.path(path).chmod(0o755)
         host.path(f"{directory}/etcd.env").write_text('export ETCDCTL_API="3"\n')
-    other = replace(place.other_node, disabled=get_stopped_manifests_dir(place.other_host))
-    place.decision = replace(
-        place.decision, others=(other,), etcd_only=True, waiting_pods=("etcd", "etcdctl", "etcd-rev")
+    other = replace(sandbox.other_node, disabled=get_stopped_manifests_dir(sandbox.other_host))
+    sandbox.decision = replace(
+        sandbox.decision, others=(other,), etcd_only=True, waiting_pods=("etcd", "etcdctl", "etcd-rev")
     )
-    return place
+    return sandbox
 
 
 def get_stopped_manifests_dir(host: SandboxHost) -> str:

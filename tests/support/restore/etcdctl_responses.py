@@ -42,7 +42,10 @@ def register_bumped_revision(
     """Respond as etcd does after a revision bump: older revisions are compacted, and a watch reports it."""
     runner.on("endpoint", "status", out=format_endpoint_status(decision, revision=revision + 12))
     runner.on("get", "--rev=800", status=1, err=COMPACTED)
-    watch_output = f'{{"Header":{{"raft_term":2}},"Events":[],"CompactRevision":{revision},"Canceled":true,"Created":false}}'
+    watch_output = (
+        f'{{"Header":{{"raft_term":2}},"Events":[],"CompactRevision":{revision},'
+        '"Canceled":true,"Created":false}'
+    )
     runner.on(
         "watch", "--rev=800", status=1, out=watch_output, err="Error: watch is canceled by the server\n"
     )

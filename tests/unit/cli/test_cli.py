@@ -163,7 +163,7 @@ def test_dashboard_without_a_terminal_suggests_the_status_command(capsys: pytest
 
 CONFIG = """
 [clusters.prod.backups]
-directory = "{folder}"
+directory = "{directory}"
 [[clusters.prod.hosts]]
 name = "masternode1"
 address = "127.0.0.1"
@@ -191,7 +191,7 @@ def test_runtime_failures_and_usage_errors_have_different_exit_codes(
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    (tmp_path / "clusters.toml").write_text(CONFIG.format(folder=tmp_path / "backups"))
+    (tmp_path / "clusters.toml").write_text(CONFIG.format(directory=tmp_path / "backups"))
     (tmp_path / "state").write_text("a file where the state directory should be")
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     assert run_cli(args[0], "--config", str(tmp_path / "clusters.toml"), *args[1:]) == code
@@ -213,7 +213,7 @@ def test_internal_error_is_reported_as_a_bug_with_exit_code_70(
 
 
 def test_crashed_dashboard_exits_with_70(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (tmp_path / "clusters.toml").write_text(CONFIG.format(folder=tmp_path / "backups"))
+    (tmp_path / "clusters.toml").write_text(CONFIG.format(directory=tmp_path / "backups"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     screen = type("Screen", (), {"run": lambda self, mouse: None, "return_code": 1, "failure": None})
     cluster = clusters.load_config(tmp_path / "clusters.toml").get_cluster(None)

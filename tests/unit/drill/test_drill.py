@@ -264,7 +264,7 @@ lab_states = st.builds(
     st.sampled_from(DRILLS),
     lab_states,
     st.lists(procedure_summaries, max_size=4).map(tuple),
-    st.sets(st.sampled_from([M1, M2, M3])).map(lambda gone: tuple(sorted(gone))),
+    st.sets(st.sampled_from([M1, M2, M3])).map(lambda removed: tuple(sorted(removed))),
     st.lists(
         st.builds(
             RecordedDiagnosis, st.floats(1000, 1200), st.sampled_from([M1, M2, M3]), st.sampled_from(Cause)
@@ -274,12 +274,12 @@ lab_states = st.builds(
 def test_debrief_is_consistent_and_printable_for_any_facts(
     drill: Drill,
     state: LabState,
-    deeds: tuple[ProcedureSummary, ...],
-    gone: tuple[str, ...],
-    examined: tuple[RecordedDiagnosis, ...],
+    procedures: tuple[ProcedureSummary, ...],
+    removed: tuple[str, ...],
+    diagnoses: tuple[RecordedDiagnosis, ...],
 ) -> None:
     debrief = evaluate_drill(
-        drill, make_facts(state=state, procedures=deeds, removed_members=gone, diagnoses=examined)
+        drill, make_facts(state=state, procedures=procedures, removed_members=removed, diagnoses=diagnoses)
     )
     assert debrief.goal_reached == (not state.list_unmet_goals(drill.node_count))
     assert debrief.goal_reached <= (

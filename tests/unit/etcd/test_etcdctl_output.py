@@ -177,10 +177,10 @@ def test_certificate_error_takes_precedence_over_the_timeout_it_causes() -> None
 
 
 @given(st.text(max_size=300))
-def test_find_cause_accepts_arbitrary_text(said: str) -> None:
-    problem = find_cause(said)
+def test_find_cause_accepts_arbitrary_text(stderr: str) -> None:
+    problem = find_cause(stderr)
     assert problem is None or problem.message
-    assert len(find_last_error_line(said)) <= 200
+    assert len(find_last_error_line(stderr)) <= 200
 
 
 @pytest.mark.parametrize("stderr", HOSTILE_STRINGS)

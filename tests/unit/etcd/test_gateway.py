@@ -84,18 +84,18 @@ def test_pipelined_responses_are_parsed_in_order() -> None:
 
 
 @given(st.lists(st.integers(min_value=0, max_value=10_000), max_size=40))
-def test_responses_are_the_same_however_the_stream_is_split(places: list[int]) -> None:
+def test_responses_are_the_same_however_the_stream_is_split(positions: list[int]) -> None:
     parser = ResponseParser()
-    responses = [response for piece in split_at(STREAM, places) for response in parser.feed(piece)]
+    responses = [response for piece in split_at(STREAM, positions) for response in parser.feed(piece)]
     assert responses == ResponseParser().feed(STREAM)
 
 
 @given(st.lists(st.integers(min_value=0, max_value=10_000), max_size=20))
-def test_response_is_delivered_even_if_garbage_follows_it(places: list[int]) -> None:
+def test_response_is_delivered_even_if_garbage_follows_it(positions: list[int]) -> None:
     parser = ResponseParser()
     responses: list[HttpResponse] = []
     with pytest.raises(UnexpectedOutput):
-        for piece in [*split_at(HELLO_RESPONSE + b"garbage here", places), b"."]:
+        for piece in [*split_at(HELLO_RESPONSE + b"garbage here", positions), b"."]:
             responses += parser.feed(piece)
     assert [r.body for r in responses] == [b"hello"]
 

@@ -25,24 +25,27 @@ def make_date_lines(timestamp: float) -> list[str]:
     return [f"{timestamp:.6f}", f"{int(timestamp)}"]
 
 
-@given(ahead=st.floats(-1e6, 1e6), way=SECONDS, script=SECONDS, back=SECONDS)
+@given(ahead=st.floats(-1e6, 1e6), outbound=SECONDS, script=SECONDS, inbound=SECONDS)
 def test_offset_is_accurate_to_half_the_round_trip_or_unknown(
-    ahead: float, way: float, script: float, back: float
+    ahead: float, outbound: float, script: float, inbound: float
 ) -> None:
-    started = LOCAL_TIME + way
+    started = LOCAL_TIME + outbound
     measured, error = measure_clock_offset(
         make_date_lines(started + ahead),
         make_date_lines(started + script + ahead),
-        RequestTimes(LOCAL_TIME, started + script + back),
+        RequestTimes(LOCAL_TIME, started + script + inbound),
     )
     if measured is None:
-        assert way + back > MAX_EXACT_SPREAD_SECONDS - 1e-4 and abs(ahead) <= way + back + 1 + 1e-4
+        assert (
+            outbound + inbound > MAX_EXACT_SPREAD_SECONDS - 1e-4
+            and abs(ahead) <= outbound + inbound + 1 + 1e-4
+        )
     else:
-        assert way + back <= MAX_EXACT_SPREAD_SECONDS + 1e-4 or abs(ahead) > 1 - 1e-4, (
+        assert outbound + inbound <= MAX_EXACT_SPREAD_SECONDS + 1e-4 or abs(ahead) > 1 - 1e-4, (
             "a slow network must not make a correct clock look wrong"
         )
         assert abs(measured - ahead) <= (error or MAX_EXACT_SPREAD_SECONDS / 2) + 1e-4
-        assert measured == pytest.approx(ahead, abs=(way + back) / 2 + 1e-4)
+        assert measured == pytest.approx(ahead, abs=(outbound + inbound) / 2 + 1e-4)
 
 
 def test_long_running_script_does_not_reduce_accuracy() -> None:

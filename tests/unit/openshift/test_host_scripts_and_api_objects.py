@@ -278,10 +278,10 @@ def test_node_name_is_derived_from_the_certificate_or_hostname(
 
 
 class TestProbes:
-    def run_full_probe(self, master: FakeHost, now: float = 0.0) -> Any:
-        result = master.run(host_scripts.build_full_probe_script(master.layout))
+    def run_full_probe(self, host: FakeHost, now: float = 0.0) -> Any:
+        result = host.run(host_scripts.build_full_probe_script(host.layout))
         assert result.returncode == 0, result
-        return host_output.parse_full_probe(result.stdout, RequestTimes(now, now), "master-1")
+        return host_output.parse_full_probe(result.stdout, RequestTimes(now, now), "host-1")
 
     def test_full_probe_reports_clock_disks_backups_and_jobs(self, fake_host: FakeHost) -> None:
         layout = fake_host.layout
@@ -614,8 +614,8 @@ LINE_PREFIXES = st.sampled_from(
 
 
 @given(st.lists(LINE_PREFIXES | st.just(""), max_size=6), st.text(max_size=60))
-def test_host_output_parsers_raise_only_etcdtui_errors(words: list[str], text: str) -> None:
-    body = "\n".join(prefix + text for prefix in words)
+def test_host_output_parsers_raise_only_etcdtui_errors(prefixes: list[str], text: str) -> None:
+    body = "\n".join(prefix + text for prefix in prefixes)
     for title in ("", "etcdtui access\n", "etcdtui look\n"):
         for parse in (
             lambda output: host_output.parse_access(output, "h"),

@@ -30,9 +30,10 @@ USERS = {"debug pod": 0, "core": OTHER_UIDS[0], "second user": OTHER_UIDS[1]}
 UNPRIVILEGED_UID = OTHER_UIDS[2]
 JANE = LockClaim("replace-a", "jane@laptop", "Replace m3", "prod")
 JOHN = LockClaim("replace-b", "john@desk", "Replace m2", "prod")
+SUDO_USERS = [pwd.getpwuid(uid).pw_name for uid in OTHER_UIDS[:2]]
 SUDO_STUB = f"""#!/bin/sh
 case "$*" in
-  "-n -U {pwd.getpwuid(OTHER_UIDS[0]).pw_name} -l sh" | "-n -U {pwd.getpwuid(OTHER_UIDS[1]).pw_name} -l sh") exit 0;;
+  "-n -U {SUDO_USERS[0]} -l sh" | "-n -U {SUDO_USERS[1]} -l sh") exit 0;;
   "-n -U "*) exit 1;;
 esac
 shift; exec "$@"

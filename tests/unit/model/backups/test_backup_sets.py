@@ -105,6 +105,6 @@ def test_files_with_other_names_are_ignored(name: str) -> None:
 
 
 @given(st.lists(st.tuples(st.text(max_size=40), st.integers(min_value=0)), max_size=5))
-def test_arbitrary_file_names_cause_no_error(found: list[tuple[str, int]]) -> None:
-    for backup in group_files_into_sets([SNAPSHOT, *(make_file(name, size) for name, size in found)]):
+def test_arbitrary_file_names_cause_no_error(files: list[tuple[str, int]]) -> None:
+    for backup in group_files_into_sets([SNAPSHOT, *(make_file(name, size) for name, size in files)]):
         assert backup.completeness and backup.size >= 0

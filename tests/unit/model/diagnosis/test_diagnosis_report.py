@@ -881,7 +881,7 @@ NODE3_ENDPOINTS = st.sampled_from(
 
 @given(NODE3_ENDPOINTS, st.lists(PROBLEMS, max_size=3), CONTAINERS, st.booleans(), st.booleans())
 def test_any_probe_result_gives_a_report_that_fits_a_line_and_has_safe_advice(
-    third: Any, problems: list[Problem | None], container: ContainerInfo | None, looked: bool, manifest: bool
+    third: Any, problems: list[Problem | None], container: ContainerInfo | None, probed: bool, manifest: bool
 ) -> None:
     attempts = tuple(
         attempt
@@ -890,7 +890,7 @@ def test_any_probe_result_gives_a_report_that_fits_a_line_and_has_safe_advice(
     )
     report = diagnose_node3(
         make_view_with_node3(third),
-        make_probe(attempts, make_inspection(container, has_manifest=manifest) if looked else None),
+        make_probe(attempts, make_inspection(container, has_manifest=manifest) if probed else None),
     )
     assert "\n" not in report.one_line_text and report.summary and report.step
     assert "{" not in report.command and len(report.summary) <= 76, "a line at 80 columns"

@@ -26,8 +26,8 @@ class SocksProxyHandler(socketserver.StreamRequestHandler):
         _, _, _, kind = self.rfile.read(4)
         host = self.rfile.read(self.rfile.read(1)[0] if kind == 3 else 4)
         self.rfile.read(2)
-        self.server.asked.append(host)
-        with socket.create_connection(("127.0.0.1", self.server.behind)) as upstream:
+        self.server.requested_hosts.append(host)
+        with socket.create_connection(("127.0.0.1", self.server.upstream_port)) as upstream:
             self.wfile.write(b"\x05\x00\x00\x01" + b"\0" * 4 + struct.pack(">H", 0))
             back = threading.Thread(target=self._pump, args=(upstream,))
             back.start()
@@ -76,7 +76,7 @@ def test_impersonation_headers_are_sent_with_requests_and_websockets(api_server,
     with pytest.raises(websocket.UpgradeRefused):
         websocket.open_websocket(client.settings, "/exec", [], 5.0)
     client.close()
-    for headers in api_server.seen:
+    for headers in api_server.request_headers:
         impersonation_headers = [
             (name.title(), value) for name, value in headers if name.lower().startswith("impersonate")
         ]
@@ -87,7 +87,7 @@ def test_impersonation_headers_are_sent_with_requests_and_websockets(api_server,
             ("Impersonate-Group", "ops"),
             ("Impersonate-Extra-Reason%2Fwhy".title(), "night shift"),
         ]
-    assert len(api_server.seen) == 2
+    assert len(api_server.request_headers) == 2
 
 
 def test_impersonating_groups_without_a_user_is_refused(tmp_path):
@@ -97,7 +97,7 @@ def test_impersonating_groups_without_a_user_is_refused(tmp_path):
 
 def test_socks_proxy_resolves_the_host_name(api_server, tmp_path):
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), SocksProxyHandler) as proxy:
-        proxy.behind, proxy.asked = api_server.port, []
+        proxy.upstream_port, proxy.requested_hosts = api_server.port, []
         threading.Thread(target=proxy.serve_forever, args=(0.02,), daemon=True).start()
         proxy_url = f"socks5://127.0.0.1:{proxy.server_address[1]}"
         client = load_client(tmp_path, "http://api.private.invalid:6443", **{"proxy-url": proxy_url})
@@ -105,7 +105,7 @@ def test_socks_proxy_resolves_the_host_name(api_server, tmp_path):
         with pytest.raises(websocket.UpgradeRefused):
             websocket.open_websocket(client.settings, "/exec", [], 5.0)
         client.close()
-        assert proxy.asked == [b"api.private.invalid"] * 2
+        assert proxy.requested_hosts == [b"api.private.invalid"] * 2
         proxy.shutdown()
 
 

@@ -57,7 +57,9 @@ def get_sent_authorization(fake_api, kubeconfig=None):
             websocket.open_websocket(api.settings, "/exec", [], 5.0)
     finally:
         api.close()
-    sent_headers = [dict((name.lower(), value) for name, value in headers) for headers in fake_api.seen[-2:]]
+    sent_headers = [
+        dict((name.lower(), value) for name, value in headers) for headers in fake_api.request_headers[-2:]
+    ]
     assert sent_headers[0]["authorization"] == sent_headers[1]["authorization"]
     return sent_headers[0]["authorization"]
 
@@ -154,7 +156,7 @@ class RejectingProxyHandler(http.server.BaseHTTPRequestHandler):
     """A proxy that rejects every request and records the credentials it received."""
 
     def do_CONNECT(self):
-        self.server.shown.append(self.headers.get("Proxy-Authorization"))
+        self.server.credentials.append(self.headers.get("Proxy-Authorization"))
         self.send_response(407)
         self.send_header("Content-Length", "0")
         self.end_headers()
@@ -167,7 +169,7 @@ class RejectingProxyHandler(http.server.BaseHTTPRequestHandler):
 def test_proxy_credentials_are_sent_but_not_shown_in_errors(tmp_path, monkeypatch, setting):
     """The environment variable often holds the proxy without a scheme."""
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), RejectingProxyHandler) as proxy:
-        proxy.shown = []
+        proxy.credentials = []
         threading.Thread(target=proxy.serve_forever, args=(0.02,), daemon=True).start()
         proxy_address = f"joe:p%40%E2%82%AC@127.0.0.1:{proxy.server_address[1]}"
         cluster = {"server": "https://api.private.invalid:6443"}
@@ -183,7 +185,7 @@ def test_proxy_credentials_are_sent_but_not_shown_in_errors(tmp_path, monkeypatc
             websocket.open_websocket(api.settings, "/exec", [], 5.0)
         api.close()
         proxy.shutdown()
-    assert proxy.shown == ["Basic " + base64.b64encode("joe:p@€".encode()).decode()] * 2
+    assert proxy.credentials == ["Basic " + base64.b64encode("joe:p@€".encode()).decode()] * 2
     assert "p%40" not in str(caught.value) and "p@" not in str(caught.value)
 
 
