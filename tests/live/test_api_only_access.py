@@ -134,7 +134,7 @@ def test_forbidden_debug_pod_names_the_missing_permission_or_policy(
     assert list_debug_pod_namespaces(monitor.lab) == []
 
 
-def test_stopped_kubelet_is_reported_as_the_problem_of_its_host(monitor: LabMonitor) -> None:
+def test_host_with_a_stopped_kubelet_is_reported_as_unreachable_with_that_reason(monitor: LabMonitor) -> None:
     monitor.lab.run_action("kubelet-off", HOST)
     try:
         message = f"cannot reach {HOST}: its kubelet does not answer"
@@ -245,7 +245,9 @@ def test_backup_survives_a_restart_of_the_api(monitor: LabMonitor) -> None:
     poll_until(lambda: list_debug_pod_namespaces(monitor.lab) == [])
 
 
-def test_gateway_pipe_falls_back_to_python_when_openssl_is_missing(monitor: LabMonitor) -> None:
+def test_requests_to_the_etcd_gateway_fall_back_to_python_when_openssl_is_missing(
+    monitor: LabMonitor,
+) -> None:
     """The responses and the errors are the same as with openssl."""
     view = monitor.wait_until_healthy().view
     layout = monitor.cluster.get_read_layout(HOST, etcd=True)

@@ -146,7 +146,7 @@ def test_large_job_output_is_returned_over_several_polls(runner, make_job):
     assert (out, err, polls) == (600000, 1000, 3)
 
 
-def test_poll_measures_the_size_of_the_files_with_a_prefix(runner, make_job, tmp_path):
+def test_polling_a_job_returns_the_total_size_of_the_files_with_a_given_prefix(runner, make_job, tmp_path):
     (tmp_path / "snapshot_a.db").write_bytes(bytes(1000))
     (tmp_path / "snapshot_b.tar").write_bytes(bytes(234))
     (tmp_path / "other").write_bytes(bytes(99))
@@ -203,7 +203,7 @@ def test_killed_job_is_reported_as_vanished_once_its_children_are_gone(runner, m
     remove_job_record(runner, job, 10)
 
 
-def test_job_without_a_pid_counts_as_running_during_its_start_period(runner, make_job):
+def test_just_started_job_counts_as_running_before_it_has_a_pid(runner, make_job):
     """If it were reported as vanished, it would be started a second time."""
     job = make_job("sleep", make_unique_seconds())
     record = Path(job.directory, job.id)
@@ -248,7 +248,7 @@ def test_job_is_not_started_on_a_host_without_setsid_perl_or_python(tmp_path, ma
     runner.close()
 
 
-def test_unreadable_poll_output_raises_unexpected_output(make_job):
+def test_garbled_job_status_raises_an_unexpected_output_error(make_job):
     class GarbledRunner(LocalRunner):
         def run(self, argv, **options):
             return super().run(("echo", "etcdtui-job 1 running maybe"), **options)

@@ -96,7 +96,7 @@ def test_frozen_leader_is_unresponsive_and_the_new_leader_is_reported(monitor: L
 
 
 @pytest.mark.long
-def test_frozen_ssh_server_is_a_host_warning_and_members_stay_healthy(monitor: LabMonitor) -> None:
+def test_frozen_ssh_server_causes_a_host_warning_and_members_stay_healthy(monitor: LabMonitor) -> None:
     query_host = monitor.observe().view.query_host
     monitor.lab.run_action("freeze-ssh", query_host)
 
@@ -124,7 +124,7 @@ def test_frozen_ssh_server_is_a_host_warning_and_members_stay_healthy(monitor: L
 
 
 @pytest.mark.long
-def test_health_falls_back_to_the_operator_without_ssh_and_to_unknown_without_the_api(
+def test_health_comes_from_the_operator_if_ssh_is_down_and_is_unknown_if_the_api_is_too(
     monitor: LabMonitor,
 ) -> None:
     for node in (M1, M2, M3):
@@ -140,7 +140,7 @@ def test_health_falls_back_to_the_operator_without_ssh_and_to_unknown_without_th
     assert len(status["members"]) == 3, "remembered on disk"
 
 
-def test_api_outage_is_a_finding_and_the_cluster_stays_healthy(monitor: LabMonitor) -> None:
+def test_api_outage_is_reported_while_etcd_is_still_shown_as_healthy(monitor: LabMonitor) -> None:
     monitor.lab.run_action("api-down")
     observed = monitor.wait_until(lambda observed: observed.view.api.problem is not None)
     assert observed.get_finding("api").summary == "The Kubernetes API is not responding."
@@ -203,7 +203,7 @@ def test_full_disk_is_a_finding_for_its_host(monitor: LabMonitor) -> None:
     assert "free" in observed.get_finding(f"disk-{M1}").summary
 
 
-def test_etcdctl_health_returns_its_host_command_and_raw_output(monitor: LabMonitor) -> None:
+def test_etcdctl_health_check_returns_the_host_the_command_and_the_raw_output(monitor: LabMonitor) -> None:
     host, command, raw = monitor.cluster.run_etcdctl_health()
     assert host in get_other_nodes() and "etcd-common-tools" in command and "endpoint health" in command
     assert raw.count("is healthy: successfully committed proposal: took") == 3

@@ -14,7 +14,7 @@ from tests.support.waiting import poll_until
 pytestmark = [pytest.mark.live, pytest.mark.long, pytest.mark.slowness]
 
 
-def test_runaway_controller_is_named_with_resource_and_account(tmp_path):
+def test_diagnosis_names_the_resource_and_account_of_a_controller_that_floods_etcd(tmp_path):
     def diagnose():
         command = [
             sys.executable,

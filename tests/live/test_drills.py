@@ -264,7 +264,7 @@ CASES = [
 @pytest.mark.drill
 @with_each_etcd_version
 @pytest.mark.parametrize("drill", CASES)
-def test_drill_is_diagnosed_correctly_and_its_solution_reaches_the_goal(
+def test_fault_of_each_drill_is_diagnosed_correctly_and_its_solution_passes_the_drill(
     drill: Drill, etcd_dir: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with start_drill(drill, etcd_dir, tmp_path, monkeypatch) as player:
@@ -273,7 +273,7 @@ def test_drill_is_diagnosed_correctly_and_its_solution_reaches_the_goal(
 
 @pytest.mark.drill
 @pytest.mark.slowness
-def test_debrief_of_an_abandoned_drill_reports_the_unmet_goal(
+def test_debrief_of_an_abandoned_drill_reports_that_the_cluster_is_still_degraded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The user asks to replace the wrong member, is refused, and gives up."""

@@ -231,7 +231,7 @@ def test_target_directory_that_others_can_read_is_refused(runner, source, tmp_pa
         fetch_file(runner, str(source), tmp_path / "open" / source.name, size=SIZE)
 
 
-def test_missing_source_file_raises_command_failed(runner, target):
+def test_download_of_a_missing_file_fails_with_no_such_file(runner, target):
     with pytest.raises(CommandFailed, match=r"/no/such on master1 cannot be read: .*No such file"):
         download_from_host(runner, [HostFileSpec("/no/such", 5)], target.parent)
 
@@ -304,7 +304,9 @@ def pair(source, content):
     return [HostFileSpec(str(source), SIZE), HostFileSpec(str(tar), 3 * BLOCK_BYTES + 7)]
 
 
-def test_files_of_a_set_get_their_final_names_only_when_all_have_arrived(runner, pair, tmp_path, monkeypatch):
+def test_files_downloaded_together_get_their_final_names_only_when_all_have_arrived(
+    runner, pair, tmp_path, monkeypatch
+):
     directory = tmp_path / "sets"
     os.rename(pair[1].path, pair[1].path + ".away")
     with pytest.raises(CommandFailed, match="No such file"):

@@ -288,7 +288,7 @@ def test_api_reads_time_out_while_quorum_is_lost(labs: Labs) -> None:
     poll_until(lambda: request_api(lab, "/api/v1/nodes")[0] == 200)
 
 
-def test_kubelet_follows_the_manifest_and_restarts_a_crashed_etcd(labs: Labs) -> None:
+def test_kubelet_runs_etcd_only_while_its_manifest_exists_and_restarts_it_after_a_crash(labs: Labs) -> None:
     lab = labs["auto"]
     host = Host(lab, 2)
     manifest = Path(host.root) / "etc/kubernetes/manifests/etcd-pod.yaml"

@@ -110,7 +110,7 @@ def test_powered_off_host_times_out_and_its_node_becomes_unknown(recent: LabClie
     poll_until(lambda: recent.get_ready_status(M3) == "True")
 
 
-def test_clock_fault_shifts_the_host_time_until_it_is_healed(recent: LabClient) -> None:
+def test_injected_clock_skew_shifts_the_host_time_until_the_clock_is_reset(recent: LabClient) -> None:
     recent.lab.run_action("clock-off", M2)
     host_time, real_time = (int(recent.ssh(M2, f"{date} +%s")) for date in ("date", "/bin/date"))
     assert 85 < host_time - real_time < 95
@@ -118,7 +118,7 @@ def test_clock_fault_shifts_the_host_time_until_it_is_healed(recent: LabClient) 
     assert abs(int(recent.ssh(M2, "date +%s")) - int(recent.ssh(M2, "/bin/date +%s"))) < 5
 
 
-def test_delete_namespace_removes_only_the_keys_of_that_namespace(recent: LabClient) -> None:
+def test_deleting_a_namespace_removes_only_the_keys_of_that_namespace(recent: LabClient) -> None:
     keys = "get --prefix /kubernetes.io/ --keys-only"
     before = recent.etcdctl(M1, keys).split()
     doomed = [key for key in before if "/shop-production/" in f"{key}/"]

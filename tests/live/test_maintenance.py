@@ -188,7 +188,9 @@ def test_member_must_not_go_down_while_another_node_is_being_drained(
 
 
 @pytest.mark.long
-def test_take_down_is_allowed_with_a_warning_when_pools_cannot_be_read(monitor: LabMonitor) -> None:
+def test_maintenance_is_allowed_with_a_warning_when_machine_config_pools_cannot_be_read(
+    monitor: LabMonitor,
+) -> None:
     write_verified_backup(monitor)
     follower = next(
         row.member for row in monitor.wait_until_healthy().health.members if row.role == "follower"

@@ -255,7 +255,7 @@ def _assert_fault_is_diagnosed(monitor: LabMonitor, fault: FaultCase) -> None:
         monitor.lab.run_action(fault.undo, M3)
 
 
-def test_healthy_member_passes_every_layer_of_the_diagnosis(monitor: LabMonitor) -> None:
+def test_healthy_member_passes_every_check_of_the_diagnosis(monitor: LabMonitor) -> None:
     diagnosis = diagnose_until(monitor, M2, lambda report: report.confidence is Confidence.CERTAIN)
     assert (diagnosis.cause, diagnosis.advice) == (Cause.HEALTHY, RecommendedAction.LEAVE), (
         diagnosis.one_line_text
@@ -332,7 +332,7 @@ def test_diagnosis_completes_while_ssh_hangs_on_another_host(monitor: LabMonitor
     assert diagnosis.cause is Cause.PROCESS_EXITED, diagnosis.one_line_text
 
 
-def test_advice_for_the_last_running_member_without_quorum_is_to_leave_it(monitor: LabMonitor) -> None:
+def test_advice_is_to_leave_the_last_running_member_alone_when_quorum_is_lost(monitor: LabMonitor) -> None:
     for name in (M1, M2):
         monitor.lab.run_action("stop", name)
     monitor.wait_until(lambda observed: observed.member(M3).state is MemberState.NO_LEADER)

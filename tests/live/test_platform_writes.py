@@ -37,7 +37,7 @@ def monitor(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LabMonitor]:
             yield lab_monitor
 
 
-def test_quorum_guard_patches_preserve_other_overrides(monitor: LabMonitor) -> None:
+def test_turning_the_quorum_guard_off_and_on_preserves_other_config_overrides(monitor: LabMonitor) -> None:
     api = monitor.cluster.get_api_client()
     api.patch(ETCD, {"spec": {"unsupportedConfigOverrides": {"other": 1}}})
     before = api.get(ETCD)["spec"]["unsupportedConfigOverrides"]
@@ -53,7 +53,7 @@ def test_quorum_guard_patches_preserve_other_overrides(monitor: LabMonitor) -> N
     assert all(line.startswith("oc patch etcd/cluster --type=merge -p ") for line in written)
 
 
-def test_delete_keeps_the_object_on_a_uid_mismatch_or_dry_run(monitor: LabMonitor) -> None:
+def test_api_object_is_not_deleted_on_a_uid_mismatch_or_in_a_dry_run(monitor: LabMonitor) -> None:
     api = monitor.cluster.get_api_client()
     path = operators.build_secret_path(operators.list_node_secret_names(NODE)[0])
     uid = api.get(path)["metadata"]["uid"]
@@ -114,7 +114,7 @@ def make_locking_procedure(monitor: LabMonitor, id_: str) -> Procedure:
     )
 
 
-def test_lock_of_another_user_is_reported_and_blocks_a_run_until_released(
+def test_lock_of_another_user_is_reported_and_blocks_procedures_until_it_is_released(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
     layout, runner = monitor.cluster.get_layout(NODE), monitor.cluster.runner(NODE)

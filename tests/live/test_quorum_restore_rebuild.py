@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.live, pytest.mark.long]
 POWERED_OFF_NODES = ("masternode2", "masternode3")
 
 
-def test_quorum_restore_with_two_hosts_off_settles_after_their_rebuild(tmp_path, monkeypatch):
+def test_cluster_recovers_after_a_quorum_restore_once_its_two_lost_hosts_are_rebuilt(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with Lab(keys=100, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path) as monitor:
         lab.run_action("machine-api-off")

@@ -74,7 +74,9 @@ def rehearse(path: Path, etcd_binaries: EtcdBinaries | None = None) -> Rehearsal
 
 
 @pytest.mark.parametrize("version", [version for version in ETCD_DIRECTORIES if version in REAL_SNAPSHOTS])
-def test_rehearsal_of_a_good_snapshot_matches_its_verification(version: str, tmp_path: Path) -> None:
+def test_good_snapshot_is_restored_with_the_expected_hash_revision_and_keys(
+    version: str, tmp_path: Path
+) -> None:
     result = rehearse(write_snapshot_file(tmp_path, REAL_SNAPSHOTS[version]), get_binaries(version))
     assert result.outcome is CheckOutcome.OK, result.message
     assert f"Restored with etcd {version}, it matches the backup: revision 9, 74 live keys" in result.message
@@ -164,7 +166,7 @@ def test_rehearsal_fails_when_the_restored_data_differs_from_the_snapshot(
     assert not manifest.is_good  # nobody relies on it any more
 
 
-def test_repeated_rehearsals_add_a_single_check_to_the_manifest(tmp_path: Path) -> None:
+def test_repeated_rehearsals_are_recorded_only_once_in_the_backup_manifest(tmp_path: Path) -> None:
     backup = write_local_copy(tmp_path, STAMP, NEWEST)
     assert backup.file_set.snapshot is not None and backup.manifest is not None
     path = Path(backup.file_set.directory) / backup.file_set.snapshot.name
@@ -317,7 +319,7 @@ sys.exit(main(sys.argv[1:]))
 """
 
 
-def test_kill_before_the_reaper_knows_the_child_leaves_no_data(
+def test_rehearsal_killed_before_it_registers_a_child_process_for_cleanup_leaves_no_data(
     tmp_path: Path, scratch_directory: Path
 ) -> None:
     """A snapshot holds every secret: no data of it may stay behind."""
@@ -354,7 +356,7 @@ sys.exit(main(sys.argv[1:]))
 """
 
 
-def test_kill_before_the_child_has_its_marker_variable_leaves_no_data(
+def test_rehearsal_killed_between_fork_and_exec_of_a_child_process_leaves_no_data(
     tmp_path: Path, scratch_directory: Path
 ) -> None:
     """The marker only appears with exec, which a busy machine delays."""

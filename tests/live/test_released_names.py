@@ -80,7 +80,9 @@ def run_etcdtui(program, *args):
     return process.returncode, output
 
 
-def test_records_under_the_old_default_name_are_used_only_for_their_cluster(released, use_context, tmp_path):
+def test_state_saved_under_the_old_default_cluster_name_is_not_used_for_another_cluster(
+    released, use_context, tmp_path
+):
     use_context("lab")
     assert run_etcdtui(released, "backup")[0] == 0
     with start_etcdtui(released, "backup") as process:

@@ -220,7 +220,7 @@ def test_repair_is_refused_while_another_user_holds_the_lock(monitor: LabMonitor
 
 
 @pytest.mark.long
-def test_repair_during_a_stuck_update_needs_a_typed_phrase_instead_of_yes(
+def test_repair_during_a_stuck_update_cannot_be_confirmed_with_the_yes_option(
     lab: Lab, monitor: LabMonitor, tmp_path: Path
 ) -> None:
     lab.run_action("pool-rollout", M3)

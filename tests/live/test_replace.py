@@ -84,7 +84,9 @@ def test_member_is_replaced_without_ssh_and_no_debug_pod_remains(
 
 
 @pytest.mark.drill
-def test_leftover_member_without_a_node_is_only_removed(monitor: LabMonitor, tmp_path: Path) -> None:
+def test_leftover_member_without_a_node_is_removed_and_not_replaced(
+    monitor: LabMonitor, tmp_path: Path
+) -> None:
     monitor.wait_until_healthy()
     monitor.lab.run_action("leftover-member")
     monitor.wait_until(lambda observed: any(not row.member.started for row in observed.health.members))

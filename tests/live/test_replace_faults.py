@@ -139,7 +139,7 @@ def find_leader_and_follower(monitor: LabMonitor) -> tuple[str, str]:
     return pair
 
 
-def test_replacement_switches_to_another_query_host_when_the_first_is_lost(
+def test_replacement_queries_etcd_from_another_host_when_ssh_to_the_first_is_lost(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
     """The host is lost right after the removal."""
@@ -163,7 +163,7 @@ def test_replacement_switches_to_another_query_host_when_the_first_is_lost(
 
 
 @pytest.mark.parametrize(("fault", "heal"), [("stop-ssh", "start-ssh"), ("freeze-ssh", "thaw-ssh")])
-def test_removal_waits_for_its_host_and_reports_that_it_is_unreachable(
+def test_member_removal_waits_and_says_why_while_the_host_it_runs_on_is_unreachable(
     monitor: LabMonitor, tmp_path: Path, fault: str, heal: str
 ) -> None:
     host: list[str] = []

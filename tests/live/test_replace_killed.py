@@ -108,7 +108,7 @@ def list_locked_hosts(monitor: LabMonitor) -> list[str]:
     return hosts
 
 
-def test_lock_of_a_killed_replacement_blocks_others_until_the_run_is_abandoned(
+def test_lock_of_a_killed_replacement_blocks_others_until_the_replacement_is_abandoned(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
     """The run is killed with the quorum guard off. Abandoning it keeps the reminder to enable the guard."""

@@ -104,7 +104,7 @@ def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(
 
 
 @pytest.mark.parametrize("stop", ["safe", "kubelet masternode1"], ids=["before the script", "after it"])
-def test_undo_of_a_stopped_restore_returns_to_the_previous_keys(
+def test_undoing_a_stopped_restore_brings_back_the_keys_from_before_the_restore(
     monitor: LabMonitor, tmp_path: Path, stop: str
 ) -> None:
     monitor.wait_until_healthy()
@@ -217,7 +217,7 @@ def test_stopped_members_are_ranked_by_the_data_on_their_disks(monitor: LabMonit
 
 @pytest.mark.parametrize("directory", [None, ETCD_3_4_DIRECTORY], ids=["new", "old"])
 @pytest.mark.drill
-def test_restore_with_two_nodes_off_recovers_the_third_alone(
+def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node(
     directory: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))

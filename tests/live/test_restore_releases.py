@@ -84,7 +84,7 @@ def test_restore_brings_back_exactly_the_keys_of_the_backup_on_three_members(
 
 
 @pytest.mark.drill
-def test_restore_moves_back_the_static_pods_that_the_script_forgets(
+def test_restore_moves_back_the_static_pod_manifests_that_the_restore_script_forgets(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))

@@ -176,7 +176,7 @@ def test_send_times_out_when_the_command_does_not_read(runner):
 
 
 @pytest.mark.parametrize("call", ["run", "receive"])
-def test_close_from_another_thread_ends_pending_calls_at_once(make_runner, call):
+def test_closing_a_runner_from_another_thread_ends_its_pending_calls_at_once(make_runner, call):
     runner = make_runner()
     stream = runner.stream(("cat",), timeout=WAIT_TIMEOUT)
     started = threading.Event()
@@ -222,7 +222,7 @@ def test_command_wrapped_to_exit_on_eof_passes_data_and_status_through(runner):
     stream.close()
 
 
-def test_ping_measures_the_round_trip_and_reopens_after_close(runner):
+def test_ping_measures_the_round_trip_and_works_again_after_being_closed(runner):
     echo = Ping(runner)
     trips = [echo.ping(WAIT_TIMEOUT) for _ in range(5)]
     assert all(0 < trip < 1 for trip in trips)

@@ -184,7 +184,7 @@ def large(tmp_path):
 # --- uploads and downloads --------------------------------------------------------------------------------
 
 
-def test_small_file_is_uploaded_once_and_verified_by_the_digest_of_the_store(moto, small):
+def test_small_file_is_uploaded_once_and_verified_by_the_digest_that_s3_reports(moto, small):
     injector, url, client = moto
     store, reports = make_store(url), []
     (result,) = upload_and_verify(store, [small], reports.append)
@@ -319,7 +319,9 @@ def test_object_with_a_wrong_reported_digest_is_rejected_and_deleted(moto, small
 
 
 @pytest.mark.parametrize("claim", ["nonsense", "AAAA", base64.b64encode(bytes(32)).decode() + "-3"])
-def test_malformed_or_multipart_digest_falls_back_to_reading_back(moto, small, claim):
+def test_upload_is_verified_by_reading_back_when_s3_reports_a_malformed_or_multipart_digest(
+    moto, small, claim
+):
     injector, url, _ = moto
     injector.faults["claim"] = claim
     assert upload_and_verify(make_store(url), [small])[0].verified_by == "read back"

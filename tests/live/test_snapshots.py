@@ -223,7 +223,7 @@ def _can_restore(recorded: RecordedSnapshots, path: Path, directory: Path) -> bo
     return result.returncode == 0
 
 
-def test_verification_agrees_with_snapshot_status_restore_and_the_cluster(
+def test_verification_agrees_with_the_snapshot_tools_of_etcd_and_with_the_source_cluster(
     recorded: RecordedSnapshots, tmp_path: Path
 ) -> None:
     for case in CASES:

@@ -141,7 +141,7 @@ def test_unknown_host_key_is_refused_until_trusted(shared_server, tmp_path):
     assert lookup.returncode == 0
 
 
-def test_unknown_host_key_hint_lists_the_ignored_configuration(shared_server, tmp_path):
+def test_unknown_host_key_error_lists_the_ssh_configuration_that_was_ignored(shared_server, tmp_path):
     file = tmp_path / "known_hosts"
     file.write_text(f"@another * {shared_server.host_key.with_suffix('.pub').read_text()}")
     target = replace(shared_server.target(), known_hosts=(str(file),), notes=("Include was not read.",))
@@ -174,7 +174,7 @@ def test_host_key_is_found_under_a_hashed_name_in_a_second_file(shared_server, t
     assert run_echo(shared_server.target(), known_hosts=("/nonexistent", str(file))) == "hello\n"
 
 
-def test_server_with_several_host_keys_is_accepted_by_whichever_is_known(tmp_path):
+def test_server_with_several_host_keys_is_accepted_if_any_of_them_is_known(tmp_path):
     ecdsa = make_key(tmp_path / "ecdsa", kind="ecdsa")
     with stop_on_exit(Sshd(tmp_path / "server", f"HostKey {ecdsa}")) as server:
         for key in (ecdsa, server.host_key):
@@ -193,7 +193,7 @@ def test_unauthorized_key_fails_with_the_user_and_key_named(shared_server, tmp_p
         run_echo(shared_server.target(), identities=(str(key),))
 
 
-def test_login_without_any_key_fails_with_the_accepted_methods(shared_server):
+def test_login_without_any_key_fails_and_lists_the_methods_that_the_server_accepts(shared_server):
     with pytest.raises(AuthFailed, match=r"\(none is available\); it accepts publickey"):
         run_echo(shared_server.target(), identities=())
 
@@ -205,7 +205,7 @@ def test_encrypted_key_without_an_agent_suggests_ssh_add(shared_server, tmp_path
     assert f"run ssh-add {key}" in caught.value.hint
 
 
-def test_too_many_keys_suggest_identities_only(shared_server, tmp_path):
+def test_login_error_after_too_many_keys_suggests_the_identities_only_option(shared_server, tmp_path):
     keys = tuple(str(make_key(tmp_path / f"k{n}")) for n in range(7))
     with pytest.raises(AuthFailed) as caught:
         run_echo(shared_server.target(), identities=keys)
@@ -293,7 +293,9 @@ def test_proxy_command_carries_the_connection_and_ends_with_it(shared_server):
 
 
 @pytest.mark.parametrize("delay", [0.0, 0.5], ids=["", "late"])
-def test_error_quotes_the_message_of_an_account_that_runs_no_commands(tmp_path, monkeypatch, delay):
+def test_error_quotes_the_message_of_a_server_that_refuses_commands_for_the_account(
+    tmp_path, monkeypatch, delay
+):
     send = SshStream.send
     monkeypatch.setattr(SshStream, "send", lambda *args: (time.sleep(delay), send(*args)))
     message = "Please login as the user core rather than the user root."

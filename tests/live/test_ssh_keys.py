@@ -258,7 +258,7 @@ def test_unplugged_security_key_does_not_block_other_keys(config, server, tmp_pa
     assert config.login()
 
 
-def test_login_error_explains_a_public_key_without_an_agent(config, server):
+def test_login_error_explains_that_the_private_key_for_a_pub_file_is_not_in_the_agent(config, server):
     config.write(identity=f"{server.user_key}.pub")
     with pytest.raises(AuthFailed) as caught:
         config.login()

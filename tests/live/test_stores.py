@@ -162,14 +162,14 @@ def nexus(certificate):
         yield make_store(url, certificate, prefix="prod"), handler
 
 
-def test_upload_to_nexus_is_verified_by_the_digest_of_the_store(nexus, local_file):
+def test_upload_to_nexus_is_verified_by_the_digest_that_nexus_reports(nexus, local_file):
     store, handler = nexus
     result = upload_and_verify(store, [UploadItem(local_file, "a/x.db", SHA256)])
     assert result[0].verified_by == "the store's SHA-256"
     assert handler.objects == {"prod/a/x.db": DATA}
 
 
-def test_verification_waits_for_a_slow_nexus_search_then_reads_back(nexus, local_file):
+def test_upload_is_verified_by_reading_back_only_if_nexus_takes_too_long_to_index_it(nexus, local_file):
     store, handler = nexus
     handler.faults["late"] = 2
     assert (

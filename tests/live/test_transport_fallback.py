@@ -35,7 +35,7 @@ def wait_for_ssh(monkeypatch):
     monkeypatch.setattr("etcdtui.monitoring.hosts.host_transport.SSH_HEAD_START_SECONDS", WAIT_TIMEOUT)
 
 
-def test_backup_and_probes_over_ssh_only_read_from_the_api(lab: Lab, tmp_path: Path) -> None:
+def test_backup_and_probes_over_ssh_send_only_read_requests_to_the_api(lab: Lab, tmp_path: Path) -> None:
     """No object is written, and no command is run in a pod."""
     results: list[Finished] = []
 

@@ -49,7 +49,7 @@ def server(tmp_path_factory):
         yield SimpleNamespace(api=api, kubectl=kubectl, etcd=etcd)
 
 
-def test_api_facts_are_collected_without_unreadable_parts(server):
+def test_cluster_information_is_read_completely_from_a_real_api_server(server):
     facts = collect_api_facts(server.api.get_list, server.api.get)
     assert (facts.version, facts.unreadable_parts) == (PLAN.release.openshift_version, ())
 
@@ -91,13 +91,13 @@ def test_forbidden_read_names_the_missing_permission(server, tmp_path):
 
 @pytest.mark.parametrize("method", ["run", "stream"])
 @pytest.mark.parametrize(("pod", "error"), [("etcd-m0", KubeletUnreachable), ("etcd-m1", PodMissing)])
-def test_command_that_cannot_start_raises_its_cause(server, method, pod, error):
+def test_command_that_cannot_start_in_a_pod_raises_an_error_specific_to_the_cause(server, method, pod, error):
     runner = PodRunner(ExecTarget("m0", "openshift-etcd", pod, "etcdctl"), lambda: server.api)
     with pytest.raises(error):
         getattr(runner, method)(("true",), timeout=WAIT_TIMEOUT)
 
 
-def test_debug_pod_under_nospace_fails_with_the_reason_of_etcd(server):
+def test_creating_a_debug_pod_under_nospace_fails_with_database_space_exceeded(server):
     """This test must run last, because the database stays full."""
     put = (ETCD / "etcdctl", f"--endpoints={server.etcd}", "put", "/filler")
     assert not all(run_command(*put, stdin="x" * 2**20, check=False) for _ in range(100))

@@ -49,14 +49,14 @@ def test_backup_is_refused_when_an_unprivileged_user_owns_the_jobs_directory():
     run_as_root(NODE, f"rmdir {JOBS}")
 
 
-def test_backup_killed_through_the_api_resumes_and_leaves_no_pod(tmp_path):
+def test_killed_backup_through_a_debug_pod_is_resumed_and_leaves_no_pod(tmp_path):
     kill_at("bring", "api", *BACKUP)
     run_etcdtui("api", "resume", "--yes")
     assert len(list(tmp_path.glob("**/snapshot_*.db"))) == 1
     assert list_debug_pods() == []
 
 
-def test_sweep_after_a_killed_run_spares_the_pod_in_use():
+def test_cleanup_of_debug_pods_after_a_killed_backup_spares_the_pod_in_use():
     kill_at("bring", "api", *BACKUP)
     with closing(ApiClient(str(PLAN.kubeconfig))) as api:
         api.load()
@@ -68,7 +68,7 @@ def test_sweep_after_a_killed_run_spares_the_pod_in_use():
     assert list_debug_pods() == []
 
 
-def test_backup_avoids_a_namespace_that_selects_other_nodes():
+def test_backup_succeeds_when_the_default_namespace_restricts_pods_to_worker_nodes():
     annotation = "scheduler.alpha.kubernetes.io/node-selector"
     kubectl("annotate", "namespace", "default", f"{annotation}=role=worker")
     try:
@@ -77,7 +77,7 @@ def test_backup_avoids_a_namespace_that_selects_other_nodes():
         kubectl("annotate", "namespace", "default", f"{annotation}-")
 
 
-def test_cronjob_on_changing_nodes_prunes_old_snapshots_and_pods(tmp_path, monkeypatch):
+def test_cronjob_prunes_old_snapshots_and_pods_even_when_it_runs_on_different_nodes(tmp_path, monkeypatch):
     """Run the CronJob's command with its account and configuration, but locally, with a directory store."""
     kubectl.apply(*manual_objects.load_manual_objects())
     kubectl("delete", "cronjob", "-n", "etcdtui", "backup")

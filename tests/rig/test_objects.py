@@ -105,7 +105,7 @@ def test_every_stored_object_equals_what_the_api_server_prints(server):
     assert differences == ADDED_ON_READING
 
 
-def test_verify_names_the_cipher_and_decrypts_the_values(server, capsys):
+def test_verify_command_names_the_cipher_and_decrypts_the_values(server, capsys):
     assert main(["verify", str(server.snapshot.parent), "--json"]) == 0
     checks = json.loads(capsys.readouterr().out)["files"][0]["checks"]
     outcomes = [(c["outcome"], c["details"][0].split()[0]) for c in checks if c["name"] == "encryption"]

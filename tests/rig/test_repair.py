@@ -55,7 +55,7 @@ def assert_repaired():
 
 
 @with_each_transport
-def test_fix_restarts_a_frozen_member_and_spares_the_etcd_of_another_pod(transport):
+def test_fix_command_restarts_a_frozen_member_and_spares_an_unrelated_etcd_on_the_node(transport):
     frozen = run_as_root(NODE, FIND_ETCD)
     if transport == "api":  # the API cannot tell a silent new etcd from a starting one
         wait_until(lambda: int(run_as_root(NODE, f"ps -o etimes= -p {frozen}")) > STARTUP_PROBE_SECONDS)
@@ -72,7 +72,7 @@ def test_fix_restarts_a_frozen_member_and_spares_the_etcd_of_another_pod(transpo
 
 
 @pytest.mark.parametrize("transport", [*TRANSPORTS, None], ids=[*TRANSPORTS, "kubeconfig alone"])
-def test_fix_restores_a_moved_manifest(transport):
+def test_fix_command_puts_back_a_moved_etcd_pod_manifest(transport):
     run_as_root(NODE, f"mv {MANIFESTS_DIR}/etcd-pod.yaml /root")
     wait_until(
         lambda: (

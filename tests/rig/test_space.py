@@ -49,7 +49,7 @@ def test_defrag_shrinks_every_database(transport):
 
 
 @with_each_transport
-def test_fix_under_nospace_makes_the_api_writable(transport):
+def test_fix_command_clears_the_nospace_alarm_and_makes_the_api_writable(transport):
     write_history(lambda: "NOSPACE" in (run_etcdctl("alarm", "list", check=False) or ""))
     write = ("create", "configmap", f"after-nospace-{transport}")
     assert kubectl(*write, check=False) is None

@@ -35,7 +35,9 @@ def busy_cores():
 
 @pytest.mark.slowness
 @pytest.mark.parametrize("runs", [3, pytest.param(20, marks=pytest.mark.drill)])
-def test_first_status_without_ssh_is_healthy_under_load(runs, busy_cores, tmp_path, monkeypatch):
+def test_first_status_command_without_ssh_reports_a_healthy_cluster_under_cpu_load(
+    runs, busy_cores, tmp_path, monkeypatch
+):
     for number in range(runs):
         monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / str(number)))
         assert_healthy(run_etcdtui(None, "status", "--json", "--kubeconfig", PLAN.kubeconfig), "api")

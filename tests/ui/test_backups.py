@@ -89,7 +89,7 @@ async def test_pane_lists_backups_from_all_locations(view: ClusterView, size: tu
         assert_frame(driver.app, f"backups-everywhere-{size[0]}x{size[1]}")
 
 
-async def test_narrow_pane_keeps_time_locations_and_warnings_whole(view: ClusterView) -> None:
+async def test_narrow_backups_pane_does_not_truncate_times_locations_or_warnings(view: ClusterView) -> None:
     async with drive_app(view, (120, 36)) as driver:
         for text in ("2026-11-23 02:00", "masternode1 here nexus", "✗ no resources", "▲ other cluster"):
             assert text in driver.text
@@ -189,7 +189,7 @@ async def test_backup_details_match_their_frames(view: ClusterView, size: tuple[
 
 
 @pytest.mark.parametrize("size", SIZES)
-async def test_verifying_an_intact_backup_again_matches_its_frame(
+async def test_screen_after_verifying_an_intact_backup_again_matches_its_frame(
     view: ClusterView, size: tuple[int, int]
 ) -> None:
     async with drive_app(fake_backups.with_snapshot_members(view, NEW_STAMP), size) as driver:

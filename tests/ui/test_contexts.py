@@ -21,7 +21,7 @@ class FakeContexts:
             raise ConfigError("There is no such cluster.")
 
 
-async def test_context_list_starts_on_the_current_cluster_and_enter_switches(
+async def test_context_list_opens_on_the_current_cluster_and_enter_switches_to_the_selected_one(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async with drive_app() as driver:
@@ -37,7 +37,7 @@ async def test_context_list_starts_on_the_current_cluster_and_enter_switches(
         await driver.wait_until(lambda: exits == ["test"])
 
 
-async def test_switch_to_an_unknown_cluster_shows_an_error_and_stays() -> None:
+async def test_switching_to_an_unknown_cluster_shows_an_error_and_keeps_the_current_cluster() -> None:
     async with drive_app() as driver:
         driver.app.contexts = FakeContexts()
         await driver.press("colon", *"ctx other", "enter")

@@ -131,7 +131,7 @@ async def test_started_procedure_is_added_to_the_timeline() -> None:
         )
 
 
-def test_hour_graph_keeps_a_single_peak_and_leaves_gaps_empty() -> None:
+def test_one_hour_graph_shows_a_single_sample_spike_and_leaves_gaps_in_the_data_empty() -> None:
     view, history = fakes.make_healthy_view(), MetricHistory()
     for ago in (*range(3000, 2000, -2), *range(1000, 0, -2)):
         history = history.add_sample(
@@ -188,7 +188,7 @@ def test_dashboard_hides_the_graphs_with_more_than_five_members() -> None:
     assert [GRAPHS in panes for panes in layouts] == [True, False]
 
 
-async def test_graphs_open_with_an_hour_from_prometheus_and_t_loads_longer_spans() -> None:
+async def test_graphs_open_with_an_hour_of_prometheus_history_and_the_t_key_loads_longer_spans() -> None:
     async with drive_app(add_prometheus_history(make_view(), HOUR)) as driver:
         await driver.press("5")
         assert_frame(driver.app, "graphs-prometheus-80x24")
@@ -201,7 +201,7 @@ async def test_graphs_open_with_an_hour_from_prometheus_and_t_loads_longer_spans
         assert "(last 2 min)" in driver.text
 
 
-def test_prometheus_error_takes_a_single_line_and_hides_its_alerts() -> None:
+def test_prometheus_error_is_shown_on_a_single_line_and_earlier_alerts_are_hidden() -> None:
     view = add_prometheus_history(make_view())
     failed = view.prometheus.alerts.with_problem(
         Problem(Fault.UNEXPECTED_RESPONSE, "Why.\x1b[31m " * 30), view.now

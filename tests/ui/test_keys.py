@@ -159,7 +159,7 @@ async def test_y_copies_the_selection_of_each_pane(keys: tuple[str, ...], expect
         assert "Copied" in driver.text
 
 
-async def test_screens_open_once_and_escape_goes_back() -> None:
+async def test_pressing_a_key_twice_opens_its_screen_once_and_escape_goes_back() -> None:
     async with drive_app() as driver:
         for key, name in (("H", "HealthScreen"), ("at", "CommandLogScreen"), ("question_mark", "HelpScreen")):
             await driver.press(key, key)
@@ -267,7 +267,7 @@ async def test_long_refusal_is_shown_in_full() -> None:
         assert driver.screen_name == "DashboardScreen"
 
 
-async def test_dismissed_host_key_is_neither_trusted_nor_prompted_again() -> None:
+async def test_dismissing_a_host_key_prompt_does_not_trust_the_key_or_prompt_again() -> None:
     key = HostKeyUnknown("masternode1[/red]", 22, "ssh-ed25519", "SHA256:abc", "line")
     cluster = fakes.FakeCluster(fakes.make_healthy_view(), keys=[key])
     async with drive_app(cluster=cluster) as driver:
@@ -285,7 +285,7 @@ def _make_cluster_with_unknown_key() -> tuple[fakes.FakeCluster, HostKeyUnknown]
     return fakes.FakeCluster(fakes.make_unknown_key_view(key), keys=[key]), key
 
 
-async def test_trust_command_reopens_dismissed_host_keys() -> None:
+async def test_trust_command_reopens_dismissed_host_key_prompts() -> None:
     cluster, key = _make_cluster_with_unknown_key()
     cluster.keys.append(HostKeyUnknown("masternode2", 22, "ssh-ed25519", "SHA256:def", "line 2"))
     async with drive_app(cluster=cluster) as driver:
@@ -302,7 +302,7 @@ async def test_trust_command_reopens_dismissed_host_keys() -> None:
         assert driver.screen_name == "DashboardScreen"
 
 
-async def test_palette_reopens_a_dismissed_host_key() -> None:
+async def test_command_palette_reopens_a_dismissed_host_key_prompt() -> None:
     cluster, key = _make_cluster_with_unknown_key()
     async with drive_app(cluster=cluster) as driver:
         await driver.press("escape", "ctrl+p", *"host keys")
@@ -312,7 +312,7 @@ async def test_palette_reopens_a_dismissed_host_key() -> None:
         assert key.fingerprint in driver.text
 
 
-async def test_finding_reopens_a_dismissed_host_key() -> None:
+async def test_enter_on_the_unknown_host_key_finding_reopens_the_dismissed_prompt() -> None:
     cluster, key = _make_cluster_with_unknown_key()
     now = [1000.0]
     app = EtcdTui(cluster, fakes.FakeProcedures(), clock=lambda: now[0])
@@ -426,7 +426,9 @@ async def test_findings_pane_is_updated_while_it_is_hidden() -> None:
         ("lead", "LeadershipRequest"),
     ],
 )
-async def test_command_plans_its_request_except_in_read_only_mode(line: str, request_type: str) -> None:
+async def test_write_command_opens_the_plan_of_its_procedure_except_in_read_only_mode(
+    line: str, request_type: str
+) -> None:
     for read_only, expected in ((False, [request_type]), (True, [])):
         async with drive_app(
             cluster=fakes.FakeCluster(fakes.make_healthy_view(), read_only=read_only)
@@ -494,7 +496,7 @@ RELEASED_COMMANDS = (
 )
 
 
-def test_every_released_name_and_prefix_finds_the_same_command() -> None:
+def test_command_names_and_prefixes_from_earlier_releases_still_find_the_same_command() -> None:
     released = [names.split("/") for names in RELEASED_COMMANDS.split()]
     for word in {name[:end] for names in released for name in names for end in range(1, len(name) + 1)}:
         exact = [names for names in released if word in names]

@@ -30,7 +30,7 @@ async def test_every_page_opens_by_its_name() -> None:
             driver.app.pop_screen()
 
 
-async def test_former_topic_opens_at_its_section() -> None:
+async def test_old_help_topic_opens_the_manual_at_the_matching_section() -> None:
     async with drive_app() as driver:
         for topic, (_, heading) in FORMER_TOPICS.items():
             driver.app.action_help(topic)
@@ -38,7 +38,7 @@ async def test_former_topic_opens_at_its_section() -> None:
             driver.app.pop_screen()
 
 
-async def test_help_leads_to_a_manual_page_and_escape_returns_from_its_links() -> None:
+async def test_manual_opens_from_the_help_screen_and_escape_goes_back_after_following_a_link() -> None:
     async with drive_app() as driver:
         await driver.press("question_mark", "m", *["j"] * TOPICS.index("keys"), "enter")
         await driver.wait_until(lambda: "Keys and commands" in driver.text)

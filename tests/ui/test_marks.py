@@ -107,7 +107,7 @@ async def test_same_key_marks_and_unmarks_a_member(key: str) -> None:
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])
-async def test_marked_member_and_its_verdict_match_their_frame(size: tuple[int, int]) -> None:
+async def test_marked_member_and_its_removal_verdict_match_their_frame(size: tuple[int, int]) -> None:
     async with drive_app(make_reported_down_view(), size) as driver:
         await mark_third_member(driver)
         await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
@@ -150,7 +150,7 @@ async def test_refusal_to_remove_a_member_is_shown_in_full() -> None:
         assert_frame(driver.app, "marked-refused-80x24")
 
 
-async def test_verdict_changes_when_another_member_fails() -> None:
+async def test_member_is_no_longer_shown_as_safe_to_remove_when_another_member_fails() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await mark_third_member(driver)
         await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
@@ -159,7 +159,7 @@ async def test_verdict_changes_when_another_member_fails() -> None:
         assert SAFE_MESSAGE not in driver.text
 
 
-async def test_paused_view_becomes_too_old_to_allow_a_removal() -> None:
+async def test_removal_is_refused_when_the_data_of_a_paused_dashboard_is_too_old() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await mark_third_member(driver)
         await driver.press("p")
@@ -234,7 +234,7 @@ async def test_replacement_is_not_offered_when_another_etcd_has_the_members_addr
         assert "(press X)" not in driver.text
 
 
-async def test_mark_and_replace_commands_plan_a_replacement() -> None:
+async def test_replace_command_plans_the_replacement_of_a_member_marked_by_command() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await driver.press("colon", *"mark masternode3", "enter")
         await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
@@ -267,7 +267,7 @@ async def test_marking_an_unknown_name_is_refused_and_lists_the_members() -> Non
         assert "masternode1, masternode2, masternode3" in " ".join(driver.text.split())
 
 
-async def test_marks_command_lists_the_verdicts() -> None:
+async def test_marks_command_lists_the_removal_verdict_of_each_marked_member() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await driver.press("colon", *"marks", "enter")
         assert "No member is marked." in driver.text
@@ -360,7 +360,7 @@ async def test_hostile_member_names_are_shown_as_plain_text(size: tuple[int, int
         assert "[/red]" in driver.text
 
 
-async def test_verdicts_of_nine_marked_members_fit_80x24() -> None:
+async def test_removal_verdicts_of_nine_marked_members_fit_80x24() -> None:
     names = [f"master-{n}.ocp4.example.com" for n in range(9)]
     async with drive_app(fakes.make_healthy_view(names)) as driver:
         for _ in names:
@@ -373,7 +373,7 @@ async def test_verdicts_of_nine_marked_members_fit_80x24() -> None:
         assert "▸x master-8" in driver.text, "the cursor's row is in sight above the verdicts"
 
 
-async def test_crowded_pane_shows_the_whole_verdict_and_the_cursor() -> None:
+async def test_crowded_members_pane_shows_the_whole_removal_verdict_and_the_cursor() -> None:
     async with drive_app(fakes.make_no_quorum_view()) as driver:
         await driver.press("g", "j", "x", "j", "x")
         assert "▸x masternode3" in driver.text
@@ -392,7 +392,7 @@ def test_removable_member_is_listed_first() -> None:
     assert order(0xA1, 0xA2) == [0xA1, 0xA2], "if none is removable, the order of marking stays"
 
 
-def test_marked_member_is_not_probed_while_a_probe_is_running() -> None:
+def test_second_probe_of_a_marked_member_does_not_start_while_the_first_is_running() -> None:
     """Otherwise the older probe could finish last, and its result would stay."""
     view = make_reported_down_view()
     marks = mark_members(view, THIRD_MEMBER_ID)
@@ -407,14 +407,14 @@ def test_marked_member_is_not_probed_while_a_probe_is_running() -> None:
     assert marks.claim_due_probes(marks.judge_all(view, view.now), 141.0) == [THIRD_MEMBER_ID]
 
 
-def test_all_marked_members_are_refused_without_quorum() -> None:
+def test_removal_of_every_marked_member_is_refused_without_quorum() -> None:
     view = fakes.make_no_quorum_view()
     verdicts = mark_members(view, 0xA1, 0xA2).judge_all(view, view.now)
     assert [mark.verdict_label for mark in verdicts] == ["refused", "refused"]
     assert all("no quorum" in mark.judgement.message for mark in verdicts), "none waits for another"
 
 
-def test_verdict_does_not_ask_to_mark_a_member_that_is_already_marked() -> None:
+def test_removal_verdict_does_not_ask_to_mark_a_member_that_is_already_marked() -> None:
     five = [make_member(number) for number in range(1, 6)]
     down = make_reported_down_view()
     assert down.api.value is not None
@@ -447,7 +447,7 @@ def test_verdict_does_not_ask_to_mark_a_member_that_is_already_marked() -> None:
 
 @pytest.mark.parametrize("width", [20, 40, 76, 200])
 @pytest.mark.parametrize("max_lines", [1, 2, 4, 9])
-def test_verdict_stays_readable_at_any_size(width: int, max_lines: int) -> None:
+def test_removal_verdict_stays_readable_at_any_pane_size(width: int, max_lines: int) -> None:
     view = make_reported_down_view()
     marks = mark_members(view, 0xA3)
     marks.record_probe(0xA3, DAMAGED_PROBE)
@@ -458,7 +458,7 @@ def test_verdict_stays_readable_at_any_size(width: int, max_lines: int) -> None:
     assert all(len(to_plain_text(line)) <= width for line in lines)
 
 
-def test_verdicts_without_space_list_the_members_and_point_to_the_marks_command() -> None:
+def test_removal_verdicts_that_do_not_fit_list_the_members_and_point_to_the_marks_command() -> None:
     view = fakes.make_no_quorum_view()
     verdicts = mark_members(view, 0xA2, 0xA3).judge_all(view, view.now)
     (line,) = render_mark_verdicts(verdicts, 76, 1)

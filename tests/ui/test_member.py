@@ -222,7 +222,7 @@ async def test_escape_sequences_in_container_logs_are_shown_as_plain_text() -> N
         assert "[bold red]panic: crc mismatch\\x1b[2J" in driver.text and "\x1b" not in driver.text
 
 
-async def test_y_copies_the_diagnosis_and_escape_leaves_during_a_probe() -> None:
+async def test_y_copies_the_diagnosis_and_escape_closes_the_page_even_during_a_probe() -> None:
     hang = threading.Event()
     async with drive_app(cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE)) as driver:
         await driver.press("1", "G", "enter")

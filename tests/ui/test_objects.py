@@ -138,7 +138,7 @@ async def test_marked_objects_of_several_groups_are_planned_together(cluster: Fa
         assert await press_to_plan(driver, "r") == RecoverRequest(NEW_STAMP, keys=(THEME, NAMESPACE))
 
 
-async def test_added_object_is_read_from_the_cluster_and_cannot_be_recovered(
+async def test_object_created_after_the_backup_is_read_from_the_cluster_and_cannot_be_recovered(
     cluster: FakeObjectCluster,
 ) -> None:
     async with list_deleted(cluster) as driver:
@@ -149,7 +149,7 @@ async def test_added_object_is_read_from_the_cluster_and_cannot_be_recovered(
         assert "Recover…" not in driver.text and NEW_PASSWORD not in driver.text
 
 
-async def test_recover_command_with_a_namespace_lets_the_plan_choose_the_backup(
+async def test_recover_command_with_only_a_namespace_leaves_the_choice_of_backup_to_the_planner(
     cluster: FakeObjectCluster,
 ) -> None:
     async with drive_app(cluster=cluster) as driver:
@@ -164,7 +164,9 @@ async def test_recover_command_without_a_local_backup_points_to_the_backups_pane
         assert ":backups" in driver.text
 
 
-async def test_recovery_from_an_object_or_search_result_uses_its_backup(cluster: FakeObjectCluster) -> None:
+async def test_recovery_uses_the_backup_of_the_open_object_or_selected_search_result(
+    cluster: FakeObjectCluster,
+) -> None:
     async with open_object(cluster, THEME) as driver:
         assert_frame(driver.app, "object-80x24")
         assert await press_to_plan(driver, "r") == RecoverRequest(NEW_STAMP, keys=(THEME,))
@@ -172,7 +174,7 @@ async def test_recovery_from_an_object_or_search_result_uses_its_backup(cluster:
         assert await press_to_plan(driver, "n") == RecoverRequest(OLD_STAMP, "shop")
 
 
-async def test_read_only_mode_shows_an_object_and_plans_nothing(cluster: FakeObjectCluster) -> None:
+async def test_read_only_mode_shows_an_object_but_refuses_to_recover_it(cluster: FakeObjectCluster) -> None:
     cluster.read_only = True
     async with open_object(cluster, THEME) as driver:
         assert "kind: ConfigMap" in driver.text and "Recover…" not in driver.text
@@ -228,7 +230,7 @@ async def test_object_can_be_compared_between_two_backups(cluster: FakeObjectClu
         assert "-   colour: green" in driver.text and '+   colour: "[/red]\\e[2J"' in driver.text
 
 
-def test_changed_route_key_is_flagged_as_changed_and_stays_masked() -> None:
+def test_changed_tls_key_of_a_route_is_flagged_as_changed_and_stays_masked() -> None:
     before, after = (
         ObjectVersion("x", {"kind": "Route", "spec": {"tls": {"key": key}}}) for key in ("k-one", "k-two")
     )

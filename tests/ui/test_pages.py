@@ -12,7 +12,7 @@ from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app
 
 
-async def test_new_plan_opens_on_top_of_a_page_that_covers_the_old_plan() -> None:
+async def test_new_plan_comes_to_the_front_when_an_earlier_plan_is_open_behind_another_page() -> None:
     async with drive_app() as driver:
         await driver.press("b")
         await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
@@ -21,7 +21,7 @@ async def test_new_plan_opens_on_top_of_a_page_that_covers_the_old_plan() -> Non
         assert len(driver.procedures.requests) == 2
 
 
-async def test_covered_member_page_does_not_probe() -> None:
+async def test_member_is_not_probed_while_its_page_is_behind_another_page() -> None:
     async with drive_app(fakes.make_member_down_view()) as driver:
         await driver.press("G", "enter")
         page = driver.app.screen

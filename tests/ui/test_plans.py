@@ -99,7 +99,7 @@ async def test_each_step_takes_a_single_line(size: tuple[int, int]) -> None:
         assert "waiting for you  59 s" in driver.text
 
 
-async def test_removal_gate_shows_the_key_facts_and_the_short_command() -> None:
+async def test_member_removal_confirmation_shows_the_main_facts_and_the_short_etcdctl_command() -> None:
     context = FakeReplacementCluster(make_view_with_member_down(crashing=True), FakeApi.openshift())
     procedure = replace_plan.plan_replacement(
         context.view(), FAILED_MEMBER_ID, context, procedure_id=PROCEDURE_ID, now=NOW

@@ -57,7 +57,7 @@ async def test_repeated_enter_starts_the_procedure_only_once() -> None:
         assert len(driver.procedures.started) == 1
 
 
-async def test_gate_ignores_an_enter_that_comes_too_early() -> None:
+async def test_confirmation_ignores_an_enter_pressed_right_after_it_appears() -> None:
     async with drive_app() as driver:
         await open_plan(driver)
         await driver.press("enter")
@@ -71,7 +71,7 @@ async def test_gate_ignores_an_enter_that_comes_too_early() -> None:
         assert len(get_answers(driver)) == 1, "one answer for one question"
 
 
-async def test_wrong_phrase_is_never_sent_to_the_engine() -> None:
+async def test_wrong_confirmation_phrase_is_never_passed_to_the_running_procedure() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
         await run_to_gate(driver)
         await driver.press("enter")
@@ -84,7 +84,7 @@ async def test_wrong_phrase_is_never_sent_to_the_engine() -> None:
         assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
-async def test_placeholder_names_the_phrase_when_the_prompt_is_too_long() -> None:
+async def test_input_placeholder_names_the_confirmation_phrase_when_the_prompt_is_too_long() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
         await open_plan(driver)
         await driver.press("enter")
@@ -94,7 +94,7 @@ async def test_placeholder_names_the_phrase_when_the_prompt_is_too_long() -> Non
         assert driver.app.screen.query_one("#typed").placeholder == "type prod here"  # type: ignore[attr-defined]
 
 
-async def test_waiting_time_at_a_gate_keeps_counting() -> None:
+async def test_elapsed_time_keeps_counting_while_a_step_waits_for_confirmation() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         driver.time[0] += 93
@@ -103,7 +103,7 @@ async def test_waiting_time_at_a_gate_keeps_counting() -> None:
         assert re.search(r"waiting for you +1 min", driver.text), driver.text
 
 
-async def test_phrase_typed_right_after_the_gate_appears_is_accepted() -> None:
+async def test_phrase_typed_right_after_the_confirmation_prompt_appears_is_accepted() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
         await open_plan(driver)
         await driver.press("enter")
@@ -122,7 +122,7 @@ def make_precheck_events() -> list[Event]:
     return [*fakes.make_events_until_gate()[:2], Progress("take", 1.0, None, "fresh data from every source")]
 
 
-async def test_phrase_typed_during_the_checks_is_kept_but_confirms_only_afterwards() -> None:
+async def test_phrase_typed_during_the_prechecks_is_kept_but_can_be_submitted_only_after_them() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
         await open_plan(driver)
         await driver.press("enter")
@@ -183,7 +183,7 @@ async def test_prompt_is_shown_during_the_checks_but_cannot_be_answered_yet() ->
             assert get_answers(driver) == []
 
 
-async def test_no_early_input_is_offered_when_the_gate_depends_on_the_checks() -> None:
+async def test_phrase_cannot_be_typed_during_the_prechecks_if_the_confirmation_depends_on_them() -> None:
     plan = fakes.make_backup_plan(phrase=True)
     take = plan.get_step("take")
     dynamic = replace(take, make_gate=lambda context: take.gate)
@@ -203,7 +203,7 @@ async def test_step_with_a_warning_has_no_check_mark() -> None:
         assert "warning" in line and "✓  1" in driver.text
 
 
-async def test_run_that_finishes_with_a_warning_is_not_shown_as_a_full_success() -> None:
+async def test_procedure_that_finishes_with_a_warning_is_not_shown_as_a_full_success() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.emit([Finished(Ending.DONE, "prod is restored.", "2 nodes are missing")])
@@ -218,7 +218,7 @@ async def test_run_that_finishes_with_a_warning_is_not_shown_as_a_full_success()
         assert "▲" in line and "✓" not in line
 
 
-async def test_spaces_around_the_phrase_are_ignored() -> None:
+async def test_spaces_around_the_confirmation_phrase_are_ignored() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
         await run_to_gate(driver)
         await driver.press("space", *"prod", "space", "enter")
@@ -263,7 +263,7 @@ async def run_to_failure(driver: AppDriver) -> None:
     driver.time[0] += 2
 
 
-async def test_step_is_shown_as_not_run_after_stopping_at_its_gate() -> None:
+async def test_step_is_shown_as_not_run_when_the_user_stops_at_its_confirmation() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.press("s")
@@ -272,7 +272,7 @@ async def test_step_is_shown_as_not_run_after_stopping_at_its_gate() -> None:
         assert "not run" in driver.text and "●" not in driver.text
 
 
-async def test_retry_wait_and_stop_keys_answer_a_failed_step() -> None:
+async def test_failed_step_accepts_the_keys_for_retry_wait_and_stop() -> None:
     for key, choice in (("r", UserChoice.RETRY), ("w", UserChoice.WAIT), ("s", UserChoice.STOP)):
         async with drive_app() as driver:
             await run_to_failure(driver)
@@ -288,7 +288,7 @@ async def test_retried_step_is_no_longer_shown_as_failed() -> None:
         assert "●  3" in driver.text and "failed" not in driver.text
 
 
-async def test_dashboard_stops_showing_waiting_after_the_gate_is_answered() -> None:
+async def test_dashboard_stops_showing_waiting_for_you_once_the_step_is_confirmed() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.press("enter", "escape")
@@ -310,7 +310,7 @@ async def test_lock_finding_is_hidden_for_the_users_own_procedure() -> None:
         assert "Running: it." not in driver.text and "waiting for you" in driver.text
 
 
-async def test_dashboard_names_the_key_of_a_running_check_in_read_only_mode() -> None:
+async def test_read_only_dashboard_shows_which_key_reopens_a_running_maintenance_check() -> None:
     async with drive_app(cluster=fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)) as driver:
         await driver.press("m")
         await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
@@ -348,7 +348,7 @@ async def test_breaking_another_users_lock_requires_a_reason() -> None:
         assert get_answers(driver) == [UserAnswer(UserChoice.BREAK_LOCK, "his laptop died", "take")]
 
 
-async def test_choices_that_are_not_offered_do_nothing() -> None:
+async def test_keys_for_choices_that_are_not_offered_do_nothing() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.emit(fakes.make_running_events())
@@ -356,7 +356,7 @@ async def test_choices_that_are_not_offered_do_nothing() -> None:
         assert get_answers(driver) == []
 
 
-async def test_cancelling_asks_for_confirmation_and_shows_the_cancel_note() -> None:
+async def test_cancelling_asks_for_confirmation_and_explains_what_will_be_stopped() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.emit(fakes.make_running_events())
@@ -403,7 +403,7 @@ async def test_procedure_keeps_running_while_its_screen_is_closed() -> None:
         assert "2026-11-23_070000" not in driver.text
 
 
-async def test_long_result_on_the_dashboard_is_truncated_before_its_key_hint() -> None:
+async def test_long_procedure_result_on_the_dashboard_is_truncated_to_keep_its_key_hint_visible() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.press("escape")
@@ -434,7 +434,7 @@ async def test_selected_step_stays_selected_when_another_step_changes() -> None:
         assert "A backup of a cluster without a leader" in driver.text, "the user's choice stays"
 
 
-async def test_screen_of_a_failed_run_stays_open() -> None:
+async def test_screen_of_a_failed_procedure_stays_open() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.emit([Finished(Ending.FAILED, "The script ended with exit code 1 [/red].")])
@@ -443,7 +443,7 @@ async def test_screen_of_a_failed_run_stays_open() -> None:
         assert driver.screen_name == "ProcedureScreen"
 
 
-async def test_interrupted_run_prompts_at_startup_and_resuming_shows_the_plan() -> None:
+async def test_startup_offers_to_resume_an_interrupted_procedure_and_shows_its_plan_first() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
         await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
@@ -474,7 +474,7 @@ async def test_resumed_plan_shows_completed_steps_as_done_before_it_continues() 
         assert "You type" not in driver.text
 
 
-async def test_recorded_state_of_an_interrupted_run_is_not_presented_as_current() -> None:
+async def test_last_known_state_of_an_interrupted_procedure_is_not_presented_as_current() -> None:
     interrupted = fakes.FakeInterruptedRun(
         current_state="The last thing known: etcd has no quorum.", state_from_record=True
     )
@@ -485,7 +485,7 @@ async def test_recorded_state_of_an_interrupted_run_is_not_presented_as_current(
         )
 
 
-async def test_escape_dismisses_the_prompt_about_an_interrupted_run() -> None:
+async def test_escape_dismisses_the_prompt_about_an_interrupted_procedure() -> None:
     async with drive_app(
         procedures=fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     ) as driver:
@@ -494,7 +494,7 @@ async def test_escape_dismisses_the_prompt_about_an_interrupted_run() -> None:
         assert driver.screen_name == "DashboardScreen"
 
 
-async def test_abandoning_an_interrupted_run_requires_a_reason() -> None:
+async def test_abandoning_an_interrupted_procedure_requires_a_reason() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
         await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
@@ -563,7 +563,7 @@ async def test_phrase_prompt_is_not_cut_off_by_a_long_question() -> None:
         assert "You can stop here." in driver.text and "Type prod and press Enter" in driver.text
 
 
-async def test_continuing_after_a_recoverable_failure_needs_no_phrase() -> None:
+async def test_continuing_after_a_recoverable_failure_needs_no_confirmation_phrase() -> None:
     async with drive_app(
         procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True)), size=(80, 24)
     ) as driver:
@@ -590,7 +590,7 @@ async def test_y_copies_the_command_of_the_selected_step() -> None:
         assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in driver.app.clipboard
 
 
-async def test_long_cancel_note_is_shown_in_full() -> None:
+async def test_long_explanation_of_what_cancelling_does_is_shown_in_full() -> None:
     plan = fakes.make_backup_plan()
     long_text = "To undo it: sudo mv " + "/etc/kubernetes/a-long-name " * 6 + "/the-end"
     plan = replace(plan, steps=tuple(replace(step, cancel_note=long_text) for step in plan.steps))

@@ -26,7 +26,7 @@ from tests.support.ui.driver import drive_app
         ((0, 1, 2), "via masternode1, using etcdctl"),
     ],
 )
-def test_query_host_label_names_the_host_and_any_use_of_etcdctl(
+def test_label_names_the_host_that_queries_etcd_and_says_when_etcdctl_is_used(
     indexes: tuple[int, ...], expected: str
 ) -> None:
     view = fakes.make_etcdctl_view(indexes)
@@ -65,7 +65,7 @@ def test_latency_table_shows_no_numbers_for_a_member_queried_by_etcdctl(width: i
     )
 
 
-def test_details_label_the_run_time_of_etcdctl() -> None:
+def test_details_say_that_the_time_measured_with_etcdctl_includes_connection_setup() -> None:
     view = fakes.make_etcdctl_view()
     state = ScreenState(view, assess_cluster_health(view))
     member = make_member_document(state, 0xA1)
@@ -94,7 +94,7 @@ def _with_operator_report(view: ClusterView, available: int) -> ClusterView:
     ],
 )
 @pytest.mark.parametrize("size", [(80, 24), (120, 36)])
-async def test_header_shows_the_operators_count_only_when_it_adds_information(
+async def test_header_shows_the_member_count_from_the_operator_only_when_it_adds_information(
     view: ClusterView, expected: str, size: tuple[int, int]
 ) -> None:
     async with drive_app(view, size) as driver:

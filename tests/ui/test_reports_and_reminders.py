@@ -66,7 +66,7 @@ def runs(tmp_path: Path) -> list[RunRecord]:
     ]
 
 
-async def test_journal_lists_runs_and_shows_their_details(runs: list[RunRecord]) -> None:
+async def test_journal_lists_procedure_runs_and_shows_their_details(runs: list[RunRecord]) -> None:
     async with drive_app(procedures=fakes.FakeProcedures(journal=runs)) as driver:
         await driver.press("J")
         await driver.wait_until(lambda: "4 runs" in driver.text)
@@ -81,7 +81,9 @@ async def test_journal_lists_runs_and_shows_their_details(runs: list[RunRecord])
         assert driver.screen_name == "DashboardScreen"
 
 
-async def test_wide_journal_shows_the_user_and_r_reloads_it(runs: list[RunRecord]) -> None:
+async def test_journal_shows_the_user_on_a_wide_screen_and_the_r_key_reloads_the_journal(
+    runs: list[RunRecord],
+) -> None:
     async with drive_app(size=(160, 50), procedures=fakes.FakeProcedures(journal=runs)) as driver:
         await driver.press("colon", *"journal", "enter")
         await driver.wait_until(lambda: "4 runs" in driver.text)
@@ -175,7 +177,7 @@ INCOMPLETE_HASHES = compare_key_hashes(
         (INCOMPLETE_HASHES, "○ could not compare"),
     ],
 )
-async def test_hash_comparison_matches_its_frame_for_each_verdict(comparison: object, label: str) -> None:
+async def test_hash_comparison_matches_its_frame_for_each_outcome(comparison: object, label: str) -> None:
     procedures = fakes.FakeProcedures(hashes=comparison)  # type: ignore[arg-type]
     async with drive_app(procedures=procedures) as driver:
         await driver.press("colon", *"hashes", "enter")
@@ -211,7 +213,7 @@ GUARD_REMINDER = GuardReminder(
 )
 
 
-async def test_guard_reminder_appears_at_startup_and_plans_turning_the_guard_on() -> None:
+async def test_quorum_guard_reminder_appears_at_startup_and_offers_to_turn_the_guard_on() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
         await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
         assert_frame(driver.app, "debt-80x24")
@@ -222,7 +224,7 @@ async def test_guard_reminder_appears_at_startup_and_plans_turning_the_guard_on(
         assert driver.procedures.started == [], "the plan is shown first"
 
 
-async def test_dismissed_guard_reminder_can_be_reopened_by_command() -> None:
+async def test_dismissed_quorum_guard_reminder_can_be_reopened_by_command() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
         await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
         await driver.press("escape")
@@ -238,7 +240,7 @@ async def test_dismissed_guard_reminder_can_be_reopened_by_command() -> None:
         await driver.wait_until(lambda: "The quorum guard is on" in driver.text)
 
 
-async def test_guard_turned_off_by_someone_else_can_be_turned_on_by_command() -> None:
+async def test_quorum_guard_turned_off_by_someone_else_can_be_turned_on_by_command() -> None:
     view = fakes.make_healthy_view()
     assert view.api.value is not None
     off = replace(view, api=replace(view.api, value=replace(view.api.value, quorum_guard_off=True)))
@@ -254,7 +256,7 @@ async def test_guard_turned_off_by_someone_else_can_be_turned_on_by_command() ->
         assert isinstance(request, GuardRequest) and not request.reminder.run
 
 
-async def test_no_reminder_is_shown_when_the_guard_was_turned_on_by_hand() -> None:
+async def test_no_reminder_is_shown_when_the_quorum_guard_was_turned_on_by_hand() -> None:
     view = fakes.make_healthy_view()
     assert view.api.value is not None
     conditions = (OperatorCondition("EtcdMembersAvailable", "True"),)
@@ -265,7 +267,7 @@ async def test_no_reminder_is_shown_when_the_guard_was_turned_on_by_hand() -> No
         assert driver.screen_name == "DashboardScreen"
 
 
-async def test_several_guard_reminders_share_a_single_prompt() -> None:
+async def test_several_quorum_guard_reminders_share_a_single_prompt() -> None:
     """There is only one quorum guard."""
     async with drive_app(
         procedures=fakes.FakeProcedures(
@@ -276,7 +278,7 @@ async def test_several_guard_reminders_share_a_single_prompt() -> None:
         assert "after this one" not in driver.text
 
 
-async def test_guard_reminder_comes_after_the_prompt_about_an_interrupted_run() -> None:
+async def test_quorum_guard_reminder_comes_after_the_prompt_about_an_interrupted_procedure() -> None:
     procedures = fakes.FakeProcedures(
         guard_reminders=[GUARD_REMINDER], interrupted_runs=[fakes.FakeInterruptedRun()]
     )
@@ -290,7 +292,7 @@ async def test_guard_reminder_comes_after_the_prompt_about_an_interrupted_run() 
         assert "guard" in driver.text
 
 
-async def test_guard_cannot_be_turned_on_in_read_only_mode() -> None:
+async def test_quorum_guard_cannot_be_turned_on_in_read_only_mode() -> None:
     cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
     async with drive_app(
         cluster=cluster, procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])
@@ -303,7 +305,7 @@ async def test_guard_cannot_be_turned_on_in_read_only_mode() -> None:
         assert driver.procedures.requests == []
 
 
-async def test_unreadable_guard_reminders_show_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_unreadable_quorum_guard_reminders_show_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     procedures = fakes.FakeProcedures()
 
     def unreadable() -> list[GuardReminder]:
@@ -316,7 +318,9 @@ async def test_unreadable_guard_reminders_show_an_error(monkeypatch: pytest.Monk
 
 
 @pytest.mark.parametrize("ending", [Ending.STOPPED, Ending.DONE])
-async def test_guard_reminder_appears_after_leaving_a_finished_run(ending: Ending) -> None:
+async def test_quorum_guard_reminder_appears_after_leaving_the_screen_of_a_finished_procedure(
+    ending: Ending,
+) -> None:
     """Even a successful run may have found the guard off, and left it off."""
     async with drive_app() as driver:
         await driver.press("b")
@@ -332,7 +336,7 @@ async def test_guard_reminder_appears_after_leaving_a_finished_run(ending: Endin
         assert "guard" in driver.text
 
 
-async def test_resume_command_reopens_the_prompt_about_an_interrupted_run() -> None:
+async def test_resume_command_reopens_the_prompt_about_an_interrupted_procedure() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
         await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
@@ -347,7 +351,7 @@ async def test_resume_command_reopens_the_prompt_about_an_interrupted_run() -> N
         await driver.wait_until(lambda: "No interrupted procedure." in driver.text)
 
 
-async def test_unattributed_run_is_mentioned_at_startup_and_by_the_resume_command() -> None:
+async def test_startup_and_the_resume_command_mention_a_procedure_whose_cluster_is_unknown() -> None:
     procedures = fakes.FakeProcedures(
         unattributed_runs=[UnclearRun("prune-3", "etcdtui resume prune-3 --adopt")]
     )
@@ -367,7 +371,9 @@ async def test_resume_command_is_refused_in_read_only_mode() -> None:
 
 
 @pytest.mark.parametrize("locked", [False, True])
-async def test_read_only_mode_only_offers_to_abandon_an_interrupted_run_without_a_lock(locked: bool) -> None:
+async def test_interrupted_procedure_in_read_only_mode_can_only_be_abandoned_and_only_if_unlocked(
+    locked: bool,
+) -> None:
     cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
     procedures = fakes.FakeProcedures(
         interrupted_runs=[fakes.FakeInterruptedRun(can_undo=True, holds_lock=locked)]

@@ -119,7 +119,7 @@ async def test_wide_screen_shows_details_of_the_selected_backup_next_to_the_list
         assert "behind: revision 300, live 900" in driver.text, "it follows the cursor"
 
 
-async def test_survey_shows_its_progress_and_can_be_left() -> None:
+async def test_host_scan_shows_its_progress_and_escape_returns_to_the_dashboard() -> None:
     hang = threading.Event()
     progress = [
         SurveyProgress("", "The backups of all places are listed.", finished=True),
@@ -146,7 +146,7 @@ async def test_survey_shows_its_progress_and_can_be_left() -> None:
         assert driver.screen_name == "DashboardScreen", "what comes in later is dropped"
 
 
-async def test_keys_work_while_the_survey_hangs() -> None:
+async def test_keys_work_while_the_host_scan_hangs() -> None:
     hang = threading.Event()
     async with drive_app(
         procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey(), hang=hang)
@@ -159,7 +159,7 @@ async def test_keys_work_while_the_survey_hangs() -> None:
         hang.set()
 
 
-async def test_r_repeats_the_survey() -> None:
+async def test_r_key_repeats_the_host_scan() -> None:
     procedures = fakes.FakeProcedures(survey_result=make_no_quorum_survey())
     async with drive_app(procedures=procedures) as driver:
         await open_advice(driver)
@@ -171,7 +171,7 @@ async def test_r_repeats_the_survey() -> None:
         assert procedures.requests.count("load restore options") == 2
 
 
-async def test_failed_survey_shows_its_error_on_the_page_and_can_be_retried() -> None:
+async def test_failed_host_scan_shows_its_error_on_the_page_and_can_be_retried() -> None:
     procedures = fakes.FakeProcedures(survey_result=Unreachable("No host answers.", "Look at the network."))
     async with drive_app(procedures=procedures) as driver:
         await driver.press("R")
@@ -182,7 +182,7 @@ async def test_failed_survey_shows_its_error_on_the_page_and_can_be_retried() ->
         await driver.wait_until(lambda: "you lose" in driver.text or "No backup" in driver.text)
 
 
-async def test_advice_shows_the_verdict_then_alternatives_then_the_data_loss() -> None:
+async def test_advice_shows_whether_to_restore_then_the_alternatives_then_the_data_loss() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_healthy_survey())) as driver:
         await open_advice(driver)
         text = " ".join(driver.text.split())
@@ -253,7 +253,7 @@ async def test_quorum_restore_is_offered_only_if_a_host_has_the_script() -> None
         assert driver.procedures.started == [] and isinstance(driver.procedures.requests[-1], QuorumRequest)
 
 
-async def test_newest_verified_backup_is_proposed_and_the_others_show_why_not() -> None:
+async def test_newest_verified_backup_is_proposed_and_the_others_show_their_drawbacks() -> None:
     async with drive_app(
         procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey()), size=(120, 36)
     ) as driver:
@@ -397,7 +397,7 @@ async def test_starting_the_restore_closes_the_selection_pages() -> None:
         await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
 
 
-async def test_outdated_survey_cannot_be_used_for_a_plan() -> None:
+async def test_restore_cannot_be_planned_from_an_outdated_host_scan() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
         await open_advice(driver)
         await driver.press("enter", "enter")
@@ -407,7 +407,7 @@ async def test_outdated_survey_cannot_be_used_for_a_plan() -> None:
         assert "were checked 11 min ago" in " ".join(driver.text.split())
 
 
-async def test_unfinished_restore_is_mentioned_before_the_verdict() -> None:
+async def test_unfinished_restore_is_mentioned_before_the_advice_on_whether_to_restore() -> None:
     notice = "“Restore prod” was started and is not finished."
     async with drive_app(
         procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey(), unfinished_restore=notice)
@@ -439,7 +439,7 @@ async def test_restore_command_opens_the_advice_page() -> None:
         await driver.wait_until(lambda: driver.screen_name == "RestoreAdviceScreen")
 
 
-async def test_restore_command_returns_to_an_open_advice_page_without_a_new_survey() -> None:
+async def test_restore_command_returns_to_an_open_advice_page_without_a_new_host_scan() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
         await open_advice(driver)
         page = driver.app.screen
@@ -586,7 +586,7 @@ async def test_interrupted_restore_can_be_undone_from_its_prompt(tmp_path: Path)
         assert procedures.requests == ["find restore to undo restore-1"]
 
 
-async def test_stopped_run_shows_its_changes_and_the_commands_to_undo_them() -> None:
+async def test_stopped_procedure_shows_its_changes_and_the_commands_to_undo_them() -> None:
     changes = [
         "What it changed, and how that is put back:",
         "  masternode1",

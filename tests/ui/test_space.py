@@ -11,7 +11,7 @@ SPACE = SpaceUsage(
 )
 
 
-async def test_space_screen_shows_an_error_and_r_measures_again() -> None:
+async def test_failed_space_measurement_shows_an_error_and_the_r_key_retries_it() -> None:
     async with drive_app() as driver:
         driver.cluster.space = Unreachable("No member responds.")
         await driver.press("colon", *"space", "enter")

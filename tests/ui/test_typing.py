@@ -27,7 +27,7 @@ async def open_above_help(driver: AppDriver, screen: object) -> None:
 
 
 @pytest.mark.parametrize("keys", ["nn", "\r\r"])
-async def test_repeated_answer_closes_only_the_question(keys: str) -> None:
+async def test_answering_a_dialog_twice_closes_only_the_dialog(keys: str) -> None:
     async with drive_app() as driver:
         await open_above_help(driver, make_question())
         send_key_burst(driver.app, keys)
@@ -105,7 +105,7 @@ async def test_pasted_text_is_reduced_to_a_single_plain_line(keys: tuple[str, ..
         assert driver.app.is_running and "rm -rf" not in driver.text
 
 
-async def test_pasted_phrase_is_accepted_despite_line_breaks() -> None:
+async def test_pasted_confirmation_phrase_is_accepted_despite_line_breaks() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
         await driver.press("b")
         await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")

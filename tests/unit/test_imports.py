@@ -46,7 +46,7 @@ def _list_imports(file: Path) -> Iterator[str]:
         yield from (".".join(name.split(".")[:2]) if name.startswith("etcdtui") else name for name in names)
 
 
-def test_layers_contract_covers_every_module() -> None:
+def test_import_linter_layers_contract_covers_every_module() -> None:
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["importlinter"]
     (layers,) = [c for c in contracts["contracts"] if c["type"] == "layers"]
     assert layers["exhaustive"] and layers["containers"] == ["etcdtui"]

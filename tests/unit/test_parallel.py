@@ -52,7 +52,7 @@ def test_call_runs_in_a_daemon_thread():
     assert BackgroundCall("testing", lambda: threading.current_thread().daemon).wait() == Value(True)
 
 
-def test_expected_error_is_a_failure_without_a_traceback(caplog):
+def test_expected_error_is_returned_as_a_failure_and_not_logged(caplog):
     error = Unreachable("m1 is gone.")
     assert BackgroundCall("testing", Mock(side_effect=error)).wait() == Failure(error)
     assert not caplog.records
@@ -85,7 +85,7 @@ def test_call_that_finishes_late_still_notifies_its_callback(release):
     assert notified.wait(WAIT_TIMEOUT)
 
 
-def test_callback_has_the_outcome_before_wait_returns():
+def test_callback_receives_the_outcome_before_wait_returns():
     received = []
     call = BackgroundCall("testing", lambda: 7, on_finished=received.append)
     assert [call.wait()] == received == [Value(7)]
@@ -93,18 +93,18 @@ def test_callback_has_the_outcome_before_wait_returns():
 
 
 @pytest.mark.logs_exception("KeyError")
-def test_defect_in_the_callback_is_logged_and_keeps_the_value():
+def test_exception_in_the_callback_is_logged_and_the_call_still_returns_its_value():
     assert BackgroundCall("testing", lambda: 7, WAIT_TIMEOUT, Mock(side_effect=KeyError)).wait() == Value(7)
 
 
 @pytest.mark.logs_exception("KeyError")
-def test_lock_does_not_count_as_released_after_a_defect():
+def test_lock_does_not_count_as_released_if_releasing_it_raises_an_unexpected_exception():
     failures = locks._release_in_parallel(make_defective_cluster(), "run", ["m1"])
     assert "KeyError" in failures["m1"]
 
 
 @pytest.mark.logs_exception("KeyError")
-def test_probe_with_a_defect_is_reported_and_left_out():
+def test_member_probe_that_raises_an_unexpected_exception_is_reported_and_yields_no_result():
     errors = []
     view = diagnose_members(make_defective_cluster(), extra_ids=[0xA1], on_error=errors.append)
     assert not view.probes
@@ -112,7 +112,7 @@ def test_probe_with_a_defect_is_reported_and_left_out():
 
 
 @pytest.mark.logs_exception("KeyError")
-def test_survey_with_a_defect_names_it_and_finishes_every_host():
+def test_host_scan_reports_an_unexpected_exception_and_marks_every_host_as_finished():
     progress = []
     result = survey.survey_hosts(make_defective_cluster(), progress.append)
     assert len(result.reports) == 3 and all("KeyError" in reason for reason in result.reports.values())
@@ -120,7 +120,7 @@ def test_survey_with_a_defect_names_it_and_finishes_every_host():
 
 
 @pytest.mark.logs_exception("KeyError")
-def test_data_that_a_defect_kept_from_being_read_may_still_be_intact():
+def test_member_data_counts_as_unreadable_not_missing_after_an_unexpected_exception():
     cluster = make_defective_cluster()
     cluster.view = lambda: make_healthy_view(endpoints=())
     cluster.probe_member = Mock(side_effect=Unreachable("There is no host."))
@@ -131,7 +131,7 @@ def test_data_that_a_defect_kept_from_being_read_may_still_be_intact():
 
 
 @pytest.mark.logs_exception("KeyError")
-def test_doctor_raises_the_defect_of_a_check_instead_of_reporting_no_answer():
+def test_doctor_reraises_an_unexpected_exception_of_a_check_instead_of_reporting_no_answer():
     with pytest.raises(KeyError):
         CheckTask(Topic.STORE, Mock(side_effect=KeyError)).wait()
 
@@ -150,7 +150,7 @@ def test_resolver_that_fails_is_not_reported_as_a_timeout(monkeypatch, raised, e
         connection._resolve_addresses(SshTarget("m1", "m1.invalid"), WAIT_TIMEOUT)
 
 
-def test_timeout_of_the_operating_system_is_no_answer_and_not_a_bug():
+def test_operating_system_timeout_is_reported_as_no_answer_instead_of_as_a_bug():
     def time_out():
         raise OSError(errno.ETIMEDOUT, "Connection timed out")
 

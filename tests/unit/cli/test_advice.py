@@ -79,7 +79,7 @@ def list_printed_messages() -> set[str]:
     }
 
 
-def test_messages_name_keys_only_through_hints() -> None:
+def test_printed_messages_do_not_hard_code_dashboard_keys() -> None:
     assert all(
         map(KEY_PATTERN.search, ("Press F to start etcd.", "Wait (r).", "Stopped. :resume continues."))
     )
@@ -87,7 +87,7 @@ def test_messages_name_keys_only_through_hints() -> None:
     assert [message for message in with_keys if "its details in the dashboard" not in message] == []
 
 
-def test_messages_name_commands_only_through_hints() -> None:
+def test_printed_messages_do_not_hard_code_suggested_commands() -> None:
     """Otherwise the suggested command would act on the default cluster."""
     assert {message for message in list_printed_messages() if COMMAND_PATTERN.search(message)} == {
         "etcdtui restore",  # the first line of a script's output
@@ -121,7 +121,7 @@ def test_suggested_commands_have_their_required_arguments() -> None:
         build_parser(args).parse_args(args)
 
 
-def test_no_hint_is_formatted_at_import_time() -> None:
+def test_no_key_or_command_hint_is_formatted_at_import_time() -> None:
     hint_pattern = re.compile(
         r"\{(?:Read|Write)Key\."
         r"|\b(?:choose_wording|format_(?:key|diagnosis|repair)_hint|format_(?:cli|help)_command)\("
@@ -136,13 +136,13 @@ def test_no_hint_is_formatted_at_import_time() -> None:
 
 
 @pytest.mark.parametrize("key", [*ReadKey, *WriteKey])
-def test_every_key_maps_to_an_existing_command_on_the_command_line(key: ReadKey | WriteKey) -> None:
+def test_every_dashboard_key_maps_to_an_existing_command_on_the_command_line(key: ReadKey | WriteKey) -> None:
     with use_hint_style(()):
         first, second, *_ = format_key(key).split()
     assert second in COMMANDS if first == "etcdtui" else find_command_by_name(first.removeprefix(":"))
 
 
-def test_default_next_steps_name_no_key_on_the_command_line() -> None:
+def test_default_next_steps_name_no_dashboard_key_on_the_command_line() -> None:
     assert (
         format_default_step(Cause.HOST_OVERLOADED, HintStyle())
         == "Wait, then diagnose again (r). Do not restart etcd"

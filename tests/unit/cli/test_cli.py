@@ -129,7 +129,7 @@ def test_tilde_in_an_option_value_is_expanded(
     assert options.metrics_file == tmp_path / "m.prom"
 
 
-def test_context_option_with_ssh_enables_the_default_kubeconfig() -> None:
+def test_default_kubeconfig_is_used_with_the_ssh_option_only_if_a_context_is_given() -> None:
     options = main.build_parser().parse_args(["status", "--ssh", "core@m1", "--context", "admin"])
     config = load_cluster_config(options)
     assert (config.kubeconfig, config.context) == ("", "admin"), "the default kubeconfig is used"
@@ -265,7 +265,7 @@ def test_cluster_from_a_kubeconfig_is_named_after_its_server(tmp_path: Path) -> 
 
 
 class TestStatus:
-    def test_json_has_the_verdict_faults_backups_and_leader(self) -> None:
+    def test_status_json_has_the_health_verdict_member_faults_backups_and_leader(self) -> None:
         view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
         health = assess_cluster_health(view)
         status = status_to_json(view, health, collect_findings(view, health))
@@ -287,7 +287,7 @@ class TestStatus:
         status = status_to_json(view, assess_cluster_health(view), ())
         assert [entry["reach"] for entry in status["hosts"]] == ["ssh", "api", "local", None]
 
-    def test_text_lists_hosts_that_are_reachable_only_through_the_api(self) -> None:
+    def test_status_text_lists_hosts_that_are_reachable_only_through_the_api(self) -> None:
         view = make_healthy_view(
             hosts=(
                 make_host_view(1),
@@ -301,7 +301,7 @@ class TestStatus:
             format_status(make_healthy_view(), assess_cluster_health(make_healthy_view()), ())
         )
 
-    def test_text_escapes_terminal_control_sequences(self) -> None:
+    def test_status_text_escapes_terminal_control_sequences(self) -> None:
         view = make_healthy_view(name="\x1b[2J[/red]")
         health = assess_cluster_health(view)
         lines = list(format_status(view, health, collect_findings(view, health)))

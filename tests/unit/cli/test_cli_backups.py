@@ -106,7 +106,7 @@ def install_cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable
         ((EMPTY_STORE,), 1, "– not verified  masternode2"),
     ],
 )
-def test_unreachable_store_affects_the_exit_code_only_without_a_verified_backup(
+def test_unreachable_store_changes_the_exit_code_only_if_no_verified_backup_is_found(
     locations: tuple[LocationView, ...],
     code: int,
     expected: str,
@@ -118,7 +118,7 @@ def test_unreachable_store_affects_the_exit_code_only_without_a_verified_backup(
     assert expected in capsys.readouterr().out
 
 
-def test_list_flags_foreign_forced_and_old_backups(
+def test_backup_list_marks_old_backups_forced_backups_and_those_of_another_cluster(
     install_cluster: Callable[..., None], capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The OpenShift cluster ID decides, because a clone has the same members."""

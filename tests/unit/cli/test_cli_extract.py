@@ -157,7 +157,7 @@ def test_verify_and_extract_fail_when_the_encryption_key_is_missing_or_wrong(
     assert (code, objects) == (1, []) and f"{cipher} key 4" in stderr
 
 
-def test_encryption_check_is_skipped_for_a_snapshot_without_its_resources(verify, tmp_path):
+def test_encryption_check_is_skipped_for_a_snapshot_without_its_resources_archive(verify, tmp_path):
     snapshot, resources = write_backup(tmp_path, {LOGIN: encrypt(LOGIN, b"k8s\0", "aescbc", "4", FIRST_KEY)})
     resources.unlink()
     code, check = verify(snapshot)
@@ -171,7 +171,7 @@ def test_kms_encrypted_value_is_reported_without_failing_verification(extract, v
     assert "KMS" in extract()[2]
 
 
-def test_value_that_only_mentions_the_prefix_is_not_encrypted(verify, tmp_path):
+def test_value_that_merely_contains_the_encryption_prefix_is_not_treated_as_encrypted(verify, tmp_path):
     write_backup(tmp_path, {LOGIN: encode_object("v1", "ConfigMap", "a", data={"a": "k8s:enc:aescbc:v1:1:"})})
     assert verify() == (0, None)
 
@@ -189,6 +189,6 @@ def test_encryption_configuration_may_be_yaml():
 
 
 @pytest.mark.parametrize("args", [["secrets", "-n", "shop"], ["-n", "shop", "secrets"]])
-def test_kind_is_accepted_before_or_after_an_option(args):
+def test_resource_kind_argument_is_accepted_before_or_after_an_option(args):
     options = build_parser().parse_args(["extract", "backup", *args])
     assert (options.what, options.namespace) == ("secrets", "shop")

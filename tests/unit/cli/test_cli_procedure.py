@@ -52,7 +52,7 @@ def run_with_plan(monkeypatch: pytest.MonkeyPatch, plan: Callable[..., Procedure
     return procedure.plan_and_run(None, plan, **arguments)  # type: ignore[arg-type]
 
 
-def test_plan_runs_only_with_yes_and_without_dry_run(
+def test_procedure_runs_only_if_the_yes_flag_is_given_and_dry_run_is_not(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run_with_plan(monkeypatch, lambda *_: REPAIR_PLAN) == 1
@@ -74,7 +74,7 @@ def test_dry_run_prints_the_plan_as_json(
 @pytest.mark.parametrize(
     ("refusal", "code", "event"), [(NothingToDo, 0, "finished"), (NotAllowed, 2, "refused")]
 )
-def test_nothing_to_do_exits_with_0_and_a_refusal_with_2(
+def test_exit_code_is_0_when_there_is_nothing_to_do_and_2_when_the_procedure_is_refused(
     refusal: type[NotAllowed],
     code: int,
     event: str,
@@ -93,7 +93,7 @@ def test_nothing_to_do_exits_with_0_and_a_refusal_with_2(
     [(("defrag",), DefragmentRequest()), (("fix", "masternode3"), RepairRequest(0xA3))],
     ids=["for the cluster", "for a member"],
 )
-def test_defrag_and_fix_commands_plan_their_requests(
+def test_defrag_command_requests_a_defragmentation_and_fix_command_a_member_repair(
     args: tuple[str, ...], planned: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     requests = []

@@ -46,7 +46,9 @@ def find_newest(root: Path) -> Path:
     ],
     ids=lambda changes: next(iter(changes)),
 )
-def test_last_selects_the_newest_reliable_backup(tmp_path: Path, changes: dict[str, object]) -> None:
+def test_rehearsing_the_last_backup_selects_the_newest_reliable_backup(
+    tmp_path: Path, changes: dict[str, object]
+) -> None:
     good = write_local_backup(tmp_path, STAMP)
     _, manifest = manifests.load_manifest(good.parent)
     if "taken" in changes:  # its host's clock was wrong, so its name is misleading
@@ -64,7 +66,7 @@ def test_last_selects_the_newest_reliable_backup(tmp_path: Path, changes: dict[s
     assert find_newest(tmp_path).is_file()
 
 
-def test_last_searches_all_clusters_when_none_is_selected(tmp_path: Path) -> None:
+def test_last_backup_is_searched_for_in_all_clusters_when_no_cluster_is_selected(tmp_path: Path) -> None:
     directories = [tmp_path / "prod", tmp_path / "stage"]
     for directory in directories:
         directory.mkdir()

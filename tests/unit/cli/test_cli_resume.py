@@ -61,7 +61,7 @@ def test_resume_reports_that_nothing_was_interrupted(
     assert json.loads(capsys.readouterr().out) == {"event": "interrupted", "runs": []}
 
 
-def test_resume_lists_the_runs_when_several_were_interrupted(
+def test_resume_lists_the_interrupted_procedures_when_there_are_several(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run_resume(monkeypatch, FakeOperations(FIRST, SECOND)) == 3
@@ -73,7 +73,7 @@ def test_resume_lists_the_runs_when_several_were_interrupted(
     assert [entry["id"] for entry in json.loads(capsys.readouterr().out)["runs"]] == ["backup-1", "prune-2"]
 
 
-def test_resume_refuses_a_finished_run(
+def test_resume_refuses_a_procedure_that_has_finished(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run_resume(monkeypatch, FakeOperations(FIRST), "backup-0") == 2
@@ -81,7 +81,9 @@ def test_resume_refuses_a_finished_run(
 
 
 @pytest.mark.parametrize("passes_prechecks", [True, False])
-def test_failed_run_is_retriable_but_a_refused_run_is_not(tmp_path: Path, passes_prechecks: bool) -> None:
+def test_procedure_can_be_retried_after_a_failed_step_but_not_after_a_failed_precheck(
+    tmp_path: Path, passes_prechecks: bool
+) -> None:
     checks = () if passes_prechecks else (lambda context: CheckResult(False, "Not now."),)
     step = make_work_step(lambda context, report: CheckResult(False, "The disk is full."), prechecks=checks)
     journal, plan = Journal(tmp_path), make_procedure(step)
@@ -94,7 +96,7 @@ def test_failed_run_is_retriable_but_a_refused_run_is_not(tmp_path: Path, passes
         assert not journal.read_run(plan.id).is_retriable
 
 
-def test_run_under_a_former_cluster_name_is_adopted_only_with_the_adopt_flag(
+def test_procedure_run_under_an_old_cluster_name_is_reassigned_only_with_the_adopt_flag(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     adopted: list[str] = []
@@ -113,7 +115,9 @@ def test_run_under_a_former_cluster_name_is_adopted_only_with_the_adopt_flag(
     assert adopted == ["prune-3"]
 
 
-def test_adopting_a_finished_run_succeeds(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_resume_with_the_adopt_flag_succeeds_for_a_procedure_that_has_finished(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     class FakeFinishedOperations(FakeOperations):
         def adopt(self, run_id: str) -> bool:
             return True

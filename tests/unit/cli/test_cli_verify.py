@@ -112,7 +112,7 @@ def test_snapshot_is_still_verified_when_the_resources_file_is_unreadable(
     assert "is not a file" in files[1]["verdict"]
 
 
-def test_stamp_selects_every_directory_with_that_stamp(
+def test_timestamp_argument_selects_every_backup_directory_with_that_timestamp(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     config = tmp_path / "clusters.toml"
@@ -125,7 +125,7 @@ def test_stamp_selects_every_directory_with_that_stamp(
     assert main.main(["verify", "--config", str(config), STAMP]) == 1
 
 
-def test_output_includes_snapshot_facts_besides_the_checks(
+def test_output_includes_snapshot_metadata_besides_the_checks(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     directory = Path(write_local_copy(tmp_path, STAMP, NEW).file_set.directory)
@@ -182,7 +182,7 @@ def test_compressed_snapshot_is_reported_as_compressed_rather_than_bad(
         assert f"is compressed with {kind}" in output and "NOT good" not in output
 
 
-def test_stamp_is_found_without_a_configured_cluster(
+def test_backup_is_found_by_timestamp_without_a_configured_cluster(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for name in ("XDG_DATA_HOME", "XDG_CONFIG_HOME", "HOME"):

@@ -60,7 +60,7 @@ def load_saved_hosts(config: ClusterConfig) -> tuple[tuple[str, str], ...]:
     )
 
 
-def test_cluster_in_a_later_kubeconfig_has_the_same_name_however_it_is_selected(home: Path) -> None:
+def test_cluster_name_is_the_same_however_it_is_selected_from_several_kubeconfig_files(home: Path) -> None:
     routes = [
         select_cluster(),
         select_cluster(context="prod"),
@@ -73,7 +73,7 @@ def test_cluster_in_a_later_kubeconfig_has_the_same_name_however_it_is_selected(
 
 
 @pytest.mark.parametrize("login", ['kubeconfig = "{home}/prod"', 'kubeconfig = ""\ncontext = "prod"'])
-def test_configured_cluster_keeps_its_name_and_read_only_however_it_is_selected(
+def test_configured_cluster_keeps_its_name_and_stays_read_only_however_it_is_selected(
     home: Path, login: str
 ) -> None:
     write_clusters_toml(
@@ -95,12 +95,12 @@ def test_configured_cluster_keeps_its_name_and_read_only_however_it_is_selected(
     assert not select_cluster(context="test").read_only
 
 
-def test_configured_host_with_another_clusters_context_gets_separate_records(home: Path) -> None:
+def test_configured_host_used_with_another_clusters_context_gets_its_own_cluster_name(home: Path) -> None:
     write_clusters_toml(home, f'[clusters.live]\nhosts = ["m1.invalid"]\nkubeconfig = "{home}/prod"')
     assert select_cluster(ssh="core@m1.invalid", context="test").name == "m1.invalid"
 
 
-def test_context_gets_no_hosts_from_a_cluster_that_uses_the_default_kubeconfig(
+def test_context_does_not_inherit_the_hosts_of_a_cluster_configured_with_the_default_kubeconfig(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     write_clusters_toml(home, '[clusters.live]\nhosts = ["m1.invalid"]\nkubeconfig = ""\ncontext = "admin"')
@@ -109,7 +109,7 @@ def test_context_gets_no_hosts_from_a_cluster_that_uses_the_default_kubeconfig(
     assert (config.name, config.hosts) == ("test.invalid", ())
 
 
-def test_broken_clusters_toml_opens_a_context_read_only(
+def test_context_is_opened_read_only_when_clusters_toml_is_broken(
     home: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     write_clusters_toml(home, "[clusters.live]\nread_onl = true")
@@ -139,7 +139,9 @@ def test_broken_clusters_toml_opens_a_context_read_only(
         ({"server": ""}, {"server": ""}),
     ],
 )
-def test_kubeconfigs_of_two_clusters_share_no_records(home: Path, first: dict, second: dict) -> None:
+def test_two_clusters_with_the_same_context_name_share_no_backups_or_saved_hosts(
+    home: Path, first: dict, second: dict
+) -> None:
     first_config = select_cluster(kubeconfig=write_kubeconfig(home / "a", "admin", **first), context="admin")
     second_config = select_cluster(
         kubeconfig=write_kubeconfig(home / "b", "admin", **second), context="admin"
@@ -147,7 +149,7 @@ def test_kubeconfigs_of_two_clusters_share_no_records(home: Path, first: dict, s
     assert list_records(first_config).isdisjoint(list_records(second_config))
 
 
-def test_tunnel_has_the_same_name_whether_its_ca_is_embedded_or_a_file(home: Path) -> None:
+def test_tunneled_cluster_has_the_same_name_whether_its_ca_is_embedded_or_a_file(home: Path) -> None:
     (home / "ca.crt").write_text("a\n")
     embedded = write_kubeconfig(home / "a", "one", "https://localhost:6443", **embed_ca("a"))
     named = write_kubeconfig(
@@ -156,14 +158,16 @@ def test_tunnel_has_the_same_name_whether_its_ca_is_embedded_or_a_file(home: Pat
     assert select_cluster(kubeconfig=embedded).name == select_cluster(kubeconfig=named).name
 
 
-def test_forwarded_ssh_ports_share_no_records() -> None:
+def test_clusters_on_different_ssh_ports_of_a_host_share_no_backups_or_saved_hosts() -> None:
     assert list_records(select_cluster(ssh="core@b.invalid:2201")).isdisjoint(
         list_records(select_cluster(ssh="b.invalid:2202"))
     )
     assert select_cluster(ssh="core@b.invalid:22").name == select_cluster(ssh="b.invalid").name == "b.invalid"
 
 
-def test_configured_names_that_differ_in_special_characters_share_no_records(home: Path) -> None:
+def test_clusters_whose_names_differ_in_non_ascii_characters_share_no_backups_or_saved_hosts(
+    home: Path,
+) -> None:
     write_clusters_toml(home, '[clusters."生产"]\n[clusters."测试"]\n')
     assert list_records(select_cluster(cluster="生产")).isdisjoint(
         list_records(select_cluster(cluster="测试"))
@@ -191,7 +195,7 @@ def test_saved_hosts_are_not_loaded_when_the_server_address_is_ambiguous(home: P
     assert not load_saved_hosts(config)
 
 
-def test_cluster_flag_still_accepts_the_former_name(home: Path) -> None:
+def test_cluster_flag_still_accepts_the_old_name_of_a_cluster(home: Path) -> None:
     kubeconfig = write_kubeconfig(home / "a", "admin", "https://192.0.2.1:6443")
     assert select_cluster(kubeconfig=kubeconfig, cluster="192.0.2.1") == select_cluster(kubeconfig=kubeconfig)
 
@@ -247,7 +251,9 @@ def test_cluster_selected_by_flags_ignores_the_configured_host_settings(home: Pa
     assert switch_to("prod").reach == "ssh"
 
 
-def test_derived_name_taken_by_a_configured_cluster_is_kept_as_a_former_name(home: Path) -> None:
+def test_cluster_is_renamed_and_remembers_its_old_name_if_a_configured_cluster_has_that_name(
+    home: Path,
+) -> None:
     write_clusters_toml(home, '[clusters."prod.invalid"]\nhosts = ["m1.invalid"]\n[clusters.test]\n')
     config = select_cluster(kubeconfig=str(home / "prod"), cluster="prod.invalid")
     assert config.name != "prod.invalid" and "prod.invalid" in config.former_names

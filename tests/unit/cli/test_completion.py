@@ -27,7 +27,7 @@ _shtab_etcdtui; echo "${COMPREPLY[@]}"
         ("demo --er", ""),
     ],
 )
-def test_bash_completes_commands_options_and_pages(typed: str, offered: str, capsys) -> None:
+def test_bash_completes_commands_options_and_help_topics(typed: str, offered: str, capsys) -> None:
     assert main(["completion", "bash"]) == 0
     argv = ["bash", "-c", COMPLETION_SCRIPT, "bash", *typed.split()]
     script = capsys.readouterr().out

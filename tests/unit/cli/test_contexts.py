@@ -51,7 +51,9 @@ def list_names(contexts: Contexts) -> list[str]:
     return [f"{entry.name}{'*' * entry.current}" for entry in contexts.list_entries()[0]]
 
 
-def test_list_has_clusters_then_contexts_with_unique_names(home: Path) -> None:
+def test_configured_clusters_are_listed_before_kubeconfig_contexts_and_all_names_are_unique(
+    home: Path,
+) -> None:
     configure(home, '[clusters.prod]\nhosts = ["a.invalid"]\n[clusters.two]\nhosts = ["b.invalid"]\n')
     contexts = make_contexts()
     assert list_names(contexts) == ["prod*", "two", "one", "context/two"]
@@ -59,7 +61,7 @@ def test_list_has_clusters_then_contexts_with_unique_names(home: Path) -> None:
     assert list_names(contexts) == ["prod", "two", "one", "context/two*"]
 
 
-def test_selection_flags_apply_only_to_the_initial_cluster() -> None:
+def test_ssh_and_context_flags_apply_only_to_the_cluster_opened_at_startup() -> None:
     contexts = make_contexts(ssh="core@a.invalid", context="one")
     other = switch_context(contexts, "two")
     assert (other.name, other.hosts, other.context, other.read_only) == ("two.invalid", (), "two", False)
@@ -135,7 +137,7 @@ def test_initial_cluster_keeps_its_context_when_the_current_context_changes(home
 
 
 @pytest.mark.parametrize("text", ["token: [secret", "- secret", "contexts: [secret]", "[" * 5000])
-def test_broken_files_are_reported_without_their_content_and_the_rest_is_listed(
+def test_broken_config_files_are_reported_without_their_content_and_other_clusters_are_listed(
     home: Path, text: str
 ) -> None:
     configure(home, "[")

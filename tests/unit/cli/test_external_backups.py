@@ -119,7 +119,7 @@ def test_archive_with_oversized_headers_fails_verification(
     )
 
 
-def test_last_line_of_verify_is_the_verdict_on_all_files(tmp_path: Path, capsys: Capture) -> None:
+def test_last_line_of_verify_gives_the_overall_result_for_all_files(tmp_path: Path, capsys: Capture) -> None:
     write_files(tmp_path / "b", PAIR)
     assert main.main(["verify", str(tmp_path)]) == 0
     assert capsys.readouterr().out.splitlines()[-1].startswith("Good: 2 files")
@@ -131,7 +131,7 @@ def test_last_line_of_verify_is_the_verdict_on_all_files(tmp_path: Path, capsys:
 
 @pytest.mark.parametrize("name", ["night.tar.gz", "night.tgz", "night.tar"])
 @pytest.mark.parametrize("under", ["", "./", "home/core/backup/"])
-def test_archive_with_both_files_passes_verification(
+def test_archive_with_a_snapshot_and_its_resources_passes_verification(
     name: str, under: str, tmp_path: Path, capsys: Capture
 ) -> None:
     code, report = run_verify(capsys, "--contents", write_archive(tmp_path / name, PAIR, under=under))
@@ -201,7 +201,9 @@ def test_only_requested_files_are_unpacked_with_private_permissions(tmp_path: Pa
     assert modes == {directory.name: 0o700, SNAPSHOT: 0o600}
 
 
-def test_verify_finds_a_stamp_in_a_directory_of_any_name(tmp_path: Path, capsys: Capture) -> None:
+def test_verify_finds_a_backup_by_timestamp_in_a_directory_of_any_name(
+    tmp_path: Path, capsys: Capture
+) -> None:
     host = '[[clusters.prod.hosts]]\nname = "m1"\naddress = "h"\n'
     config = write_snapshot_file(
         tmp_path, f'[clusters.prod.backups]\ndirectory = "{tmp_path}"\n{host}'.encode(), "c.toml"
@@ -222,7 +224,7 @@ def test_verify_finds_a_stamp_in_a_directory_of_any_name(tmp_path: Path, capsys:
         (make_database_file(GOOD, 40, 39), "database-copy-or-cut-snapshot"),
     ],
 )
-def test_database_copy_is_neither_good_nor_bad_and_can_be_restored(
+def test_raw_database_copy_is_reported_as_neither_good_nor_bad_but_restorable(
     content: bytes, kind: str, tmp_path: Path, capsys: Capture
 ) -> None:
     write_files(tmp_path / "member" / "snap", {"db": content})
@@ -340,7 +342,7 @@ def test_good_backup_at_the_top_of_a_volume_does_not_hide_a_damaged_backup(
 
 
 @pytest.mark.parametrize("name", [f"snapshot_{LATER}.db.age", "inner.tar.gz", "etcd.db.gz"])
-def test_unreadable_file_in_an_archive_gets_an_unknown_verdict(
+def test_unreadable_file_in_an_archive_is_reported_as_neither_good_nor_bad(
     name: str, tmp_path: Path, capsys: Capture
 ) -> None:
     path = write_archive(
@@ -386,7 +388,7 @@ def test_rehearse_reports_each_bad_archive_and_continues(tmp_path: Path, capsys:
 @pytest.mark.parametrize(
     "content", [DATABASE_COPY, make_database_file(GOOD, 40, 39)], ids=["copy", "copy-or-cut"]
 )
-def test_adopted_database_copy_is_still_flagged_as_a_database_copy(
+def test_imported_database_copy_is_still_flagged_as_a_database_copy(
     content: bytes, tmp_path: Path, capsys: Capture
 ) -> None:
     backup = adopt_and_check(
@@ -402,7 +404,7 @@ def test_adopted_database_copy_is_still_flagged_as_a_database_copy(
 
 
 @pytest.mark.parametrize("origin", [Origin.THIS, Origin.BEFORE_RESTORE])
-def test_adopted_backup_gets_the_cluster_id_only_if_taken_after_the_last_restore(
+def test_imported_backup_gets_the_cluster_id_only_if_taken_after_the_last_restore(
     origin: Origin, tmp_path: Path
 ) -> None:
     view = make_matching_view(tmp_path)
@@ -417,7 +419,7 @@ def test_adopted_backup_gets_the_cluster_id_only_if_taken_after_the_last_restore
     assert identify_origin(backup.manifest, get_cluster_identity(view)).origin is origin
 
 
-def test_adopting_a_backup_overwrites_no_existing_file(tmp_path: Path) -> None:
+def test_importing_a_backup_overwrites_no_existing_file(tmp_path: Path) -> None:
     night, view = write_files(tmp_path / "night", PAIR), make_matching_view(tmp_path)
     _, directory = adopt_backup(str(night), view, tmp_path / "home")
     for other in (directory / SNAPSHOT, write_files(tmp_path / "second", {}) / directory.name):
@@ -427,7 +429,7 @@ def test_adopting_a_backup_overwrites_no_existing_file(tmp_path: Path) -> None:
         assert other.read_bytes() == b"other"
 
 
-def test_adopting_a_backup_on_a_full_disk_leaves_no_copy(
+def test_importing_a_backup_on_a_full_disk_leaves_no_copy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     night, view = write_files(tmp_path / "night", PAIR), make_matching_view(tmp_path)

@@ -50,7 +50,7 @@ def find_stamp(stamp, **flags):
     return find_local_backups(stamp, lambda: list_backup_directories(argparse.Namespace(**flags)))
 
 
-def test_stamp_is_found_only_if_its_backup_has_the_clusters_members(tmp_path):
+def test_backup_in_a_shared_directory_is_found_only_if_it_has_the_selected_clusters_members(tmp_path):
     write_clusters_toml(tmp_path, "[clusters.live]")
     with pytest.raises(ConfigError):
         find_stamp(OURS, cluster="live")
@@ -61,7 +61,7 @@ def test_stamp_is_found_only_if_its_backup_has_the_clusters_members(tmp_path):
     assert len(find_stamp(THEIRS)) == 1
 
 
-def test_former_directory_is_read_with_a_warning_while_no_members_are_known(capsys):
+def test_old_backup_directory_is_read_with_a_warning_while_the_clusters_members_are_unknown(capsys):
     (backup,) = find_stamp(THEIRS, kubeconfig="")
     assert str(backup.directory) in capsys.readouterr().err
 

@@ -23,6 +23,6 @@ def test_step_that_was_already_done_is_printed_as_skipped():
     assert print_event(StepChanged("short", StepState.DONE, already_done=True)).startswith("skipped")
 
 
-def test_gate_without_an_action_prints_the_command_of_the_next_step():
+def test_confirmation_without_a_command_of_its_own_prints_the_command_of_the_next_step():
     event = StepChanged("check", StepState.WAITING, GATE.prompt, (UserChoice.PROCEED,), GATE)
     assert "masternode2: short-thing" in print_event(event)

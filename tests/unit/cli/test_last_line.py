@@ -33,7 +33,7 @@ def print_last_line(directory: Path, status: int, *, as_json: bool = False) -> s
     return out.getvalue().splitlines()[-1]
 
 
-def test_run_without_a_failure_ends_with_done(tmp_path: Path) -> None:
+def test_last_line_starts_with_done_when_no_step_failed(tmp_path: Path) -> None:
     assert print_last_line(tmp_path, 0) == "done      All vote."
 
 

@@ -1,4 +1,4 @@
-"""The README and the manual: short, linked, printed by `etcdtui help`, and true to the program."""
+"""The README and the manual: their format, their links, `etcdtui help`, and consistency with the program."""
 
 from __future__ import annotations
 
@@ -39,16 +39,16 @@ from tests.support.backups.sample_manifest import FULL_MANIFEST
 from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_view_with_endpoints
 
 README = Path(__file__).parents[3] / "README.md"
-PACKAGE = PAGES_DIRECTORY.parent
+PACKAGE_DIRECTORY = PAGES_DIRECTORY.parent
 PAGES = list_pages()
 CONTRIBUTING = README.with_name("CONTRIBUTING.md")
-FILES = [
+DOCUMENT_FILES = [
     README,
     CONTRIBUTING,
     README.with_name("CHANGELOG.md"),
-    *(PAGES_DIRECTORY / f"{each.topic}.md" for each in PAGES),
+    *(PAGES_DIRECTORY / f"{page.topic}.md" for page in PAGES),
 ]
-LINK = re.compile(r"\[[^\]]+\]\(([^)\s]+)\)")
+LINK_PATTERN = re.compile(r"\[[^\]]+\]\(([^)\s]+)\)")
 MAX_PAGE_COLUMNS = 80  # pages are printed to the terminal without wrapping
 
 # Every topic that an earlier version had. Never remove one from this list.
@@ -58,28 +58,28 @@ EARLIER_TOPICS = """
     retention safety schedule slowness space stores terms testing verify
 """.split()  # noqa: SIM905
 
-every_file = pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem)
-every_page = pytest.mark.parametrize("page", PAGES, ids=lambda page: page.topic)
+for_every_file = pytest.mark.parametrize("file", DOCUMENT_FILES, ids=lambda file: file.stem)
+for_every_page = pytest.mark.parametrize("page", PAGES, ids=lambda page: page.topic)
 
 
-def code(text: str) -> list[str]:
-    """What stands in code, piece by piece: within a line, and each line of an example."""
+def extract_code_snippets(text: str) -> list[str]:
+    """Return every inline code span and every line of a code block."""
     blocks = re.findall(r"^```\w*\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
     prose = re.sub(r"^```.*?^```", "", text, flags=re.DOTALL | re.MULTILINE)
     return [*re.findall(r"`([^`\n]+)`", prose), *(line for block in blocks for line in block.splitlines())]
 
 
-def first_cells(text: str) -> list[str]:
-    """The names that begin the rows of its tables."""
+def extract_first_column_names(text: str) -> list[str]:
+    """Return the names in backticks from the first column of every table."""
     rows = re.findall(r"^\| *(`[^|]+`) *\|", text, re.MULTILINE)
     return [name for row in rows for name in re.findall(r"`([^`]+)`", row)]
 
 
-def section(text: str, title: str) -> str:
+def extract_section(text: str, title: str) -> str:
     return text.split(f"\n## {title}\n")[1].split("\n## ")[0]
 
 
-# -- form
+# -- format and links
 
 
 def test_index_lists_every_page_file_once() -> None:
@@ -97,16 +97,16 @@ def test_readme_is_short_and_lists_the_pages_like_the_index() -> None:
     ]
 
 
-@every_page
-def test_a_page_fits_a_terminal(page: ManualPage) -> None:
+@for_every_page
+def test_page_has_a_title_and_fits_in_80_columns(page: ManualPage) -> None:
     text = page.text
     assert text.startswith("# ") and text.endswith("\n")
     assert [line for line in text.splitlines() if len(line) > MAX_PAGE_COLUMNS] == []
 
 
-@every_file
-def test_links_hold(file: Path) -> None:
-    for link in LINK.findall(file.read_text(encoding="utf-8")):
+@for_every_file
+def test_relative_links_point_to_existing_files_and_headings(file: Path) -> None:
+    for link in LINK_PATTERN.findall(file.read_text(encoding="utf-8")):
         if "://" in link:
             continue
         path, _, anchor = link.partition("#")
@@ -114,21 +114,23 @@ def test_links_hold(file: Path) -> None:
         assert target.is_file(), link
         if anchor:
             titles = re.findall(r"^#+ (.+)$", target.read_text(encoding="utf-8"), re.MULTILINE)
-            assert anchor in {re.sub(r"[^\w -]", "", t).strip().lower().replace(" ", "-") for t in titles}
+            anchors = {re.sub(r"[^\w -]", "", title).strip().lower().replace(" ", "-") for title in titles}
+            assert anchor in anchors
 
 
-# -- opened on the command line
+# -- the help command
 
 
-@every_page
-def test_help_prints_a_page_as_it_stands(page: ManualPage, capsys: pytest.CaptureFixture[str]) -> None:
+@for_every_page
+def test_help_prints_the_page_unchanged(page: ManualPage, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.main(["help", page.topic]) == 0
     assert capsys.readouterr().out == page.text
 
 
 @pytest.mark.parametrize("name", [*Alert, "etcdGRPCRequestsSlow", "etcdBackendQuotaLowSpace"])
-def test_help_leads_from_an_alert_to_its_page(name: str) -> None:
-    assert {find_page(word).topic for word in (name, name.upper(), name.removeprefix("etcd"))} == {"alerts"}
+def test_alert_name_opens_the_alerts_page(name: str) -> None:
+    spellings = (name, name.upper(), name.removeprefix("etcd"))
+    assert {find_page(spelling).topic for spelling in spellings} == {"alerts"}
 
 
 def test_help_lists_the_pages_in_groups(capsys: pytest.CaptureFixture[str]) -> None:
@@ -142,25 +144,27 @@ def test_help_lists_the_pages_in_groups(capsys: pytest.CaptureFixture[str]) -> N
 
 
 @pytest.mark.parametrize("topic", EARLIER_TOPICS)
-def test_topic_of_an_earlier_version_still_opens(topic: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_help_topic_of_an_earlier_version_still_opens(topic: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.main(["help", topic]) == 0
     assert len(capsys.readouterr().out.splitlines()) > 8
 
 
 @pytest.mark.parametrize("topic", FORMER_TOPICS)
-def test_former_topic_prints_only_its_section(topic: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_old_help_topic_prints_only_the_section_that_replaced_it(
+    topic: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     current_topic, heading = FORMER_TOPICS[topic]
     assert main.main(["help", topic]) == 0
     assert capsys.readouterr().out == (
-        f"## {heading}\n{section(find_page(current_topic).text, heading)}\n"
+        f"## {heading}\n{extract_section(find_page(current_topic).text, heading)}\n"
         f"To read the whole page, run: etcdtui help {current_topic}\n"
     )
 
 
-def test_every_topic_that_the_program_suggests_opens() -> None:
+def test_every_help_topic_that_the_program_suggests_exists() -> None:
     hint_pattern = re.compile(r"(?:etcdtui |:)help ([a-z]+)|format_help_command\(['\"](\w+)")
     topics = {key.page for key in WriteKey}
-    for path in (*PACKAGE.rglob("*.py"), *FILES):
+    for path in (*PACKAGE_DIRECTORY.rglob("*.py"), *DOCUMENT_FILES):
         topics |= {match[1] or match[2] for match in hint_pattern.finditer(path.read_text(encoding="utf-8"))}
     assert {"install", "verify", "retention"} <= topics
     for topic in topics:
@@ -168,7 +172,7 @@ def test_every_topic_that_the_program_suggests_opens() -> None:
 
 
 @pytest.mark.parametrize(
-    ("word", "said"),
+    ("topic", "expected_hint"),
     [
         ("stors", "Did you mean 'stores'?"),
         ("retenton", "Did you mean 'retention'?"),
@@ -176,86 +180,89 @@ def test_every_topic_that_the_program_suggests_opens() -> None:
         ("\x1b[2J", "Pages: "),
     ],
 )
-def test_an_unknown_page_names_another_one(word: str, said: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main.main(["help", word]) == 64
-    told = capsys.readouterr()
-    assert said in told.err and not told.out and "\x1b" not in told.err
+def test_unknown_help_topic_is_a_usage_error_that_suggests_existing_pages(
+    topic: str, expected_hint: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main.main(["help", topic]) == 64
+    output = capsys.readouterr()
+    assert expected_hint in output.err and not output.out and "\x1b" not in output.err
 
 
-def test_who_reads_only_the_beginning_is_told_nothing_else() -> None:
-    program = [sys.executable, "-m", "etcdtui", "help", "restore"]
-    with subprocess.Popen(program, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as printing:
-        assert printing.stdout is not None and printing.stderr is not None
-        printing.stdout.close()
-        assert printing.stderr.read() == b""
-    assert printing.returncode == 0
+def test_help_exits_without_an_error_when_its_output_pipe_is_closed() -> None:
+    argv = [sys.executable, "-m", "etcdtui", "help", "restore"]
+    with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        assert process.stdout is not None and process.stderr is not None
+        process.stdout.close()
+        assert process.stderr.read() == b""
+    assert process.returncode == 0
 
 
-def test_no_page_is_read_at_the_start() -> None:
-    loaded = (
+def test_manual_package_is_not_imported_at_startup() -> None:
+    script = (
         "import sys, etcdtui.cli.main as m; m.build_parser(); "
         "print([n for n in sys.modules if 'manual' in n])"
     )
-    done = subprocess.run([sys.executable, "-c", loaded], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "['etcdtui.cli.manual']"
+    result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
+    assert result.stdout.strip() == "['etcdtui.cli.manual']"
 
 
-# -- true to the program
+# -- consistency with the program
 
 
-def parsers(parser: argparse.ArgumentParser) -> Iterator[tuple[str, argparse.ArgumentParser]]:
+def iter_subparsers(parser: argparse.ArgumentParser) -> Iterator[tuple[str, argparse.ArgumentParser]]:
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             yield from action.choices.items()
 
 
-COMMANDS = dict(parsers(main.build_parser()))
-LAB = dict(parsers(build_lab_parser("etcdtui lab")))
-FLAGS = {
+COMMANDS = dict(iter_subparsers(main.build_parser()))
+LAB_COMMANDS = dict(iter_subparsers(build_lab_parser("etcdtui lab")))
+KNOWN_FLAGS = {
     flag
-    for p in (main.build_parser(), *COMMANDS.values(), *LAB.values())
-    for flag in p._option_string_actions
+    for parser in (main.build_parser(), *COMMANDS.values(), *LAB_COMMANDS.values())
+    for flag in parser._option_string_actions
 }
 
 
-@every_file
-def test_commands_and_options_exist(file: Path) -> None:
-    for piece in code(file.read_text(encoding="utf-8")):
-        ours = re.search(r"(?:^|/)(?:etcdtui)(?: ([a-z]+)(?: |$)| |$)(.*)", piece)
-        if ours is None and not piece.startswith("--"):
-            continue  # of another program
-        if ours is not None and ours[1]:
-            assert ours[1] in COMMANDS, piece
-        if ours is not None and ours[1] == "lab":
-            assert ours[2].split()[:1] in ([], *([name] for name in LAB)), piece
-        assert set(re.findall(r"(?<!\S)--[a-z][a-z-]*", piece)) <= FLAGS, piece
+@for_every_file
+def test_documented_commands_and_options_exist(file: Path) -> None:
+    for snippet in extract_code_snippets(file.read_text(encoding="utf-8")):
+        command_match = re.search(r"(?:^|/)(?:etcdtui)(?: ([a-z]+)(?: |$)| |$)(.*)", snippet)
+        if command_match is None and not snippet.startswith("--"):
+            continue  # a command of another program
+        if command_match is not None and command_match[1]:
+            assert command_match[1] in COMMANDS, snippet
+        if command_match is not None and command_match[1] == "lab":
+            assert command_match[2].split()[:1] in ([], *([name] for name in LAB_COMMANDS)), snippet
+        assert set(re.findall(r"(?<!\S)--[a-z][a-z-]*", snippet)) <= KNOWN_FLAGS, snippet
 
 
-def test_options_of_the_configuration_are_those_there_are() -> None:
-    def names(*kinds: type) -> set[str]:
-        return {field.name for kind in kinds for field in fields(kind)}
+def test_documented_configuration_options_match_the_code() -> None:
+    def collect_field_names(*classes: type) -> set[str]:
+        return {field.name for config_class in classes for field in fields(config_class)}
 
-    told = "".join(find_page(topic).text for topic in ("configuration", "stores"))
-    known = names(
+    manual_text = "".join(find_page(topic).text for topic in ("configuration", "stores"))
+    known_options = collect_field_names(
         clusters.ClusterConfig, clusters.SshOptions, clusters.ConfiguredHost, Layout, factory.BackupsConfig
     )
-    known |= names(*map(factory.load_settings_class, factory.SETTINGS_CLASS_NAMES))
-    known |= {f"age_{name}" for name in names(factory.Encryption)} | {"kind", "keep"}
-    variables = first_cells(section(told, "Environment variables"))
-    retention_settings = first_cells(section(told, "Retention"))
-    options = set(first_cells(told)) - {*variables, *retention_settings}
-    assert options <= known
-    missing = {
+    known_options |= collect_field_names(*map(factory.load_settings_class, factory.SETTINGS_CLASS_NAMES))
+    known_options |= {f"age_{name}" for name in collect_field_names(factory.Encryption)} | {"kind", "keep"}
+    environment_variables = extract_first_column_names(extract_section(manual_text, "Environment variables"))
+    retention_settings = extract_first_column_names(extract_section(manual_text, "Retention"))
+    documented_names = set(extract_first_column_names(manual_text))
+    documented_options = documented_names - {*environment_variables, *retention_settings}
+    assert documented_options <= known_options
+    undocumented_options = {
         name
-        for name in known
+        for name in known_options
         - {"discover", "former_names", "api_cluster", "released_name", "flags_name", "other_directories"}
-        if not re.search(rf"\b{name}\b", told)
+        if not re.search(rf"\b{name}\b", manual_text)
     }
-    assert not missing
+    assert not undocumented_options
 
 
-@every_page
-def test_examples_of_the_configuration_can_be_read(page: ManualPage, tmp_path: Path) -> None:
+@for_every_page
+def test_configuration_examples_load_without_errors(page: ManualPage, tmp_path: Path) -> None:
     for number, block in enumerate(re.findall(r"^```toml\n(.*?)^```", page.text, re.DOTALL | re.MULTILINE)):
         file = tmp_path / f"{number}.toml"
         file.write_text(block, encoding="utf-8")
@@ -265,28 +272,26 @@ def test_examples_of_the_configuration_can_be_read(page: ManualPage, tmp_path: P
             pytest.fail(f"{block}\n{error}")
 
 
-def test_fields_for_programs_are_those_there_are() -> None:
+def test_documented_json_fields_and_metrics_match_the_code() -> None:
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
     health = assess_cluster_health(view)
-    told, text = (
-        status_to_json(view, health, collect_findings(view, health)),
-        section(find_page("json").text, "Status"),
-    )
-    assert set(first_cells(text)) == set(told)
-    entry_fields = re.findall(r"Each entry in `(\w+)` has(.*?)\.\n", text, re.DOTALL)
+    status = status_to_json(view, health, collect_findings(view, health))
+    status_section = extract_section(find_page("json").text, "Status")
+    assert set(extract_first_column_names(status_section)) == set(status)
+    entry_fields = re.findall(r"Each entry in `(\w+)` has(.*?)\.\n", status_section, re.DOTALL)
     assert len(entry_fields) == 6
-    for name, written in entry_fields:
-        if told[name]:
-            assert set(re.findall(r"`(\w+)`", written)) == set(told[name][0]), name
-    assert set(first_cells(section(find_page("json").text, "Backup manifest"))) == set(
-        manifest_to_json(FULL_MANIFEST)
-    )
+    for name, description in entry_fields:
+        if status[name]:
+            assert set(re.findall(r"`(\w+)`", description)) == set(status[name][0]), name
+    manifest_section = extract_section(find_page("json").text, "Backup manifest")
+    assert set(extract_first_column_names(manifest_section)) == set(manifest_to_json(FULL_MANIFEST))
     metrics = re.findall(r"^- `(\w+)`", find_page("schedule").text, re.MULTILINE)
     assert set(metrics) == {*_BACKUP_METRIC_HELP, *_REHEARSAL_METRICS}
 
 
-def test_states_and_drills_are_those_there_are() -> None:
-    assert first_cells(section(find_page("dashboard").text, "Member states")) == list(MemberState)
+def test_documented_member_states_and_drills_match_the_code() -> None:
+    states_section = extract_section(find_page("dashboard").text, "Member states")
+    assert extract_first_column_names(states_section) == list(MemberState)
     drills = [line.strip() for line in format_drill_list(DRILLS) if line.startswith("  ")]
     assert "\n".join(drills) in find_page("drills").text
 
@@ -297,23 +302,25 @@ def test_states_and_drills_are_those_there_are() -> None:
 def read_code_notes() -> str:
     """Return the sections of CONTRIBUTING.md that refer to the source code."""
     text = CONTRIBUTING.read_text(encoding="utf-8")
-    return section(text, "Architecture") + section(text, "Adding a feature")
+    return extract_section(text, "Architecture") + extract_section(text, "Adding a feature")
 
 
 def test_architecture_notes_list_exactly_the_packages_that_exist() -> None:
-    packages = {f"{path.parent.name}/" for path in PACKAGE.glob("*/__init__.py")}
-    assert set(first_cells(read_code_notes())) == packages
+    packages = {f"{path.parent.name}/" for path in PACKAGE_DIRECTORY.glob("*/__init__.py")}
+    assert set(extract_first_column_names(read_code_notes())) == packages
 
 
 def test_paths_in_the_architecture_notes_exist() -> None:
     paths = re.findall(r"`([a-z0-9_/]+(?:/|\.py|\.sh))`", read_code_notes())
     assert [
-        path for path in paths if not (PACKAGE / path).exists() and not (README.parent / path).exists()
+        path
+        for path in paths
+        if not (PACKAGE_DIRECTORY / path).exists() and not (README.parent / path).exists()
     ] == []
 
 
-def test_functions_and_classes_in_the_traces_exist() -> None:
-    source = "".join(path.read_text(encoding="utf-8") for path in PACKAGE.rglob("*.py"))
+def test_functions_and_classes_named_in_the_code_walkthroughs_exist() -> None:
+    source = "".join(path.read_text(encoding="utf-8") for path in PACKAGE_DIRECTORY.rglob("*.py"))
     defined_names = set(re.findall(r"\b(?:def|class) (\w+)", source))
     defined_names |= set(re.findall(r"^([A-Z_]+) = ", source, re.MULTILINE))
     traces = read_code_notes().partition("### Trace of a backup")[2].partition("### Naming conventions")[0]

@@ -77,7 +77,7 @@ def test_dry_run_prints_a_short_plan_and_the_steps_option_adds_the_commands(
     assert "set -eu" not in output  # our scripts are named, not printed
 
 
-def test_dry_run_exits_with_1_for_a_risk_and_2_for_a_refusal(
+def test_dry_run_exits_with_1_if_the_restore_is_risky_and_with_2_if_it_is_refused(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert (

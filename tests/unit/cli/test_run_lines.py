@@ -74,7 +74,7 @@ def test_pipe_gets_full_messages_and_no_control_sequences() -> None:
 
 @pytest.mark.parametrize("verbose", [False, True])
 @pytest.mark.parametrize("terminal", [False, True])
-def test_warnings_failures_gates_and_the_result_are_printed_exactly_once(
+def test_warnings_failures_confirmations_and_the_result_are_printed_exactly_once(
     terminal: bool, verbose: bool
 ) -> None:
     gate = Gate(GateKind.CONFIRM, facts=(("Quorum", "FACT"),))

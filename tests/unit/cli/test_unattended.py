@@ -97,7 +97,7 @@ def test_failed_step_is_skipped_if_it_is_skippable(tmp_path: Path) -> None:
     assert "this run is not interactive" in output
 
 
-def test_failed_step_ends_the_run_if_it_is_not_skippable(tmp_path: Path) -> None:
+def test_failed_step_ends_the_procedure_if_it_is_not_skippable(tmp_path: Path) -> None:
     finished, _, _ = run_unattended(
         make_procedure(make_work_step(fail_with_store_down, skippable=False)), tmp_path
     )
@@ -112,7 +112,7 @@ def test_failed_step_ends_the_run_if_it_is_not_skippable(tmp_path: Path) -> None
         (False, False, Ending.CANCELLED, "Stopped before"),
     ],
 )
-def test_confirm_gate_needs_yes_and_is_skipped_without_it_if_optional(
+def test_without_the_yes_flag_a_confirmation_cancels_the_procedure_or_is_skipped_if_optional(
     tmp_path: Path, yes_: bool, optional: bool, ending: Ending, expected: str
 ) -> None:
     gate = Gate(GateKind.CONFIRM, prompt="Remove 3?", optional=optional)
@@ -124,13 +124,13 @@ def test_confirm_gate_needs_yes_and_is_skipped_without_it_if_optional(
     assert "Remove 3?" in output
 
 
-def test_yes_does_not_pass_a_phrase_gate(tmp_path: Path) -> None:
+def test_yes_flag_does_not_answer_a_confirmation_that_requires_a_typed_phrase(tmp_path: Path) -> None:
     gate = Gate(GateKind.PHRASE, phrase="masternode2")
     finished, _, _ = run_unattended(make_procedure(make_work_step(succeed, gate=gate)), tmp_path, yes=True)
     assert finished.ending is Ending.CANCELLED
 
 
-def test_yes_does_not_pass_a_gate_that_needs_the_dashboard(tmp_path: Path) -> None:
+def test_yes_flag_does_not_answer_a_confirmation_that_needs_the_dashboard(tmp_path: Path) -> None:
     gate = Gate(GateKind.CONFIRM, prompt="It is too young. Take one all the same?")
     step = replace(make_work_step(succeed, make_gate=lambda context: gate), needs_screen=True)
     finished, _, output = run_unattended(make_procedure(step), tmp_path, yes=True)
@@ -143,7 +143,9 @@ def as_restore(plan: Procedure) -> Procedure:
 
 @pytest.mark.parametrize("yes_", [True, False])
 @pytest.mark.parametrize("optional", [True, False])
-def test_unattended_restore_stops_at_its_first_gate(tmp_path: Path, yes_: bool, optional: bool) -> None:
+def test_unattended_restore_stops_at_its_first_confirmation(
+    tmp_path: Path, yes_: bool, optional: bool
+) -> None:
     gate = Gate(GateKind.CONFIRM, prompt="Are all nodes Ready?", optional=optional)
     plan = as_restore(make_procedure(make_work_step(succeed, gate=gate), make_check_step()))
     finished, console, output = run_unattended(plan, tmp_path, yes=yes_)
@@ -167,12 +169,12 @@ def test_unattended_restore_never_skips_a_failed_verification(tmp_path: Path, as
     assert "The other checks passed" not in output and USE_DASHBOARD_HINT in output.splitlines()[-1]
 
 
-def test_unattended_restore_without_gates_runs_to_completion(tmp_path: Path) -> None:
+def test_unattended_restore_without_confirmations_runs_to_completion(tmp_path: Path) -> None:
     finished, _, output = run_unattended(as_restore(make_procedure(make_work_step(succeed))), tmp_path)
     assert finished.ending is Ending.DONE and USE_DASHBOARD_HINT not in output
 
 
-def test_run_with_a_slow_api_returns_after_its_debug_pods_are_deleted(tmp_path):
+def test_procedure_waits_until_its_debug_pods_are_deleted_even_if_the_api_is_slow(tmp_path):
     deleted = threading.Event()
 
     def delete_slowly():
@@ -186,7 +188,7 @@ def test_run_with_a_slow_api_returns_after_its_debug_pods_are_deleted(tmp_path):
     assert deleted.is_set()
 
 
-def test_ctrl_c_while_debug_pods_are_deleted_keeps_the_result(tmp_path):
+def test_ctrl_c_during_debug_pod_cleanup_does_not_change_the_result_of_the_procedure(tmp_path):
     released = threading.Event()
 
     def hang():
@@ -243,7 +245,7 @@ def make_closed_stream() -> io.StringIO:
 @pytest.mark.parametrize(
     "out", [FakeFullStream(), make_closed_stream(), None], ids=["full", "closed", "none"]
 )
-def test_run_finishes_when_its_output_is_full_or_closed(
+def test_procedure_finishes_even_if_its_output_is_full_or_closed(
     tmp_path: Path, out: io.StringIO | None, as_json: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sys.stdout", None)

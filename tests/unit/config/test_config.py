@@ -200,7 +200,7 @@ def test_store_and_backup_settings_are_loaded(tmp_path: Path, monkeypatch: pytes
     )
 
 
-def test_mounted_accepts_a_path_or_a_boolean(tmp_path: Path) -> None:
+def test_mounted_setting_of_a_store_accepts_a_path_or_a_boolean(tmp_path: Path) -> None:
     for value, point in (("'/mnt'", Path("/mnt")), ("true", Path("/nas")), ("false", None)):
         (cluster,) = load_text(tmp_path, f"{NAS}mounted = {value}\n").clusters
         assert cluster.stores[0].settings == DirectorySettings(Path("/nas"), mounted=point)
@@ -249,7 +249,7 @@ NAS = "[[clusters.a.stores]]\nname = 'nas'\nkind = 'directory'\npath = '/nas'\n"
         (NAS + NAS, "are called 'nas'"),
     ],
 )
-def test_invalid_store_or_backup_setting_error_names_the_problem(
+def test_error_for_an_invalid_store_or_backup_setting_names_the_problem(
     tmp_path: Path, text: str, expected: str
 ) -> None:
     test_invalid_configuration_error_names_the_file_and_the_problem(tmp_path, text, expected)

@@ -14,7 +14,7 @@ from etcdtui.lab.demo import Lab
 from tests.support.waiting import WAIT_TIMEOUT
 
 
-def test_interrupted_start_waits_for_the_running_backup_and_starts_no_other(
+def test_demo_interrupted_at_startup_waits_for_the_running_backup_and_starts_no_other(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     demo, started, stop_results = Demo(Lab(), ClusterConfig("lab"), tmp_path), threading.Event(), []

@@ -94,7 +94,7 @@ def test_drill_name_and_title_do_not_reveal_the_cause(drill: Drill) -> None:
     assert re.search(r"\b\d\d:\d\d\b", drill.title), "the title gives the start time, like an alert"
 
 
-def test_every_manual_action_is_a_lab_action() -> None:
+def test_every_manual_action_that_drills_offer_is_implemented_by_the_lab() -> None:
     assert MANUAL_ACTIONS.keys() <= actions.ACTIONS.keys()
 
 
@@ -104,7 +104,7 @@ def test_misspelled_drill_name_suggests_the_closest_match() -> None:
     assert "'member-down'" in caught.value.hint and "--drill list" in caught.value.hint
 
 
-def test_former_drill_name_points_to_the_current_name() -> None:
+def test_error_for_an_old_drill_name_gives_the_current_name() -> None:
     assert RENAMED_DRILLS.keys().isdisjoint(drill.name for drill in DRILLS)
     assert set(RENAMED_DRILLS.values()) <= {drill.name for drill in DRILLS}
     with pytest.raises(ConfigError, match="'disk-full' is now called 'silent-logs'") as caught:
@@ -146,7 +146,7 @@ def test_debrief_reports_a_wrong_or_missing_diagnosis() -> None:
     assert "never diagnosed" in evaluate_named_drill("member-down").causes[0]
 
 
-def test_debrief_of_a_missed_goal_lists_every_unmet_condition() -> None:
+def test_debrief_of_an_unsolved_drill_lists_every_unmet_condition() -> None:
     state = LabState(
         3,
         2,
@@ -194,7 +194,7 @@ def test_removing_a_slow_member_while_another_is_down_counts_as_breaking_quorum(
     )
 
 
-def test_debrief_lists_skipped_steps_refused_runs_and_unneeded_actions() -> None:
+def test_debrief_lists_skipped_steps_refused_procedures_and_unneeded_actions() -> None:
     procedures = (
         ProcedureSummary(1010.0, "replace", "Replace masternode3", "refused"),
         ProcedureSummary(
@@ -292,7 +292,7 @@ def test_debrief_is_consistent_and_printable_for_any_facts(
     assert all(len(line) <= 80 for line in lines) or any(len(word) > 60 for word in " ".join(lines).split())
     assert all(sanitize(line, 2000) == line for line in lines)
     # Removing only members that were really lost is never a mistake.
-    if set(gone) <= drill.lost_members:
+    if set(removed) <= drill.lost_members:
         assert not {Mistake.HEALTHY_REMOVED, Mistake.BELOW_QUORUM, Mistake.NEEDLESSLY_REPLACED} & set(
             debrief.mistakes_made
         )
@@ -324,7 +324,7 @@ def make_lab_status(**changes: Any) -> dict[str, Any]:
     return base | changes
 
 
-def test_lab_status_is_converted_to_voters_faults_and_unmet_goals() -> None:
+def test_lab_status_yields_the_voter_count_remaining_faults_and_unmet_drill_conditions() -> None:
     key_report = {"keys": 5, "missing": 0, "changed": 0, "before": "ab", "now": "ab"}
     assert fact_collection.build_lab_state(make_lab_status(), (), key_report).list_unmet_goals(3) == ()
     nodes = make_lab_status()["nodes"]
@@ -341,7 +341,7 @@ def test_lab_status_is_converted_to_voters_faults_and_unmet_goals() -> None:
     assert fact_collection.build_lab_state(make_lab_status(members=learner), (), key_report).voters == 2
 
 
-def test_goal_is_not_reached_while_a_runaway_controller_is_active() -> None:
+def test_drill_is_not_solved_while_a_runaway_controller_is_active() -> None:
     assert fact_collection.build_lab_state(
         make_lab_status(runaway=True), (), None
     ).list_unmet_goals_except_keys(3)
@@ -355,14 +355,14 @@ def test_removed_members_are_identified_by_id_not_by_name() -> None:
     assert fact_collection.find_removed_members(before, {}) == ()
 
 
-def test_only_actions_after_the_fault_injection_count_as_manual() -> None:
+def test_only_lab_actions_after_the_fault_injection_count_as_the_users_actions() -> None:
     orders = [{"action": "stop", "node": M3, "at": 5.0}, {"action": "start", "node": M3, "at": 9.0}]
     assert fact_collection.collect_manual_actions(make_lab_status(orders=orders), 5.0) == (
         ManualAction(9.0, "start", M3),
     )
 
 
-def test_journal_runs_since_the_drill_started_become_procedure_summaries(tmp_path: Path) -> None:
+def test_procedures_in_the_journal_are_summarized_if_they_ran_since_the_drill_started(tmp_path: Path) -> None:
     journal = Journal(tmp_path)
     steps = (Step("backup", "A backup", "why"), Step("hash", "Same keys", "why"), Step("go", "Go", "why"))
 

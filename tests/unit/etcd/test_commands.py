@@ -32,7 +32,7 @@ def test_etcdctl_in_the_container_uses_the_certificates_of_the_container() -> No
     assert "ETCDCTL_CERT" not in argv and "ETCDCTL_ENDPOINTS" in argv
 
 
-def test_deferred_command_looks_up_the_container_when_it_runs() -> None:
+def test_etcdctl_command_can_look_up_its_container_at_run_time_instead_of_using_a_fixed_id() -> None:
     argv = commands.make_member_remove_command(
         ClientAccess(container="4f2a").with_container_lookup, 5, ["https://10.0.0.1:2379"]
     )

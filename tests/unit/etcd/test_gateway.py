@@ -187,7 +187,7 @@ class TestRecordedResponses:
         (new,) = [member for member in listed.members if not member.started]
         assert new.learner and new.client_urls == () and len(listed.voters) == 3
 
-    def test_successful_reads_pass_the_check(self, version: str) -> None:
+    def test_successful_read_responses_raise_no_error(self, version: str) -> None:
         gateway_api.check_read_response(load_response(version, "read"))
         gateway_api.check_read_response(load_response(version, "read-serializable"))
         gateway_api.check_read_response(load_response(version, "read-serializable-no-quorum"))
@@ -204,7 +204,7 @@ class TestRecordedResponses:
     def test_metrics_response_yields_the_metrics_page(self, version: str) -> None:
         assert b"etcd_disk_wal_fsync" in gateway_api.parse_metrics(load_response(version, "metrics"))
 
-    def test_unknown_path_raises_no_gateway(self, version: str) -> None:
+    def test_response_to_an_unknown_path_is_reported_as_a_missing_gateway(self, version: str) -> None:
         for case in ("unknown-path", "hashkv"):
             with pytest.raises(NoGateway):
                 gateway_api.parse_status(load_response(version, case))

@@ -83,7 +83,7 @@ def test_peer_round_trip_is_that_of_the_slowest_peer_even_without_new_samples() 
     assert [peer.member_id for peer in metrics.compute_disk_metrics(None, scraped).peers] == [0xAA, 0xBB]
 
 
-def test_tail_latency_ignores_two_stalls_but_not_three() -> None:
+def test_tail_latency_ignores_two_slow_fsyncs_but_not_three() -> None:
     def tail(stalls: int) -> float:
         return metrics.compute_disk_metrics(
             None, metrics.parse_scrape(make_histogram_page(20, 0, 0, stalls, 0), 1.0)

@@ -102,7 +102,7 @@ def test_previously_started_member_without_data_does_not_start(layout: LabLayout
     assert result.log.endswith("dataDir has been destroyed and must be removed from the cluster")
 
 
-def test_listed_member_keeps_its_data(layout: LabLayout) -> None:
+def test_member_that_is_in_the_member_list_keeps_its_data(layout: LabLayout) -> None:
     data = create_member_data(layout)
     (layout.directory / "list").write_text(format_member_list(layout, "started, masternode3"))
     result = run_etcd_container(layout)

@@ -106,7 +106,9 @@ def test_control_characters_and_wrong_types_in_a_cluster_version_are_neutralized
 # -- the origin of a backup
 
 
-def test_different_openshift_id_outweighs_identical_members_and_addresses(tmp_path: Path) -> None:
+def test_snapshot_with_another_openshift_id_is_from_another_cluster_even_if_members_match(
+    tmp_path: Path,
+) -> None:
     result = verify_snapshot(write_snapshot_file(tmp_path, OPENSHIFT_SNAPSHOT))
     assert result.facts is not None
     ours = identify_origin(
@@ -206,7 +208,7 @@ def test_restore_checks_the_cluster_id_in_the_snapshot_not_only_in_the_manifest(
     )
 
 
-def test_verify_command_corrects_the_manifest_and_warns_of_a_foreign_backup(
+def test_verify_command_corrects_the_manifest_and_warns_of_a_backup_of_another_cluster(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))

@@ -16,14 +16,14 @@ from tests.support.clusters.views import make_healthy_view
 PACKAGE = Path(__file__).parents[3] / "etcdtui"
 
 
-def test_advice_follows_the_view_and_ignores_the_process() -> None:
+def test_advice_uses_the_hint_style_of_the_cluster_view_not_the_global_one() -> None:
     with use_hint_style(()):
         assert "(X)" in advise_on_unready_node(make_healthy_view(), "masternode1")
     command_line_view = replace(make_healthy_view(), hints=HintStyle(()))
     assert "(:replace in the dashboard)" in advise_on_unready_node(command_line_view, "masternode1")
 
 
-def test_monitoring_puts_the_current_style_into_each_view() -> None:
+def test_each_cluster_view_gets_the_hint_style_in_effect_when_it_is_created() -> None:
     state = ClusterState(ClusterSettings("prod", read_only=False, api_configured=False))
     with use_hint_style(["--cluster", "west"]):
         assert state.view().hints == HintStyle(("--cluster", "west"))
@@ -43,7 +43,7 @@ def list_keys_used_as_text(source: str) -> Iterator[str]:
                 yield ast.unparse(value)
 
 
-def test_no_key_is_printed_without_a_style() -> None:
+def test_source_code_never_formats_a_key_binding_without_a_hint_style() -> None:
     """Such a key would appear as "WriteKey.RESUME", which the type checker does not notice."""
     assert len(list(list_keys_used_as_text('f"{WriteKey.RESUME}", text.format(logs=ReadKey.LOGS)'))) == 2
     unstyled_keys = [

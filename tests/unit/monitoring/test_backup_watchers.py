@@ -112,7 +112,7 @@ class TestLocalBackups:
         assert copy.is_verified and copy.file_set.directory == str(directory) and copy.file_set.host == "here"
         assert state.view().known_backups[0].is_off_cluster
 
-    def test_former_directory_contributes_only_backups_of_this_cluster(self, tmp_path: Path) -> None:
+    def test_only_this_clusters_backups_are_listed_from_an_old_backup_directory(self, tmp_path: Path) -> None:
         def write_backup(host: str, **changes: Any) -> Path:
             content = json.dumps(
                 manifest_to_json(replace(SMALL_MANIFEST, cluster="cluster", **changes))
@@ -322,7 +322,7 @@ class TestStoreBackups:
         poll_once(make_store_watcher(store, state))
         assert "refused" in str(get_location_view(state, NEXUS).copies.problem)
 
-    def test_failed_store_keeps_its_known_backups_and_is_reopened_sooner(self) -> None:
+    def test_failed_store_keeps_its_known_backups_and_is_retried_at_a_shorter_interval(self) -> None:
         state, store, opened = make_state(), FakeStore(make_store_objects()), []
 
         def open_store() -> BackupStore:
@@ -361,7 +361,7 @@ class TestStoreBackups:
         (copy,) = list_copies(state, NEXUS)
         assert copy.is_verified and copy.file_set.directory == f"prod/{STAMP}-m1"
 
-    def test_backup_is_shown_with_an_unread_manifest_until_the_manifest_is_read(
+    def test_backup_is_listed_before_its_manifest_has_been_read(
         self, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr("etcdtui.monitoring.watchers.backup_watchers.PUBLISH_INTERVAL", -1.0)
@@ -443,7 +443,9 @@ class TestHostBackups:
         assert len(host.commands) == 2
         assert "schema is missing" in list_copies(state, self.LOCATION)[0].manifest_error
 
-    def test_failed_host_is_retried_after_its_next_listing(self, tmp_path: Path) -> None:
+    def test_failed_manifest_read_is_retried_only_after_the_hosts_files_are_listed_again(
+        self, tmp_path: Path
+    ) -> None:
         state, host, watcher, refresh_listing = make_host_watcher(write_backup_files(tmp_path / "backup"))
         host.error = ConnectionRefused("m1: connection refused.")
         poll_once(watcher)

@@ -54,7 +54,7 @@ class TestQueryHostSelector:
         selector.add_candidate("a", RUNNER, ACCESS, SUDO)
         assert selector.get_selected_host().host == "b"
 
-    def test_switches_host_immediately_when_the_selected_host_is_removed(self) -> None:
+    def test_another_host_is_selected_immediately_when_the_selected_host_is_removed(self) -> None:
         changes: list[int] = []
         selector = QueryHostSelector(make_state(), lambda: changes.append(1))
         selector.add_candidate("a", RUNNER, ACCESS, SUDO)
@@ -66,7 +66,7 @@ class TestQueryHostSelector:
         )
         assert len(changes) == 2
 
-    def test_state_shows_the_number_of_remaining_hosts_immediately(self) -> None:
+    def test_query_host_count_is_updated_as_soon_as_a_host_is_removed(self) -> None:
         """With a single host left, a member that it cannot reach counts as down: no other host can check."""
         state = make_state()
         selector = QueryHostSelector(state, lambda: None)
@@ -76,7 +76,7 @@ class TestQueryHostSelector:
         selector.remove_candidate("c")
         assert (state.view().query_host, state.view().query_host_count) == ("a", 1)
 
-    def test_selects_untried_hosts_with_openssl_before_those_with_etcdctl(self) -> None:
+    def test_untried_hosts_with_openssl_are_selected_before_those_with_only_etcdctl(self) -> None:
         selector = QueryHostSelector(make_state(), lambda: None)
         selector.add_candidate("c", RUNNER, ACCESS, SUDO)
         selector.add_candidate(
@@ -87,14 +87,14 @@ class TestQueryHostSelector:
         assert selector.select_untried_host(["c", "b"]) and selector.get_selected_host().host == "a"
         assert not selector.select_untried_host(["a", "b", "c"]) and selector.get_selected_host().host == "a"
 
-    def test_raises_unreachable_when_no_host_is_left(self) -> None:
+    def test_host_selection_raises_unreachable_when_no_host_is_left(self) -> None:
         selector = QueryHostSelector(make_state(), lambda: None)
         selector.add_candidate("a", RUNNER, ACCESS, SUDO)
         selector.remove_candidate("a")
         with pytest.raises(Unreachable, match="No control plane host"):
             selector.get_selected_host()
 
-    def test_new_certificates_on_the_selected_host_start_a_new_generation(self) -> None:
+    def test_new_certificates_on_the_selected_host_count_as_a_change_of_selection(self) -> None:
         selector = QueryHostSelector(make_state(), lambda: None)
         selector.add_candidate("a", RUNNER, ACCESS, SUDO)
         generation = selector.get_selected_host().generation
@@ -106,7 +106,7 @@ class TestQueryHostSelector:
             and selector.get_selected_host().access.ca == "/new"
         )
 
-    def test_falls_back_to_the_preferred_host(self) -> None:
+    def test_preferred_host_is_selected_when_the_selected_host_is_removed(self) -> None:
         selector = QueryHostSelector(make_state(), lambda: None)
         selector.set_preferred_host("c")
         for name in "abc":
@@ -308,7 +308,9 @@ class TestViewCompleteness:
             },
         ],
     )
-    def test_view_is_incomplete_while_a_source_is_pending(self, changes: dict[str, Any]) -> None:
+    def test_view_is_incomplete_while_a_data_source_has_not_responded_yet(
+        self, changes: dict[str, Any]
+    ) -> None:
         assert not is_view_complete(make_healthy_view(**changes))
 
     def test_view_is_complete_before_backup_locations_are_listed(self) -> None:
@@ -316,7 +318,7 @@ class TestViewCompleteness:
         assert is_view_complete(view)
         assert not are_locations_listed(view)
 
-    def test_view_is_complete_when_a_source_has_failed(self) -> None:
+    def test_view_is_complete_even_if_a_data_source_has_failed(self) -> None:
         failed_link: Reading[float] = Reading(None, None, Problem(Fault.REFUSED, "no"), NOW)
         assert is_view_complete(
             make_healthy_view(
@@ -327,7 +329,7 @@ class TestViewCompleteness:
             make_healthy_view(hosts=(make_host_view(1, link=failed_link),), endpoints=(), query_host="")
         )
 
-    def test_hosts_are_not_ready_while_ssh_may_still_reach_them(self) -> None:
+    def test_host_inspection_is_not_finished_while_ssh_may_still_connect(self) -> None:
         """Otherwise timing would decide whether the backups on the host are listed."""
         facts = make_host_view(1).facts
         assert facts.value is not None

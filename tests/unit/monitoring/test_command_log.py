@@ -133,7 +133,7 @@ def test_stream_is_recorded_as_running_until_it_is_closed() -> None:
     assert (log.records()[0].seconds, log.records()[0].error) == (1.0, "")
 
 
-def test_stream_record_finishes_on_disconnect_but_not_on_timeout() -> None:
+def test_stream_is_logged_as_finished_on_disconnect_but_not_on_timeout() -> None:
     log, runner, inner = make_logged_runner()
     stream = runner.stream(("openssl", "s_client"), timeout=1)
     inner.fake_stream.failure = TimedOut("nothing for 1 s")

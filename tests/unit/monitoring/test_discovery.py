@@ -200,7 +200,9 @@ def test_hosts_with_merely_similar_names_are_not_merged(
     assert len(cluster.view().hosts) == 3
 
 
-def test_merged_duplicate_is_no_longer_queried_or_watched(start_cluster: StartCluster) -> None:
+def test_duplicate_host_is_no_longer_queried_or_watched_after_it_is_merged(
+    start_cluster: StartCluster,
+) -> None:
     cluster = start_with_duplicate_host(start_cluster)
     access = HostAccess(hostname="masternode1.example.com", etcdctl="etcdctl", certificate="/c")
     for name in ("masternode1.example.com", "masternode1"):
@@ -222,7 +224,7 @@ def test_loopback_address_does_not_match_a_host_to_a_node(start_cluster: StartCl
         cluster.runner("m2")
 
 
-def test_merged_duplicate_is_not_restored_after_a_restart(start_cluster: StartCluster) -> None:
+def test_merged_duplicate_host_does_not_reappear_after_a_restart(start_cluster: StartCluster) -> None:
     cluster = start_with_duplicate_host(start_cluster)
     cluster._watchers.merge_duplicate_hosts(
         cluster.config.hosts[0], HostAccess(hostname="masternode1.example.com")
@@ -381,7 +383,7 @@ def test_replaced_host_is_not_saved_in_the_inventory(tmp_path: Path, monkeypatch
     cluster.close()
 
 
-def test_stale_member_list_arriving_late_leaves_all_members_watched(
+def test_all_members_stay_watched_when_an_outdated_member_list_arrives_late(
     start_cluster: StartCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))

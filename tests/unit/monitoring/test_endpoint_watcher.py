@@ -134,7 +134,7 @@ class TestLateRead:
         assert stream.closed.wait(WAIT_TIMEOUT)
         assert late_read.is_finished and durations == []
 
-    def test_closed_read_reports_no_duration(self) -> None:
+    def test_read_closed_before_its_response_arrives_reports_no_duration(self) -> None:
         stream, late_read, durations = self.start_late_read()
         late_read.close()
         stream.answer(b'{"header": {}}')

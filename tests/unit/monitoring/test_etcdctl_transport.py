@@ -22,7 +22,9 @@ from tests.support.clusters.views import make_member_status
 URL = "https://192.168.50.10:2379"
 
 
-def test_switching_to_etcdctl_clears_the_pipe_latencies(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_switching_to_etcdctl_clears_the_latencies_of_the_previous_transport(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     state = ClusterState(ClusterSettings("prod", False, False))
     state.set_endpoints([URL])
     warm = LatencySeries((0.002,) * 5)

@@ -137,7 +137,7 @@ def test_gateway_port_is_detected_once_and_reused(
 
 
 @pytest.mark.parametrize("closed", ["refused", "silent"])
-def test_closed_http_port_falls_back_to_etcdctl_without_a_member_problem(
+def test_etcdctl_is_used_and_no_problem_is_reported_when_the_http_port_is_closed(
     monkeypatch: pytest.MonkeyPatch, closed: str
 ) -> None:
     etcd = FakeEtcd(p2379="grpc", p2381=closed)
@@ -178,7 +178,9 @@ def test_gateway_port_is_detected_again_after_each_rollout(monkeypatch: pytest.M
         assert (endpoint.port, endpoint.status.problem) == (port, None)
 
 
-def test_stopped_member_is_reported_from_its_client_port(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_member_is_reported_as_down_when_its_client_port_refuses_connections(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     etcd = FakeEtcd(p2379="grpc", p2381="http")
     harness = WatcherHarness(etcd, monkeypatch)
     assert harness.poll().status.problem is None

@@ -118,7 +118,7 @@ def test_api_is_not_used_while_ssh_works() -> None:
     assert (transport.access_method, transport.etcd_query_layout, api.calls) == (AccessMethod.SSH, LAYOUT, [])
 
 
-def test_without_ssh_only_etcd_queries_use_the_etcd_pod() -> None:
+def test_etcd_pod_is_used_for_etcd_queries_but_not_for_host_commands_when_ssh_fails() -> None:
     ssh, api = FakeRunner(ConnectionRefused("nothing is listening there")), FakeRunner()
     transport = make_transport(ssh, api)
     transport.ping(WAIT_TIMEOUT)
@@ -142,7 +142,7 @@ def test_slow_ssh_takes_over_from_the_api_once_it_responds(monkeypatch: pytest.M
     assert not transport.awaits_ssh
 
 
-def test_failed_ssh_is_not_waited_for() -> None:
+def test_api_is_used_without_waiting_when_ssh_has_already_failed() -> None:
     transport = make_transport(FakeRunner(ConnectionRefused("nothing is listening there")), FakeRunner())
     transport.ping(WAIT_TIMEOUT)
     assert transport.access_method is AccessMethod.API and not transport.awaits_ssh
@@ -160,7 +160,7 @@ def test_lost_ssh_falls_back_to_the_api_and_returns_on_reconnect() -> None:
     ping_until(transport, lambda: transport.access_method is AccessMethod.SSH)
 
 
-def test_error_of_the_last_working_method_is_raised_when_both_fail() -> None:
+def test_error_of_the_last_working_transport_is_raised_when_ssh_and_api_both_fail() -> None:
     ssh, api = FakeRunner(), FakeRunner(Unreachable("the API is down"))
     transport = make_transport(ssh, api)
     transport.ping(WAIT_TIMEOUT)

@@ -67,7 +67,7 @@ def test_parse_metric_drops_invalid_values_and_unknown_peers() -> None:
     assert series == {"a": Series(30, ((0, 0.25), (30, 0.5))), "b": Series(30, ((30, 0.1),))}
 
 
-def test_new_and_reelected_leaders_count_as_elections_except_the_first_leader() -> None:
+def test_every_new_or_reelected_leader_after_the_first_counts_as_an_election() -> None:
     a = make_series({0: 1, 30: 1, 60: 1, 210: 4}, pod="etcd-a")
     b = make_series({60: 2, 90: 2, 150: 2, 180: 3}, pod="etcd-b")
     elections = parse_elections(make_response(a, b))

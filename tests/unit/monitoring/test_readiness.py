@@ -23,7 +23,7 @@ def test_view_is_incomplete_until_a_usable_host_has_queried_etcd():
 
 
 @pytest.mark.parametrize(("fault", "final"), [(Fault.SILENT, False), (Fault.PERMISSION, True)])
-def test_failed_exec_gives_a_verdict_unless_it_timed_out(fault, final):
+def test_failed_pod_exec_ends_the_wait_for_cluster_health_unless_it_timed_out(fault, final):
     hosts = (
         make_host_view(
             1, access_method=AccessMethod.API, link=Reading().with_problem(Problem(fault, "exec"), NOW)

@@ -178,7 +178,7 @@ def test_request_is_refused_when_no_node_is_expected() -> None:
         ({"conditions": None}, CsrState.PENDING),
     ],
 )
-def test_state_follows_the_conditions_and_only_pending_requests_are_approvable(
+def test_csr_state_is_derived_from_its_conditions_and_only_pending_csrs_are_approvable(
     status: dict[str, Any], state: CsrState
 ) -> None:
     request = parse_request(make_client_csr() | {"status": status})

@@ -59,7 +59,7 @@ def test_script_reports_only_the_members_container(host, build_script):
     assert [line for line in lines if line.startswith("container ")] == [f"container {member}"]
 
 
-def test_etcdctl_container_of_another_pod_is_not_reported_as_a_client(host):
+def test_etcdctl_container_is_detected_only_in_the_members_own_pod(host):
     host.start(*HOSTED_POD, "etcdctl")
     assert "etcdctl container" not in host.run(host_scripts.build_full_probe_script(host.layout)).splitlines()
     host.start(*MEMBER_POD, "etcdctl")

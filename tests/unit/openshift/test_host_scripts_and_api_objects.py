@@ -150,7 +150,9 @@ class TestAccess:
         assert access.addresses == ("10.0.0.1", "fd00::1")
         assert access == replace(access, addresses=()), "addresses do not affect how etcd is queried"
 
-    def test_certificate_paths_that_already_include_the_root_are_accepted(self, fake_host: FakeHost) -> None:
+    def test_certificate_paths_that_already_start_with_the_host_root_are_accepted(
+        self, fake_host: FakeHost
+    ) -> None:
         rooted = ETCD_ENV.replace(POD_CERTS_DIR, str(fake_host.root) + POD_CERTS_DIR)
         fake_host.write(f"{fake_host.layout.etcd_scripts}/etcd.env", rooted)
         assert fake_host.read_access().can_open_pipe
@@ -498,7 +500,7 @@ class TestProbes:
         fake_host.add_stub("date", '[ "$1" = +%s ] && echo 1790000000 || echo 1790000000.N')
         assert self.run_full_probe(fake_host, 1_790_000_000.0).clock_offset == 0.5
 
-    def test_file_limit_keeps_the_newest_backups_of_the_main_directory(
+    def test_newest_backups_of_the_main_directory_are_listed_when_there_are_too_many_files(
         self, fake_host: FakeHost, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr("etcdtui.openshift.host.host_scripts.MAX_BACKUP_FILES", 3)
@@ -573,13 +575,13 @@ class TestProbes:
 
 
 class TestDocumentedHealthCommand:
-    def test_runs_endpoint_health_with_the_hosts_certificates(self, fake_host: FakeHost) -> None:
+    def test_health_command_uses_the_hosts_certificates(self, fake_host: FakeHost) -> None:
         fake_host.add_stub("etcdctl", 'env | grep ETCDCTL_ | sort; echo "$@"')
         output = fake_host.run(host_scripts.build_documented_health_command(fake_host.layout)).stdout.decode()
         host = fake_host.layout.resolve(fake_host.layout.host_certificates)
         assert f"ETCDCTL_CERT={host}/secrets/" in output and output.endswith("endpoint health\n")
 
-    def test_runs_etcdctl_directly_inside_the_etcd_pod(self) -> None:
+    def test_health_command_runs_etcdctl_directly_inside_the_etcd_pod(self) -> None:
         inside = etcd_pod.build_pod_layout("etcd-masternode1")
         assert host_scripts.build_documented_health_command(inside)[-4:] == (
             "--",
@@ -590,7 +592,9 @@ class TestDocumentedHealthCommand:
         typed = ("oc rsh -n openshift-etcd -c etcdctl etcd-masternode1", "etcdctl endpoint health")
         assert host_scripts.format_documented_health_commands(inside) == typed
 
-    def test_uses_the_container_when_the_host_has_no_etcdctl(self, fake_host: FakeHost) -> None:
+    def test_health_command_uses_the_container_when_the_host_has_no_etcdctl(
+        self, fake_host: FakeHost
+    ) -> None:
         fake_host.path = f"{fake_host.bin}:/nowhere"
         for name in ("bash", "head", "sed"):
             program = next(p for p in (Path(f"/usr/bin/{name}"), Path(f"/bin/{name}")) if p.exists())
@@ -601,7 +605,7 @@ class TestDocumentedHealthCommand:
         output = fake_host.run(host_scripts.build_documented_health_command(fake_host.layout)).stdout
         assert output == b"exec 4f2a etcdctl endpoint health\n"
 
-    def test_fails_on_a_host_without_etcd_env(self, tmp_path: Path) -> None:
+    def test_health_command_fails_on_a_host_without_etcd_env(self, tmp_path: Path) -> None:
         result = FakeHost(tmp_path / "x").run(
             host_scripts.build_documented_health_command(Layout(root=str(tmp_path), sudo=()))
         )
@@ -951,7 +955,7 @@ JSON = st.recursive(
 
 
 @given(JSON)
-def test_api_object_parsers_raise_only_unexpected_output(value: Any) -> None:
+def test_api_object_parsers_raise_no_error_other_than_unexpected_output(value: Any) -> None:
     api_objects.parse_nodes(value)
     api_objects.parse_pods(value)
     api_objects.parse_operators(value)

@@ -148,7 +148,9 @@ def test_member_probe_reports_clock_data_disk_and_containers() -> None:
 
 
 @pytest.mark.parametrize(("since", "is_reported"), [(5, True), (300, False)])
-def test_previous_containers_errors_count_only_shortly_after_a_restart(since: int, is_reported: bool) -> None:
+def test_errors_of_the_previous_container_are_reported_only_shortly_after_a_restart(
+    since: int, is_reported: bool
+) -> None:
     running = f"""etcdtui member
 date {1795515513 + since}
 container aa0011
@@ -174,7 +176,7 @@ end
     ],
     ids=["exited immediately", "stopped", "serving", "ran for a long time"],
 )  # fmt: skip
-def test_previous_containers_errors_count_only_if_the_newest_also_crashed_early(
+def test_errors_of_the_previous_container_are_reported_only_if_the_newest_crashed_early(
     newest: str, is_reported: bool
 ) -> None:
     output = f"""etcdtui member
@@ -203,7 +205,7 @@ def test_member_probe_of_an_empty_host_reports_everything_as_absent() -> None:
 
 
 @given(st.binary(max_size=400))
-def test_garbage_is_rejected_without_a_header_and_tolerated_after_it(garbage: bytes) -> None:
+def test_garbage_output_is_rejected_without_the_script_header_and_tolerated_after_it(garbage: bytes) -> None:
     with pytest.raises(UnexpectedOutput):
         parse_connection_attempts(b"x" + garbage, "m", ADDRESSES, 3)
     for first, parse in (
@@ -214,7 +216,7 @@ def test_garbage_is_rejected_without_a_header_and_tolerated_after_it(garbage: by
 
 
 @given(st.lists(st.text(max_size=80), max_size=10), st.booleans())
-def test_log_signatures_never_contain_control_characters(lines: list[str], running: bool) -> None:
+def test_recognised_log_errors_never_contain_control_characters(lines: list[str], running: bool) -> None:
     for signature in find_signatures(lines, running=running, now=0.0):
         assert not any(ord(c) < 32 for c in signature.line)
     for line in lines:
@@ -225,7 +227,7 @@ def make_log_line(seconds: int, message: str) -> str:
     return f'{{"level":"warn","ts":"2026-11-24T10:18:{seconds:02d}.000Z","msg":"{message}"}}'
 
 
-def test_only_recent_log_lines_produce_signatures() -> None:
+def test_known_errors_are_recognised_only_in_recent_log_lines() -> None:
     old, new = make_log_line(1, "walpb: crc mismatch"), make_log_line(50, "slow fdatasync")
     assert [s.name for s in find_signatures([old, new], running=False)] == ["slow-flush"]
     assert [s.name for s in find_signatures([make_log_line(45, "walpb: crc "
@@ -287,7 +289,7 @@ def test_machine_state_is_interpreted_per_cloud_provider(
     assert (machine.is_gone, machine.is_stopped) == (expected == "gone", expected == "stopped")
 
 
-def test_control_plane_machine_is_not_gone_when_only_workers_have_machines() -> None:
+def test_control_plane_machine_is_not_reported_gone_when_only_workers_have_machines() -> None:
     worker = make_machine("VSphereMachineProviderSpec", {"instanceState": "poweredOn"}, role="worker")
     machine = parse_machine_of_node([worker], "master3")
     assert (machine.name, machine.is_gone) == ("", False)
@@ -441,7 +443,9 @@ def test_startup_phase_is_opening_database_until_the_backend_is_opened() -> None
 
 @pytest.mark.parametrize("message", ["rejected connection", "rejected connection on peer endpoint"])
 @pytest.mark.parametrize(("error", "times"), [("EOF", 150), ("read: connection reset by peer", 2)])
-def test_waiting_for_the_database_is_detected_after_rejected_connections(tmp_path, message, error, times):
+def test_wait_for_the_database_lock_is_detected_despite_later_connection_warnings(
+    tmp_path, message, error, times
+):
     """Its peer port is open by then, and other members give up on their connections to it."""
     waiting_line = '{"level":"info","msg":"db file is flocked by another process, or taking too long"}'
     rejection_line = f'{{"level":"warn","msg":"{message}","remote-addr":"10.0.0.1:42806","error":"{error}"}}'
@@ -449,6 +453,6 @@ def test_waiting_for_the_database_is_detected_after_rejected_connections(tmp_pat
     assert container.startup is StartupPhase.OPENING_DATABASE
 
 
-def test_partially_read_log_gives_no_lines_or_signatures(tmp_path: Path) -> None:
+def test_partially_read_log_yields_no_lines_and_no_recognised_errors(tmp_path: Path) -> None:
     container = _probe_container(tmp_path, "echo 'panic: crc mismatch'; exec sleep 60")
     assert (container.last_lines, container.signatures) == ((), ())

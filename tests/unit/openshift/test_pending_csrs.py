@@ -20,7 +20,9 @@ from tests.support.clusters.views import NOW, make_api_reading
         (30, BOOTSTRAPPER, 4, 1),
     ],
 )
-def test_recent_request_counts_only_if_it_may_be_from_a_control_plane_node(age, requestor, replicas, count):
+def test_recent_pending_csr_is_counted_only_if_it_may_be_from_a_control_plane_node(
+    age, requestor, replicas, count
+):
     created = f"{datetime.fromtimestamp(NOW - age, UTC):%Y-%m-%dT%H:%M:%SZ}"
     request = {
         "metadata": {"creationTimestamp": created},

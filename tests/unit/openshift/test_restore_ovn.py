@@ -115,7 +115,7 @@ def test_ovn_steps_run_after_etcd_starts_and_before_it_is_redeployed() -> None:
     assert keys.index("etcd") < keys.index("ovn") and keys.index("ovn workers") < keys.index("redeploy etcd")
 
 
-def test_run_recorded_by_an_older_version_resumes_without_ovn_steps() -> None:
+def test_restore_started_by_an_older_etcdtui_version_resumes_without_ovn_steps() -> None:
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     rebuilt = rebuild_from_record(restore_plan, without=("ovn",))
     assert [s.key for s in rebuilt.steps] == [
@@ -166,7 +166,7 @@ def test_first_ovn_step_deletes_only_the_control_plane_pods() -> None:
     assert cluster.deleted == ["control"]
 
 
-def test_control_plane_pods_of_lost_hosts_are_recreated_on_the_recovery_host() -> None:
+def test_ovn_control_plane_pods_of_lost_hosts_are_recreated_on_the_recovery_host() -> None:
     """Both nodes that ran these pods are lost, which is the usual reason for a restore."""
     cluster, decision = FakeOvnApi(), make_ovn_decision(others=())
     del cluster.pods["control"]

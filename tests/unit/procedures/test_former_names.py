@@ -81,7 +81,7 @@ def assert_refused(operations, run_id):
 
 
 @pytest.mark.parametrize("kind", ["replace", "repair", "defragment", "nospace", "leadership"])
-def test_run_that_names_members_is_offered_only_on_their_cluster(kind, tmp_path):
+def test_old_run_that_lists_members_can_be_resumed_only_on_the_cluster_with_those_members(kind, tmp_path):
     run_id = write_run(tmp_path, find_header(kind))
     assert_refused(open_cluster(tmp_path, "prod", None), run_id)
     assert_refused(open_cluster(tmp_path, "prod", OWN_MEMBERS, former_names=()), run_id)
@@ -90,7 +90,7 @@ def test_run_that_names_members_is_offered_only_on_their_cluster(kind, tmp_path)
     assert_refused(open_cluster(tmp_path, "test", move_members(ids=True, addresses=True)), run_id)
 
 
-def test_backup_run_is_attributed_by_its_job_on_a_host(tmp_path):
+def test_old_backup_run_is_assigned_to_the_cluster_whose_host_has_its_background_job(tmp_path):
     job = Job("backup-1-take", str(tmp_path / "jobs"), ("true",))
     command = {"at": 1.0, "kind": "command", "step": "take", "host": "masternode2", "argv": ["true"]}
     run_id = write_run(tmp_path, find_header("backup"), command | {"job": job.id, "directory": job.directory})
@@ -101,12 +101,12 @@ def test_backup_run_is_attributed_by_its_job_on_a_host(tmp_path):
         assert [run.id for run in operations.list_interrupted_runs()] == [run_id]
 
 
-def test_run_with_other_member_ids_is_refused_despite_equal_addresses(tmp_path):
+def test_old_run_with_other_member_ids_cannot_be_resumed_even_if_the_host_addresses_match(tmp_path):
     run_id = write_run(tmp_path, find_header("replace"))
     assert_refused(open_cluster(tmp_path, "twin", move_members(ids=True, addresses=False)), run_id)
 
 
-def test_run_that_names_other_members_cannot_be_adopted(tmp_path):
+def test_old_run_that_lists_another_clusters_members_cannot_be_assigned_manually(tmp_path):
     run_id = write_run(tmp_path, find_header("restore"))
     other = open_cluster(tmp_path, "test", move_members(ids=True, addresses=True))
     other.adopt(run_id)
@@ -114,7 +114,7 @@ def test_run_that_names_other_members_cannot_be_adopted(tmp_path):
     assert_refused(other, run_id)
 
 
-def test_run_that_names_no_member_is_offered_only_after_adoption(tmp_path):
+def test_old_run_that_lists_no_members_can_be_resumed_only_after_the_user_assigns_its_cluster(tmp_path):
     run_id = write_run(tmp_path, find_header("prune"))
     prod, test = open_cluster(tmp_path, "prod", OWN_MEMBERS), open_cluster(tmp_path, "test", OWN_MEMBERS)
     assert [run.id for run in prod.list_unattributed_runs()] == [run_id]
@@ -128,7 +128,7 @@ def test_run_that_names_no_member_is_offered_only_after_adoption(tmp_path):
 
 
 @pytest.mark.parametrize("header", HEADERS, ids=lambda header: header["procedure"])
-def test_released_run_resumes_with_its_steps_under_the_present_name(header, tmp_path):
+def test_old_run_resumes_with_its_recorded_steps_under_the_current_cluster_name(header, tmp_path):
     run_id = write_run(tmp_path, header)
     operations = open_cluster(tmp_path, "prod.invalid", None)
     operations.adopt(run_id)
@@ -150,7 +150,7 @@ def write_finished_run(state, header):
 
 
 @pytest.mark.parametrize("kind", ["restore", "quorum-restore", "restore-undone", "backup"])
-def test_equal_addresses_alone_do_not_attribute_a_run(kind, tmp_path):
+def test_old_run_is_not_assigned_to_a_cluster_just_because_the_host_addresses_match(kind, tmp_path):
     stderr = json.dumps({"msg": "fetching snapshot", "endpoint": OWN_MEMBERS.members[1].client_urls[0]})
     end_entry = {"at": 1.0, "kind": "ended", "step": "take", "status": 0, "stderr": stderr}
     run_id = write_run(tmp_path, find_header(kind), end_entry)
@@ -159,13 +159,13 @@ def test_equal_addresses_alone_do_not_attribute_a_run(kind, tmp_path):
     assert [run.id for run in twin.list_unattributed_runs()] == [run_id]
 
 
-def test_equal_addresses_do_not_attribute_a_run_while_member_ids_are_unknown(tmp_path):
+def test_old_run_is_not_assigned_by_host_addresses_while_the_clusters_member_ids_are_unknown(tmp_path):
     run_id = write_run(tmp_path, find_header("replace"))
     supposed = MemberList(0, tuple(replace(member, listed=False) for member in OWN_MEMBERS.members))
     assert_refused(open_cluster(tmp_path, "twin", supposed), run_id)
 
 
-def test_finished_restore_can_be_undone_once_it_is_adopted(tmp_path):
+def test_old_restore_can_be_undone_once_the_user_assigns_it_to_the_cluster(tmp_path):
     run_id = write_finished_run(tmp_path, find_header("restore"))
     prod = open_cluster(tmp_path, "prod", OWN_MEMBERS)
     with pytest.raises(NotAllowed) as refusal:
@@ -177,7 +177,7 @@ def test_finished_restore_can_be_undone_once_it_is_adopted(tmp_path):
     assert open_cluster(tmp_path, "twin", OWN_MEMBERS).find_restore_to_undo() is None
 
 
-def test_restore_is_adopted_with_its_undo(tmp_path):
+def test_assigning_an_old_restore_to_a_cluster_also_assigns_its_undo(tmp_path):
     run_id = write_finished_run(tmp_path, find_header("restore"))
     write_finished_run(tmp_path, find_header("restore-undone"))
     prod = open_cluster(tmp_path, "prod", OWN_MEMBERS)
@@ -185,7 +185,7 @@ def test_restore_is_adopted_with_its_undo(tmp_path):
     assert len(prod.list_runs()) == 2 and prod.find_restore_to_undo() is None
 
 
-def test_attributed_run_stays_with_its_cluster_after_the_member_ids_change(tmp_path):
+def test_old_run_stays_assigned_to_its_cluster_after_the_member_ids_change(tmp_path):
     run_id = write_run(tmp_path, find_header("replace"))
     for name in ("prod", "alias"):
         assert open_cluster(tmp_path, name, OWN_MEMBERS).list_runs()
@@ -195,14 +195,14 @@ def test_attributed_run_stays_with_its_cluster_after_the_member_ids_change(tmp_p
         assert list(format_journal(Journal(tmp_path / "journal"), None, cluster=name, as_json=True))
 
 
-def test_cluster_with_the_recorded_name_keeps_a_run_unless_the_members_differ(tmp_path):
+def test_old_run_stays_listed_under_its_recorded_cluster_name_unless_the_members_differ(tmp_path):
     write_run(tmp_path, find_header("replace"))
     assert open_cluster(tmp_path, "prod", OWN_MEMBERS).list_runs()
     assert open_cluster(tmp_path, "cluster", None, former_names=()).list_runs()
     assert not open_cluster(tmp_path, "cluster", move_members(ids=True, addresses=True), ()).list_runs()
 
 
-def test_lock_on_a_host_attributes_its_run(tmp_path, monkeypatch):
+def test_old_run_is_assigned_to_the_cluster_whose_host_has_its_lock(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     run_id = write_run(get_state_directory(), find_header("restore"))
     cluster = make_cluster(ClusterConfig("prod", former_names=("cluster",)))
@@ -210,7 +210,9 @@ def test_lock_on_a_host_attributes_its_run(tmp_path, monkeypatch):
     assert [run.id for run in Journal().list_runs("prod")] == [run_id]
 
 
-def test_journal_command_attributes_runs_by_the_saved_members(tmp_path, monkeypatch, capsys):
+def test_journal_command_assigns_old_runs_to_a_cluster_by_its_saved_member_list(
+    tmp_path, monkeypatch, capsys
+):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     run_id = write_run(get_state_directory(), find_header("replace"))
     (tmp_path / "clusters.toml").write_text("[clusters.prod]")
@@ -222,7 +224,7 @@ def test_journal_command_attributes_runs_by_the_saved_members(tmp_path, monkeypa
     assert run_id in capsys.readouterr().out
 
 
-def test_prune_rule_recorded_under_a_former_name_spares_the_current_directory(tmp_path):
+def test_prune_resumed_after_a_cluster_rename_spares_the_backup_directory_of_the_new_name(tmp_path):
     header = find_header("prune")
     rules = json.dumps({"here": "last=2", "hosts": "", "stores": {}})
     run_id = write_run(tmp_path, header | {"parameters": {"rules": rules}})

@@ -64,7 +64,7 @@ def find_first_effect(plan, step):
     return None
 
 
-def test_every_gate_of_every_kind_shows_the_command_that_it_starts(plans):
+def test_every_confirmation_of_every_procedure_shows_the_command_that_it_starts(plans):
     assert {built_plan.kind for built_plan in plans} >= set(KINDS)
     without_command = set()
     for built_plan in plans:
@@ -91,7 +91,7 @@ def test_every_gate_of_every_kind_shows_the_command_that_it_starts(plans):
 @pytest.mark.parametrize(
     "scenario_class", [restore.Restore, restore.EtcdOnlyRestore, restore.QuorumRestore, restore.Undo]
 )
-def test_details_of_the_stop_gate_list_every_stop_command(scenario_class):
+def test_details_of_the_confirmation_to_stop_etcd_list_every_stop_command(scenario_class):
     plan = make_procedure(*SCENARIO_INSTANCES[scenario_class].steps)
     step = plan.get_step("begin")
     run = wait_at(plan, step, step.gate)
@@ -103,7 +103,7 @@ def test_details_of_the_stop_gate_list_every_stop_command(scenario_class):
     )
 
 
-def test_command_stays_visible_when_the_facts_do_not_fit():
+def test_command_stays_visible_when_the_confirmation_text_does_not_fit_on_the_screen():
     gate = Gate(GateKind.PHRASE, "prod", "Sure?", facts=tuple((f"csr-{n}", "a node") for n in range(30)))
     step = make_command_step(gate=gate)
     lines = render_facts(wait_at(make_procedure(step), step, gate), WIDTH, HEIGHT)
@@ -111,7 +111,7 @@ def test_command_stays_visible_when_the_facts_do_not_fit():
     assert join_lines(lines).endswith("$ short-thing on masternode2 Type prod and press Enter:")
 
 
-def test_restore_gate_keeps_the_age_of_the_backup_up_to_date():
+def test_restore_confirmation_keeps_the_age_of_the_backup_up_to_date():
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     step, context = restore_plan.get_step("restore"), FakeWatchApi([EXPIRED_EVENT], etcd=803)
     taken = restore_plan.decision.backup.taken
@@ -123,7 +123,7 @@ def test_restore_gate_keeps_the_age_of_the_backup_up_to_date():
     assert "10 min old" in render_gate(run)
 
 
-def test_removal_gate_keeps_the_age_of_the_backup_up_to_date():
+def test_member_removal_confirmation_keeps_the_age_of_the_backup_up_to_date():
     cluster = FakeReplacementCluster(
         replace(
             make_view_with_member_down(), locations=(make_location_view(make_verified_copy(age_hours=0.05)),)

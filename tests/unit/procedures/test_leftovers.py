@@ -50,7 +50,7 @@ def list_leftover_findings(view: ClusterView) -> list[tuple[str, str, str]]:
     return [(finding.summary, finding.evidence, finding.next_step) for finding in findings]
 
 
-def test_finding_names_the_leftover_its_risk_and_the_command() -> None:
+def test_finding_names_the_leftover_data_its_risk_and_the_command_that_moves_it() -> None:
     ((message, evidence, step),) = list_leftover_findings(make_view_with_leftovers(OLD))
     assert message == ("masternode2: old data in etcd's directory would break a restore.")
     assert f"/var/lib/etcd/{OLD}" in evidence and step == "Move it out: :leftovers"
@@ -61,7 +61,7 @@ def test_leftover_on_a_separate_mount_must_be_deleted_manually() -> None:
     assert step.endswith(f": sudo rm -r -- /var/lib/etcd/{OLD}")
 
 
-def test_leftover_is_not_reported_on_newer_releases_or_during_a_restore() -> None:
+def test_leftover_data_is_not_reported_on_newer_openshift_releases_or_during_a_restore() -> None:
     assert not list_leftover_findings(make_view_with_leftovers())
     assert not list_leftover_findings(
         replace(make_view_with_leftovers(OLD), api=make_api_reading(version="4.23.1"))

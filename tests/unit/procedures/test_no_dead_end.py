@@ -210,7 +210,7 @@ def check_advice_ends(commands: Commands) -> None:
 
 
 @pytest.mark.parametrize("third", MEMBER_FAULTS)
-def test_commands_agree_and_their_advice_ends_in_an_action_or_a_task(
+def test_commands_agree_with_each_other_and_their_advice_never_leads_in_a_circle(
     third: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for situation in list_situations(third):
@@ -263,7 +263,9 @@ def test_slow_leader_is_repaired_only_if_a_fast_member_can_take_over(
         assert offered == [NextStepKind.REPAIR]
 
 
-def test_nospace_is_repaired_during_any_update(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nospace_alarm_can_be_repaired_in_any_state_of_a_cluster_update(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     for update, access_method in product(UPDATES, ACCESS_METHODS):
         plan = Commands(
             FaultScenario(alarm="NOSPACE", update=update, access_method=access_method), monkeypatch

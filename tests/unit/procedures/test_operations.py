@@ -44,7 +44,7 @@ def test_run_list_and_incident_report_include_only_this_clusters_runs(tmp_path: 
     assert "Look at test" not in text
 
 
-def test_leadership_plan_gets_a_run_id_of_its_own_kind(tmp_path: Path) -> None:
+def test_run_id_of_a_leadership_transfer_starts_with_leadership(tmp_path: Path) -> None:
     operations = Operations(cast(Any, FakeOpenedCluster(make_healthy_view())), tmp_path)
     plan = operations.plan(LeadershipRequest(0xA3))
     assert plan.id.startswith("leadership-")

@@ -36,7 +36,7 @@ ROWS = [
 
 
 @pytest.mark.parametrize(("scenario_class", "key", "fault"), ROWS)
-def test_step_is_refused_after_a_fault(scenario_class, key, fault, tmp_path):
+def test_step_is_refused_by_its_prechecks_after_a_fault_is_injected(scenario_class, key, fault, tmp_path):
     scenario = scenario_class().advance_to(key)
     fault(scenario)
     finished, started = scenario.run_step(tmp_path)
@@ -46,7 +46,7 @@ def test_step_is_refused_after_a_fault(scenario_class, key, fault, tmp_path):
 
 
 @pytest.mark.parametrize(("scenario_class", "key"), STEPS)
-def test_step_runs_without_a_fault(scenario_class, key, tmp_path):
+def test_step_runs_if_no_fault_is_injected(scenario_class, key, tmp_path):
     scenario = scenario_class().advance_to(key)
     finished, started = scenario.run_step(tmp_path)
     assert finished.ending is Ending.DONE, finished.message
@@ -65,7 +65,7 @@ def test_each_precheck_is_the_only_check_that_detects_some_fault(scenario_class,
     assert not untested, f"add a fault to {scenario_class.__module__}"
 
 
-def test_every_fault_pattern_matches_a_planned_step():
+def test_every_step_pattern_in_the_fault_tables_matches_a_planned_step():
     for scenario in SCENARIO_INSTANCES.values():
         keys = [
             step.key

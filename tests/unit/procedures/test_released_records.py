@@ -41,12 +41,12 @@ def restore(tmp_path):
     )
 
 
-def test_released_records_cover_every_released_kind():
+def test_sample_journals_cover_every_kind_of_procedure_that_was_released():
     assert {header["procedure"] for header in RELEASED_HEADERS} == set(KINDS) - ADDED_SINCE
 
 
 @for_all_headers
-def test_released_run_resumes_as_planned(header, tmp_path):
+def test_run_recorded_by_a_released_version_resumes_with_its_planned_steps(header, tmp_path):
     run = read_run_from_header(header, tmp_path)
     assert (run.kind, run.title, run.schema, run.is_resumable) == (
         header["procedure"],
@@ -59,7 +59,9 @@ def test_released_run_resumes_as_planned(header, tmp_path):
 
 
 @for_all_headers
-def test_migrated_decision_is_the_same_after_being_recorded(header, tmp_path):
+def test_plan_parameters_migrated_from_an_old_journal_are_unchanged_after_saving_and_loading(
+    header, tmp_path
+):
     migrated = registry.rebuild_for_resume(read_run_from_header(header, tmp_path))
     again = registry.rebuild_for_resume(record_plan(migrated))
     assert (again.decision, again.debug_pods) == (migrated.decision, migrated.debug_pods)
@@ -77,7 +79,7 @@ def test_run_resumes_after_its_scripts_have_changed(header, tmp_path):
 @pytest.mark.parametrize("junk", ["", "7", "null", "[]", "{}", '{"decided": 1}'])
 @pytest.mark.parametrize("schema", [1, SCHEMA_VERSION])
 @for_all_headers
-def test_damaged_record_causes_at_most_a_refusal(header, schema, junk, tmp_path):
+def test_damaged_journal_may_be_refused_on_resume_but_never_causes_a_crash(header, schema, junk, tmp_path):
     """etcdtui reads the records of interrupted runs at every start, and must not crash on any of them."""
     run = read_run_from_header(
         header | {"parameters": dict.fromkeys(header["parameters"], junk), "schema": schema}, tmp_path
@@ -90,28 +92,28 @@ def test_damaged_record_causes_at_most_a_refusal(header, schema, junk, tmp_path)
 @pytest.mark.parametrize(
     "change", [{"kind": "unheard-of"}, {"schema": SCHEMA_VERSION + 1}, {"parameters": {}}]
 )
-def test_record_of_a_newer_version_or_without_decision_is_refused(restore, change):
+def test_journal_from_a_newer_version_or_without_plan_parameters_is_refused(restore, change):
     assert_unreadable(replace(restore, **change))
 
 
-def test_resume_is_refused_if_a_script_gets_other_arguments(restore):
+def test_resume_is_refused_if_the_arguments_of_a_script_differ_from_the_journal(restore):
     steps = [
         replace(step, argv=(*step.argv, "more")) if "-c" in step.argv else step for step in restore.steps
     ]
     assert_unreadable(replace(restore, steps=tuple(steps)))
 
 
-def test_resume_is_refused_if_the_record_lacks_a_step(restore):
+def test_resume_is_refused_if_the_journal_lacks_a_planned_step(restore):
     assert_unreadable(replace(restore, steps=restore.steps[1:]))
 
 
-def test_step_added_later_is_left_out_of_an_older_run(restore):
+def test_step_added_in_a_later_version_is_left_out_when_an_older_run_is_resumed(restore):
     later = {step.key for step in registry.rebuild_procedure(restore).steps if step.added_later}
     older = replace(restore, steps=tuple(step for step in restore.steps if step.key not in later))
     assert later and later.isdisjoint(step.key for step in registry.rebuild_for_resume(older).steps)
 
 
-def test_released_quorum_restore_gains_the_quorum_guard_steps_on_resume(tmp_path):
+def test_quorum_restore_from_an_older_version_gains_the_quorum_guard_steps_on_resume(tmp_path):
     header = next(h for h in RELEASED_HEADERS if h["procedure"] == "quorum-restore" and len(h["steps"]) == 24)
     keys = [step.key for step in registry.rebuild_for_resume(read_run_from_header(header, tmp_path)).steps]
     assert "guard off" not in {step["key"] for step in header["steps"]}
@@ -157,7 +159,7 @@ def assert_contains(present, former, path):
 
 
 @for_all_headers
-def test_json_of_a_new_run_has_every_parameter_that_was_released(header, tmp_path):
+def test_json_of_a_new_run_has_every_parameter_that_released_versions_printed(header, tmp_path):
     procedure = registry.rebuild_for_resume(read_run_from_header(header, tmp_path))
     journal = Journal(tmp_path / "new")
     record, run = journal.open_run(procedure, 1.0)

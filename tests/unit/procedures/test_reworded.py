@@ -222,7 +222,7 @@ def test_restore_prompts_do_not_depend_on_the_messages_of_earlier_steps(tmp_path
     ]
 
 
-def test_rewording_detects_a_step_that_parses_a_message(tmp_path: Path) -> None:
+def test_check_with_reworded_messages_detects_a_step_that_depends_on_message_text(tmp_path: Path) -> None:
     def reads(context: StepContext) -> CheckResult:
         return CheckResult("revision 5" in context.get_step_message("first"), "It was read.")
 

@@ -46,13 +46,13 @@ def find_request(kind):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_kind_has_a_request_and_a_typed_decision(kind):
+def test_every_kind_of_procedure_has_a_request_class_and_a_dataclass_for_its_parameters(kind):
     assert callable(find_request(kind).plan)
     assert hasattr(get_type_hints(import_kind(kind).build)["decision"], "__dataclass_fields__")
 
 
 @pytest.mark.parametrize("kind", sorted(set(KINDS) - READ_ONLY_KINDS))
-def test_request_is_refused_before_planning_when_read_only(kind):
+def test_procedure_is_refused_before_planning_in_read_only_mode(kind):
     request = object.__new__(find_request(kind))  # without arguments: planning it would fail
     with pytest.raises(NotAllowed) as refusal:
         make_plan_without_history(request, FakeContext(make_healthy_view(read_only=True)))
@@ -71,7 +71,7 @@ def test_engine_runs_no_command_when_read_only(kind, step, tmp_path):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_engine_runs_only_read_only_kinds_in_read_only_mode(kind, tmp_path):
+def test_engine_runs_only_read_only_procedures_in_read_only_mode(kind, tmp_path):
     plan = replace(make_procedure(make_check_step()), kind=kind)
     finished, _ = run_procedure(
         plan, Journal(tmp_path), context=FakeContext(make_healthy_view(read_only=True))
@@ -79,7 +79,7 @@ def test_engine_runs_only_read_only_kinds_in_read_only_mode(kind, tmp_path):
     assert (finished.ending is Ending.DONE) is (kind in READ_ONLY_KINDS)
 
 
-def test_every_refusal_outside_the_ui_and_the_lab_has_a_code():
+def test_every_refusal_outside_the_ui_and_lab_packages_has_an_error_code():
     package = Path(etcdtui.__path__[0])
     without = [
         f"{path.relative_to(package)}:{call.lineno}"
@@ -102,7 +102,7 @@ def test_plan_with_duplicate_step_keys_is_rejected():
         make_procedure(make_check_step(), make_check_step())
 
 
-def test_each_stuck_node_gets_its_own_acceptance_step():
+def test_each_node_with_a_failed_update_gets_its_own_step_to_accept_the_risk():
     facts = make_healthy_view().api.value
     nodes = tuple(replace(node, update=NodeUpdate.FAILED) for node in facts.nodes)
     risks = list_restart_risks(make_healthy_view(api=make_api_reading(nodes=nodes)))

@@ -222,7 +222,7 @@ def test_error_type_depends_on_the_commands_stderr_and_exit_status(
         next(make_pipe(ScriptedStream(b"", stderr=stderr, status=status)).send_requests(REQUESTS, 1.0))
 
 
-def test_eof_after_a_response_raises_connection_dropped_instead_of_no_gateway() -> None:
+def test_eof_after_a_response_is_reported_as_a_dropped_connection_not_a_missing_grpc_gateway() -> None:
     stream = ScriptedStream(OK_RESPONSE, b"", stderr=HANDSHAKE_STDERR, status=0)
     responses = make_pipe(stream).send_requests(REQUESTS, 1.0)
     assert next(responses).index == 0
@@ -236,7 +236,7 @@ def test_eof_in_the_middle_of_a_response_raises_connection_dropped() -> None:
         next(make_pipe(stream).send_requests(REQUESTS, 1.0))
 
 
-def test_http2_response_raises_no_gateway() -> None:
+def test_http2_response_is_reported_as_a_missing_grpc_gateway() -> None:
     stream = ScriptedStream(b"\x00\x00\x06\x04\x00\x00\x00\x00\x00", stderr=HANDSHAKE_STDERR)
     with pytest.raises(NoGateway):
         next(make_pipe(stream).send_requests(REQUESTS, 1.0))
@@ -364,7 +364,7 @@ def test_pipelined_requests_to_a_real_etcd_are_answered_in_order(
 
 @pytest.mark.live
 @pytest.mark.parametrize("letter", [b"Q", b"R", b"k", b"K"])
-def test_openssl_treats_its_command_letters_as_data(
+def test_input_starting_with_an_openssl_command_letter_is_sent_as_plain_data(
     cluster: EtcdCluster, runner: LocalRunner, letter: bytes
 ) -> None:
     """A block of input that begins with a letter must not end or renegotiate the connection."""

@@ -87,14 +87,14 @@ def test_failure_at_a_compacted_revision_is_recognised():
     assert raised.value.is_revision_compacted
 
 
-def test_status_of_a_failed_command_counts_only_if_the_exit_code_is_ignored():
+def test_endpoint_status_from_a_failed_command_is_used_only_if_the_exit_code_is_ignored():
     client = make_client(1, STATUS_OUTPUT)
     assert client.read_status(URL, ignore_exit_code=True).revision == 7
     with pytest.raises(EtcdctlFailed):
         client.read_status(URL)
 
 
-def test_successful_command_without_the_requested_entry_is_a_failure():
+def test_output_without_the_requested_endpoint_is_a_failure_even_if_etcdctl_succeeds():
     with pytest.raises(EtcdctlFailed):
         make_client(stdout=STATUS_OUTPUT).read_status("https://192.0.2.2:2379")
     with pytest.raises(EtcdctlFailed):
@@ -108,12 +108,12 @@ def test_unchecked_command_that_fails_returns_its_output():
 @pytest.mark.parametrize(
     ("command_timeout", "seconds"), [(None, 20.0), ("2s", 20.0), ("10s", 20.0), ("15s", 25.0), ("20s", 30.0)]
 )
-def test_run_timeout_is_longer_than_the_timeout_of_etcdctl(command_timeout, seconds):
+def test_runner_waits_longer_than_the_command_timeout_of_etcdctl(command_timeout, seconds):
     argv = commands.make_etcdctl_command(ACCESS, "get", "a", timeout=command_timeout)
     assert choose_run_timeout(argv) == seconds
 
 
-def test_client_with_its_own_timeout_overrides_the_rule():
+def test_timeout_set_on_the_client_overrides_the_one_derived_from_the_command():
     client = make_client(timeout=8.0)
     client.run_unchecked(("etcdctl",))
     client.runner.run.assert_called_once_with(("etcdctl",), timeout=8.0)

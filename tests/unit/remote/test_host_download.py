@@ -133,7 +133,7 @@ def download_file(runner, source, target, *, size, digest=None, **more):
 
 @pytest.mark.parametrize("name", ["snapshot.db", "resources.tar.gz"])
 @pytest.mark.parametrize("has_trailer", [True, False])
-def test_host_digest_is_requested_only_for_a_snapshot_without_a_valid_trailer(
+def test_snapshot_is_hashed_on_the_host_only_if_it_has_no_valid_sha256_trailer(
     name, has_trailer, tmp_path, local_runner, monkeypatch
 ):
     digest_calls = []
@@ -229,7 +229,7 @@ def test_progress_meter_reports_rate_and_time_left(monkeypatch):
     assert updates[-1].rate is None and updates[-1].note == "waiting"
 
 
-def test_commit_never_overwrites_an_existing_file(tmp_path):
+def test_committing_a_partial_file_never_overwrites_an_existing_file(tmp_path):
     target = tmp_path / "x"
     with PartialFile(target) as partial_file:
         partial_file.write(b"new")
@@ -240,7 +240,7 @@ def test_commit_never_overwrites_an_existing_file(tmp_path):
     assert (tmp_path / "x.part").read_bytes() == b"new"
 
 
-def test_discard_does_not_delete_the_next_writers_partial_file(tmp_path, monkeypatch):
+def test_discarding_a_partial_file_does_not_delete_that_of_the_next_writer(tmp_path, monkeypatch):
     """Another etcdtui may begin as soon as the name is free."""
     target, unlink, next_writers = tmp_path / "x", os.unlink, []
 
@@ -270,7 +270,7 @@ def test_leftover_part_file_is_removed_only_if_hard_linked_to_the_target(tmp_pat
     assert sorted(os.listdir(tmp_path)) == ["x", "y", "y.part", "z.part"]
 
 
-def test_commit_falls_back_to_rename_without_hard_links(tmp_path, monkeypatch):
+def test_partial_file_is_committed_by_renaming_if_hard_links_are_unsupported(tmp_path, monkeypatch):
     def no_link(*_):
         raise PermissionError(1, "Operation not permitted")
 

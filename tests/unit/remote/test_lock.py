@@ -153,7 +153,9 @@ def test_stale_lock_is_broken_and_the_reason_is_recorded(runner: ShellRunner, jo
     assert os.listdir(jobs_dir) == ["lock"]
 
 
-def test_lock_can_be_taken_over_only_from_the_named_run(runner: ShellRunner, jobs_dir: str) -> None:
+def test_lock_can_be_taken_over_only_by_naming_the_run_that_holds_it(
+    runner: ShellRunner, jobs_dir: str
+) -> None:
     lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
     answer = lock.take_over_lock(runner, make_layout(jobs_dir), JOHN, JANE.run, TIMEOUT)
     assert answer.result is LockResult.TAKEN
@@ -164,7 +166,7 @@ def test_lock_can_be_taken_over_only_from_the_named_run(runner: ShellRunner, job
     assert os.listdir(jobs_dir) == ["lock"]
 
 
-def test_stale_lock_of_a_different_run_than_expected_is_not_broken(
+def test_stale_lock_is_not_broken_if_its_holder_is_not_the_expected_run(
     runner: ShellRunner, jobs_dir: str
 ) -> None:
     lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)

@@ -47,6 +47,6 @@ def test_ordinary_file_has_no_valid_trailer(content, cuts):
     assert digest.hexdigest() == hashlib.sha256(content).hexdigest()
 
 
-def test_trailer_is_not_verified_when_resuming_inside_it():
+def test_sha256_trailer_is_not_verified_if_hashing_starts_in_the_middle_of_it():
     content = append_trailer(b"etcd")
     assert not digest_in_chunks(content, [], start=len(content) - 3).has_valid_trailer

@@ -104,7 +104,7 @@ def test_job_and_lock_can_be_managed_by_a_user_other_than_their_creator(layout, 
 @pytest.mark.parametrize(
     ("link", "expected"), [(False, f"belongs to user {UNPRIVILEGED_UID}"), (True, "link")]
 )
-def test_directory_of_an_unprivileged_user_is_refused_until_the_hint_is_followed(
+def test_jobs_directory_of_an_unprivileged_user_is_refused_until_the_suggested_command_is_run(
     layout, user, link, expected
 ):
     login, directory = UserRunner(layout, USERS[user]), layout.resolve(layout.jobs)

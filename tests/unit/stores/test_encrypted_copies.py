@@ -75,7 +75,9 @@ def test_file_corrupted_after_verification_is_not_encrypted(item: UploadItem, ha
 
 
 @pytest.mark.parametrize("damage", [lambda b: b[:-100], lambda b: b[:-1] + bytes([b[-1] ^ 1]), lambda b: b""])
-def test_corrupt_leftover_ciphertext_is_encrypted_again(item: UploadItem, damage) -> None:  # type: ignore[no-untyped-def]
+def test_file_is_encrypted_again_if_the_ciphertext_of_an_interrupted_upload_is_corrupt(
+    item: UploadItem, damage
+) -> None:  # type: ignore[no-untyped-def]
     path = interrupt_upload(item)
     path.write_bytes(damage(path.read_bytes()))
     assert encrypt_and_decrypt(item) == DATA
@@ -157,7 +159,7 @@ def test_only_the_corrupt_object_is_uploaded_again_and_the_manifest_is_updated(
 
 
 @pytest.mark.parametrize("content", [b"{}", manifests.encode_manifest(make_manifest())])
-def test_objects_next_to_a_different_manifest_are_never_overwritten(
+def test_objects_are_never_overwritten_if_the_store_has_a_different_manifest_for_them(
     sandbox: BackupSandbox, content: bytes
 ) -> None:
     (sandbox.root / "sealed").mkdir()

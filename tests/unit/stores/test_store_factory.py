@@ -69,7 +69,7 @@ def test_backup_locations_carry_retention_and_encryption_settings(tmp_path, uplo
         pass
 
 
-def test_store_identity_takes_precedence_over_the_global_identity(tmp_path):
+def test_age_identity_of_a_store_takes_precedence_over_the_global_one(tmp_path):
     settings = DirectorySettings(tmp_path)
     stores = (
         StoreConfig("own", settings, encryption=Encryption(("age1",), identity="/own")),

@@ -233,7 +233,7 @@ def test_only_the_start_of_a_very_large_leaf_is_read(path: Path) -> None:
     assert leaf.value_sizes[0] == 200_000 + 14 and len(leaf.data) < 1000
 
 
-def test_parsing_joined_leaves_gives_the_same_keys_as_parsing_them_separately(path: Path) -> None:
+def test_leaf_pages_give_the_same_keys_whether_parsed_together_or_separately(path: Path) -> None:
     numbers = classify_pages(path)["leaves"]
     with PagedFile(path) as file:
         separate = [parse_leaf(file, *file.read_page(number), number) for number in numbers]

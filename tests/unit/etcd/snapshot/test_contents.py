@@ -150,7 +150,7 @@ def test_singular_and_plural_kinds_normalize_to_the_same_name() -> None:
 
 
 @pytest.mark.parametrize("version", REAL_SNAPSHOTS)
-def test_samples_match_the_latest_revision_of_their_keys(version: str, tmp_path: Path) -> None:
+def test_sampled_keys_have_their_latest_revision(version: str, tmp_path: Path) -> None:
     path = write_snapshot_file(tmp_path, REAL_SNAPSHOTS[version])
     with SnapshotReader(path) as contents:
         live = {entry.key: entry.revision[0] for entry in contents.iter_live_keys()}

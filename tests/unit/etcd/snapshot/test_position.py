@@ -28,7 +28,9 @@ def data_directory(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
     return tmp_path / "etcd"
 
 
-def test_position_from_a_few_pages_matches_full_verification(data_directory: Path) -> None:
+def test_raft_position_read_from_a_few_pages_matches_that_from_a_full_verification(
+    data_directory: Path,
+) -> None:
     path = data_directory / "member" / "snap" / "db"
     facts = verify_snapshot(path).facts
     assert facts is not None
@@ -55,7 +57,7 @@ class CountingRunner(LocalRunner):
         return result
 
 
-def test_reading_the_position_on_a_host_transfers_only_a_few_pages(data_directory: Path) -> None:
+def test_reading_the_raft_position_on_a_host_transfers_only_a_few_pages(data_directory: Path) -> None:
     path = data_directory / "member" / "snap" / "db"
     with path.open("r+b") as file:
         # Grow the file as bbolt does, with unused space after the last page.

@@ -211,7 +211,7 @@ def test_absolute_and_parent_paths_count_as_outside_the_target() -> None:
 
 @given(seed=st.integers(0, 1 << 48), inside=st.booleans())
 @settings(max_examples=150)
-def test_randomly_damaged_archive_always_gets_a_verdict(seed: int, inside: bool) -> None:
+def test_verifying_a_randomly_damaged_archive_always_returns_a_result(seed: int, inside: bool) -> None:
     rng = random.Random(seed)
     data = bytearray(gzip.decompress(VALID_ARCHIVE) if inside else VALID_ARCHIVE)
     for _ in range(rng.randrange(1, 6)):

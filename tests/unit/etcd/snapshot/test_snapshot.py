@@ -59,7 +59,7 @@ def get_failures(result: SnapshotVerification) -> dict[str, str]:
     return {check.name: check.message for check in result.failed_checks}
 
 
-def test_real_snapshot_passes_and_its_facts_match_etcdctl(path: Path, version: str) -> None:
+def test_real_snapshot_passes_verification_and_its_metadata_matches_etcdctl(path: Path, version: str) -> None:
     result = verify_snapshot(path, etcd_hash=True)
     assert result.is_good and not result.failed_checks
     assert [check.name for check in result.checks] == [
@@ -267,7 +267,7 @@ def test_structure_check_detects_every_zeroed_page_that_is_in_use(path: Path, ve
     assert detected == baseline.facts.pages - baseline.facts.free_pages
 
 
-def test_active_alarm_is_a_detail_of_the_passing_cluster_check() -> None:
+def test_snapshot_with_an_active_alarm_passes_the_cluster_check_with_a_note() -> None:
     facts = SnapshotFacts(
         1, 1, 1, 4096, members=(Member(1, "m1"),), alarms=(SnapshotAlarm(1, "NOSPACE"),), term=4
     )

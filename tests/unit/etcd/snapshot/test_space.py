@@ -30,7 +30,7 @@ def measure_snapshot(path: Path, limit: int = space_usage.MAX_ENTRIES_PER_PASS) 
     return space_usage.measure_space(path, lambda done, total: None, lambda: False, limit)
 
 
-def test_space_usage_agrees_with_the_contents_and_the_verification(path: Path) -> None:
+def test_space_usage_totals_match_the_key_listing_and_the_counts_from_verification(path: Path) -> None:
     space, facts = measure_snapshot(path), verify_snapshot(path).facts
     with SnapshotReader(path) as contents:
         live = sorted(((entry.size, entry.text) for entry in contents.iter_live_keys()), reverse=True)
@@ -67,7 +67,7 @@ def test_revision_bump_marker_is_not_counted_as_a_key(tmp_path: Path) -> None:
     assert measure_snapshot(write_snapshot_file(tmp_path, BUMPED_SNAPSHOT)).keys == 4
 
 
-def test_group_has_no_prefix_if_the_prefix_would_match_other_keys() -> None:
+def test_key_group_reports_no_prefix_if_the_prefix_would_also_match_other_keys() -> None:
     prefixes = (
         b"/kubernetes.io/events/",
         b"/kubernetes.io/events/prod/",

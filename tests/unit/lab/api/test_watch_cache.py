@@ -281,7 +281,7 @@ def test_watch_over_the_limit_is_rejected_until_a_slot_is_free() -> None:
         pass
 
 
-def test_request_before_the_cache_is_ready_gets_too_many_requests() -> None:
+def test_request_before_the_cache_is_ready_fails_with_a_too_many_requests_error() -> None:
     server: Any = watches.WatchManager(SimpleNamespace())  # type: ignore[arg-type]
     with pytest.raises(LabApiError) as caught:
         server.get_cache()

@@ -277,7 +277,7 @@ class TestTakeDownCheck:
         assert "node masternode2 is not Ready already" in warning and "3/4 ready already" in warning
         assert "dns" in warning and "(2 more reasons.)" in verdict.message
 
-    def test_verdict_has_a_warning_when_no_api_is_configured(self) -> None:
+    def test_maintenance_is_allowed_with_a_warning_when_no_api_is_configured(self) -> None:
         verdict = check_take_down(make_maintenance_ready_view(api=Reading(), api_configured=False), NODE2_ID)
         assert verdict.allowed and "Note: rollouts and nodes" in verdict.message
 
@@ -286,7 +286,7 @@ class TestTakeDownCheck:
         verdict = check_take_down(with_endpoint(3, slow), NODE2_ID)
         assert verdict.allowed and "masternode3 is slow" in verdict.message
 
-    def test_learner_can_go_down_and_is_only_a_warning_for_other_members(self) -> None:
+    def test_learner_can_go_down_and_only_causes_a_warning_when_another_member_is_to_go_down(self) -> None:
         listed = MemberList(
             0xC1, (*(make_member(n) for n in (1, 2, 3)), make_member(4, learner=True)), NODE1_ID
         )
@@ -327,7 +327,7 @@ class TestTakeDownCheck:
         )
         assert not any("No backup is running" in message for message in verdict.get_messages(Weight.OK))
 
-    def test_backup_dated_in_the_future_does_not_count(self) -> None:
+    def test_backup_dated_in_the_future_does_not_satisfy_the_backup_requirement(self) -> None:
         assert "dated in the future" in get_blocker_text(
             check_take_down(
                 make_maintenance_ready_view(locations=(make_location_view(make_verified_copy(-48)),)),
@@ -342,7 +342,7 @@ class TestTakeDownCheck:
         )
         assert "30 h old (here), but the limit is 24 h" in get_blocker_text(both)
 
-    def test_forced_backup_does_not_count(self) -> None:
+    def test_forced_backup_does_not_satisfy_the_backup_requirement(self) -> None:
         clean = make_verified_copy()
         names = ((f.name, f.name.replace(".", "__POSSIBLY_DIRTY__.", 1)) for f in clean.file_set.files)
         files = [ListedFile("here", "/b", new, 512 + 32, NOW) for _, new in names]
@@ -360,7 +360,7 @@ class TestTakeDownCheck:
             check_take_down(make_maintenance_ready_view(locations=(make_location_view(dirty),)), NODE2_ID)
         )
 
-    def test_older_backup_counts_when_the_age_limit_is_raised(self) -> None:
+    def test_older_backup_satisfies_the_backup_requirement_when_the_age_limit_is_raised(self) -> None:
         assert check_take_down(
             make_maintenance_ready_view(
                 locations=(make_location_view(make_verified_copy(30)),), max_backup_age=48 * 3600.0
@@ -462,7 +462,7 @@ class TestCordonedAndUpdatingNodes:
 
 
 class TestNextLeader:
-    def test_fastest_member_that_is_not_lagging_is_chosen(self) -> None:
+    def test_fastest_member_that_is_not_lagging_is_chosen_as_the_next_leader(self) -> None:
         quick = make_endpoint(3, linearizable=LatencySeries((0.001,) * 10))
         candidate = choose_next_leader(with_endpoint(3, quick), NODE1_ID)
         assert candidate is not None and candidate.member.id == NODE3_ID
@@ -480,7 +480,7 @@ class TestNextLeader:
 
 
 class TestTakeDownAnyMember:
-    def test_verdict_lists_the_allowed_members_with_the_leader_last(self) -> None:
+    def test_maintenance_verdict_lists_the_members_that_can_go_down_with_the_leader_last(self) -> None:
         verdict = check_take_down_any(make_maintenance_ready_view())
         assert verdict.allowed
         assert (
@@ -488,30 +488,30 @@ class TestTakeDownAnyMember:
             == "One member can go down now: masternode2 or masternode3; masternode1 last (leader)."
         )
 
-    def test_verdict_names_the_members_that_must_stay_up(self) -> None:
+    def test_maintenance_verdict_names_the_members_that_must_stay_up(self) -> None:
         verdict = check_take_down_any(with_endpoint(3, make_lagging_endpoint(3, 5000)))
         assert verdict.allowed and verdict.message.startswith("One member can go down now: masternode3. ")
         assert "Do not take masternode1 down: masternode3" in verdict.message
         assert [reason.weight for reason in verdict.reasons] == [Weight.BLOCKER, Weight.BLOCKER, Weight.OK]
 
-    def test_verdict_gives_the_reason_that_blocks_all_members(self) -> None:
+    def test_maintenance_verdict_gives_the_reason_that_blocks_all_members(self) -> None:
         verdict = check_take_down_any(make_maintenance_ready_view(locations=()))
         assert verdict.message.startswith(
             "No member can go down now: no verified backup is stored off the cluster"
         )
         assert not verdict.allowed
 
-    def test_verdict_includes_a_warning_that_applies_to_all_members(self) -> None:
+    def test_maintenance_verdict_includes_a_warning_that_applies_to_all_members(self) -> None:
         verdict = check_take_down_any(make_maintenance_ready_view(api=Reading(), api_configured=False))
         assert verdict.allowed and "Note: rollouts and nodes" in verdict.message
         assert {reason.weight for reason in verdict.reasons} == {Weight.WARNING}
 
-    def test_verdict_names_the_member_that_is_already_down(self) -> None:
+    def test_maintenance_verdict_names_the_member_that_is_already_down(self) -> None:
         verdict = check_take_down_any(with_member_down(3))
         assert not verdict.allowed
         assert verdict.message.startswith("No member can go down now: masternode3 is down")
 
-    def test_members_that_finished_maintenance_are_left_out(self) -> None:
+    def test_members_that_finished_maintenance_are_not_suggested_again(self) -> None:
         verdict = check_take_down_any(make_maintenance_ready_view(), done=(NODE2_ID,))
         assert "masternode2" not in verdict.message and "masternode3" in verdict.message
         assert not check_take_down_any(
@@ -865,7 +865,9 @@ class TestMaintenanceProcedure:
         assert ("move", StepState.SKIPPED) in user.states
         assert finished.ending is Ending.CANCELLED and context.runners["masternode2"].commands == []  # type: ignore[attr-defined]
 
-    def test_move_step_is_done_if_the_member_is_no_longer_the_leader(self, tmp_path: Path) -> None:
+    def test_leadership_move_counts_as_done_if_the_member_is_no_longer_the_leader(
+        self, tmp_path: Path
+    ) -> None:
         user = FakeUser()
         user.reactions.append((_is_progress_of("down"), lambda engine: engine.leave()))
         run_procedure(
@@ -873,7 +875,7 @@ class TestMaintenanceProcedure:
         )
         assert ("move", StepState.DONE) in user.states
 
-    def test_plan_has_no_move_step_without_etcdctl_or_in_read_only_mode(self) -> None:
+    def test_plan_has_no_leadership_move_without_etcdctl_or_in_read_only_mode(self) -> None:
         def find_no_etcdctl() -> tuple[str, ClientAccess]:
             raise Unreachable("No control plane host with etcdctl can be reached.")
 
@@ -931,7 +933,7 @@ class TestMaintenanceProcedure:
         assert finished.ending is Ending.STOPPED
         assert any("masternode3 is down" in message for message in user.awaited)
 
-    def test_run_resumed_while_the_member_is_down_waits_for_its_return(self, tmp_path: Path) -> None:
+    def test_procedure_resumed_while_the_member_is_down_waits_for_its_return(self, tmp_path: Path) -> None:
         user = FakeUser()
         user.reactions.append((_is_progress_of("back"), lambda engine: engine.leave()))
         journal = Journal(tmp_path)
@@ -958,7 +960,7 @@ class TestMaintenanceProcedure:
         assert "masternode2 is back after 2 min." in finished.message
         assert ("down", StepState.VERIFYING) not in user.states
 
-    def test_run_resumed_after_the_member_is_back_finishes(self, tmp_path: Path) -> None:
+    def test_procedure_resumed_after_the_member_is_back_finishes(self, tmp_path: Path) -> None:
         user = FakeUser()
         user.reactions.append((_is_progress_of("back"), lambda engine: engine.leave()))
         journal = Journal(tmp_path)
@@ -978,7 +980,7 @@ class TestMaintenanceProcedure:
         assert finished.ending is Ending.DONE
         assert finished.message.startswith("masternode1 is back. One member can go")
 
-    def test_plan_is_rebuilt_from_its_record(self) -> None:
+    def test_plan_rebuilt_from_the_journal_has_the_same_steps(self) -> None:
         procedure = make_plan(1)
         again = rebuild_from_record(procedure)
         assert [(s.key, s.argv, s.host) for s in again.steps] == [
@@ -1033,7 +1035,7 @@ def _read_verdict_reasons(directory: Path) -> list[str]:
     ]
 
 
-def test_etcdctl_runs_on_the_query_host_if_that_host_has_etcdctl() -> None:
+def test_host_used_for_queries_also_runs_etcdctl_if_it_has_etcdctl() -> None:
     selector = QueryHostSelector(
         ClusterState(ClusterSettings("prod", False, False), lambda: NOW), lambda: None
     )

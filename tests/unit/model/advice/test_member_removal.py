@@ -109,7 +109,7 @@ def test_removal_is_allowed_only_if_quorum_holds_before_and_after(
 
 
 @given(CLUSTERS, st.lists(st.integers(0, 8), unique=True, max_size=4), st.data())
-def test_only_the_first_of_several_marked_members_can_be_removed(
+def test_only_the_first_of_several_selected_members_can_be_removed(
     states: list[str], marks: list[int], data: st.DataObject
 ) -> None:
     view = make_cluster(*states)
@@ -136,7 +136,7 @@ def test_only_the_first_of_several_marked_members_can_be_removed(
 
 
 @given(CLUSTERS, st.floats(5.01, 1e6), st.data())
-def test_stale_view_allows_neither_removal_nor_addition(
+def test_no_member_can_be_removed_or_added_while_the_cluster_status_is_stale(
     states: list[str], late: float, data: st.DataObject
 ) -> None:
     view = make_cluster(*states)
@@ -162,7 +162,7 @@ def test_addition_is_allowed_only_if_quorum_and_the_etcd_version_permit_it(
     assert f"{healthy_count} of {voters + (not learner)} members are healthy" in verdict.reason
 
 
-def test_failed_member_of_three_can_be_removed() -> None:
+def test_failed_member_of_a_three_member_cluster_can_be_removed() -> None:
     verdict = assess_member_removal(make_cluster("healthy", "healthy", "down"), 0xA3)
     assert verdict.allowed
     assert verdict.reason == (
@@ -179,7 +179,7 @@ def test_healthy_member_cannot_be_removed_while_another_is_down_or_unstarted() -
     assert not verdict.allowed and "it is healthy. Replace unstarted" in verdict.reason
 
 
-def test_member_that_just_came_back_does_not_count_for_five_seconds() -> None:
+def test_member_that_just_came_back_does_not_count_toward_quorum_for_five_seconds() -> None:
     view = make_cluster("healthy", "healthy", "back")
     assert (
         assess_cluster_health(view).find_member(0xA3)
@@ -251,7 +251,7 @@ def test_two_failed_members_are_removed_together_if_a_failed_member_blocks_addit
     assert "follows once masternode4 is replaced" in assess_member_removal(view, 0xA1, (0xA4, 0xA1)).reason
 
 
-def test_three_failed_members_of_seven_are_removed_in_the_order_they_were_marked() -> None:
+def test_three_failed_members_of_seven_are_removed_in_the_order_they_were_selected() -> None:
     view = make_cluster(*["healthy"] * 4, *["down"] * 3)
     marked = (0xA6, 0xA5, 0xA7)
     first, last = assess_member_removal(view, 0xA6, marked), assess_member_removal(view, 0xA7, marked)
@@ -310,7 +310,9 @@ def test_learner_can_be_removed_and_removing_the_leader_adds_a_warning() -> None
 
 
 @pytest.mark.parametrize("transport", [EndpointTransport.PIPE, EndpointTransport.ETCDCTL])
-def test_reads_older_than_five_seconds_block_removal_on_any_transport(transport: EndpointTransport) -> None:
+def test_removal_is_refused_if_a_members_last_read_probe_is_older_than_five_seconds(
+    transport: EndpointTransport,
+) -> None:
     old = make_endpoint(2, transport=transport)
     old = replace(old, reads=replace(old.reads, read_at=NOW - 6))
     view = make_cluster("healthy", "healthy", "down")

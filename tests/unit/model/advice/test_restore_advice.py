@@ -66,7 +66,7 @@ def test_cluster_with_quorum_needs_no_restore_and_its_failed_member_is_replaced(
     assert dict(advice.facts)["API"] == "responding"
 
 
-def test_api_error_is_quoted_in_the_facts() -> None:
+def test_restore_advice_quotes_the_error_from_the_api() -> None:
     problem = Problem(
         Fault.UNEXPECTED_RESPONSE, "The API answers with error 500: etcdserver: request timed out."
     )
@@ -170,7 +170,7 @@ def test_advice_does_not_start_a_member_that_is_waiting_for_its_peers() -> None:
     )
 
 
-def test_waiting_member_counts_toward_quorum_even_if_its_disk_is_unreadable() -> None:
+def test_member_waiting_for_its_peers_counts_toward_quorum_even_if_its_data_is_unreadable() -> None:
     view = make_healthy_view(
         endpoints=(
             make_down_endpoint(1, Fault.SILENT),
@@ -370,7 +370,7 @@ VOTER_STATES: dict[str, Callable[[int], EndpointView]] = {
 
 
 @given(st.lists(st.sampled_from(sorted(VOTER_STATES)), min_size=1, max_size=5))
-def test_no_restore_is_advised_while_a_majority_of_members_has_reachable_data(kinds: list[str]) -> None:
+def test_restore_is_unnecessary_while_a_majority_of_members_has_reachable_data(kinds: list[str]) -> None:
     numbers = range(1, len(kinds) + 1)
     view = make_healthy_view(
         members=Reading(MemberList(0xC1, tuple(make_member(n) for n in numbers), 0xA1), NOW - 1),
@@ -418,7 +418,7 @@ def test_backups_are_listed_even_when_no_host_has_data() -> None:
     assert description.startswith("Backup ") and "loss unknown" in description
 
 
-def test_survey_combines_the_status_of_running_members_with_data_on_disk(
+def test_host_scan_combines_the_status_of_running_members_with_data_on_disk(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     view = replace(
@@ -459,7 +459,7 @@ def test_survey_combines_the_status_of_running_members_with_data_on_disk(
     assert find_newest_survivor((first, second, third)) is first
 
 
-def test_survey_ranks_the_data_and_counts_the_loss_from_the_same_view(
+def test_host_scan_uses_the_same_status_reading_to_rank_members_and_count_lost_writes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """On a cluster that is still accepting writes, every reading has a different revision."""

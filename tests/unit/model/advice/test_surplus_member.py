@@ -108,7 +108,7 @@ def test_unstarted_member_of_a_new_node_is_not_surplus() -> None:
     ],
     ids=["its node was deleted", "an arbiter is the third", "its node is there", "silent API", "no API"],
 )
-def test_failed_member_of_three_is_never_surplus(view: ClusterView) -> None:
+def test_failed_member_of_a_three_member_cluster_is_never_surplus(view: ClusterView) -> None:
     assert not is_surplus_member(view, make_member(3))
 
 

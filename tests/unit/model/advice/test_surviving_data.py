@@ -17,7 +17,7 @@ from tests.support.clusters.restore_candidates import make_aged_backup, make_sur
 from tests.support.clusters.views import NOW
 
 
-def test_survivors_are_ranked_by_term_then_index_then_revision() -> None:
+def test_members_are_ranked_by_raft_term_then_index_then_revision() -> None:
     first = make_survivor(1, position=DataPosition(100, 90, 5))
     second = make_survivor(2, position=DataPosition(99, 95, 6))
     third = make_survivor(3, position=DataPosition(99, 96, 6))
@@ -28,7 +28,7 @@ def test_survivors_are_ranked_by_term_then_index_then_revision() -> None:
     ]
 
 
-def test_terms_are_ignored_in_the_ranking_if_a_survivor_has_no_term() -> None:
+def test_raft_terms_are_ignored_in_the_ranking_if_a_members_data_has_no_term() -> None:
     """etcd 3.4 does not store the term, but all members apply entries in the same order."""
     old = make_survivor(1, position=DataPosition(120, 90, None))
     new = make_survivor(2, position=DataPosition(110, 80, 6))
@@ -41,13 +41,13 @@ def test_high_election_term_of_an_isolated_member_does_not_make_its_data_newer()
     assert find_newest_survivor([cut_off, stopped]) is stopped
 
 
-def test_running_member_is_preferred_among_survivors_with_equal_data() -> None:
+def test_running_member_is_preferred_among_members_with_equally_new_data() -> None:
     stopped, running = make_survivor(1), make_survivor(2, running=True)
     assert find_newest_survivor([stopped, running]) is running
     assert find_newest_survivor([]) is None
 
 
-def test_unreadable_or_foreign_data_is_never_chosen() -> None:
+def test_unreadable_data_or_data_of_another_cluster_is_never_chosen_as_the_newest() -> None:
     unread = make_survivor(1, position=None, error="masternode1 does not answer by SSH.")
     foreign = make_survivor(2, 10_000, foreign=True)
     known = make_survivor(3, 5)
@@ -57,7 +57,7 @@ def test_unreadable_or_foreign_data_is_never_chosen() -> None:
     assert "another cluster" in describe_survivor(foreign, known, NOW)
 
 
-def test_survivor_description_shows_how_far_it_is_behind_the_newest() -> None:
+def test_member_description_shows_how_far_its_data_is_behind_the_newest() -> None:
     newest, older = make_survivor(1, 900), make_survivor(2, 850)
     assert describe_survivor(newest, newest, NOW).endswith("Newest data.")
     assert "50 revisions behind masternode1." in describe_survivor(older, newest, NOW)
@@ -65,7 +65,7 @@ def test_survivor_description_shows_how_far_it_is_behind_the_newest() -> None:
     assert "written 1 min ago" in describe_survivor(newest, newest, NOW)
 
 
-def test_backup_gap_is_given_in_revisions_and_in_time() -> None:
+def test_backup_lag_behind_the_newest_data_is_given_in_revisions_and_in_time() -> None:
     newest = make_survivor(2, 42_133, last_write_time=NOW)
     gap = measure_backup_gap(make_aged_backup(3 * 3600 + 720, 900), newest, foreign=False, now=NOW)
     assert "lacks 41,233 revisions (3 h 12 m) that masternode2 has." in gap.description
@@ -111,7 +111,7 @@ def test_incomplete_backup_is_not_compared() -> None:
     assert not gap.comparable and gap.description.endswith("is incomplete.")
 
 
-def test_unverified_backup_counts_as_behind_and_a_foreign_backup_is_not_compared() -> None:
+def test_unverified_backup_counts_as_behind_and_another_clusters_backup_is_not_compared() -> None:
     newest = make_survivor(2, 900, last_write_time=NOW)
     unverified = measure_backup_gap(make_aged_backup(3600, None), newest, foreign=False, now=NOW)
     assert unverified.is_behind and unverified.loss == "all writes of the last 1 h"

@@ -77,7 +77,9 @@ def test_unreadable_operator_status_warns_that_a_rollout_may_be_pending() -> Non
         pytest.param({"data": {"a1": "", "a2": "", "a3": ""}}, id="same voters"),
     ],
 )
-def test_absent_or_settled_config_map_allows_maintenance(config_map: dict[str, Any] | EtcdTuiError) -> None:
+def test_maintenance_is_allowed_if_the_config_map_is_absent_or_shows_no_change_of_voters(
+    config_map: dict[str, Any] | EtcdTuiError,
+) -> None:
     verdict = check_maintenance(config_map)
     assert verdict.allowed
     assert NO_ROLLOUT in [reason.message for reason in verdict.reasons]

@@ -51,7 +51,7 @@ def test_backup_names_contain_only_characters_safe_for_stores_and_filesystems() 
     assert format_manifest_name(make_copy(LOCAL_MACHINE).file_set) == f"snapshot_{STAMP}.manifest.json"
 
 
-def test_copies_with_the_same_digest_form_a_backup_listed_as_host_local_store() -> None:
+def test_copies_with_the_same_digest_form_a_single_backup_that_lists_all_their_locations() -> None:
     (backup,) = group_copies_into_backups(
         [
             make_copy(NEXUS, make_manifest()),
@@ -68,7 +68,7 @@ def test_copies_with_the_same_digest_form_a_backup_listed_as_host_local_store() 
     )
 
 
-def test_copies_with_a_different_digest_stamp_or_dirty_suffix_are_separate_backups() -> None:
+def test_copies_with_a_different_digest_timestamp_or_dirty_suffix_are_separate_backups() -> None:
     later = "2026-09-22_020000"
     backups = group_copies_into_backups(
         [
@@ -83,7 +83,7 @@ def test_copies_with_a_different_digest_stamp_or_dirty_suffix_are_separate_backu
     assert [candidate.dirty for candidate in backups].count(True) == 1
 
 
-def test_host_copy_without_a_manifest_adopts_the_manifest_of_an_identical_copy() -> None:
+def test_host_copy_without_a_manifest_uses_the_manifest_of_an_identical_copy() -> None:
     (backup,) = group_copies_into_backups(
         [make_copy(NODE1_LOCATION), make_copy(LOCAL_MACHINE, make_manifest())]
     )
@@ -104,7 +104,7 @@ def test_store_copy_without_a_manifest_is_grouped_but_not_verified() -> None:
     assert copy is not None and not copy.is_verified
 
 
-def test_only_the_host_named_in_a_manifest_adopts_it() -> None:
+def test_manifest_verifies_a_host_copy_only_on_the_host_that_it_names() -> None:
     (backup,) = group_copies_into_backups(
         [make_copy(NODE2_LOCATION), make_copy(NODE1_LOCATION), make_copy(LOCAL_MACHINE, make_manifest())]
     )
@@ -201,7 +201,7 @@ def test_encrypted_copy_matches_its_manifest_allowing_for_encryption_overhead() 
     ), "its size alone tells nothing"
 
 
-def test_stamp_is_read_as_utc_by_default_and_an_invalid_stamp_gives_no_time() -> None:
+def test_timestamp_is_read_as_utc_by_default_and_an_invalid_timestamp_gives_no_time() -> None:
     (backup,) = group_copies_into_backups([make_copy(NODE1_LOCATION)])
     assert backup.taken_at == datetime(2026, 9, 21, 2, 0, tzinfo=UTC).timestamp()
     (odd,) = group_copies_into_backups([make_copy(NODE1_LOCATION, stamp="2026-19-41_020000")])
@@ -225,21 +225,21 @@ RENAMED = tuple(replace(m, name=f"masternode{n}") for n, m in enumerate(FOREIGN_
         (None, "prod", (make_member(1),), None),
     ],
 )
-def test_backup_is_classified_as_foreign_by_cluster_name_and_members(
+def test_backup_of_another_cluster_is_recognized_by_cluster_name_and_members(
     backup_manifest: Manifest | None, name: str, members: tuple[Member, ...], foreign: bool | None
 ) -> None:
     (backup,) = group_copies_into_backups([make_copy(LOCAL_MACHINE, backup_manifest)])
     assert backup.is_foreign_to(RunningCluster(name, members)) is foreign
 
 
-def test_backup_of_unconfirmed_origin_is_ours_only_if_a_member_matches() -> None:
+def test_backup_of_unconfirmed_origin_belongs_to_this_cluster_only_if_a_member_matches() -> None:
     checks = (*PASSED_CHECKS, Check("identity", CheckOutcome.NOT_APPLICABLE, "Nobody can tell."))
     (backup,) = group_copies_into_backups([make_copy(LOCAL_MACHINE, make_manifest(checks=checks))])
     assert backup.is_verified and backup.is_foreign_to(RunningCluster("prod", ())) is None
     assert backup.is_foreign_to(RunningCluster("prod", (make_member(1),))) is False
 
 
-def test_different_openshift_id_proves_a_backup_foreign_but_the_same_id_proves_nothing() -> None:
+def test_different_openshift_id_means_another_cluster_but_the_same_id_alone_proves_nothing() -> None:
     (backup,) = group_copies_into_backups([make_copy(LOCAL_MACHINE, make_manifest(openshift_id="8c1f"))])
     assert backup.is_foreign_to(RunningCluster("prod", (make_member(1),), ClusterVersion("77aa"))) is True
     assert backup.is_foreign_to(RunningCluster("prod", (make_member(1),), ClusterVersion("8c1f"))) is False
@@ -249,7 +249,7 @@ def test_different_openshift_id_proves_a_backup_foreign_but_the_same_id_proves_n
     assert find_latest_verified_backup(replace(view, api=make_api_reading(cluster_id="77aa"))) is None
 
 
-def test_latest_verified_backup_skips_foreign_and_unverified_backups() -> None:
+def test_latest_verified_backup_is_never_an_unverified_backup_or_that_of_another_cluster() -> None:
     newer, newest = "2026-09-22_020000", "2026-09-23_020000"
     foreign = make_manifest(newer, cluster="test", members=FOREIGN_MEMBERS)
     view = make_view_with_copies(
@@ -274,7 +274,7 @@ def test_host_backup_and_local_copy_of_a_different_size_are_listed_separately() 
     }, "of another size"
 
 
-def test_manifest_on_a_host_stops_counting_when_the_files_change() -> None:
+def test_host_copy_is_no_longer_verified_after_its_files_change() -> None:
     facts = make_host_view(2).facts.value
     assert facts is not None
     (on_host,) = group_files_into_sets(facts.backups)
@@ -305,7 +305,7 @@ def list_pending_stamps(view: ClusterView) -> list[str]:
     return [backup.stamp for backup, store in find_pending_uploads(view, ("nexus",)) if store == "nexus"]
 
 
-def test_pending_uploads_are_backups_newer_than_the_store_plus_the_newest_local_backup() -> None:
+def test_newest_local_backup_and_those_newer_than_the_stores_latest_are_uploaded_if_missing() -> None:
     assert list_pending_stamps(
         make_view_with_copies(make_local_copy(1), make_local_copy(2), make_local_copy(3))
     ) == [stamp_after_days(3), stamp_after_days(2), stamp_after_days(1)]
@@ -334,7 +334,7 @@ def test_upload_without_its_manifest_is_still_pending() -> None:
     )
 
 
-def test_no_upload_is_pending_for_unverified_or_foreign_backups_or_unreachable_stores() -> None:
+def test_no_upload_is_pending_if_the_backup_is_unverified_or_another_clusters_or_the_store_is_down() -> None:
     foreign = make_copy(
         LOCAL_MACHINE,
         make_manifest(stamp_after_days(4), cluster="test", members=FOREIGN_MEMBERS),
@@ -355,7 +355,9 @@ def test_no_upload_is_pending_for_unverified_or_foreign_backups_or_unreachable_s
     assert find_pending_uploads(make_view_with_copies(make_local_copy(1)), ("unheard of",)) == ()
 
 
-def test_copies_are_grouped_once_per_listing_not_once_per_frame(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_copies_are_grouped_once_per_listing_not_on_every_screen_redraw(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     joins = 0
     real = group_copies_into_backups
 
@@ -377,7 +379,7 @@ def test_copies_are_grouped_once_per_listing_not_once_per_frame(monkeypatch: pyt
     assert changed.known_backups != first.known_backups and joins == 2
 
 
-def test_backup_is_matched_by_address_when_members_are_inferred_from_hosts() -> None:
+def test_backup_is_matched_to_the_cluster_by_address_when_members_are_inferred_from_hosts() -> None:
     inferred = replace(make_member(1), id=1, name="", peer_urls=(), listed=False)
     view = replace(
         make_view_with_copies(make_local_copy(0)), members=Reading(MemberList(0, (inferred,)), None)

@@ -99,7 +99,7 @@ def test_copied_backup_keeps_its_original_age() -> None:
 
 
 @pytest.mark.parametrize("location", [LOCAL_MACHINE, Location(LocationKind.STORE, "nexus")])
-def test_stamp_of_an_off_cluster_copy_is_read_in_the_time_zone_of_the_hosts(location: Location) -> None:
+def test_timestamp_of_an_off_cluster_copy_is_read_in_the_time_zone_of_the_hosts(location: Location) -> None:
     copied = make_backup_files(location.name, NOW - 3 * HOUR, TAIPEI, modified=NOW - 60)
     location_view = LocationView(location, Reading(build_backup_copies(location, copied, {}, NOW), NOW))
     assert list_ages_in_minutes(
@@ -114,7 +114,7 @@ def test_backup_taken_in_daylight_saving_time_is_dated_correctly_in_winter() -> 
     assert moment is not None and moment.certain and moment.timestamp == summer + 4
 
 
-def test_backup_gap_is_correct_for_a_host_in_another_time_zone() -> None:
+def test_backup_lag_behind_the_newest_data_is_correct_for_a_host_in_another_time_zone() -> None:
     """The backup is an hour older than the data, not fifteen hours newer."""
     view = make_healthy_view(
         hosts=(make_host_in_zone(1, make_backup_files("masternode1", NOW - HOUR, TAIPEI), TAIPEI),)

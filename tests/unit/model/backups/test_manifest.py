@@ -82,7 +82,7 @@ _JSON = st.recursive(
 
 @given(key=st.sampled_from(sorted(manifest_to_json(FULL_MANIFEST))), value=_JSON, whole=st.booleans())
 @settings(max_examples=200)
-def test_arbitrary_json_raises_only_bad_manifest(key: str, value: object, whole: bool) -> None:
+def test_parsing_arbitrary_json_raises_only_bad_manifest_errors(key: str, value: object, whole: bool) -> None:
     try:
         manifest_from_json(value if whole else {**manifest_to_json(FULL_MANIFEST), key: value})
     except BadManifest as error:

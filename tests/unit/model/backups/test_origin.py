@@ -82,13 +82,13 @@ def test_origin_of_a_snapshot_is_identified_by_its_members(
         (None, RunningCluster("prod", (ORIGINAL,)), Origin.UNKNOWN),
     ],
 )
-def test_origin_of_a_manifest_also_depends_on_the_cluster_name_and_etcd_id(
+def test_source_cluster_of_a_manifest_is_also_identified_by_cluster_name_and_etcd_cluster_id(
     manifest: Manifest | None, cluster: RunningCluster, origin: Origin
 ) -> None:
     assert identify_origin(manifest, cluster).origin is origin
 
 
-def test_backup_from_before_a_restore_is_not_foreign() -> None:
+def test_backup_from_before_a_restore_still_belongs_to_this_cluster() -> None:
     verdict = identify_origin(MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c2"))
     assert verdict.is_foreign is False and verdict.check.ok
 

@@ -207,7 +207,9 @@ def test_backups_outside_the_configured_host_directory_are_kept(cluster: FakePru
     assert on_host[0] > 0 and on_host[1] == 0
 
 
-def test_backups_from_before_a_restore_are_kept_and_named(cluster: FakePruneContext, tmp_path: Path) -> None:
+def test_backups_from_before_a_restore_are_kept_and_listed_in_the_output(
+    cluster: FakePruneContext, tmp_path: Path
+) -> None:
     """A restore changes the cluster ID. Backups with the old ID are kept under every rule."""
     cluster.stamps_before_restore = {STAMPS[4], STAMPS[3]}
     ending, message, confirmation = run_prune(cluster, tmp_path, UserAnswer(UserChoice.PROCEED))
@@ -229,7 +231,7 @@ def test_backups_from_before_a_restore_are_kept_and_named(cluster: FakePruneCont
     )
 
 
-def test_exempt_backups_are_described_in_the_singular_or_as_a_shortened_list(
+def test_note_on_backups_exempt_from_pruning_names_a_single_backup_or_shortens_a_long_list(
     cluster: FakePruneContext,
 ) -> None:
     def describe_exempt() -> str:
@@ -247,7 +249,7 @@ def test_exempt_backups_are_described_in_the_singular_or_as_a_shortened_list(
     )
 
 
-def test_nothing_is_removed_or_called_foreign_while_the_cluster_id_is_unknown(
+def test_no_backup_is_removed_or_reported_as_exempt_while_the_cluster_id_is_unknown(
     cluster: FakePruneContext, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     unknown = replace(cluster.view(), members=Reading(None))
@@ -574,7 +576,7 @@ def test_copy_that_records_a_failed_rehearsal_is_not_pruned(tmp_path: Path) -> N
     assert list_removable_backups(with_failed_rehearsal(view, STAMPS[1]), context.backup_locations, NOW) == ()
 
 
-def test_copies_in_a_former_backup_directory_are_kept_and_do_not_count(tmp_path: Path) -> None:
+def test_copies_in_an_old_backup_directory_are_kept_and_do_not_count_toward_the_limit(tmp_path: Path) -> None:
     context = FakePruneContext(tmp_path, here=RetentionRule(count=2))
     context.write_backups(STAMPS)
     former = context.local_directory / "former"  # the fake lists everything below its local directory
@@ -589,7 +591,7 @@ def test_copies_in_a_former_backup_directory_are_kept_and_do_not_count(tmp_path:
     ] == [STAMPS[3]]
 
 
-def test_recorded_rule_does_not_apply_to_a_different_local_directory(
+def test_retention_rule_from_the_journal_does_not_apply_to_a_different_local_directory(
     cluster: FakePruneContext, tmp_path: Path
 ) -> None:
     recorded = rebuild_from_record(

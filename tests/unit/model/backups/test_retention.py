@@ -121,7 +121,7 @@ def test_nothing_is_deleted_without_a_verified_backup() -> None:
     assert list_kept_keys(make_daily_backups(5, verified=False), RetentionRule(count=1)) == [0, 1, 2, 3, 4]
 
 
-def test_unverified_and_incomplete_backups_are_deleted_and_do_not_count() -> None:
+def test_unverified_and_incomplete_backups_are_deleted_and_do_not_count_toward_the_limit() -> None:
     candidates = make_daily_backups(4)
     candidates[1] = replace(candidates[1], verified=False)
     assert list_kept_keys(candidates, RetentionRule(count=2)) == [0, 2]

@@ -146,7 +146,7 @@ def test_defragmentation_is_refused_without_disk_space_for_the_new_file() -> Non
     assert check_defragmentation(view, 0xA3).allowed
 
 
-def test_current_leader_is_not_defragmented() -> None:
+def test_member_is_not_defragmented_while_it_is_the_leader() -> None:
     assert "it is the leader" in check_defragmentation(make_view_with_usage(1, 1, 1), 0xA1).reason
 
 

@@ -109,7 +109,7 @@ def test_cluster_with_a_voter_on_every_control_plane_node_is_healthy(count: int)
     )
 
 
-def test_without_an_api_extra_hosts_mean_degraded_only_if_no_failure_is_tolerated() -> None:
+def test_without_an_api_more_hosts_than_voters_is_degraded_only_if_no_failure_is_tolerated() -> None:
     alone = make_view_with_voters(1, api=Reading(), api_configured=False)
     assert (
         assess_cluster_health(alone).level is HealthLevel.DEGRADED
@@ -276,7 +276,9 @@ def test_unstarted_voter_does_not_hide_a_lost_quorum() -> None:
     ("alarm", "alarmed"),
     [("memberID:161 alarm:NOSPACE ", 3), ("memberID:161 alarm:CORRUPT ", 1), ("alarm:CORRUPT ", 3)],
 )
-def test_alarm_applies_to_all_members_unless_corrupt_names_a_single_member(alarm: str, alarmed: int) -> None:
+def test_alarm_marks_all_members_unless_it_is_a_corrupt_alarm_for_a_specific_member(
+    alarm: str, alarmed: int
+) -> None:
     """A full database stops all writes. Corruption concerns a single member, if etcd knows which."""
     base_status = make_member_status(1, errors=(alarm,))
     view = make_view_with_endpoints(
@@ -341,7 +343,7 @@ def test_lag_is_the_number_of_entries_behind_the_leader() -> None:
 MEMBER_KINDS = st.sampled_from(["healthy", "gone", "silent", "leaderless", "unknown", "alarm"])
 
 
-def test_stale_operator_report_does_not_override_members_without_a_leader() -> None:
+def test_leaderless_majority_means_lost_quorum_but_a_single_leaderless_member_means_unknown() -> None:
     odd = make_down_endpoint(3, Fault.UNEXPECTED_RESPONSE, "strange words")
     assert (
         assess_cluster_health(
@@ -361,7 +363,9 @@ def test_health_is_unknown_until_the_first_read_has_been_tried() -> None:
 
 
 @given(st.lists(MEMBER_KINDS, min_size=1, max_size=9))
-def test_healthy_and_no_quorum_are_reported_only_when_true_for_any_mix_of_members(kinds: list[str]) -> None:
+def test_cluster_is_never_wrongly_reported_as_healthy_or_without_quorum_for_any_mix_of_members(
+    kinds: list[str],
+) -> None:
 
     def make_endpoint_of_kind(kind: str, number: int) -> EndpointView:
         match kind:
@@ -448,7 +452,7 @@ class TestAccessFailures:
         )
 
 
-def test_different_etcd_at_the_address_of_a_member_is_reported_as_foreign() -> None:
+def test_different_etcd_responding_at_a_members_address_is_detected() -> None:
     foreign_status = make_member_status(3, cluster_id=0xBAD, leader_id=0xA3)
     health = assess_cluster_health(
         make_view_with_endpoints(

@@ -43,7 +43,7 @@ def test_hashes_are_compared_as_identical_different_or_unknown(
     assert result.verdict is expected and text in result.message
 
 
-def test_learners_are_named_as_not_compared() -> None:
+def test_result_says_that_learners_were_not_compared() -> None:
     assert compare_key_hashes(40, make_responses(7, 7), ["m9"]).message.endswith(
         "m9 is a learner and was not compared."
     )
@@ -101,7 +101,7 @@ def test_hashes_are_requested_again_after_a_compaction() -> None:
     )
 
 
-def test_member_that_does_not_respond_is_named_and_the_verdict_is_unknown() -> None:
+def test_hash_comparison_is_inconclusive_and_names_the_member_that_does_not_respond() -> None:
     def respond_to_hashkv(url: str, revision: int) -> CommandResult:
         if url.endswith(".11:2379"):
             return CommandResult((), 1, b"", b"context deadline exceeded")

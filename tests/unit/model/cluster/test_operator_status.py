@@ -60,7 +60,7 @@ def test_there_is_no_finding_while_the_operator_and_etcd_agree() -> None:
     )
 
 
-def test_outdated_operator_count_is_shown_in_the_finding_of_the_failed_member() -> None:
+def test_finding_for_a_failed_member_quotes_the_operators_outdated_member_count() -> None:
     view = replace(
         make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3)),
         api=make_api_reading(member_report=make_operator_report(3)),

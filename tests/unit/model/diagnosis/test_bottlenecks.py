@@ -164,7 +164,7 @@ def test_cpu_steal_is_not_blamed_for_an_unresponsive_member():
     assert not find_bottlenecks(add_profile(silent))
 
 
-def test_slow_flushes_of_a_delayed_process_leave_disk_and_cpu_as_possible_causes():
+def test_slow_fsync_may_be_due_to_disk_or_cpu_when_the_etcd_process_also_lags():
     view = add_profile(make_member_profile(fsync=0.08, lateness=0.06))
     bottleneck = find_bottlenecks(view)[THIRD_ID]
     assert (bottleneck.cause, bottleneck.confidence) == (Cause.SLOW, Confidence.UNSURE)
@@ -194,7 +194,7 @@ def test_slow_link_gives_a_single_finding_for_both_members():
     ] == [FindingCode.NETWORK_SLOW]
 
 
-def test_slow_link_to_a_delayed_member_may_be_a_cpu_shortage_instead():
+def test_slow_link_may_be_a_cpu_shortage_when_the_etcd_process_also_lags():
     bottlenecks = find_bottlenecks(
         add_profile(make_member_profile(lateness=0.2), links=(PeerLink(SECOND_ID, THIRD_ID, 0.08),))
     )
@@ -203,7 +203,7 @@ def test_slow_link_to_a_delayed_member_may_be_a_cpu_shortage_instead():
     } == {(Confidence.UNSURE, (Cause.SHORT_OF_CPU,))}
 
 
-def test_slow_leader_gets_the_only_finding_and_its_followers_count_as_victims():
+def test_slow_leader_gets_the_only_finding_and_followers_are_diagnosed_as_waiting():
     waiting = LatencySeries((0.3,) * 9)
     view = make_view_with_endpoints(
         make_fsync_endpoint(1, 0.7),
@@ -228,19 +228,19 @@ def test_slow_leader_gets_the_only_finding_and_its_followers_count_as_victims():
     )
 
 
-def test_mild_bottleneck_has_advice_severity():
+def test_mild_bottleneck_is_reported_as_advice_not_as_a_warning():
     view = add_profile(make_member_profile(fsync=0.04))
     assert [
         finding.severity for finding in collect_findings(view, assess_cluster_health(view)) if finding.cause
     ] == [Severity.ADVICE]
 
 
-def test_leadership_is_not_offered_to_a_member_with_a_bottleneck():
+def test_member_with_a_bottleneck_is_not_suggested_as_the_next_leader():
     view = add_profile(make_member_profile(LEADER_ID, fsync=0.04), make_member_profile(SECOND_ID, fsync=0.04))
     assert diagnose_member(view, LEADER_ID, MemberProbeResult(NOW, duration=1)).next_leader_id == THIRD_ID
 
 
-def test_write_loop_is_blamed_on_the_receiving_member_not_on_slowed_disks():
+def test_write_loop_is_blamed_on_the_member_that_receives_it_not_on_slow_disks():
     receiver = make_member_profile(SECOND_ID, fsync=0.05, traffic=Traffic(MIB, 900_000, 200))
     view = add_profile(
         receiver, make_member_profile(fsync=0.05, traffic=Traffic(MIB, 1000, 200)), writes=WRITE_LOOP
@@ -264,7 +264,7 @@ def test_write_loop_is_blamed_on_the_receiving_member_not_on_slowed_disks():
         ([(name, "update", CONFIGMAPS, 10) for name in "abc"], []),
     ],
 )
-def test_account_is_named_only_if_it_sends_most_of_the_writes(requests, account):
+def test_account_is_named_as_a_culprit_only_if_it_sends_most_of_the_writes(requests, account):
     audit = AuditSample(
         NOW, 60, tuple(AccountRequests(*request[:3], 100, request[3]) for request in requests)
     )
@@ -279,7 +279,7 @@ def test_stale_profile_gives_no_bottlenecks():
 
 
 @pytest.mark.parametrize(("profiled_at", "cause"), [(NOW, Cause.SLOW_DISK), (NOW - 20, Cause.CUT_OFF)])
-def test_profile_explains_a_failed_member_only_if_it_was_taken_during_the_probe(profiled_at, cause):
+def test_load_profile_explains_a_member_failure_only_if_taken_during_the_probe(profiled_at, cause):
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_leaderless_endpoint(3))
     view = add_profile(make_member_profile(fsync=1.2), view=view, profiled_at=profiled_at)
     assert diagnose_member(view, THIRD_ID, MemberProbeResult(NOW - 4, duration=4)).cause is cause

@@ -155,7 +155,7 @@ def get_layer_status(report: DiagnosisReport, layer: str) -> LayerStatus:
     return next(layer_result.status for layer_result in report.layers if layer_result.name == layer)
 
 
-def test_healthy_member_passes_every_layer_and_needs_no_action() -> None:
+def test_healthy_member_passes_every_check_and_needs_no_action() -> None:
     report = diagnose_node3(ALL_HEALTHY, make_probe(make_attempts(), make_inspection(RUNNING)))
     assert (report.cause, report.confidence, report.advice) == (
         Cause.HEALTHY,
@@ -450,7 +450,7 @@ def make_api_with_node3(third: NodeFacts | None) -> Any:
 @pytest.mark.parametrize(
     ("fault", "cause"), [(Fault.SILENT, Cause.NODE_DOWN), (Fault.REFUSED, Cause.PROCESS_EXITED)]
 )
-def test_host_unreachable_from_the_start_is_down_unless_it_refuses_connections(
+def test_host_that_was_never_reached_is_diagnosed_as_down_unless_it_refuses_connections(
     fault: Fault, cause: Cause
 ) -> None:
     """SSH has failed, so the host's problem is that the API cannot reach its kubelet."""
@@ -501,7 +501,7 @@ def test_deleted_node_or_terminated_machine_is_diagnosed_as_machine_gone() -> No
     assert any("terminated" in reason for reason in report.reasons)
 
 
-def test_inspection_cut_short_by_a_power_loss_still_means_the_node_is_down() -> None:
+def test_node_is_diagnosed_as_down_even_if_a_power_loss_cut_its_inspection_short() -> None:
     view, probe_result = make_unreachable_node3()
     cut = Problem(Fault.NO_TOOLS, "the state of etcd cannot be read")
     assert diagnose_node3(view, replace(probe_result, own_host_problem=cut)).cause is Cause.NODE_DOWN
@@ -570,7 +570,7 @@ def test_node_that_is_down_is_waited_for_before_replacement_is_advised() -> None
     )
 
 
-def test_node_down_is_only_likely_while_the_api_is_down_too() -> None:
+def test_node_down_diagnosis_is_not_certain_while_the_api_is_also_down() -> None:
     silent_api = Reading(None, None, Problem(Fault.REFUSED, "The API refuses."), NOW - 100)
     view, probe_result = make_unreachable_node3(api=silent_api)
     report = diagnose_node3(view, probe_result)
@@ -578,7 +578,7 @@ def test_node_down_is_only_likely_while_the_api_is_down_too() -> None:
     assert get_layer_status(report, "Node") is LayerStatus.UNKNOWN
 
 
-def test_unreachable_node_still_reported_ready_is_only_likely_down() -> None:
+def test_node_down_diagnosis_is_not_certain_while_the_api_reports_the_node_ready() -> None:
     view, probe_result = make_unreachable_node3(
         api=make_api_with_node3(NodeFacts(NODE3, "192.168.50.12", True))
     )
@@ -698,7 +698,7 @@ def test_stopped_process_is_not_called_frozen_if_it_responded_during_the_probe(
     assert diagnose_node3(make_view_with_node3(late), probe_result).cause is cause
 
 
-def test_occasional_slow_flushes_leave_the_cause_unsure() -> None:
+def test_occasional_slow_fsyncs_are_not_enough_to_blame_the_disk() -> None:
     report = diagnose_node3(
         make_view_with_node3(make_fsync_endpoint(3, 0.812, median=0.002)),
         make_probe(make_attempts(), make_inspection(RUNNING)),
@@ -772,7 +772,7 @@ def test_disk_of_unknown_size_is_not_diagnosed_as_full() -> None:
     assert diagnose_node3(ALL_HEALTHY, make_probe(make_attempts(), nothing)).cause is Cause.HEALTHY
 
 
-def test_early_warnings_are_the_cause_only_for_an_otherwise_healthy_member() -> None:
+def test_expiring_certificate_or_filling_disk_is_diagnosed_only_if_nothing_else_is_wrong() -> None:
     facts = make_host_view(3).facts.value
     assert facts is not None
     expiring = replace(facts, certificates=(Certificate("/x/etcd-peer-masternode3.crt", NOW + 86400 * 5),))
@@ -820,7 +820,7 @@ def test_member_reachable_only_from_its_own_host_has_a_network_problem() -> None
     assert report.cause is Cause.NETWORK and "is not reachable from" in report.one_line_text
 
 
-def test_unstarted_and_unlisted_members_have_their_own_causes() -> None:
+def test_member_that_never_started_or_is_not_in_the_member_list_is_diagnosed_as_such() -> None:
     members = MemberList(
         0xC1, (make_member(1), make_member(2), make_member(3, name="", client_urls=())), 0xA1
     )
@@ -940,7 +940,7 @@ def test_host_with_a_timed_out_inspection_is_not_down_while_ssh_still_works() ->
     assert diagnose_node3(replace(fresh, hosts=silent), probe_result).cause is Cause.NODE_DOWN
 
 
-def test_healthy_diagnosis_is_only_likely_if_the_clock_could_not_be_read() -> None:
+def test_healthy_diagnosis_is_not_certain_if_the_host_clock_could_not_be_read() -> None:
     report = diagnose_node3(
         ALL_HEALTHY, make_probe(make_attempts(), make_inspection(RUNNING, clock_offset=None))
     )
@@ -1045,7 +1045,7 @@ def test_ports_that_never_become_free_are_diagnosed_as_taken() -> None:
     assert by_hand.cause is Cause.STARTING, "the previous container was stopped by hand"
 
 
-def test_hung_startup_is_restarted_first_and_then_diagnosed_as_a_locked_database() -> None:
+def test_hung_startup_calls_for_a_restart_and_means_a_locked_database_if_it_recurs() -> None:
     """A restart frees a lock held inside the container. If the lock persists, its holder is elsewhere."""
     slow = diagnose_node3(
         NODE3_DOWN,
@@ -1079,7 +1079,7 @@ def test_hung_startup_is_restarted_first_and_then_diagnosed_as_a_locked_database
     ) and "lslocks" in again.command
 
 
-def test_repeated_wait_for_the_member_list_still_counts_as_starting() -> None:
+def test_restarted_container_waiting_again_for_the_member_list_counts_as_starting() -> None:
     before = replace(make_starting_container(400, StartupPhase.FETCHING_MEMBERS), state="exited", exit_code=1)
     repeated = make_inspection(
         containers=(make_starting_container(20, StartupPhase.FETCHING_MEMBERS), before)
@@ -1184,7 +1184,7 @@ def test_healthy_diagnosis_is_not_final_until_the_host_is_inspected() -> None:
 # Two members with the same name.
 
 
-def test_former_member_of_a_rebuilt_host_is_removed_without_touching_the_host() -> None:
+def test_advice_for_the_old_member_of_a_rebuilt_host_is_to_remove_only_the_member() -> None:
     report = diagnose_member(
         VIEW_WITH_FORMER_MEMBER_DOWN, FORMER_MEMBER.id, make_probe(make_attempts(REFUSED))
     )
@@ -1199,7 +1199,7 @@ def test_former_member_of_a_rebuilt_host_is_removed_without_touching_the_host() 
     assert current.cause is Cause.HEALTHY and "192.168.50.12" in current.one_line_text
 
 
-def test_host_belongs_to_the_running_member_even_if_the_node_address_is_unknown() -> None:
+def test_host_is_matched_to_the_running_one_of_two_members_with_the_same_name() -> None:
     view = make_view_with_duplicate_name(
         make_endpoint(1), make_endpoint(2), make_endpoint(3), make_down_endpoint(9), address=""
     )
@@ -1270,7 +1270,7 @@ def test_former_member_is_removed_only_after_a_failed_connection_attempt() -> No
     )
 
 
-def test_other_members_are_started_before_a_former_member_is_removed_without_quorum() -> None:
+def test_advice_without_quorum_is_to_start_other_members_before_removing_a_former_one() -> None:
     view = make_view_with_duplicate_name(
         make_leaderless_endpoint(1), make_leaderless_endpoint(2), make_endpoint(3), make_down_endpoint(9)
     )
@@ -1280,7 +1280,7 @@ def test_other_members_are_started_before_a_former_member_is_removed_without_quo
     )
 
 
-def test_container_with_another_peer_url_marks_the_member_as_former_not_frozen() -> None:
+def test_member_is_diagnosed_as_former_if_etcd_on_its_host_has_another_peer_url() -> None:
     """The host was rebuilt at another address, and its new etcd is not in the list yet."""
     other = replace(RUNNING, peer_url="https://192.168.50.99:2380", process_state="T")
     report = diagnose_node3(NODE3_DOWN, make_probe(make_attempts(REFUSED), make_inspection(other)))
@@ -1338,7 +1338,7 @@ def test_every_repairable_cause_has_a_repair_procedure() -> None:
     assert {*REPAIR_BY_CAUSE, Cause.QUOTA} == REPAIRABLE_CAUSES
 
 
-def test_conclusion_shows_that_a_cause_is_only_likely() -> None:
+def test_conclusion_is_labelled_likely_when_the_cause_is_not_certain() -> None:
     report = DiagnosisReport(
         "m3", (), Cause.NODE_DOWN, Confidence.LIKELY, "m3 is down", RecommendedAction.LEAVE
     )
@@ -1363,7 +1363,7 @@ def test_api_error_is_shown_but_not_used_as_evidence_about_the_host_or_network(f
 
 
 @pytest.mark.parametrize(("ready", "cause"), [(True, Cause.MANIFEST_MISSING), (False, Cause.UNKNOWN)])
-def test_missing_pod_points_to_the_manifest_only_on_a_ready_node(ready, cause):
+def test_missing_pod_is_blamed_on_the_manifest_only_if_the_node_is_ready(ready, cause):
     error = Problem(Fault.NO_POD, "No pod.")
     hosts = (
         make_host_view(1),
@@ -1381,7 +1381,7 @@ def test_missing_pod_points_to_the_manifest_only_on_a_ready_node(ready, cause):
     )
 
 
-def test_disk_is_almost_full_before_the_kubelet_starts_evicting_pods():
+def test_disk_is_reported_as_almost_full_before_the_kubelet_starts_evicting_pods():
     disk = DiskSpace("/var", 100 * GIB, 16 * GIB)
     assert (
         diagnose_node3(ALL_HEALTHY, make_probe(make_attempts(), make_inspection(RUNNING, disk=disk))).cause
@@ -1440,7 +1440,7 @@ def test_unresponsive_member_is_defragmenting_only_while_it_writes_the_new_file(
     )
 
 
-def test_unstarted_learner_gets_a_single_finding_that_it_does_not_vote():
+def test_unstarted_learner_gets_a_single_finding_saying_that_it_does_not_vote():
     spare = make_member(4, name="", client_urls=(), learner=True)
     view = make_healthy_view(
         members=Reading(MemberList(0xC1, (*map(make_member, (1, 2, 3)), spare), 0xA1), NOW)
@@ -1464,7 +1464,7 @@ def test_unstarted_learner_gets_a_single_finding_that_it_does_not_vote():
         ("no-wal-file", DataDirectoryInfo("/var/lib/etcd", True, 20480, 0), Cause.DATA_WIPED),
     ],
 )
-def test_recorded_wal_errors_distinguish_damaged_data_from_deleted_data(log, data, cause):
+def test_damaged_data_is_distinguished_from_deleted_data_in_real_wal_error_logs(log, data, cause):
     lines = (Path(__file__).parents[3] / f"data/last-words/3.5.1-{log}.log").read_text().splitlines()
     report = diagnose_node3(
         NODE3_DOWN,

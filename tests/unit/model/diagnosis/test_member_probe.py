@@ -113,7 +113,7 @@ class FakeCluster:
         return probe, updates
 
 
-def test_every_host_tries_both_ports_and_the_host_of_the_member_is_inspected() -> None:
+def test_probe_tries_both_ports_from_every_host_and_inspects_the_members_own_host() -> None:
     probe, updates = FakeCluster().run_probe()
     assert [(attempt.host, attempt.port) for attempt in probe.attempts] == [
         (n, p) for n in NODE_NAMES for p in Port
@@ -282,7 +282,7 @@ def test_machine_is_queried_only_when_the_api_is_available() -> None:
     assert not FakeCluster(machines=FakeMachineApi(TimedOut("x"))).run_probe()[0].skipped_hosts
 
 
-def test_probe_skips_the_client_port_of_an_unstarted_member_and_any_unlisted_member() -> None:
+def test_probe_skips_unlisted_members_and_the_client_port_of_unstarted_members() -> None:
     unstarted = MemberList(0xC1, (make_member(1), make_member(3, name="", client_urls=())), 0xA1)
     probe, _ = FakeCluster(current_view=make_healthy_view(members=Reading(unstarted, NOW))).run_probe()
     assert {

@@ -158,7 +158,7 @@ def test_lost_quorum_finding_lists_the_alerts_that_it_causes() -> None:
         ),
     ],
 )
-def test_disk_is_blamed_only_for_steady_slow_flushes_of_a_responsive_process(
+def test_disk_is_blamed_only_if_fsync_is_steadily_slow_and_etcd_is_otherwise_responsive(
     first: EndpointView, code: FindingCode, cause: Cause | None
 ) -> None:
     assert [(finding.code, finding.cause) for finding in list_alerts(first)] == [(code, cause)]
@@ -195,7 +195,7 @@ def test_six_recent_leader_changes_give_a_warning_with_count_and_time() -> None:
 
 
 @pytest.mark.parametrize(("changes", "age", "expected"), [(7, 90, True), (6, 90, False), (46, 9e6, False)])
-def test_leader_changes_are_counted_from_process_start_only_if_it_is_recent(
+def test_leader_changes_since_etcd_started_count_only_if_it_started_recently(
     changes: int, age: float, expected: bool
 ) -> None:
     assert (
@@ -207,7 +207,7 @@ def test_leader_changes_seen_by_a_single_member_raise_no_alert() -> None:
     assert list_alerts(make_endpoint_with_elections(1, 20, age=90)) == []
 
 
-def test_slow_state_clears_after_as_many_fast_reads_as_slow_reads_up_to_ten() -> None:
+def test_member_stops_being_slow_after_as_many_fast_reads_as_slow_ones_or_after_ten() -> None:
     for slow, quick in ((3, 3), (6, 6), (60, 10)):
         assert is_latency_slow(LatencySeries((0.2,) * slow + (0.001,) * (quick - 1)))
         assert not is_latency_slow(LatencySeries((0.2,) * slow + (0.001,) * quick))
@@ -250,7 +250,7 @@ def test_slow_state_does_not_flap_when_fast_and_slow_reads_alternate() -> None:
     ("window", "median", "expected"),
     [(None, 0.002, False), (1, 0.002, True), (1, 0.2, False), (5, 0.2, True)],
 )
-def test_status_measures_for_longer_only_if_flushes_seem_slow(
+def test_status_command_collects_metrics_for_longer_only_if_fsync_seems_slow(
     window: float | None, median: float, expected: bool
 ) -> None:
     assert (

@@ -38,6 +38,8 @@ def test_manual_lists_exactly_the_codes_that_exist(field: str, codes: type[StrEn
         ("disk almost full", Cause.DISK_ALMOST_FULL),
     ],
 )
-def test_cause_code_is_the_text_of_earlier_releases_with_hyphens(stored: str, cause: Cause) -> None:
+def test_cause_names_from_earlier_releases_become_codes_when_spaces_become_hyphens(
+    stored: str, cause: Cause
+) -> None:
     """The migration of older records relies on that."""
     assert Cause(stored.replace(" ", "-")) is cause

@@ -90,7 +90,7 @@ def test_failed_member_finding_warns_that_another_failure_would_lose_quorum() ->
     assert step == "Do not reboot other nodes. To see why, run: etcdtui diagnose masternode3"
 
 
-def test_missing_voters_finding_comes_before_unreachable_hosts_and_unready_nodes() -> None:
+def test_missing_voters_are_reported_before_unreachable_hosts_and_unready_nodes() -> None:
     nodes = tuple(NodeFacts(f"masternode{n}", f"192.168.50.1{n}", n == 1) for n in (1, 2, 3))
     no_answer = Problem(Fault.SILENT, "It does not answer.")
     degraded = OperatorFacts("etcd", True, False, True, "2 nodes are not Ready")
@@ -245,7 +245,7 @@ def test_slow_member_is_not_merged_into_the_slow_disk_finding_of_another_member(
     assert {"slow-a2", "slow-disk"} <= set(keys)
 
 
-def test_status_is_not_checked_when_only_the_operator_reports_health() -> None:
+def test_status_is_labelled_not_checked_when_health_is_known_only_from_the_operator() -> None:
     view = make_healthy_view(endpoints=(), query_host="")
     assert assess_cluster_health(view).source == "operator"
     assert choose_status_label(assess_cluster_health(view), list_findings(view)) == (
@@ -296,7 +296,7 @@ def test_worst_known_defect_of_the_running_version_is_reported_with_advice() -> 
     assert assess_cluster_health(view).level is HealthLevel.HEALTHY
 
 
-def test_api_outage_is_a_warning_and_a_stale_operator_count_is_evidence() -> None:
+def test_api_outage_is_a_warning_and_a_member_finding_quotes_a_stale_operator_count() -> None:
     down = make_healthy_view(api=Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 30))
     assert get_finding(down, "api").severity is Severity.WARNING
     stale = replace(
@@ -362,7 +362,7 @@ def test_node_problems_and_operator_rollouts_or_failures_are_reported() -> None:
     assert "degraded" in get_finding(view, "operator-etcd").summary
 
 
-def test_quorum_guard_that_is_off_is_a_warning() -> None:
+def test_disabled_quorum_guard_gives_a_warning() -> None:
     reported = get_finding(make_healthy_view(api=make_api_reading(quorum_guard_off=True)), "guard")
     assert reported.severity is Severity.WARNING and ":guard" in reported.next_step
     assert not [f for f in list_findings(make_healthy_view(api=make_api_reading())) if f.key == "guard"]
@@ -405,7 +405,7 @@ def test_data_disk_without_free_space_or_inodes_is_critical() -> None:
     assert "no inodes left" in get_finding(view, "disk").summary
 
 
-def test_early_warnings_give_a_time_span_and_the_repair_key() -> None:
+def test_disk_certificate_and_clock_warnings_give_a_time_span_and_the_key_to_press() -> None:
     """A disk that is filling up, a certificate about to expire, and a clock without a time server."""
     gib, hour = 1024 * MIB, 3600.0
     filling = tuple((NOW - n * hour, (50 - n) * gib) for n in range(10, 0, -1))
@@ -502,7 +502,7 @@ CERTIFICATE_CODES = (
         (-1, [Severity.CRITICAL]),
     ],
 )
-def test_expiring_signer_gives_a_single_finding_and_no_certificate_renewal(
+def test_expiring_signer_is_reported_once_instead_of_for_each_member_certificate(
     days: int, severities: list[Severity]
 ) -> None:
     view = with_certificates(signer_days=days, peer_days=days)
@@ -826,5 +826,7 @@ def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch:
         ),
     ],
 )
-def test_next_step_in_read_only_mode_needs_no_write_key(view: ClusterView, key: str, step: str) -> None:
+def test_next_step_in_read_only_mode_suggests_no_key_that_changes_the_cluster(
+    view: ClusterView, key: str, step: str
+) -> None:
     assert get_finding(replace(view, read_only=True), key).next_step == step

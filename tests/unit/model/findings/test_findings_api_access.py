@@ -55,7 +55,7 @@ def test_login_without_exec_permission_gives_a_single_finding() -> None:
     assert not [key for key in findings if key.startswith(("host-", "api"))]
 
 
-def test_hosts_unreachable_during_an_api_outage_are_merged_into_the_api_finding() -> None:
+def test_api_outage_finding_includes_the_hosts_that_it_makes_unreachable() -> None:
     findings = collect_findings_by_key(make_view_without_access(API_DOWN, API_DOWN))
     assert "Get “ssh core@masternode1” working" in findings["api"].next_step
     assert "masternode2: not reachable through the API" in findings["api"].evidence
@@ -69,7 +69,7 @@ def test_missing_kubeconfig_is_the_summary_of_the_api_finding() -> None:
     assert finding.summary == missing.message and "SSH" not in finding.next_step
 
 
-def test_no_backup_finding_notes_that_hosts_are_not_searched_through_the_api() -> None:
+def test_missing_backup_finding_says_that_hosts_are_not_searched_through_the_api() -> None:
     facts = make_host_view(1).facts.value
     assert facts is not None
     hidden = Reading(replace(facts, backups=(), has_host_access=False), NOW)

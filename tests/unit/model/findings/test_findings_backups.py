@@ -83,7 +83,7 @@ def test_missing_backup_is_a_warning_that_names_the_unreachable_stores() -> None
     assert finding.evidence == "Could not reach nexus." and "Press b" in finding.next_step
 
 
-def test_unverified_or_foreign_backups_do_not_count_as_verified() -> None:
+def test_unverified_backup_or_backup_of_another_cluster_does_not_count_as_verified() -> None:
     view = make_view_with_copies(make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(2)))
     assert "No backup has been verified" in get_single_finding(view, "backup").summary
     assert stamp_hours_ago(2) in get_single_finding(view, "backup").evidence
@@ -174,7 +174,7 @@ def put_copy_on_host(copy: BackupCopy) -> tuple[tuple[HostView, ...], list[Backu
 @pytest.mark.parametrize(
     "copies", [(), (make_verified_copy(LOCAL_MACHINE, 50),)], ids=["nothing known", "only an old backup"]
 )
-def test_no_backup_is_reported_missing_until_every_location_has_been_listed(
+def test_missing_backup_is_reported_only_after_every_location_has_been_listed(
     copies: Sequence[BackupCopy],
 ) -> None:
     view = make_view_with_copies(*copies)
@@ -285,7 +285,7 @@ def test_safety_backup_of_a_restore_is_labelled_and_causes_no_finding() -> None:
     assert format_backup_status(by_restore.known_backups[0], is_foreign=None)[0] == "– pre-restore"
 
 
-def test_empty_host_location_does_not_change_the_findings() -> None:
+def test_empty_backup_listing_from_a_host_does_not_change_the_findings() -> None:
     assert "on the cluster only" in get_single_finding(make_healthy_view(), "backup").summary
     only_hosts = make_healthy_view(locations=(LocationView(NODE1_LOCATION, Reading((), NOW)),))
     assert collect_findings(only_hosts, assess_cluster_health(only_hosts)) == collect_findings(

@@ -54,7 +54,7 @@ def test_expired_peer_certificates_are_reported_next_to_the_lost_quorum() -> Non
     assert "expired 1 h ago" in critical[0].summary
 
 
-def test_no_finding_is_lost_when_effects_are_merged() -> None:
+def test_no_finding_is_lost_when_symptoms_are_merged_into_their_cause() -> None:
     """The cause of a finding may itself be the effect of another."""
     gone_api = Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 30)
     lost = replace(
@@ -121,7 +121,7 @@ def test_next_step_defers_to_pacemaker_when_it_manages_etcd() -> None:
     assert get_finding(fenced, "voters").next_step == get_finding(lost, "quorum").next_step
 
 
-def test_foreign_etcd_at_a_member_address_does_not_count_toward_quorum() -> None:
+def test_etcd_of_another_cluster_at_a_member_address_does_not_count_toward_quorum() -> None:
     """masternode3 was restored on its own. That explains the lost quorum, and it cannot help to regain it."""
     alone = make_endpoint(3, status=Reading(make_member_status(3, cluster_id=0xBAD, leader_id=0xA3), NOW))
     view = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), alone)

@@ -48,7 +48,7 @@ def test_no_node_is_named_as_missing_if_only_the_operator_counted_the_members():
     assert "masternode" not in list_findings(view)[FindingCode.MEMBERS_MISSING].next_step
 
 
-def test_restore_pod_is_reported_from_the_manifest_without_the_api():
+def test_restore_pod_is_detected_from_the_hosts_manifest_when_the_api_is_unavailable():
     hosts = (change_facts(1, restore_pod=RestorePod.BACKUP), make_host_view(2), make_host_view(3))
     assert (
         list_findings(make_healthy_view(hosts=hosts, api=Reading()))[FindingCode.RESTORE_POD].subject

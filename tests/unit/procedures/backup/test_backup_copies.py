@@ -156,7 +156,9 @@ def test_upload_result_lists_only_copies_that_still_exist_in_full(sandbox: Backu
     )  # and no manifest is written back there
 
 
-def test_unconfirmed_copies_are_not_counted_as_stored(sandbox: BackupSandbox) -> None:
+def test_store_copy_is_not_counted_if_the_store_is_unreachable_or_lacks_the_manifest(
+    sandbox: BackupSandbox,
+) -> None:
     def describe_copies() -> str:
         manifest = manifests.load_manifest(sandbox.local_copy)[1]
         return describe_copy_locations(
@@ -472,7 +474,7 @@ def test_backup_of_unknown_origin_gives_a_warning_and_is_marked_unidentified(
     assert manifest.is_good and not manifest.is_identified
 
 
-def test_backup_of_a_previous_installation_fails_and_records_its_cluster_id(
+def test_download_of_a_previous_installations_backup_fails_but_records_its_cluster_id(
     sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     from etcdtui.model.backups import origin
@@ -548,7 +550,7 @@ def test_old_backup_copied_to_a_host_is_dated_by_its_file_name(sandbox: BackupSa
         (-5, 8 * 3600 + 1700, False),
     ],
 )
-def test_mtime_is_used_as_the_backup_time_only_if_a_time_zone_explains_it(
+def test_mtime_is_the_backup_time_only_if_it_matches_the_file_name_in_some_time_zone(
     zone: float, later: float, is_accurate: bool
 ) -> None:
     """The script ran ``zone`` hours ahead of UTC, and the file was written ``later`` seconds afterwards."""

@@ -175,7 +175,7 @@ class TestHostSelection:
         assert procedure.decision.host == "masternode3"
         assert any("masternode2 is unhealthy (down" in r for r in procedure.reasons)
 
-    def test_only_reachable_member_is_chosen_if_its_quorum_reads_succeed(self) -> None:
+    def test_sole_reachable_member_is_chosen_if_its_quorum_reads_succeed(self) -> None:
         procedure = make_backup_plan(
             make_view_with_endpoints(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
         )
@@ -235,7 +235,7 @@ class TestHostSelection:
     def test_summary_mentions_that_no_store_is_configured(self) -> None:
         assert ("To", "this machine only: no store is configured") in make_backup_plan().summary
 
-    def test_plan_rebuilt_from_its_record_has_the_same_steps(self) -> None:
+    def test_plan_rebuilt_from_the_journal_has_the_same_steps(self) -> None:
         procedure = make_backup_plan()
         rebuilt = rebuild_from_record(procedure)
         assert rebuilt.decision == procedure.decision
@@ -279,7 +279,7 @@ class TestRefusals:
         assert "only 200M free on /var" in text and "284M is needed" in text
         assert "Remove old backups" in text
 
-    def test_only_host_with_enough_disk_space_is_chosen(self) -> None:
+    def test_host_with_enough_disk_space_is_chosen_when_the_others_are_full(self) -> None:
         full = DiskSpace("/var", 1000 * MIB, 200 * MIB)
         view = make_view_with_hosts(
             lambda n: make_host_with_facts(n, backup_disk=full) if n != 1 else make_host_view(n)
@@ -288,7 +288,7 @@ class TestRefusals:
         assert procedure.decision.host == "masternode1"
         assert any("masternode2 has only 200M" in r for r in procedure.reasons)
 
-    def test_clock_skew_is_reported_for_a_host_and_refused_when_on_all_hosts(self) -> None:
+    def test_clock_skew_on_one_host_is_reported_and_on_all_hosts_blocks_the_backup(self) -> None:
         procedure = make_backup_plan(
             make_view_with_hosts(lambda n: make_host_with_facts(n, clock_offset=-7200.0 if n == 1 else 0.0))
         )
@@ -443,16 +443,16 @@ class TestTakingABackup:
         _, message, _ = run_backup_on_host(tmp_path, make_backup_runner(format_file_listing(*readable_files)))
         assert f"Other users can read snapshot_{STAMP}.db (mode 644)" in message and "(core)" in message
 
-    def test_run_is_refused_when_sudo_fails_after_planning(self, tmp_path: Path) -> None:
+    def test_backup_is_refused_when_sudo_fails_after_planning(self, tmp_path: Path) -> None:
         runner = make_backup_runner("", status=1, err="sudo: a password is required\n")
         ending, message, _ = run_backup_on_host(tmp_path, runner)
         assert ending is Ending.REFUSED and "sudo: a password is required" in message
 
-    def test_run_is_refused_when_the_script_disappears_after_planning(self, tmp_path: Path) -> None:
+    def test_backup_is_refused_when_the_script_disappears_after_planning(self, tmp_path: Path) -> None:
         ending, message, _ = run_backup_on_host(tmp_path, make_backup_runner("", status=1))
         assert ending is Ending.REFUSED and "is missing on masternode2" in message
 
-    def test_run_is_refused_when_a_rollout_starts_after_planning(self, tmp_path: Path) -> None:
+    def test_backup_is_refused_when_a_rollout_starts_after_planning(self, tmp_path: Path) -> None:
         view = make_healthy_view(api=make_stable_api("kube-apiserver"))
         ending, message, _ = run_backup_on_host(tmp_path, make_backup_runner(""), view=view)
         assert ending is Ending.REFUSED and "kube-apiserver" in message

@@ -282,7 +282,7 @@ def test_fetch_killed_at_any_journal_write_can_be_completed(
 
 
 @pytest.mark.parametrize("has_fetched_manifest", [True, False])
-def test_leftover_part_links_to_complete_files_are_cleaned_up(
+def test_leftover_part_files_hard_linked_to_complete_files_are_removed(
     store_only: BackupSandbox, has_fetched_manifest: bool
 ) -> None:
     run_fetch(store_only)
@@ -344,7 +344,7 @@ class TestEncrypted:
         (environment.root / "other").write_text(str(pyrage.x25519.Identity.generate()))
         return environment
 
-    def test_backup_is_decrypted_without_copying_the_identity_anywhere(
+    def test_backup_is_decrypted_without_copying_the_private_key_anywhere(
         self, encrypted_store: BackupSandbox
     ) -> None:
         key = encrypted_store.root / "mine"
@@ -357,7 +357,7 @@ class TestEncrypted:
         for path in encrypted_store.root.rglob("*"):
             assert path == key or not path.is_file() or secret not in path.read_bytes(), path
 
-    def test_configured_identity_is_used_by_default(self, encrypted_store: BackupSandbox) -> None:
+    def test_configured_decryption_key_is_used_by_default(self, encrypted_store: BackupSandbox) -> None:
         class WithConfiguredIdentity(type(encrypted_store)):  # type: ignore[misc]
             @property
             def backup_locations(self) -> BackupLocations:
@@ -372,7 +372,7 @@ class TestEncrypted:
             encrypted_store
         )
 
-    def test_fetch_without_an_identity_is_refused_before_downloading(
+    def test_encrypted_backup_is_not_downloaded_without_a_decryption_key(
         self, encrypted_store: BackupSandbox
     ) -> None:
         with pytest.raises(NotAllowed, match="encrypted with age, and no identity is set") as refused:
@@ -386,7 +386,7 @@ class TestEncrypted:
             ("other", "is not encrypted to the identity in"),
         ],
     )
-    def test_missing_or_wrong_identity_is_reported_and_the_fetch_can_be_resumed(
+    def test_missing_or_wrong_decryption_key_is_reported_and_the_fetch_can_be_resumed(
         self, encrypted_store: BackupSandbox, identity: str, expected: str
     ) -> None:
         finished, human = run_fetch(

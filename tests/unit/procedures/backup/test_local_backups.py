@@ -83,7 +83,7 @@ def test_backup_without_static_resources_fails_reverification(tmp_path: Path) ->
     assert not reverify_backup(incomplete, ReadProgress()).is_good
 
 
-def test_summary_verification_and_search_can_be_cancelled(backup: Backup) -> None:
+def test_summarising_verifying_and_searching_a_backup_can_be_cancelled(backup: Backup) -> None:
     progress = ReadProgress()
     progress.stop()
     for call in (summarise_backup, reverify_backup):

@@ -245,7 +245,7 @@ def test_interrupted_second_copy_completes_on_resume(two_nodes: BackupSandbox) -
     assert hash_backup_files(get_second_copy_directory(two_nodes)) == hash_backup_files(two_nodes.local_copy)
 
 
-def test_existing_backup_with_the_same_stamp_on_the_second_node_is_kept(two_nodes: BackupSandbox) -> None:
+def test_existing_backup_with_the_same_timestamp_on_the_second_node_is_kept(two_nodes: BackupSandbox) -> None:
     two_nodes.host_directories[SECOND_HOST].mkdir()
     own = two_nodes.host_directories[SECOND_HOST] / BACKUP_FILE_NAMES[0]
     own.write_bytes(b"its own")

@@ -287,7 +287,7 @@ def test_remote_store_is_not_reported_writable_without_an_upload(tmp_path):
         ("", DoctorCode.BAD_CONFIGURATION),
     ],
 )
-def test_identity_file_must_decrypt_both_new_and_stored_backups(key_names, code, tmp_path):
+def test_decryption_key_file_must_work_for_both_new_and_stored_backups(key_names, code, tmp_path):
     keys = {name: x25519.Identity.generate() for name in ("old", "new")}
     plain = make_local_copy(tmp_path, JULY).file_set
     directory = os.path.basename(plain.directory)
@@ -313,7 +313,7 @@ def test_hanging_check_reports_no_answer_after_its_deadline():
 
 
 @pytest.mark.parametrize(("reach", "known"), [(AccessMethod.API, False), (AccessMethod.SSH, True)])
-def test_host_stays_unknown_after_a_timeout_via_the_api_but_not_via_ssh(reach, known):
+def test_doctor_keeps_waiting_for_a_host_after_an_api_timeout_but_not_an_ssh_timeout(reach, known):
     silent = make_host_view(3, access_method=reach, link=Reading(problem=Problem(Fault.SILENT, "late")))
     assert are_hosts_known(make_healthy_view(hosts=(silent,))) is known
 
@@ -333,7 +333,7 @@ def test_same_failure_on_several_hosts_is_merged_and_escape_codes_are_removed():
     assert "\x1b" not in "".join(format_results("prod", merged, "abc"))
 
 
-def test_manual_lists_every_code_and_check():
+def test_manual_lists_every_doctor_check_and_result_code():
     listed = find_page("json").text.partition("## Doctor")[2].partition("\n## ")[0]
     assert set(DoctorCode) <= set(re.findall(r"`([a-z-]+)`", listed))
     assert re.findall(r"^\| `(\w+)`", find_page("doctor").text, re.MULTILINE) == list(Topic)

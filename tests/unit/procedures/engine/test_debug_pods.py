@@ -19,7 +19,7 @@ def test_debug_pod_is_opened_on_the_host_that_runs_a_command():
     assert list_step_keys_without_ssh(make_procedure(make_command_step())) == ["open masternode2", "short"]
 
 
-def test_locking_procedure_opens_a_debug_pod_on_every_host():
+def test_procedure_that_needs_host_locks_opens_a_debug_pod_on_every_host_without_ssh():
     """The commands of a second user could run on any host."""
     plan = replace(make_procedure(make_command_step()), kind="repair")
     assert list_step_keys_without_ssh(plan) == [

@@ -59,7 +59,7 @@ def make_context(**response: object) -> FakeContext:
     return FakeContext(None, runner)
 
 
-def test_incomplete_run_counts_as_done_and_reports_the_remaining_work(journal: Journal) -> None:
+def test_procedure_marked_incomplete_ends_as_done_and_reports_what_is_missing(journal: Journal) -> None:
     plan = replace(make_procedure(make_command_step()), incomplete="2 masters are missing")
     finished, _ = run_procedure(plan, journal, context=make_context())
     assert (finished.ending, finished.incomplete) == (Ending.DONE, "2 masters are missing")
@@ -71,7 +71,7 @@ def test_incomplete_run_counts_as_done_and_reports_the_remaining_work(journal: J
     assert refused.incomplete == "", "it was not done"
 
 
-def test_next_steps_of_the_last_step_are_reported_again_after_a_resume(journal: Journal) -> None:
+def test_follow_up_advice_of_the_last_step_is_reported_again_after_a_resume(journal: Journal) -> None:
     last = Step(
         key="report",
         title="Report",
@@ -87,7 +87,9 @@ def test_next_steps_of_the_last_step_are_reported_again_after_a_resume(journal: 
 
 
 class TestPrechecks:
-    def test_already_done_check_and_prechecks_share_a_single_refresh(self, journal: Journal) -> None:
+    def test_cluster_state_is_read_once_for_both_the_already_done_check_and_the_prechecks(
+        self, journal: Journal
+    ) -> None:
         """Nothing runs between them, and a refresh takes seconds when a host is off."""
         context = make_context()
         step = make_command_step(
@@ -96,7 +98,7 @@ class TestPrechecks:
         assert run_procedure(make_procedure(step), journal, context=context)[0].ending is Ending.DONE
         assert context.refresh_count == 1
 
-    def test_view_is_refreshed_again_when_it_is_too_old_for_the_prechecks(self, journal: Journal) -> None:
+    def test_cluster_state_is_read_again_when_it_is_too_old_for_the_prechecks(self, journal: Journal) -> None:
         context = make_context()
 
         def slow(context: StepContext) -> CheckResult:
@@ -112,7 +114,7 @@ class TestPrechecks:
         )
         assert context.refresh_count == 2
 
-    def test_retry_after_a_failed_precheck_refreshes_the_view(self, journal: Journal) -> None:
+    def test_retry_after_a_failed_precheck_reads_the_cluster_state_again(self, journal: Journal) -> None:
         fake_context = make_context()
         refresh_counts: list[int] = []
 
@@ -177,14 +179,16 @@ class TestGate:
         assert finished.ending is Ending.DONE
         assert user.questions[0].message == "Do it?"
 
-    def test_stop_at_the_first_gate_cancels_the_run(self, journal: Journal) -> None:
+    def test_stopping_at_the_first_confirmation_cancels_the_run(self, journal: Journal) -> None:
         finished, _user = run_procedure(
             make_procedure(make_command_step(gate=CONFIRM_GATE)), journal, UserAnswer(UserChoice.STOP)
         )
         assert finished.ending is Ending.CANCELLED
         assert "Nothing has run" in finished.message
 
-    def test_stop_at_a_gate_after_a_command_leaves_the_run_stopped(self, journal: Journal) -> None:
+    def test_stopping_at_a_confirmation_after_a_command_has_run_ends_the_run_as_stopped(
+        self, journal: Journal
+    ) -> None:
         steps = (make_command_step(), make_command_step(key="second", gate=CONFIRM_GATE))
         finished, _ = run_procedure(
             make_procedure(*steps), journal, UserAnswer(UserChoice.STOP), context=make_context()
@@ -215,7 +219,7 @@ class TestGate:
         finished, _ = run_procedure(make_procedure(make_command_step(gate=CONFIRM_GATE)), journal, user=user)
         assert finished.ending is Ending.CANCELLED
 
-    def test_answer_sent_before_the_prompt_does_not_confirm_the_gate(self, journal: Journal) -> None:
+    def test_answer_sent_before_the_prompt_does_not_count_as_confirmation(self, journal: Journal) -> None:
         user = FakeUser(UserAnswer(UserChoice.STOP))
         user.reactions.append(
             (
@@ -228,7 +232,7 @@ class TestGate:
         assert finished.ending is Ending.STOPPED
 
     @pytest.mark.parametrize("asleep", [False, True])
-    def test_prechecks_run_again_after_a_long_wait_at_a_gate(
+    def test_prechecks_run_again_after_a_long_wait_for_confirmation(
         self, journal: Journal, monkeypatch: pytest.MonkeyPatch, asleep: bool
     ) -> None:
         clock = time.time
@@ -252,7 +256,9 @@ class TestGate:
         finished, _ = run_procedure(make_procedure(step), journal, user=user)
         assert (finished.ending, finished.message) == (Ending.REFUSED, "It went down meanwhile.")
 
-    def test_cancel_at_the_first_gate_ends_the_run_with_nothing_done(self, journal: Journal) -> None:
+    def test_cancelling_at_the_first_confirmation_ends_the_run_with_nothing_done(
+        self, journal: Journal
+    ) -> None:
         user = FakeUser()
         user.answers.append(lambda: user.engine.cancel() if user.engine else None)
         finished, _ = run_procedure(make_procedure(make_command_step(gate=CONFIRM_GATE)), journal, user=user)
@@ -364,7 +370,7 @@ class TestCommand:
 
 
 class TestVerify:
-    def test_goal_is_polled_until_it_is_reached(self, journal: Journal) -> None:
+    def test_postcondition_of_a_step_is_polled_until_it_is_met(self, journal: Journal) -> None:
         polls = iter(range(10))
         step = make_command_step(
             goal=Goal(lambda context: CheckResult(next(polls) == 3, "count"), 5.0),
@@ -374,7 +380,9 @@ class TestVerify:
         assert ("short", StepState.VERIFYING) in user.states
         assert any("Checking the result" in text for text in user.awaited)
 
-    def test_run_continues_if_the_goal_is_reached_during_the_timeout_prompt(self, journal: Journal) -> None:
+    def test_run_continues_if_the_postcondition_is_met_while_the_timeout_prompt_is_open(
+        self, journal: Journal
+    ) -> None:
         waits = [0]
 
         def check(context: StepContext) -> CheckResult:
@@ -399,7 +407,7 @@ class TestVerify:
             (UserAnswer(UserChoice.RETRY), Ending.STOPPED, 2),
         ],
     )
-    def test_choice_after_a_goal_timeout_determines_the_ending_and_the_retries(
+    def test_answer_to_a_postcondition_timeout_decides_how_the_run_ends_and_whether_it_retries(
         self, journal: Journal, answer: UserAnswer, ending: Ending, runs: int
     ) -> None:
         context = make_context()
@@ -412,7 +420,7 @@ class TestVerify:
         assert finished.ending is ending
         assert len(context.runners["masternode2"].commands) == runs
 
-    def test_last_goal_status_stays_visible_during_the_next_poll(self, journal: Journal) -> None:
+    def test_last_postcondition_result_stays_visible_during_the_next_poll(self, journal: Journal) -> None:
         """Otherwise the reason would flicker with every refresh."""
         count = iter(range(9))
         context = make_context()
@@ -431,7 +439,7 @@ class TestVerify:
         first = next(n for n, text in enumerate(messages) if "2 of 3 pods." in text)
         assert all("2 of 3 pods." in text for text in messages[first:]), messages
 
-    def test_polling_continues_after_an_error_in_the_goal_check(self, journal: Journal) -> None:
+    def test_polling_continues_after_an_error_in_the_postcondition_check(self, journal: Journal) -> None:
         calls = [0]
 
         def check(context: StepContext) -> CheckResult:
@@ -445,14 +453,16 @@ class TestVerify:
         )
         assert finished.message == "There."
 
-    def test_check_step_whose_goal_is_not_reached_fails_the_run(self, journal: Journal) -> None:
+    def test_verification_step_whose_postcondition_is_not_met_fails_the_run(self, journal: Journal) -> None:
         step = make_check_step(goal=Goal(make_failing_check("Half-written."), 0.02), skippable=False)
         finished, user = run_procedure(make_procedure(step), journal, UserAnswer(UserChoice.STOP))
         assert finished.ending is Ending.FAILED
         assert user.questions[0].state is StepState.FAILED
         assert "Half-written." in finished.message
 
-    def test_manual_step_continues_automatically_once_its_goal_is_reached(self, journal: Journal) -> None:
+    def test_manual_step_continues_automatically_once_its_postcondition_is_met(
+        self, journal: Journal
+    ) -> None:
         polls = iter(range(10))
         step = make_check_step(
             key="rebuild",
@@ -582,7 +592,7 @@ class TestJob:
         assert "another host key" in user.questions[0].message
         assert finished.ending is Ending.STOPPED and "is still running" in finished.message
 
-    def test_leaving_keeps_the_job_running_and_the_run_resumable(self, journal: Journal) -> None:
+    def test_detaching_from_a_run_keeps_its_job_running_and_the_run_resumable(self, journal: Journal) -> None:
         jobs = FakeJobs(endless=True)
         user = FakeUser()
         user.reactions.append((lambda e: isinstance(e, Progress), lambda engine: engine.leave()))

@@ -248,7 +248,9 @@ class TestCancelledJob:
         finished, _ = run_procedure(plan, journal, user=user, jobs=jobs, context=context)
         return finished, plan, context
 
-    def test_cancelled_job_can_be_retried_while_files_are_moved_aside(self, tmp_path: Path) -> None:
+    def test_cancelled_job_can_be_retried_on_resume_if_files_are_still_moved_aside(
+        self, tmp_path: Path
+    ) -> None:
         journal, jobs = Journal(tmp_path), FakeJobs(endless=True)
         outcome, plan, context = self.run_and_cancel(journal, jobs, self.ASIDE)
         assert outcome.ending is Ending.STOPPED and ":resume offers to run it again" in outcome.message

@@ -46,7 +46,7 @@ def journal(tmp_path: Path) -> Journal:
     return Journal(tmp_path / "journal")
 
 
-def test_local_work_reports_its_log_progress_and_result(journal: Journal) -> None:
+def test_in_process_step_reports_its_log_progress_and_result(journal: Journal) -> None:
     def work(context: StepContext, report: Reporter) -> CheckResult:
         report.log("first file")
         report.report_progress(TransferProgress("snapshot.db", 5, 10, 2.5, 2.0))
@@ -68,7 +68,7 @@ def test_local_work_reports_its_log_progress_and_result(journal: Journal) -> Non
 
 
 @pytest.mark.parametrize("failure", ["error", "verdict"])
-def test_failed_local_work_can_be_retried(journal: Journal, failure: str) -> None:
+def test_failed_in_process_step_can_be_retried(journal: Journal, failure: str) -> None:
     tries: list[int] = []
 
     def work(context: StepContext, report: Reporter) -> CheckResult:
@@ -87,7 +87,7 @@ def test_failed_local_work_can_be_retried(journal: Journal, failure: str) -> Non
     assert len(tries) == 2
 
 
-def test_skipped_work_is_listed_as_not_done_in_the_final_message(journal: Journal) -> None:
+def test_skipped_step_is_listed_as_not_done_in_the_final_message(journal: Journal) -> None:
     def work(context: StepContext, report: Reporter) -> CheckResult:
         raise NotAllowed("The store is down.")
 
@@ -104,7 +104,7 @@ def test_skipped_work_is_listed_as_not_done_in_the_final_message(journal: Journa
     )
 
 
-def test_cancelled_work_stops_and_can_be_resumed(journal: Journal) -> None:
+def test_cancelled_in_process_step_stops_and_can_be_resumed(journal: Journal) -> None:
     stopped: list[bool] = []
     user = FakeUser()
 
@@ -128,7 +128,7 @@ def make_optional_gate(prompt: str) -> Gate:
     return Gate(GateKind.CONFIRM, prompt=prompt, optional=True)
 
 
-def test_gate_built_on_demand_shows_its_prompt(journal: Journal) -> None:
+def test_confirmation_built_at_run_time_shows_its_prompt(journal: Journal) -> None:
     step = make_work_step(
         lambda context, report: CheckResult(True, "3 are gone."),
         make_gate=lambda context: make_optional_gate("Delete 3?"),
@@ -138,7 +138,7 @@ def test_gate_built_on_demand_shows_its_prompt(journal: Journal) -> None:
     assert finished.message == "3 are gone."
 
 
-def test_empty_gate_does_not_prompt(journal: Journal) -> None:
+def test_step_does_not_prompt_if_there_is_nothing_to_confirm(journal: Journal) -> None:
     step = make_work_step(
         lambda context, report: CheckResult(True, "Nothing to delete."), make_gate=lambda context: Gate()
     )
@@ -147,7 +147,7 @@ def test_empty_gate_does_not_prompt(journal: Journal) -> None:
     assert finished.message == "Nothing to delete."
 
 
-def test_declining_an_optional_gate_skips_only_that_step(journal: Journal) -> None:
+def test_declining_an_optional_confirmation_skips_only_that_step(journal: Journal) -> None:
     def never(context: StepContext, report: Reporter) -> CheckResult:
         raise AssertionError("it was refused")
 
@@ -176,7 +176,7 @@ def test_refusal_after_opening_a_debug_pod_leaves_nothing_to_resume(journal: Jou
     assert not user.questions and not journal.read_run("test-1").is_resumable
 
 
-def test_cancelled_work_makes_no_further_changes(journal: Journal) -> None:
+def test_cancelled_in_process_step_makes_no_further_changes(journal: Journal) -> None:
     """The thread that does the work may outlast the run."""
     user, changed, work_finished = FakeUser(), [0], threading.Event()
 
@@ -208,14 +208,14 @@ def test_prechecks_run_again_if_the_host_was_unreachable_before_the_job_started(
     assert jobs.started == []
 
 
-def test_goal_timeout_of_local_work_does_not_mention_a_command(journal: Journal) -> None:
+def test_postcondition_timeout_of_an_in_process_step_does_not_mention_a_command(journal: Journal) -> None:
     step = make_work_step(lambda *_: CheckResult(True, ""), goal=Goal(make_failing_check("No member."), 0.02))
     finished, user = run_procedure(make_procedure(step), journal, UserAnswer(UserChoice.STOP))
     assert user.questions[0].message.endswith("the result is still missing: No member.")
     assert finished.ending is Ending.STOPPED and "command" not in user.questions[0].message
 
 
-def test_last_log_line_of_local_work_is_shown_as_its_progress(tmp_path):
+def test_last_log_line_of_an_in_process_step_is_shown_as_its_progress(tmp_path):
     line, shown = "1 of 3 members are healthy.", threading.Event()
 
     def work(context, report):

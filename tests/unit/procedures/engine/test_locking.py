@@ -403,7 +403,7 @@ class TestInterruptedRun:
         assert ("Its lock stays on the hosts" in finished.message) is bool(locked)
         assert journal.read_run("replace-of-jane").is_half_done is bool(locked)
 
-    def test_leaving_before_any_change_releases_the_lock(
+    def test_detaching_from_a_run_before_any_change_releases_the_lock(
         self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
         user = FakeUser(lambda: user.engine.leave() if user.engine else None)
@@ -413,7 +413,7 @@ class TestInterruptedRun:
         )
         assert (finished.ending, lockable_cluster.locked_hosts) == (Ending.STOPPED, [])
 
-    def test_lock_of_own_abandoned_run_does_not_block_a_new_run(
+    def test_lock_of_the_users_own_abandoned_run_does_not_block_a_new_run(
         self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
         plan = make_locking_procedure(
@@ -536,7 +536,7 @@ class TestInterruptedRun:
         assert left == {"masternode1": "masternode1 does not answer."}
         assert lockable_cluster.locked_hosts == ["masternode1"]
 
-    def test_leftover_lock_on_a_returning_host_is_shown_as_abandoned(
+    def test_leftover_lock_is_shown_as_abandoned_when_its_host_is_reachable_again(
         self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
         plan = make_locking_procedure(
@@ -594,7 +594,7 @@ class TestInterruptedRun:
         assert finished.ending is Ending.DONE and messages == [""]
         assert explain_run_end(journal, "replace-of-jane") == "it has ended (done)"
 
-    def test_end_reason_mentions_a_command_that_may_still_be_running(
+    def test_description_of_a_stopped_run_mentions_a_command_that_may_still_be_running(
         self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
         record, _ = journal.open_run(make_locking_procedure(make_logging_step(lockable_cluster)), NOW)

@@ -50,11 +50,13 @@ def parse_fact(message: str, name: str) -> object:
         ),
     ],
 )
-def test_facts_are_parsed_from_the_message_of_an_old_record(message: str, name: str, value: object) -> None:
+def test_step_results_are_parsed_from_the_message_of_an_old_journal_entry(
+    message: str, name: str, value: object
+) -> None:
     assert parse_fact(message, name) == value
 
 
-def test_message_is_not_parsed_when_the_record_has_facts() -> None:
+def test_message_is_not_parsed_when_the_journal_entry_has_structured_results() -> None:
     fields = {"state": "done", "sentence": "It is at revision 7.", "facts": {"revision": 9}}
     assert build_history([JournalEntry("run", 0.0, "state", "step", fields)]).get_step("step").facts == {
         "revision": 9

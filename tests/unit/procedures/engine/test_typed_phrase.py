@@ -16,7 +16,7 @@ from tests.support.procedures.fakes import (
 
 
 @pytest.mark.parametrize("typed", ["master10", "master1 master2", "old-master1", "master", "1", "MASTER1"])
-def test_command_is_not_run_after_a_similar_phrase(typed, tmp_path):
+def test_command_is_not_run_if_the_typed_phrase_only_resembles_the_required_one(typed, tmp_path):
     plan, jobs = make_procedure(make_job_step(gate=Gate(GateKind.PHRASE, "master1"))), FakeJobs()
     finished, _ = run_procedure(
         plan, Journal(tmp_path), answer_proceed(typed), UserAnswer(UserChoice.STOP), jobs=jobs

@@ -249,7 +249,7 @@ def open_run_and_die(directory: str) -> None:
 
 
 class TestAlive:
-    def test_run_is_alive_while_its_record_is_open(self, journal: Journal) -> None:
+    def test_run_counts_as_alive_while_its_journal_file_is_open(self, journal: Journal) -> None:
         record, run_record = journal.open_run(PLAN, NOW)
         assert run_record.is_alive and not run_record.is_resumable
         record.close()
@@ -306,7 +306,7 @@ class TestListing:
         full = format_run_details(journal.read_run("test-1"))
         assert any(text.startswith("  abandoned: The host") for text in full)
 
-    def test_json_output_contains_every_line_of_the_record(self, journal: Journal) -> None:
+    def test_json_output_contains_every_line_of_the_journal(self, journal: Journal) -> None:
         write_started_run(journal)
         lines = [json.loads(line) for line in format_journal(journal, None, as_json=True)]
         assert [(line["run"], line["kind"]) for line in lines] == [("test-1", "header"), ("test-1", "state")]

@@ -89,7 +89,7 @@ def test_leadership_moves_to_the_selected_follower(tmp_path: Path) -> None:
     assert ("move", StepState.DONE) in user.states
 
 
-def test_selecting_the_leader_transfers_to_the_healthiest_follower() -> None:
+def test_leadership_moves_to_the_healthiest_follower_if_the_leader_itself_is_selected() -> None:
     assert plan_transfer(MEMBER_1).get_step("move").argv[-1] == "a2"
     assert "healthiest" in plan_transfer(MEMBER_1).reasons[-1]
 
@@ -114,7 +114,7 @@ def test_transfer_does_not_run_if_the_target_already_leads(tmp_path: Path) -> No
     assert context.runners["masternode2"].commands == []  # type: ignore[attr-defined]
 
 
-def test_interrupted_transfer_is_rebuilt_from_its_record(tmp_path: Path) -> None:
+def test_interrupted_transfer_is_rebuilt_from_the_journal(tmp_path: Path) -> None:
     transfer, journal = plan_transfer(MEMBER_3), Journal(tmp_path)
     user = FakeUser()
     user.reactions.append((lambda event: True, lambda engine: engine.leave()))

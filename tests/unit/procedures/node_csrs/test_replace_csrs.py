@@ -58,7 +58,7 @@ def make_rebuilding_user(context: FakeBareMetalCluster, *first: UserAnswer) -> F
     return user
 
 
-def test_csr_of_the_new_host_is_approved_and_an_unknown_hosts_is_not(tmp_path: Path) -> None:
+def test_csr_of_the_new_host_is_approved_but_the_csr_of_an_unknown_host_is_not(tmp_path: Path) -> None:
     context = FakeBareMetalCluster()
     context.join_on_approval(3)
     user = make_rebuilding_user(context)

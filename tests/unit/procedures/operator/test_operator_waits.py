@@ -128,14 +128,14 @@ def test_wait_names_the_operator_that_never_stabilises(cluster):
     assert not result.allowed and "network is progressing: rolling." in result.reason
 
 
-def test_restore_with_one_host_off_waits_for_the_other_and_leaves_the_guard_off(cluster):
+def test_restore_with_one_host_off_ends_with_two_members_and_the_quorum_guard_off(cluster):
     cluster.restore(down_nodes=(NODE_3,))
     run_steps(cluster, etcd_only.make_etcd_rollout_steps(decide_restore(NODE_3)))
     assert [member.name for member in cluster.list_members()] == [NODE_1, NODE_2] and is_guard_off(cluster)
     assert list_findings(cluster)[FindingCode.RESTORE_POD].severity.name == "CRITICAL"
 
 
-def test_following_the_next_steps_repairs_a_restore_with_two_hosts_off(cluster):
+def test_following_the_final_advice_repairs_a_cluster_restored_with_two_hosts_off(cluster):
     cluster.restore(down_nodes=(NODE_2, NODE_3))
     decision = decide_restore(NODE_2, NODE_3)
     run_steps(cluster, etcd_only.make_etcd_rollout_steps(decision))
@@ -165,7 +165,7 @@ def test_following_the_next_steps_repairs_a_restore_with_two_hosts_off(cluster):
     assert cluster.stays_stable() and list_open_items(cluster.view()) == ()
 
 
-def test_restore_resumed_after_a_rebuild_keeps_the_guard_on_and_deletes_no_node(cluster):
+def test_restore_resumed_after_a_host_rebuild_keeps_the_quorum_guard_on_and_deletes_no_node(cluster):
     decision = decide_restore(NODE_2, NODE_3)
     run_steps(cluster, etcd_only.make_etcd_rollout_steps(decision))
     assert not is_guard_off(cluster)
@@ -190,7 +190,7 @@ def test_finding_names_the_quorum_guard_when_it_blocks_members_from_joining(clus
 
 @pytest.mark.parametrize("off", [(), (NODE_3,)])
 @pytest.mark.parametrize("make_steps", [etcd_only.make_etcd_rollout_steps, rollout.make_rollout_steps])
-def test_restore_without_a_kubeconfig_shows_the_commands_for_the_guard(make_steps, off):
+def test_restore_without_a_kubeconfig_shows_the_commands_for_the_quorum_guard(make_steps, off):
     (step,) = make_steps(decide_restore(*off, api=False, guard=True))
     commands = [manual.command for manual in step.manual_commands]
     assert commands[: len(off) + 1] == [*(f"oc delete node {name}" for name in off), GUARD_OFF_COMMAND]
@@ -233,7 +233,7 @@ def test_stopping_a_host_ignores_a_stuck_rollout_if_the_wait_was_skipped(cluster
 # -- an undo
 
 
-def test_undo_waits_for_the_operator_and_reports_that_the_guard_is_off(cluster):
+def test_undo_waits_for_the_operator_and_reports_that_the_quorum_guard_is_off(cluster):
     cluster.set_quorum_guard(off=True)
     cluster.api_is_up = False
     cluster.advance(120)
@@ -341,7 +341,7 @@ def test_maintenance_is_refused_while_a_member_runs_the_restore_pod(cluster):
     assert Refusal.ROLLOUT_RUNNING in list_refusals(cluster)
 
 
-def test_maintenance_is_refused_while_the_guard_is_off(cluster):
+def test_maintenance_is_refused_while_the_quorum_guard_is_off(cluster):
     assert Refusal.QUORUM_AT_RISK not in list_refusals(cluster)
     cluster.set_quorum_guard(off=True)
     assert Refusal.QUORUM_AT_RISK in list_refusals(cluster)

@@ -182,7 +182,9 @@ def make_finished_job(condition):
         ),
     ],
 )
-def test_disposition_reason_depends_on_the_backup_and_the_live_cluster(body, also_in_backup, live, reason):
+def test_reason_to_recover_or_skip_an_object_depends_on_the_backup_and_the_live_cluster(
+    body, also_in_backup, live, reason
+):
     assert (
         decide_by_key([body, *also_in_backup], FakeObjectApi(*live))[make_stored_object(body).key].reason
         is reason
@@ -231,7 +233,7 @@ def test_object_that_cannot_be_read_or_listed_is_unrecoverable():
     ]
 
 
-def test_owner_reference_gets_the_live_uid_or_is_dropped():
+def test_owner_reference_gets_the_uid_of_the_live_owner_or_is_dropped_if_there_is_none():
     body = make_object("Secret", "password", make_owned_metadata(WIDGET))
     assert "ownerReferences" not in prepare_body(body)["metadata"]
     (entry,) = prepare_body(body, live=[make_object("Widget", "one", {"uid": "new"})])["metadata"][
@@ -247,12 +249,12 @@ def test_namespace_keeps_its_uid_range():
 @pytest.mark.parametrize(
     ("reason", "volume"), [(DispositionReason.VOLUME_KEPT, "disk"), (DispositionReason.VOLUME_GONE, None)]
 )
-def test_claim_is_recreated_unbound_and_names_its_volume_only_if_that_was_kept(reason, volume):
+def test_pvc_is_recreated_unbound_and_names_its_volume_only_if_the_volume_was_kept(reason, volume):
     body = prepare_body(CLAIM, reason)
     assert (body["metadata"]["annotations"], body["spec"].get("volumeName")) == ({}, volume)
 
 
-def test_released_volume_stays_reserved_for_its_claim_by_name():
+def test_released_volume_stays_reserved_for_its_pvc_by_name():
     patch = make_volume_release_patch(make_volume(metadata={"resourceVersion": "7"}))
     assert patch == {
         "metadata": {"resourceVersion": "7"},
@@ -284,7 +286,7 @@ def test_generated_tokens_are_removed_from_service_accounts_and_secrets():
         ("None", [("None", 30080), ("None", None)]),
     ],
 )
-def test_service_is_retried_without_its_cluster_ip_or_node_port(address, expected):
+def test_creating_a_service_is_retried_without_its_cluster_ip_or_node_port(address, expected):
     service = make_object("Service", "web", spec={"clusterIP": address, "ports": [{"nodePort": 30080}]})
     specs = [body["spec"] for body, _ in iter_create_attempts(service)]
     assert [(spec.get("clusterIP"), spec["ports"][0].get("nodePort")) for spec in specs] == expected
@@ -298,7 +300,7 @@ def test_service_is_retried_without_its_cluster_ip_or_node_port(address, expecte
         ("ScheduledBackup", DispositionReason.MISSING),
     ],
 )
-def test_objects_that_trigger_a_single_action_are_not_recreated(kind, reason):
+def test_objects_that_would_repeat_a_one_time_action_are_not_recreated(kind, reason):
     spec = {"group": "example.com", "names": {"kind": kind}}
     definition = make_object("CustomResourceDefinition", "orders.example.com", spec=spec)
     order = replace(make_stored_object(WIDGET), body=WIDGET | {"kind": kind})

@@ -135,14 +135,14 @@ def test_object_created_after_planning_is_not_overwritten(cluster):
     assert cluster.api.objects[find_path(newer)] is newer
 
 
-def test_claim_is_not_created_if_its_volume_is_taken_after_planning(cluster):
+def test_pvc_is_not_created_if_its_volume_is_taken_after_planning(cluster):
     procedure = cluster.plan()
     cluster.api.objects[find_path(make_volume())] = make_volume(claim="other")
     assert cluster.run(procedure).incomplete
     assert "data" not in cluster.list_created() and not cluster.api.patches
 
 
-def test_claim_without_a_volume_causes_a_warning_and_an_incomplete_run(cluster):
+def test_pvc_without_a_volume_causes_a_warning_and_an_incomplete_recovery(cluster):
     cluster.api.objects.clear()
     procedure = cluster.plan()
     assert CLAIM["spec"]["volumeName"] in procedure.warning
@@ -166,7 +166,7 @@ def test_full_database_fails_the_whole_run(cluster):
     assert "web" not in cluster.list_created()
 
 
-def test_step_warns_if_an_object_is_refused(cluster):
+def test_step_warns_if_the_api_rejects_an_object(cluster):
     cluster.reject("db", InvalidObject("webhook says no"))
     _, user = run_procedure(
         cluster.plan(), cluster.journal, context=cluster, user=GateConfirmingUser(), timeout=60
@@ -175,7 +175,7 @@ def test_step_warns_if_an_object_is_refused(cluster):
     assert [(event.step, event.warning) for event in warned] == [("create settings", "1 refused.")]
 
 
-def test_run_stops_if_the_namespace_is_refused(cluster):
+def test_recovery_stops_if_the_api_rejects_the_namespace(cluster):
     cluster.reject("shop", InvalidObject("webhook says no"))
     assert cluster.run(cluster.plan()).ending is not Ending.DONE and not cluster.list_created()
 
@@ -232,7 +232,7 @@ def test_interrupted_run_resumes_only_if_the_snapshot_is_unchanged(cluster, chan
     assert cluster.list_created() == ["shop", "reader", "db", "data", *(() if changed else ("web", "one"))]
 
 
-def test_plan_without_a_stamp_takes_the_newest_backup_with_the_namespace(cluster):
+def test_plan_uses_the_newest_backup_that_contains_the_namespace_if_none_is_named(cluster):
     cluster.back_up([], "2026-09-21_040000")
     cluster.back_up([make_object("Namespace", "shop", DELETED)], "2026-09-21_030000")
     assert cluster.plan("").decision.source.stamp == STAMP

@@ -93,7 +93,9 @@ def test_plan_has_the_same_steps_when_measuring_fails() -> None:
     ("seconds", "most", "ends"),
     [(25, 25, True), (40, MEASURE_TIMEOUT, False), (600, SNAPSHOT_START_TIMEOUT + 1, False)],
 )
-def test_measuring_is_postponed_if_it_cannot_finish_in_time(seconds: int, most: float, ends: bool) -> None:
+def test_measuring_the_database_is_postponed_if_it_cannot_finish_in_time(
+    seconds: int, most: float, ends: bool
+) -> None:
     context = FakeMeasuringContext(make_usage(REPORTS), seconds)
     predicted = predict_gain(context, context.current_view, lambda: context.elapsed)
     assert context.elapsed <= most and ends == (not predicted.postponed)
@@ -156,13 +158,13 @@ def test_delete_command_is_suggested_only_for_nonessential_objects(
     assert deletion.command == command
 
 
-def test_largest_groups_are_suggested_until_the_rest_fits() -> None:
+def test_largest_object_groups_are_suggested_for_deletion_until_the_rest_fits_the_quota() -> None:
     groups = [replace(REPORTS, namespace=f"n{n}", live=(5 if n in (3, 7) else 1) * MIB) for n in range(90)]
     named = advise_deletions(make_usage(*groups), assess_cluster_health(make_full_view()).members)
     assert [item.group.namespace for item in named] == ["n3", "n7"]
 
 
-def test_whole_kind_is_suggested_when_it_is_spread_over_many_namespaces() -> None:
+def test_whole_resource_kind_is_suggested_for_cleanup_if_it_spans_many_namespaces() -> None:
     events = [replace(REPORTS, kind="events", namespace=f"n{n}", live=MIB) for n in range(94)]
     (named,) = advise_deletions(
         make_usage(replace(REPORTS, live=2 * MIB), *events), assess_cluster_health(make_full_view()).members

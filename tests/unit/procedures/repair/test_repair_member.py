@@ -120,7 +120,7 @@ def test_a_kubelet_in_an_unknown_state_is_restarted() -> None:
     assert plan.steps[0].argv[-2:] == ("restart", "kubelet.service")
 
 
-def test_interrupted_repair_is_rebuilt_from_its_record(tmp_path: Path) -> None:
+def test_interrupted_repair_is_rebuilt_from_the_journal(tmp_path: Path) -> None:
     plan, journal = (
         plan_repair(FakeFailedMemberContext(make_inspection(containers=(FROZEN,)))),
         Journal(tmp_path),
@@ -221,7 +221,9 @@ def test_disk_usage_omits_the_parent_of_a_listed_directory() -> None:
     assert usage.directories == (PathSize("/var/log", 800 * 1024),)
 
 
-def test_healthy_member_on_an_unready_node_gets_the_csr_plan(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_repair_of_a_healthy_member_on_an_unready_node_plans_a_csr_approval(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     node = NodeFacts("masternode1", "192.168.50.10", ready=False)
     context = FakeFailedMemberContext(
         make_inspection(), make_healthy_view(api=make_api_reading(nodes=(node,)))

@@ -30,7 +30,9 @@ def list_refusals(plan, context):
     ("fault", "code"),
     [(repair.update_node, Refusal.UPDATE_RUNNING), (repair.delete_node, Refusal.NODE_DELETING)],
 )
-def test_repair_of_an_updating_or_deleting_node_requires_a_typed_phrase(scenario_class, fault, code):
+def test_repair_on_a_node_that_is_being_updated_or_deleted_requires_a_typed_phrase(
+    scenario_class, fault, code
+):
     scenario = scenario_class()
     plan = plan_after(scenario, fault)
     first = plan.steps[0]
@@ -50,7 +52,7 @@ def test_accepting_the_update_risk_does_not_bypass_the_quorum_check(scenario_cla
     assert Refusal.QUORUM_AT_RISK in list_refusals(plan, scenario.context)
 
 
-def test_disk_is_freed_during_an_update_without_a_phrase():
+def test_freeing_disk_space_during_a_node_update_requires_no_typed_phrase():
     scenario = repair.RepairDisk()
     plan = plan_after(scenario, repair.update_node)
     assert not plan.decision.accept and not list_refusals(plan, scenario.context)

@@ -146,7 +146,7 @@ def _settle_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("kind", REQUESTS)
-def test_run_through_the_api_executes_in_the_etcd_pod_and_shrinks_the_databases(
+def test_space_repair_through_the_api_runs_in_the_etcd_pod_and_shrinks_the_databases(
     kind: str, tmp_path: Path
 ) -> None:
     context = FakeFragmentedCluster(kind)
@@ -155,13 +155,13 @@ def test_run_through_the_api_executes_in_the_etcd_pod_and_shrinks_the_databases(
     assert context.jobs.started == [] and all(map(has_exec_prefix, context.host.commands))
 
 
-def test_defragmentation_through_the_api_locks_and_times_out_later_than_etcdctl() -> None:
+def test_defrag_through_the_api_takes_host_locks_and_has_a_longer_timeout_than_etcdctl() -> None:
     plan = FakeFragmentedCluster("defragment").plan()
     step = plan.get_step("defragment a2")
     assert plan.needs_locks and "--command-timeout=1800s" in step.argv and step.action.timeout > 1800
 
 
-def test_nospace_without_ssh_warns_that_there_is_no_backup_and_no_lock(
+def test_nospace_repair_without_ssh_warns_that_there_is_no_backup_and_no_lock(
     tmp_path: Path,
 ) -> None:
     context = FakeFragmentedCluster("nospace")
@@ -174,7 +174,7 @@ def test_nospace_without_ssh_warns_that_there_is_no_backup_and_no_lock(
 
 
 @pytest.mark.parametrize("number", ALL)
-def test_nospace_takes_a_backup_and_locks_if_any_host_has_ssh(number: int) -> None:
+def test_nospace_repair_takes_a_backup_and_host_locks_if_any_host_has_ssh(number: int) -> None:
     plan = FakeFragmentedCluster("nospace", ssh=(number,)).plan()
     assert (plan.steps[0].key, plan.steps[0].host, plan.needs_locks) == ("take", f"masternode{number}", True)
 
@@ -306,7 +306,7 @@ def test_rollout_or_node_update_only_causes_a_warning_in_a_nospace_repair(facts,
 
 
 @DISTURBANCES
-def test_defrag_during_a_rollout_or_update_needs_a_typed_phrase_even_with_yes(facts, code, tmp_path):
+def test_defrag_during_a_rollout_or_update_needs_a_typed_phrase_even_with_the_yes_flag(facts, code, tmp_path):
     context = FakeFragmentedCluster("defragment")
     context.set_api_facts(facts)
     plan = context.plan()
@@ -335,7 +335,7 @@ def test_accepting_an_update_risk_does_not_cover_later_risks(change, code, tmp_p
     assert (finished.code, context.changes) == (code, [])
 
 
-def test_defrag_of_a_defective_version_needs_a_fresh_backup_and_a_typed_phrase(tmp_path):
+def test_defrag_on_an_etcd_version_with_a_known_bug_needs_a_fresh_backup_and_a_typed_phrase(tmp_path):
     context = FakeFragmentedCluster("defragment")
     context.change_status(*ALL, version="3.5.4")
 
@@ -358,7 +358,9 @@ def test_defrag_of_a_defective_version_needs_a_fresh_backup_and_a_typed_phrase(t
 
 
 @pytest.mark.parametrize(("quota", "prompts"), [(12, False), (11, True)])
-def test_disarm_prompts_only_above_90_percent_of_the_quota(quota, prompts, tmp_path):
+def test_disarming_the_alarm_prompts_only_if_a_database_is_above_90_percent_of_the_quota(
+    quota, prompts, tmp_path
+):
     context = FakeFragmentedCluster("nospace")
     context.change_status(3, quota=quota * MIB)
     finished, user = context.confirm_all(context.plan(), tmp_path)
@@ -367,7 +369,9 @@ def test_disarm_prompts_only_above_90_percent_of_the_quota(quota, prompts, tmp_p
 
 
 @pytest.mark.parametrize(("version", "command"), [("3.5.6", "etcdctl del"), ("3.5.7", "oc delete events")])
-def test_run_that_frees_too_little_fails_and_the_next_plan_uses_a_newer_revision(version, command, tmp_path):
+def test_nospace_repair_that_frees_too_little_fails_and_the_next_plan_uses_a_newer_revision(
+    version, command, tmp_path
+):
     context = FakeFragmentedCluster("nospace")
     context.change_status(*ALL, quota=10 * MIB, version=version)
     first = context.plan()

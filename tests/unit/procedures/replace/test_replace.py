@@ -116,7 +116,7 @@ def test_crash_looping_member_is_stopped_moved_aside_and_redeployed(tmp_path: Pa
     assert reason.startswith("single-master-recovery-20")
 
 
-def test_record_of_an_older_version_keeps_its_original_data_path() -> None:
+def test_replacement_journaled_by_an_older_version_moves_the_data_to_the_path_it_planned() -> None:
     plan = FakeReplacementCluster(make_view_with_member_down(crashing=True)).plan()
     run = record_plan(plan)
     (member_parameters,) = run.parameters["members"]
@@ -162,7 +162,7 @@ def test_move_is_skipped_when_the_data_is_already_gone(tmp_path: Path) -> None:
     assert get_done_message(user, "aside") == "There is no etcd data on masternode3."
 
 
-def test_new_machine_is_left_to_the_control_plane_machine_set(tmp_path: Path) -> None:
+def test_creating_the_new_machine_is_left_to_the_control_plane_machine_set(tmp_path: Path) -> None:
     context = FakeReplacementCluster(objects=FakeApi.openshift(sets=True))
     finished, user = run_replacement(context, Journal(tmp_path))
     assert finished.ending is Ending.DONE, finished.message

@@ -105,7 +105,7 @@ def test_replacement_killed_at_any_journal_line_resumes_and_finishes(tmp_path: P
     )
 
 
-def test_decision_records_the_order_and_successors_of_both_members() -> None:
+def test_plan_stores_the_replacement_order_and_the_new_machine_names_of_both_members() -> None:
     plan = FakeFiveMemberCluster().plan(FOURTH_MEMBER_ID, marked=[FOURTH_MEMBER_ID, FIFTH_MEMBER_ID])
     first, second = plan.decision.members
     assert (
@@ -128,14 +128,14 @@ def test_decision_records_the_order_and_successors_of_both_members() -> None:
     }
 
 
-def test_replacement_is_refused_unless_both_failed_members_are_marked() -> None:
+def test_replacement_is_refused_unless_the_user_selected_both_failed_members() -> None:
     with pytest.raises(
         NotAllowed, match="masternode5 is unhealthy too, and the etcd operator adds no member"
     ):
         FakeFiveMemberCluster().plan(FOURTH_MEMBER_ID, marked=[FOURTH_MEMBER_ID])
 
 
-def test_members_are_replaced_separately_if_etcd_can_add_while_a_member_is_down() -> None:
+def test_members_are_replaced_separately_if_etcd_can_add_a_member_while_another_is_down() -> None:
     endpoints = tuple(
         replace(e, status=replace(e.status, value=replace(e.status.value, version="3.5.30")))  # type: ignore[type-var]
         for e in make_view_with_two_members_down().endpoints

@@ -49,7 +49,7 @@ def add_unready_node(cluster, name):
 
 
 @pytest.mark.parametrize("platform", [{}, {"sets": True}, {"machines": False}], ids=str)
-def test_node_is_deleted_once_between_removal_and_secrets(platform):
+def test_node_is_deleted_once_after_the_member_is_removed_and_before_its_secrets_are_deleted(platform):
     keys = list_keys(FakeReplacementCluster(objects=FakeApi.openshift(**platform)).plan())
     assert keys[keys.index("guard off") :][:4] == ["guard off", "remove", "old node", "secrets"]
     assert keys.count("old node") == 1
@@ -85,7 +85,7 @@ def test_node_that_is_ready_again_is_kept_with_a_warning():
 
 
 @pytest.mark.parametrize("machines", [True, False])
-def test_older_record_resumes_with_its_own_steps(machines):
+def test_replacement_journaled_by_an_older_version_resumes_with_its_original_steps(machines):
     record = record_plan(FakeReplacementCluster(objects=FakeApi.openshift(machines=machines)).plan())
     del record.parameters["members"][0]["platform"]["node_uid"]
     deletion = next(step for step in record.steps if step.key == "old node")
@@ -163,7 +163,7 @@ def fail_at(cluster, verb, failing_path, error):
     setattr(cluster.fake_api, verb, fail)
 
 
-def test_planning_dry_runs_both_deletions_and_writes_nothing():
+def test_planning_deletes_the_machine_and_the_node_only_as_a_dry_run():
     cluster = FakeReplacementCluster()
     cluster.plan()
     assert (cluster.fake_api.dry_run_deletes, cluster.fake_api.writes) == (

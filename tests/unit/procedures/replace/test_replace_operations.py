@@ -180,7 +180,7 @@ def test_guard_turned_off_outside_etcdtui_can_be_turned_back_on(
     assert quorum_guard.get_overrides(context.fake_api.get(ETCD_PATH)) == (others or None)
 
 
-def test_guard_plan_opens_debug_pods_to_lock_hosts_without_ssh(tmp_path: Path) -> None:
+def test_plan_to_enable_the_quorum_guard_opens_debug_pods_to_lock_hosts_without_ssh(tmp_path: Path) -> None:
     """Otherwise no host could be locked, and the guard would stay off."""
     context = FakeOpenedCluster()
     interrupt_after(context, tmp_path, "guard off")

@@ -134,7 +134,7 @@ def test_healthy_leader_is_not_removed_while_another_member_has_not_started() ->
         FakeReplacementCluster(view).plan(0xA1)
 
 
-def test_second_marked_member_cannot_be_planned_separately() -> None:
+def test_second_of_two_selected_members_cannot_get_a_separate_replacement_plan() -> None:
     view = replace(
         make_view_with_member_down(),
         endpoints=(*(make_endpoint(n) for n in (1, 2, 4, 5)), make_down_endpoint(3)),
@@ -523,7 +523,7 @@ def test_data_is_not_moved_while_the_etcd_container_is_running(
 # -- evidence of failure
 
 
-def test_ssh_timeout_counts_as_evidence_only_if_other_hosts_respond() -> None:
+def test_ssh_timeout_is_evidence_that_the_member_is_down_only_if_other_hosts_respond() -> None:
     off = Problem(Fault.SILENT, "no answer")
     dark = tuple(make_host_view(n, link=Reading(0.001, NOW - 60, off, NOW - 50)) for n in (1, 2, 3))
     sources = {
@@ -565,7 +565,7 @@ def test_two_observations_from_the_same_host_count_as_a_single_source() -> None:
     assert weigh_evidence("masternode3", [*view_evidence, *more]).allowed
 
 
-def test_failed_connection_from_the_members_own_host_is_not_evidence() -> None:
+def test_failed_connection_from_the_members_own_host_is_not_evidence_that_it_is_down() -> None:
     assert (
         collect_probe_evidence(
             MemberProbeResult(attempts=(make_connection_attempt("masternode3"),)), "masternode3"
@@ -574,7 +574,7 @@ def test_failed_connection_from_the_members_own_host_is_not_evidence() -> None:
     )
 
 
-def test_exited_or_missing_container_is_evidence_but_a_running_container_is_not() -> None:
+def test_container_is_evidence_that_the_member_is_down_only_if_it_has_exited_or_is_missing() -> None:
     exited = make_host_inspection(containers=(ContainerInfo("a1", "exited", exit_code=2),))
     assert (
         "exited with code 2"
@@ -615,7 +615,7 @@ def test_operator_report_matches_a_member_only_by_its_exact_name(name: str) -> N
     assert [item.is_down for item in evidence] == [False]
 
 
-def test_removal_needs_evidence_from_two_sources() -> None:
+def test_removal_needs_two_sources_of_evidence_that_the_member_is_down() -> None:
     verdict = weigh_evidence("m3", ())
     assert not verdict.allowed and "No source says so" in verdict.reason
     assert not weigh_evidence(
@@ -623,7 +623,7 @@ def test_removal_needs_evidence_from_two_sources() -> None:
     ).allowed
 
 
-def test_hosts_provide_the_evidence_when_there_is_no_api(tmp_path: Path) -> None:
+def test_other_hosts_confirm_that_the_member_is_down_when_there_is_no_api(tmp_path: Path) -> None:
     context = FakeReplacementCluster(make_view_with_member_down(api=Reading()), FakeApi())
     user = make_confirming_user()
     user.reactions.append(

@@ -111,7 +111,7 @@ def interrupt_after(context: FakeReplacementCluster, journal: Journal, step: str
     return user
 
 
-def test_guard_reminder_of_an_abandoned_run_is_cleared_by_enabling_the_guard(tmp_path: Path) -> None:
+def test_reminder_left_by_an_abandoned_run_is_cleared_by_enabling_the_quorum_guard(tmp_path: Path) -> None:
     context, journal = FakeReplacementCluster(), Journal(tmp_path)
     interrupt_after(context, journal, "guard off")
     assert context.fake_api.is_guard_off

@@ -172,7 +172,7 @@ def test_every_removal_is_refused_when_quorum_is_lost() -> None:
         )
 
 
-def test_verdict_and_plan_both_refuse_a_healthy_member() -> None:
+def test_removal_check_and_replacement_plan_both_refuse_a_healthy_member() -> None:
     marked = judge_removal(make_healthy_view(), 0xA1, (0xA1,))
     assert marked.status is RemovalStatus.UNNECESSARY
     with pytest.raises(NotAllowed, match="masternode1 is healthy: nothing to replace"):
@@ -199,7 +199,7 @@ def make_bare_metal_api() -> FakeApi:
     return objects
 
 
-def test_a_bare_metal_machine_is_refused_before_anything_is_deleted() -> None:
+def test_replacing_a_bare_metal_machine_is_refused_before_anything_is_deleted() -> None:
     context = FakeReplacementCluster(objects=make_bare_metal_api())
     with pytest.raises(NotAllowed, match="a new Machine gets no host until you register one"):
         context.plan()

@@ -188,7 +188,7 @@ def test_plan_warns_that_the_bump_is_too_small_after_an_earlier_restore() -> Non
     assert "does not raise the revision above" in message
 
 
-def test_bump_is_recorded_and_older_records_resume_without_it() -> None:
+def test_resumed_restore_keeps_its_bump_and_requests_none_if_its_journal_predates_bumps() -> None:
     restore_plan = plan_with_versions("3.5.14", "3.5.14", "3.5.14")
     again = rebuild_from_record(restore_plan)
     assert [(s.key, s.argv, s.explanation) for s in again.steps] == [

@@ -147,7 +147,7 @@ def test_no_change_is_reported_if_nothing_was_moved(tmp_path: Path) -> None:
     assert list_changes(make_run(tmp_path / "2", *refused)) == ()
 
 
-def test_malformed_facts_in_the_record_are_ignored(tmp_path: Path) -> None:
+def test_malformed_step_results_in_the_journal_are_ignored(tmp_path: Path) -> None:
     done = make_entry("aside masternode1", "state", state="done", sentence="Kept.", facts={"paths": 7})
     assert list_changes(make_run(tmp_path, *make_unfinished_command("aside masternode1"), done)) == ()
 
@@ -165,7 +165,7 @@ def test_command_without_a_recorded_end_is_reported_as_uncertain(tmp_path: Path)
     )
 
 
-def test_move_found_done_after_an_interruption_is_reported_as_certain(tmp_path: Path) -> None:
+def test_file_move_found_complete_after_an_interruption_is_reported_as_certain(tmp_path: Path) -> None:
     done_entry = make_entry("aside masternode1", "state", state="done", sentence=f"Kept as {DATA}.")
     (change,) = list_changes(make_run(tmp_path, *make_unfinished_command("aside masternode1"), done_entry))
     assert change.is_certain and change.moved_to == DATA
@@ -241,7 +241,7 @@ def test_changes_of_the_script_are_derived_from_its_output(
     assert last.endswith(f"{aside} /etc/kubernetes/manifests/etcd-pod.yaml")
 
 
-def test_undo_advice_for_a_script_without_a_recorded_end_is_to_resume_first(tmp_path: Path) -> None:
+def test_undo_advice_is_to_resume_first_if_the_restore_script_may_still_be_running(tmp_path: Path) -> None:
     safe = make_command_entries(
         "safe", "The data of masternode3 is kept in /var/lib/etcd-before-20260921-143000."
     )
@@ -264,7 +264,7 @@ def test_moves_of_the_first_script_attempt_are_still_reported_after_a_second(tmp
     assert data.moved_to == "/var/lib/etcd-backup/member" and data.is_certain
 
 
-def test_copied_backup_files_and_a_fresh_backup_are_reported_without_undo(tmp_path: Path) -> None:
+def test_copied_backup_files_and_a_fresh_backup_are_reported_without_an_undo_command(tmp_path: Path) -> None:
     fresh = replace(DECISION_FOR_THIRD_NODE, fresh=FreshBackup("masternode2", 4096))
     restore_plan = replace(make_plan_for_third_node(), decision=fresh)
     run = make_run(
@@ -325,7 +325,7 @@ def test_manifest_of_the_new_backup_is_not_reported_as_a_change(tmp_path: Path) 
     assert list_changes(make_run(tmp_path, *make_work_entries("manifest", "Written."))) == ()
 
 
-def test_changes_are_reported_as_unknown_if_the_decision_is_unreadable(tmp_path: Path) -> None:
+def test_changes_are_reported_as_unknown_if_the_plan_in_the_journal_is_unreadable(tmp_path: Path) -> None:
     run = replace(
         make_run(tmp_path, *make_command_entries("aside masternode1", f"Kept as {DATA}.")),
         parameters={"decided": "{"},

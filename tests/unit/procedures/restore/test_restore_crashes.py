@@ -106,7 +106,7 @@ def test_resume_is_refused_if_quorum_returned_during_the_interruption(
     assert finished.ending is Ending.DONE and again.is_restored
 
 
-def test_host_is_not_stopped_while_quorum_is_back_unless_its_stop_has_started() -> None:
+def test_host_is_not_stopped_once_quorum_is_back_unless_it_is_already_partly_stopped() -> None:
     decision, context = make_two_node_decision(), FakeRestore(Path("/nowhere")).context
     (other,) = decision.reachable_others
 

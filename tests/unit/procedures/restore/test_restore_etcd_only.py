@@ -71,7 +71,7 @@ def test_manifest_is_moved_directly_if_disable_etcd_sh_is_missing() -> None:
     assert isinstance(stop.action, HostCommand) and "mv -n" in " ".join(stop.argv)
 
 
-def test_restore_method_follows_the_recovery_host_not_an_already_updated_host() -> None:
+def test_restore_method_is_chosen_by_the_recovery_hosts_script_not_by_an_updated_hosts_script() -> None:
     reports = {
         n: make_host_report(n, **({"script": SCRIPT, "related_files": RELATED_FILES} if n == 1 else {}))
         for n in (1, 2, 3)
@@ -86,7 +86,7 @@ def test_restore_method_follows_the_recovery_host_not_an_already_updated_host() 
     )
 
 
-def test_etcd_only_plan_is_rebuilt_identically_from_its_record() -> None:
+def test_etcd_only_plan_is_rebuilt_identically_from_the_journal() -> None:
     first = make_etcd_only_plan()
     again = rebuild_from_record(first)
     assert [(s.key, s.host, s.argv, s.gate) for s in again.steps] == [
@@ -95,7 +95,7 @@ def test_etcd_only_plan_is_rebuilt_identically_from_its_record() -> None:
     assert again.decision == first.decision
 
 
-def test_every_step_has_an_estimate_and_the_patch_is_shown() -> None:
+def test_every_step_has_an_estimated_duration_and_the_redeployment_patch_is_shown() -> None:
     assert all(step.duration > 0 for step in make_etcd_only_plan().steps)
     assert "forceRedeploymentReason" in " ".join(get_plan_step(make_etcd_only_plan(), "redeploy etcd").argv)
 

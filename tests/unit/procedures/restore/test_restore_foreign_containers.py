@@ -48,14 +48,14 @@ def test_only_the_container_of_the_static_pod_counts_as_running(host, sandbox, n
     assert [line.split()[0] for line in state.crictl_lines] == [own[:13]]
 
 
-def test_only_the_installer_of_etcd_counts_as_running(host, sandbox):
+def test_installer_pod_of_another_component_is_not_mistaken_for_the_etcd_installer(host, sandbox):
     host.start("openshift-kube-apiserver", "installer-9-master-0", "installer")
     assert not read_state(sandbox).installer_running
     host.start("openshift-etcd", "installer-7-master-0", "installer")
     assert read_state(sandbox).installer_running
 
 
-def test_alarm_names_the_other_pod_that_the_script_waits_for(host, sandbox):
+def test_warning_names_the_unrelated_pod_that_the_restore_script_waits_for(host, sandbox):
     host.start("hosted", "etcd-0", "etcd")
     output = f"Waiting for container etcd to stop\n{'.' * 45}"
     status = make_script_watcher(sandbox.decision)(sandbox.context, output, 0.0)
@@ -72,7 +72,9 @@ def test_alarm_names_the_other_pod_that_the_script_waits_for(host, sandbox):
     ],
     ids=["backup", "quorum"],
 )
-def test_plan_warns_about_another_pod_on_any_host_that_runs_a_script(host, survey, make_plan, name):
+def test_plan_warns_about_an_unrelated_etcd_container_on_any_host_that_runs_a_script(
+    host, survey, make_plan, name
+):
     host.start("openshift-etcd", "etcd-master-0", "etcd")
     host.start("hosted", "kube-apiserver-0", "kube-apiserver")  # these scripts do not wait for it
     usual_warning = make_plan(survey()).warning
@@ -84,7 +86,7 @@ def test_plan_warns_about_another_pod_on_any_host_that_runs_a_script(host, surve
     assert warning.count(f"hosted/etcd-0 on {name}") == 1 and warning.endswith(usual_warning)
 
 
-def test_plan_for_4_17_or_older_warns_only_about_the_recovery_host(host):
+def test_plan_for_4_17_or_older_warns_about_unrelated_pods_only_on_the_recovery_host(host):
     """No OpenShift script runs on the other hosts."""
     host.start("hosted", "kube-apiserver-0", "kube-apiserver")
     survey = add_containers(make_restore_survey(make_backup_copy()), "masternode1", host)

@@ -88,7 +88,9 @@ def test_plan_uses_the_proposed_host() -> None:
     assert restore_plan.title.endswith(f"on {proposed}")
 
 
-def test_survey_reports_progress_for_each_host(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_host_scan_before_a_restore_reports_progress_for_each_host(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     def read(runner: FakeRunner, sudo: tuple[str, ...], directory: str) -> DatabaseOnDisk:
         if runner.host == "masternode2":
             raise Unreachable("masternode2 does not answer.")

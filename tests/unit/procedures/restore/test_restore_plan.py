@@ -66,12 +66,14 @@ def test_newest_verified_backup_is_chosen_unless_another_is_named() -> None:
         (make_backup_copy(Location(LocationKind.STORE, "nexus")), "only in nexus"),
     ],
 )
-def test_unverified_incomplete_foreign_or_remote_backup_is_refused(wrong: BackupCopy, expected: str) -> None:
+def test_backup_that_is_unverified_incomplete_remote_or_from_another_cluster_is_refused(
+    wrong: BackupCopy, expected: str
+) -> None:
     with pytest.raises(NotAllowed, match=expected):
         make_restore_plan(make_restore_survey(wrong), backup=wrong.file_set.stamp)
 
 
-def test_plan_is_refused_without_a_backup_or_with_an_unknown_stamp() -> None:
+def test_plan_is_refused_if_there_is_no_backup_or_the_named_backup_does_not_exist() -> None:
     with pytest.raises(NotAllowed, match="No verified backup"):
         make_restore_plan(make_restore_survey())
     with pytest.raises(NotAllowed, match="There is no backup called"):
@@ -121,7 +123,7 @@ def test_discarding_newer_data_of_a_running_member_requires_a_typed_phrase() -> 
     ).index("prove")
 
 
-def test_healthy_cluster_and_forced_backup_each_require_a_typed_phrase() -> None:
+def test_restoring_a_healthy_cluster_and_using_a_forced_backup_each_require_a_typed_phrase() -> None:
     survey = make_restore_survey(
         make_backup_copy(dirty=True), view=make_healthy_view(), surviving=make_survivors(800, 800, 800)
     )
@@ -131,7 +133,7 @@ def test_healthy_cluster_and_forced_backup_each_require_a_typed_phrase() -> None
     assert any(risk.key == "dirty" for risk in decision.accept)
 
 
-def test_confirmed_or_unknown_quorum_requires_a_typed_phrase() -> None:
+def test_restore_requires_a_typed_phrase_if_the_cluster_has_or_may_have_quorum() -> None:
     surviving = make_survivors(700, 700, 700, running=frozenset())
     reads = make_healthy_view(endpoints=(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)))
     (risk,) = make_restore_decision(
@@ -154,7 +156,7 @@ def test_confirmed_or_unknown_quorum_requires_a_typed_phrase() -> None:
 # -- the host
 
 
-def test_host_with_a_running_member_is_preferred_over_newer_data() -> None:
+def test_host_with_a_running_member_is_preferred_over_a_host_with_newer_data() -> None:
     surviving = make_survivors(900, 950, 900, running=frozenset({3}))
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy(), surviving=surviving))
     assert restore_plan.decision.recovery.host == "masternode3"
@@ -390,7 +392,7 @@ def test_steps_are_ordered_so_that_no_data_is_lost() -> None:
     assert len(set(order)) == len(order)
 
 
-def test_gates_name_the_cluster_the_backup_time_and_the_loss() -> None:
+def test_confirmations_name_the_cluster_the_backup_time_and_the_data_loss() -> None:
     restore_plan = make_restore_plan(
         make_restore_survey(
             make_backup_copy(), surviving=make_survivors(900, 900, 900, running=frozenset({3}))
@@ -464,7 +466,7 @@ def test_plan_with_hosts_that_are_off_is_marked_incomplete() -> None:
     assert make_restore_plan(make_restore_survey(make_backup_copy())).incomplete == ""
 
 
-def test_first_gate_warns_of_downtime_only_if_the_cluster_has_quorum() -> None:
+def test_first_confirmation_warns_of_downtime_only_if_the_cluster_has_quorum() -> None:
     first_gate = get_plan_step(make_restore_plan(make_restore_survey(make_backup_copy())), "begin")
     assert first_gate.title == "Confirm stopping prod" and "has already lost quorum" in first_gate.explanation
     healthy_survey = make_restore_survey(
@@ -493,7 +495,7 @@ def test_lost_revision_count_is_consistent_across_the_plan() -> None:
     )
 
 
-def test_cluster_named_after_its_host_is_prefixed_with_cluster() -> None:
+def test_plan_puts_the_word_cluster_before_a_cluster_name_that_is_also_a_host_name() -> None:
     """With --ssh it is named after the host."""
     restore_plan = make_restore_plan(
         make_restore_survey(make_backup_copy(), view=make_view_without_quorum(name="masternode1")),
@@ -507,7 +509,7 @@ def test_cluster_named_after_its_host_is_prefixed_with_cluster() -> None:
     assert script.gate.phrase.startswith("cluster masternode1 20")
 
 
-def test_rollouts_are_manual_commands_without_a_kubeconfig() -> None:
+def test_plan_lists_the_rollouts_as_manual_commands_if_there_is_no_kubeconfig() -> None:
     restore_plan = make_restore_plan(
         make_restore_survey(make_backup_copy(), view=make_view_without_quorum(api_configured=False))
     )
@@ -518,7 +520,7 @@ def test_rollouts_are_manual_commands_without_a_kubeconfig() -> None:
     assert all(f"oc patch {name}/cluster" in commands for name in ("etcd", "kubeapiserver", "kubescheduler"))
 
 
-def test_plan_is_rebuilt_identically_from_its_record() -> None:
+def test_plan_is_rebuilt_identically_from_the_journal() -> None:
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy(version="4.16.2")))
     again = rebuild_from_record(restore_plan)
     assert [(s.key, s.host, s.argv, s.gate) for s in again.steps] == [
@@ -526,12 +528,12 @@ def test_plan_is_rebuilt_identically_from_its_record() -> None:
     ]
 
 
-def test_every_step_has_an_estimate() -> None:
+def test_every_step_has_an_estimated_duration() -> None:
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     assert all(0 < step.duration <= 3600 for step in restore_plan.steps)
 
 
-def test_loss_that_cannot_be_counted_is_described_as_possible() -> None:
+def test_plan_says_data_may_be_lost_if_the_lost_revisions_cannot_be_counted() -> None:
     restored = DataPosition(1000, 900, 7, members=(0xB1, 0xB2))
     surviving = tuple(
         replace(survivor, position=restored, last_write_time=None)

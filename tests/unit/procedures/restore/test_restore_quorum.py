@@ -114,7 +114,7 @@ def test_unreachable_host_must_be_accepted_as_lost_and_confirmed_as_off() -> Non
     )
 
 
-def test_host_without_data_requires_no_typed_phrase() -> None:
+def test_quorum_restore_needs_no_data_loss_confirmation_for_a_host_without_data() -> None:
     surviving = (
         Survivor("masternode1", "masternode1", True, DataPosition(1000, 900, 7)),
         Survivor("masternode2", "masternode2", error="There is no database.", has_no_data=True),
@@ -173,7 +173,7 @@ def test_quorum_restore_is_refused_if_no_host_has_data() -> None:
         make_quorum_plan(make_quorum_survey(surviving=bare))
 
 
-def test_quorum_plan_is_rebuilt_identically_from_its_record() -> None:
+def test_quorum_restore_plan_is_rebuilt_identically_from_the_journal() -> None:
     restore_plan = make_quorum_plan(make_quorum_survey(900, 950, 940), "masternode3")
     again = rebuild_from_record(restore_plan)
     assert [(s.key, s.host, s.argv, s.gate) for s in again.steps] == [
@@ -260,7 +260,9 @@ def test_script_is_refused_if_a_host_confirmed_as_off_responds(etcd_only_sandbox
     assert len(reasons) == 1 and "masternode2 responds over SSH again" in reasons[0]
 
 
-def test_check_fails_if_etcd_is_behind_its_data_or_has_other_members(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_members(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     decision = make_quorum_decision(make_quorum_survey(900, 950, 900))
     runner = FakeRunner("masternode2")
     monkeypatch.setattr(quorum_script, "find_recovery_etcd_access", lambda decision, context: ClientAccess())

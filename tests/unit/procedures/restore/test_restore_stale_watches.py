@@ -49,7 +49,7 @@ def test_watch_starts_at_the_highest_revision_from_before_the_restore() -> None:
     assert context.requests == [("/api/v1/namespaces/openshift-etcd/configmaps", 10_400, 3)]
 
 
-def test_clients_need_no_restart_after_a_bump_and_a_410_response() -> None:
+def test_clients_need_no_restart_if_the_revision_was_bumped_and_the_watch_gets_410_gone() -> None:
     decision, context = make_decision_for_first_node(), FakeWatchApi([EXPIRED_EVENT], **BUMPED)
     run_test_watch(decision, context)
     gate, message = evaluate_watchers_step(decision, context)
@@ -89,7 +89,7 @@ def test_writes_between_planning_and_stopping_are_counted_as_lost() -> None:
     assert "You will lose 9,200 revisions: " in step.make_gate(cast(StepContext, context)).prompt
 
 
-def test_loss_is_not_counted_if_the_backup_has_a_higher_revision_than_the_data() -> None:
+def test_lost_revisions_are_not_counted_if_the_backup_has_a_higher_revision_than_the_data() -> None:
     """Such a backup dates from before an earlier restore."""
     decision = replace(make_decision_for_first_node(), highest_revision=500)
     uncounted = f"everything written since {decision.backup.when}"
@@ -110,7 +110,7 @@ def test_loss_is_not_counted_if_the_backup_has_a_higher_revision_than_the_data()
         ([BROKEN], "was answered with an error (500: etcdserver: no leader)"),
     ],
 )
-def test_clients_must_be_restarted_if_the_watch_gets_no_410_despite_a_bump(
+def test_clients_must_be_restarted_if_the_watch_gets_no_410_despite_a_revision_bump(
     events: list[dict[str, Any]], expected: str
 ) -> None:
     decision, context = make_decision_for_first_node(), FakeWatchApi(events, **BUMPED)
@@ -124,7 +124,7 @@ def test_clients_must_be_restarted_if_the_watch_gets_no_410_despite_a_bump(
     assert "operators (delete" in describe_remaining_tasks(decision, context)
 
 
-def test_clients_must_be_restarted_without_a_bump_whatever_the_watch_returns() -> None:
+def test_clients_must_be_restarted_without_a_revision_bump_whatever_the_watch_returns() -> None:
     decision, context = (
         replace(make_decision_for_first_node(), highest_revision=10_000),
         FakeWatchApi([EXPIRED_EVENT], **NOT_BUMPED),
@@ -144,7 +144,9 @@ def test_clients_must_be_restarted_without_a_bump_whatever_the_watch_returns() -
     [FORBIDDEN, [{"kind": "ConfigMapList", "items": []}], UnexpectedOutput("It answered with no object.")],
     ids=["forbidden", "no watch", "garbage"],
 )
-def test_revisions_alone_decide_if_the_watch_cannot_be_tested(refused: Any) -> None:
+def test_revisions_alone_decide_whether_clients_need_a_restart_if_the_watch_cannot_be_tested(
+    refused: Any,
+) -> None:
     for revisions, kind in ((BUMPED, GateKind.NONE), (NOT_BUMPED, GateKind.CONFIRM)):
         decision, context = (
             replace(make_decision_for_first_node(), highest_revision=10_000),
@@ -175,7 +177,7 @@ def test_watch_is_not_tested_if_no_earlier_revision_is_known() -> None:
     assert context.requests == []
 
 
-def test_quorum_restore_without_data_loss_needs_no_restart_despite_a_silent_watch() -> None:
+def test_clients_need_no_restart_after_a_lossless_quorum_restore_even_if_the_watch_is_silent() -> None:
     decision, context = (
         make_quorum_decision(make_quorum_survey(900, 950, 900)),
         FakeWatchApi([], etcd=951, safe=950),

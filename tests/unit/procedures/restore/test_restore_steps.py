@@ -58,7 +58,7 @@ def test_pod_counts_as_stopped_once_its_manifest_and_containers_are_gone(sandbox
     assert not sandbox.check_goal("stop kube-apiserver masternode2")[0]
 
 
-def test_restored_manifest_on_a_stopped_host_is_detected(sandbox: RestoreSandbox) -> None:
+def test_etcd_manifest_that_was_put_back_on_a_stopped_host_is_detected(sandbox: RestoreSandbox) -> None:
     sandbox.stop_all()
     assert host_state.check_other_hosts_stopped(sandbox.decision)(sandbox.context).allowed
     sandbox.other_host.path("/etc/kubernetes/manifests/etcd-pod.yaml").write_text("again")
@@ -109,7 +109,7 @@ def test_identity_check_fails_for_a_different_machine_at_the_address(sandbox: Re
     assert host_state.make_host_identity_check(sandbox.other_node)(sandbox.context).allowed
 
 
-def test_identity_check_fails_for_a_node_with_another_domain(sandbox: RestoreSandbox) -> None:
+def test_identity_check_fails_if_the_host_name_has_a_different_domain(sandbox: RestoreSandbox) -> None:
     runner = FakeRunner("masternode2")
     sandbox.fake_context.runners = {"masternode2": runner}
     expected_node = replace(sandbox.other_node, node="master-0.prod.example", host="192.168.50.12")
@@ -124,7 +124,7 @@ def test_identity_check_fails_for_a_node_with_another_domain(sandbox: RestoreSan
 @pytest.mark.parametrize(
     ("output", "status"), [("state\nhostname masternode2\n", 0), ("state\nend\n", 1), ("end\n", 0)]
 )
-def test_truncated_or_failed_state_script_raises_an_error(
+def test_host_state_check_raises_an_error_if_its_script_fails_or_the_output_is_truncated(
     sandbox: RestoreSandbox, output: str, status: int
 ) -> None:
     runner = FakeRunner("masternode2")
@@ -210,7 +210,7 @@ def test_local_probe_failure_is_not_evidence_about_the_host(
         assert allowed and "could not be checked" in message and "only you can confirm" in message
 
 
-def test_refused_connection_leaves_the_confirmation_to_the_user(
+def test_user_must_confirm_that_a_host_is_off_if_its_etcd_port_refuses_connections(
     off_host: tuple[RestoreSandbox, FakeRunner],
 ) -> None:
     restore_sandbox, runner = off_host
@@ -347,7 +347,7 @@ def test_safety_copy_that_differs_from_the_data_fails_its_check(sandbox: Restore
     assert sandbox.check_goal("safe")[0]
 
 
-def test_script_is_refused_while_another_host_has_its_etcd_manifest(sandbox: RestoreSandbox) -> None:
+def test_restore_script_is_not_run_while_another_host_has_its_etcd_manifest(sandbox: RestoreSandbox) -> None:
     sandbox.stop_all()
     sandbox.run_command("stop etcd masternode1")
     sandbox.run_command("safe")
@@ -359,7 +359,7 @@ def test_script_is_refused_while_another_host_has_its_etcd_manifest(sandbox: Res
     assert len(refused) == 1 and "is still on masternode2" in refused[0]
 
 
-def test_script_is_refused_if_a_host_confirmed_as_off_responds(sandbox: RestoreSandbox) -> None:
+def test_restore_script_is_not_run_if_a_host_confirmed_as_off_responds(sandbox: RestoreSandbox) -> None:
     """Hours can pass between the confirmation and the script."""
     silent = replace(sandbox.other_node, reached=False, client_url="https://192.168.50.11:2379")
     sandbox.decision = replace(sandbox.decision, others=(silent,))

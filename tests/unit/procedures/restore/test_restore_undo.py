@@ -49,7 +49,7 @@ def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(
     assert Path(sandbox.decision.safety_copy, "member", "old").read_text() == OLD  # the copy stays
 
 
-def test_undo_of_a_partial_restore_moves_back_what_it_moved(sandbox: RestoreSandbox) -> None:
+def test_undo_of_a_partial_restore_moves_back_what_the_restore_moved(sandbox: RestoreSandbox) -> None:
     mark_original_data(sandbox)
     sandbox.set_running()
     sandbox.run_command("stop etcd masternode2")
@@ -67,7 +67,7 @@ def test_data_is_not_moved_back_while_any_host_is_still_running(sandbox: Restore
     assert not verdict.allowed and "is still on masternode1" in verdict.reason
 
 
-def test_undo_requires_the_cluster_name_and_deletes_nothing(sandbox: RestoreSandbox) -> None:
+def test_undo_is_confirmed_by_typing_the_cluster_name_and_deletes_nothing(sandbox: RestoreSandbox) -> None:
     plan = make_undo_plan(sandbox, ["stop etcd masternode2", "restore"])
     gate = plan.get_step("begin").gate
     assert gate.kind is GateKind.PHRASE and gate.phrase == "put prod back"
@@ -76,7 +76,9 @@ def test_undo_requires_the_cluster_name_and_deletes_nothing(sandbox: RestoreSand
     assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in plan.steps]
 
 
-def test_undo_explains_that_data_is_moved_aside_for_the_old_data(sandbox: RestoreSandbox) -> None:
+def test_undo_explains_that_current_data_is_moved_aside_to_make_way_for_the_old_data(
+    sandbox: RestoreSandbox,
+) -> None:
     steps = make_undo_plan(sandbox, ["stop etcd masternode2", "restore"]).steps
     assert any(step.key.startswith("aside ") for step in steps)
     for step in steps:
@@ -84,7 +86,9 @@ def test_undo_explains_that_data_is_moved_aside_for_the_old_data(sandbox: Restor
             assert "makes way for the old data" in step.explanation and "new member" not in step.explanation
 
 
-def test_undo_is_refused_for_an_unfinished_unchanged_or_running_restore(sandbox: RestoreSandbox) -> None:
+def test_undo_is_refused_if_the_restore_is_unfinished_still_running_or_changed_nothing(
+    sandbox: RestoreSandbox,
+) -> None:
     with pytest.raises(NotAllowed, match="has not finished"):
         undo_plan.plan_undo(
             make_stopped_run(sandbox, ["restore"], abandoned=False), procedure_id="u", stamp="s"
@@ -99,7 +103,7 @@ def test_undo_is_refused_for_an_unfinished_unchanged_or_running_restore(sandbox:
         )
 
 
-def test_undo_moves_back_any_other_file_that_a_step_declares(
+def test_undo_moves_back_any_file_that_a_restore_step_declares_as_moved(
     sandbox: RestoreSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The undo does not need to know the step, because the step declares what it moves."""

@@ -72,7 +72,7 @@ def plan_undo_of(run: RunRecord, runner: Any = None, view: ClusterView | None = 
 
 
 @pytest.mark.parametrize(("entries", "job"), [(LOST, "one"), (SECOND, "one-2")])
-def test_undo_is_blocked_while_a_job_of_any_attempt_is_running(
+def test_undo_is_blocked_while_a_job_from_any_attempt_of_the_restore_is_running(
     sandbox: RestoreSandbox, entries: Sequence[JournalEntry], job: str
 ) -> None:
     run, node = make_run_with(sandbox, entries), FakeNode("masternode1", jobs={job: "running"})
@@ -100,7 +100,7 @@ def test_job_that_no_longer_runs_does_not_block_the_undo(sandbox: RestoreSandbox
     assert undo_procedure.get_step("begin").prechecks[0](sandbox.context).allowed
 
 
-def test_undo_can_be_planned_but_not_started_while_the_jobs_host_is_unreachable(
+def test_undo_is_planned_but_cannot_start_while_the_host_of_a_restore_job_is_unreachable(
     sandbox: RestoreSandbox,
 ) -> None:
     runner = FakeRunner("masternode1")
@@ -177,7 +177,7 @@ def test_undo_waits_for_quorum_only_if_the_cluster_had_quorum_before(tmp_path: P
     assert quorum_goal is not None and "No quorum yet" in quorum_goal.check(context).reason
 
 
-def test_undo_advises_restarting_clients_only_if_the_script_ran(tmp_path: Path) -> None:
+def test_undo_advises_restarting_clients_only_if_the_restore_script_ran(tmp_path: Path) -> None:
     hosts = FakeRestore(tmp_path)
     context = cast(StepContext, hosts.context)
     hosts.context.current_view = make_healthy_view()

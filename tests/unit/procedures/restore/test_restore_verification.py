@@ -61,7 +61,7 @@ def test_highest_known_revision_includes_writes_made_after_planning(
     assert "the highest revision seen before" not in check_restored(decision, context).reason
 
 
-def test_check_fails_for_a_wrong_key_count_revision_leader_or_member(
+def test_check_fails_for_a_wrong_key_count_revision_or_member_or_without_a_leader(
     restored_member: tuple[RestoreDecision, FakeRunner, FakeContext],
 ) -> None:
     decision, runner, context = restored_member

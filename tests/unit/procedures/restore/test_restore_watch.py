@@ -30,7 +30,7 @@ def watch_script(restore_sandbox: RestoreSandbox, output: str, quiet: float = 0.
     return make_script_watcher(restore_sandbox.decision)(restore_sandbox.context, output, quiet)
 
 
-def test_wait_of_normal_length_raises_no_alarm(sandbox: RestoreSandbox) -> None:
+def test_normal_wait_for_a_container_to_stop_raises_no_alarm(sandbox: RestoreSandbox) -> None:
     status = watch_script(sandbox, f"{WAITING_OUTPUT}{'.' * 8}")
     assert (
         status.message == "It has waited 8 s for the container etcd to stop (usually up to 40 s)."
@@ -38,7 +38,9 @@ def test_wait_of_normal_length_raises_no_alarm(sandbox: RestoreSandbox) -> None:
     )
 
 
-def test_long_wait_raises_an_alarm_with_the_container_and_the_options(sandbox: RestoreSandbox) -> None:
+def test_long_wait_raises_an_alarm_that_names_the_container_and_how_to_stop_it(
+    sandbox: RestoreSandbox,
+) -> None:
     sandbox.set_running("etcd")
     sandbox.recovery_host.path("/etc/kubernetes/manifests/etcd-pod.yaml").unlink()
     status = watch_script(sandbox, f"{WAITING_OUTPUT}{'.' * 45}")
@@ -48,7 +50,7 @@ def test_long_wait_raises_an_alarm_with_the_container_and_the_options(sandbox: R
     assert status.alarm_key == "etcd" and "etcd-pod.yaml" not in status.alarm
 
 
-def test_alarm_names_a_restored_manifest_as_the_cause(sandbox: RestoreSandbox) -> None:
+def test_alarm_names_the_etcd_manifest_as_the_cause_if_it_was_put_back(sandbox: RestoreSandbox) -> None:
     sandbox.set_running("etcd")
     status = watch_script(sandbox, f"{WAITING_OUTPUT}{'.' * 45}")
     assert "etcd-pod.yaml is back, so the kubelet keeps starting it" in status.alarm
@@ -61,7 +63,9 @@ def test_alarm_reports_that_crictl_is_not_responding(
     assert "crictl is not responding there" in watch_script(sandbox, f"{WAITING_OUTPUT}..", quiet=60).alarm
 
 
-def test_long_silence_outside_a_wait_raises_an_alarm_that_offers_undo(sandbox: RestoreSandbox) -> None:
+def test_script_that_prints_nothing_for_minutes_raises_an_alarm_that_offers_undo(
+    sandbox: RestoreSandbox,
+) -> None:
     output = f"{WAITING_OUTPUT}complete\nMoving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-backup\n"
     assert watch_script(sandbox, output, quiet=20) == JobStatus("It has moved the old data away.")
     status = watch_script(sandbox, output, quiet=300)
@@ -73,7 +77,9 @@ def test_restore_step_has_a_watchdog(sandbox: RestoreSandbox) -> None:
     assert step.action.watch is not None
 
 
-def test_other_scripts_have_watchdogs_that_name_the_script(sandbox: RestoreSandbox) -> None:
+def test_disable_etcd_and_quorum_restore_scripts_have_watchdogs_that_name_the_script(
+    sandbox: RestoreSandbox,
+) -> None:
     newest = make_etcd_only_plan()
     steps = [s for s in newest.steps if s.argv[-1:] == ("/usr/local/bin/disable-etcd.sh",)]
     assert len(steps) == 2 and all(

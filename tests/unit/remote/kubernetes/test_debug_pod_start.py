@@ -83,7 +83,7 @@ class RunningApi(PendingApi):
         pass
 
 
-def test_running_command_does_not_recreate_a_removed_debug_pod(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_command_in_progress_does_not_recreate_a_removed_debug_pod(monkeypatch: pytest.MonkeyPatch) -> None:
     """A new pod would keep full privileges on the host until etcdtui exits."""
     api = RunningApi()
     node = NodeRunner("m1", lambda: "node1", "/jobs", lambda: api)  # type: ignore[arg-type, return-value]
@@ -102,7 +102,7 @@ def test_running_command_does_not_recreate_a_removed_debug_pod(monkeypatch: pyte
 
 
 @pytest.mark.parametrize("has_job", [False, True])
-def test_pod_left_by_a_killed_run_is_deleted_on_removal_unless_a_job_is_running(has_job, monkeypatch):
+def test_cleanup_also_deletes_the_debug_pod_of_a_killed_process_unless_a_job_is_running(has_job, monkeypatch):
     dead_owner = f"{get_current_process()} 0 {get_current_process().started}"
     earlier = [
         pods.build_manifest(node, "etcd", jobs, owner, suffix) | {"status": {"phase": "Running"}}
@@ -136,7 +136,7 @@ def test_pod_deletion_is_retried_after_failed_requests(monkeypatch):
     ]
 
 
-def test_missing_pod_discarded_by_two_commands_is_replaced_only_once():
+def test_debug_pod_is_replaced_only_once_when_two_commands_find_it_missing():
     api = RunningApi()
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)
     gone = pod.ensure_runner()

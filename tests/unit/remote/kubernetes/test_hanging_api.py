@@ -48,7 +48,9 @@ def test_timeout_adapts_to_a_slow_api_so_later_reads_are_not_retried(clock):
     assert clock.now == 8 * 2
 
 
-def test_starting_a_command_times_out_regardless_of_its_long_run_timeout(clock, monkeypatch):
+def test_command_that_hangs_while_starting_fails_at_the_start_timeout_not_its_own_longer_one(
+    clock, monkeypatch
+):
     def hang(api, container, argv, deadline):
         clock.now = deadline
         raise RequestTimedOut("No answer.")

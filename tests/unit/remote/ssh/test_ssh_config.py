@@ -73,7 +73,7 @@ def test_configured_options_take_precedence_over_ssh_config():
     assert (own.port, own.user) == (24, "root")
 
 
-def test_config_none_skips_reading_ssh_config():
+def test_ssh_config_is_not_read_if_the_config_option_is_none():
     def refuse(*_):
         raise AssertionError("ssh_config was read")
 
@@ -270,7 +270,7 @@ def test_unsupported_ssh_config_options_are_listed_in_the_notes():
     assert target.notes == tuple(f"{option} in ssh_config is ignored." for option in options)
 
 
-def test_own_known_hosts_file_is_used_when_ssh_config_points_to_dev_null(monkeypatch):
+def test_known_hosts_file_of_etcdtui_is_used_when_ssh_config_points_to_dev_null(monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", "/state")
     text = "userknownhostsfile /dev/null\nglobalknownhostsfile /etc/ssh/ssh_known_hosts"
     target = resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(text))

@@ -129,7 +129,7 @@ def test_keys_are_looked_up_at_the_bumped_revision(
     assert not result.allowed and "not the backup's data" in result.reason
 
 
-def test_keys_changed_after_the_restore_are_tolerated_unless_none_match(
+def test_key_comparison_tolerates_keys_changed_since_the_restore_unless_no_key_matches(
     restored_member: tuple[RestoreDecision, FakeRunner, FakeContext],
 ) -> None:
     decision, runner, context = restored_member
@@ -294,7 +294,7 @@ def test_clients_must_be_restarted_if_the_restored_revision_is_unknown() -> None
     assert gate.kind is GateKind.CONFIRM and "unknown revision" in message
 
 
-def test_quorum_restore_from_the_newest_survivor_needs_no_client_restart() -> None:
+def test_quorum_restore_from_the_member_with_the_newest_data_needs_no_client_restart() -> None:
     decision = make_quorum_decision(make_quorum_survey(900, 950, 900))
     gate, _ = evaluate_watchers_step(decision, FakeContextWithRevisions(etcd=951, safe=950))
     assert gate.kind is GateKind.NONE

@@ -69,7 +69,9 @@ FULL = {name: (GIB >> 4, "/dev/sda4") for name in ("data", "parent", "folder")}
     ],
     ids=["unverified", "incomplete", "foreign"],
 )
-def test_unverified_incomplete_or_foreign_backup_is_refused(backup: BackupCopy, reason: str) -> None:
+def test_backup_that_is_unverified_incomplete_or_from_another_cluster_is_refused(
+    backup: BackupCopy, reason: str
+) -> None:
     with pytest.raises(NotAllowed, match=reason):
         make_restore_plan(make_restore_survey(backup), backup=backup.file_set.stamp)
 
@@ -199,7 +201,7 @@ def test_no_host_is_stopped_if_the_members_recovered_before_the_run(tmp_path: Pa
     assert hosts.is_unchanged and not hosts.recovery_node.changes and not hosts.other_node.changes
 
 
-def test_phrase_is_required_even_if_no_other_host_is_reachable(sandbox: RestoreSandbox) -> None:
+def test_typed_confirmation_is_required_even_if_no_other_host_is_reachable(sandbox: RestoreSandbox) -> None:
     """The recovery host's own etcd, the only one left, is stopped too."""
     silent = replace(sandbox.other_node, reached=False)
     for others in ((), (silent,)):
