@@ -210,7 +210,11 @@ def load_config(path: Path) -> Config:
 
 
 def _resolve_backup_directory_clash(cluster: ClusterConfig, configured: list[ClusterConfig]) -> ClusterConfig:
-    """Give the cluster its own backup directory if it shares the default, as "prod/eu" and "prod eu" do."""
+    """Give the cluster a separate backup directory if another cluster has the same default directory.
+
+    That happens with names such as "prod/eu" and "prod eu". A cluster whose name is exactly the directory's
+    name keeps the directory.
+    """
     default = get_backups_directory(cluster.name)
     is_shared = sum(other.backups.directory == default for other in configured) > 1
     if not is_shared or cluster.backups.directory != default or default.name == cluster.name:

@@ -91,7 +91,7 @@ def plan_leftover_move(
     with_leftovers = {name: facts for name, facts in facts_by_host.items() if facts.leftover_files}
     if not with_leftovers:
         if not facts_by_host:
-            raise NothingToDo("No old data was found in etcd's directory yet: no host has answered.")
+            raise NothingToDo("No host has answered yet, so it is unknown whether there is old data.")
         host_names = join_with_and(sorted(facts_by_host))
         raise NothingToDo(f"No old data was found in etcd's directory on {host_names}.")
     movable = tuple(

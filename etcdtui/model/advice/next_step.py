@@ -60,14 +60,14 @@ def describe_member_problem(view: ClusterView, row: MemberHealth) -> str:
 
 
 def list_blocking_nospace_members(
-    view: ClusterView, health: ClusterHealth, *, by_operator: bool
+    view: ClusterView, health: ClusterHealth, *, needs_operator: bool
 ) -> list[MemberHealth]:
     """Return the members whose NOSPACE alarm blocks a procedure.
 
-    During the alarm nothing can be written to the API, neither for the etcd operator nor to create a debug
-    pod.
+    During the alarm the API rejects writes. A procedure needs them if it relies on the etcd operator
+    (``needs_operator``), or if it reaches a host through a debug pod.
     """
-    uses_operator = by_operator and view.api.value is not None and view.api.value.has_etcd_operator
+    uses_operator = needs_operator and view.api.value is not None and view.api.value.has_etcd_operator
     needs_api_writes = uses_operator or any(host.access_method is not AccessMethod.SSH for host in view.hosts)
     return [row for row in health.members if needs_api_writes and has_only_nospace_alarm(row)]
 
@@ -134,7 +134,7 @@ def _list_members_to_fix_first(
         is_needed_for_quorum = diagnosis.cause is Cause.HUNG and not health.quorum.has_majority
         if is_needed_for_quorum and failed:
             return failed
-        return list_blocking_nospace_members(view, health, by_operator=False)
+        return list_blocking_nospace_members(view, health, needs_operator=False)
     if diagnosis.advice not in _REMOVAL_ADVICE or row.is_current:
         return []
     members = [other.member for other in health.members]
@@ -144,8 +144,8 @@ def _list_members_to_fix_first(
     learners = [other for other in others if other.member.learner]
     if learners and not row.member.learner:
         return learners
-    by_operator = diagnosis.advice is RecommendedAction.REPLACE
-    return list_blocking_nospace_members(view, health, by_operator=by_operator)
+    needs_operator = diagnosis.advice is RecommendedAction.REPLACE
+    return list_blocking_nospace_members(view, health, needs_operator=needs_operator)
 
 
 def _choose_own_step(

@@ -17,9 +17,9 @@ from etcdtui.model.membership.members import Member
 if TYPE_CHECKING:
     from etcdtui.model.diagnosis.causes import Cause
 
-NO_HOST_KEY = "no-host"  # key of the finding that no host lets us in
-NO_NETWORK_KEY = "no-network"  # key of the finding that no host can be reached at all
-SLOW_DISK_KEY = "slow-disk"  # key of the finding about all members with slow fsyncs
+NO_LOGIN_FINDING_KEY = "no-host"  # key of the finding that no host lets us in
+NO_NETWORK_FINDING_KEY = "no-network"  # key of the finding that no host can be reached at all
+SLOW_DISK_FINDING_KEY = "slow-disk"  # key of the finding about all members with slow fsyncs
 
 
 class Severity(StrEnum):

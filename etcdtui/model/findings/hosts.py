@@ -22,8 +22,8 @@ from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
-    NO_HOST_KEY,
-    NO_NETWORK_KEY,
+    NO_LOGIN_FINDING_KEY,
+    NO_NETWORK_FINDING_KEY,
     Finding,
     Rule,
     Severity,
@@ -122,7 +122,7 @@ def _check_no_host_reachable(view: ClusterView) -> Finding | None:
         step = problems[0].hint or view.hints.choose_wording("Press Enter for details.", "")
     return Finding(
         FindingCode.NO_HOST_REACHABLE,
-        NO_NETWORK_KEY if is_network_down else NO_HOST_KEY,
+        NO_NETWORK_FINDING_KEY if is_network_down else NO_LOGIN_FINDING_KEY,
         Severity.WARNING,
         f"No host is reachable over SSH ({problems[0].fault}).",
         " ".join(text.sanitize(problem.message) for problem in problems),

@@ -29,7 +29,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
-    SLOW_DISK_KEY,
+    SLOW_DISK_FINDING_KEY,
     Finding,
     Rule,
     Severity,
@@ -66,7 +66,7 @@ def check_slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
                 cpu_note = " It is slow even without disk I/O, so it is probably short of CPU or memory."
             cause_keys = [make_bottleneck_key(row.member)]
             if fsyncs_are_slow and not lacks_cpu:
-                cause_keys.append(SLOW_DISK_KEY)
+                cause_keys.append(SLOW_DISK_FINDING_KEY)
             yield Finding(
                 FindingCode.MEMBER_SLOW,
                 make_slow_member_key(row.member),
@@ -84,7 +84,7 @@ def check_slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
             median = text.format_milliseconds(row.endpoint.linearizable.percentile(0.5))
             cause_keys = [make_bottleneck_key(other_row.member) for other_row in health.members]
             if health.leader:
-                cause_keys += [make_slow_member_key(health.leader.member), SLOW_DISK_KEY]
+                cause_keys += [make_slow_member_key(health.leader.member), SLOW_DISK_FINDING_KEY]
             yield Finding(
                 FindingCode.QUORUM_SLOW,
                 f"quorum-slow-{row.member.hex_id}",
@@ -209,7 +209,7 @@ def _make_slow_disk_finding(
         cause_keys = [make_bottleneck_key(row.member)]
     return Finding(
         FindingCode.DISK_SLOW,
-        SLOW_DISK_KEY,
+        SLOW_DISK_FINDING_KEY,
         Severity.WARNING,
         summary,
         evidence,

@@ -15,7 +15,7 @@ from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, Op
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
-    NO_NETWORK_KEY,
+    NO_NETWORK_FINDING_KEY,
     Finding,
     Rule,
     Severity,
@@ -45,7 +45,7 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             problem.message + duration_note,
             ssh_step or problem.hint or _advise_working_without_api(view),
             # The "quorum" finding exists only while quorum is lost.
-            effect_of=("quorum", NO_NETWORK_KEY) if is_unresponsive else (),
+            effect_of=("quorum", NO_NETWORK_FINDING_KEY) if is_unresponsive else (),
         )
     if facts is not None and not facts.authenticated:
         yield Finding(

@@ -16,8 +16,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
-    NO_HOST_KEY,
-    NO_NETWORK_KEY,
+    NO_LOGIN_FINDING_KEY,
+    NO_NETWORK_FINDING_KEY,
     Finding,
     Rule,
     Severity,
@@ -61,7 +61,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             health.summary,
             advise_on_api_access(view)
             or "First restore access to a host or the API; see the other findings.",
-            effect_of=(NO_HOST_KEY, NO_NETWORK_KEY),
+            effect_of=(NO_LOGIN_FINDING_KEY, NO_NETWORK_FINDING_KEY),
         )
     elif health.expected_members:
         yield _make_missing_members_finding(view, health)

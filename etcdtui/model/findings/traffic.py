@@ -21,7 +21,7 @@ from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
-    SLOW_DISK_KEY,
+    SLOW_DISK_FINDING_KEY,
     Finding,
     Rule,
     Severity,
@@ -236,7 +236,7 @@ def _list_cause_keys(health: ClusterHealth) -> tuple[str, ...]:
         for make_key in (make_bottleneck_key, make_slow_member_key)
         for row in health.members
     ]
-    return ("quorum", SLOW_DISK_KEY, *member_keys, ELECTIONS_KEY)
+    return ("quorum", SLOW_DISK_FINDING_KEY, *member_keys, ELECTIONS_KEY)
 
 
 RULES: tuple[Rule, ...] = (

@@ -11,8 +11,8 @@ from etcdtui.procedures.states import GateKind
 def list_confirmed_steps(procedure: Procedure, step: Step) -> tuple[Step, ...]:
     """List the steps that start when the user confirms the gate of ``step``.
 
-    Normally that is the step itself. A step without an action confirms the following steps instead, up to the
-    next gate. Of those, only the ones that run a command or change something are listed.
+    Normally that is the step itself. If the step only asks for confirmation, it is the following steps, up to
+    the next confirmation. Of those, only the ones that run a command or change something are listed.
     """
     if step.action is not None:
         return (step,)

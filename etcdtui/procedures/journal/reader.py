@@ -106,7 +106,7 @@ class RunRecord:
 
     @property
     def last_message(self) -> str:
-        """The final message, or else that of the last step. A question that was answered does not count."""
+        """The newest message in the record, skipping questions that the user has answered."""
         answered_steps: set[str] = set()
         for entry in reversed(self.entries):
             if entry.kind == "answer":

@@ -183,13 +183,16 @@ def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
             f"Download it: {download_hint}.",
             code=Refusal.NO_BACKUP,
         )
-    backup_files = selection.read_version_from_snapshot(
+    backup_files = selection.add_snapshot_version(
         view, backup, selection.choose_backup_files(view, backup, "")
     )
     if backup_files.host:  # a copy on a host was chosen instead of the local one
+        verify_hint = choose_wording(
+            "in :backups, press Enter, then v", format_cli_command("verify", backup.stamp)
+        )
         raise NotAllowed(
             f"The copy of {backup.stamp} on this machine is not verified.",
-            f"Verify it: {choose_wording(':backups, enter, v', format_cli_command('verify', backup.stamp))}.",
+            f"Verify it: {verify_hint}.",
             code=Refusal.BAD_BACKUP,
         )
     snapshot, resources = (
@@ -287,4 +290,4 @@ def _suggest_extract() -> str:
 
 
 def _format_download_hint() -> str:
-    return format_key_hint(":backups, enter, b", ":backups")
+    return format_key_hint("in :backups, press Enter, then b", ":backups")

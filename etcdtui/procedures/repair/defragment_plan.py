@@ -171,7 +171,7 @@ def build(
         explanation="Each member in turn stops responding for a moment, so all others must be healthy.",
         prechecks=(
             defragment_steps.check_can_defragment(
-                [target.member for target in targets], out_of_space=False, leads=True
+                [target.member for target in targets], out_of_space=False, may_be_leader=True
             ),
             no_disturbance_check,
         ),

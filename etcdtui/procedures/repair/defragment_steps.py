@@ -156,7 +156,7 @@ def _make_leadership_step(target: DefragmentTarget, transfer: LeadershipTransfer
         "defragmented. Moving leadership takes milliseconds.",
         action=HostCommand(transfer.argv, explain=leadership.make_failure_explainer(transfer)),
         host=transfer.host,
-        prechecks=(check_can_defragment((target.member,), out_of_space=out_of_space, leads=True),),
+        prechecks=(check_can_defragment((target.member,), out_of_space=out_of_space, may_be_leader=True),),
         already_done=leadership.check_other_member_leads(target.member, target.name),
         goal=Goal(leadership.check_other_member_leads(target.member, target.name)),
         cancel_note=f"The run stops. {target.name} stays leader unless the command has already run.",
@@ -191,16 +191,18 @@ def _make_defragment_step(target: DefragmentTarget, out_of_space: bool) -> Step:
 
 @deferred
 def check_can_defragment(
-    context: StepContext, member_ids: Sequence[int], *, out_of_space: bool, leads: bool = False
+    context: StepContext, member_ids: Sequence[int], *, out_of_space: bool, may_be_leader: bool = False
 ) -> CheckResult:
     """Check that the cluster can do without each of these members, one at a time.
 
-    With ``leads``, the member is allowed to be the leader, because leadership is transferred next.
+    With ``may_be_leader``, the member is allowed to be the leader, because leadership is transferred next.
     """
     view = context.view()
     verdict = CheckResult(True, "")
     for member_id in member_ids:
-        verdict = check_defragmentation(view, member_id, out_of_space=out_of_space, leadership_moves=leads)
+        verdict = check_defragmentation(
+            view, member_id, out_of_space=out_of_space, leadership_moves=may_be_leader
+        )
         if not verdict.allowed:
             return verdict
     return verdict

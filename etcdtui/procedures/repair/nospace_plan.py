@@ -287,7 +287,7 @@ def _make_compaction_steps(
         make_gate=add_gain_to_gate(gate, decision.gain) if decision.measures else None,
         prechecks=(
             defragment_steps.check_can_defragment(
-                [target.member for target in targets], out_of_space=True, leads=True
+                [target.member for target in targets], out_of_space=True, may_be_leader=True
             ),
             nospace_checks.check_only_nospace_raised,
         ),

@@ -73,7 +73,7 @@ class GuardRequest:
 def _describe_missing_members(view: ClusterView) -> str:
     """Return a warning if the cluster still lacks members, which the quorum guard could keep from joining."""
     health = assess_cluster_health(view)
-    if not health.expected_members:
+    if not health.expected_members:  # It is only set while there are fewer voters than nodes.
         return ""
     return (
         f"Only {health.quorum.voters} of {health.expected_members} members are voting. "

@@ -69,8 +69,8 @@ def make_disable_guard_step(
         make_gate=confirm_unless_done(_check_guard_state(off=True), gate),
         prechecks=prechecks,
         already_done=_check_guard_state(off=True),
-        cancel_note="Once turned off, the quorum guard stays off; "
-        f"{format_key(WriteKey.QUORUM_GUARD)} turns it on.",
+        cancel_note="Once turned off, the quorum guard stays off "
+        f"until you run {format_key(WriteKey.QUORUM_GUARD)}.",
         changes=(
             StepChange(
                 "the quorum guard is turned off", f"{format_key(WriteKey.QUORUM_GUARD)} turns it on again"

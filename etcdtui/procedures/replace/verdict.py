@@ -130,7 +130,7 @@ def _allow_unless_nospace(
     view: ClusterView, verdict: RemovalVerdict, *, only_removed: bool
 ) -> RemovalJudgement:
     """Allow the removal, but advise against it if a NOSPACE alarm would make its steps fail."""
-    if not list_blocking_nospace_members(view, assess_cluster_health(view), by_operator=not only_removed):
+    if not list_blocking_nospace_members(view, assess_cluster_health(view), needs_operator=not only_removed):
         return RemovalJudgement(
             RemovalStatus.ALLOWED, verdict.summary, verdict.member_counts, is_removal_only=only_removed
         )

@@ -81,7 +81,7 @@ def plan_restore(
     selection.choose_backup_files(view, selected_backup, recovery_host="")
     candidate, reasons = selection.choose_recovery_host(survey, selected_backup, host)
     backup_files = selection.choose_backup_files(view, selected_backup, candidate.host.name)
-    backup_files = selection.read_version_from_snapshot(view, selected_backup, backup_files)
+    backup_files = selection.add_snapshot_version(view, selected_backup, backup_files)
     lost, highest_revision = selection.describe_data_loss(selected_backup, survey)
     version = view.openshift.version or backup_files.version
     require_known_member_hosts(survey)

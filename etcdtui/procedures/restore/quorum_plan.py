@@ -74,8 +74,8 @@ def plan_quorum_restore(
     health = assess_cluster_health(view)
     if health.level is HealthLevel.UNKNOWN:
         raise NotAllowed(
-            f"It is unknown whether {view.name} has quorum: {health.summary} A quorum restore would "
-            "break it.",
+            f"It is unknown whether {view.name} has quorum. If it has, a quorum restore would "
+            f"take the cluster down. {health.summary}",
             "Restore access to the unreachable control plane nodes, or power them off.",
             code=Refusal.STALE_DATA,
         )

@@ -83,7 +83,7 @@ def decide_revision_bump(
         )
     return (
         True,
-        f"{script} is asked to raise the revision, which etcd {sanitize(etcd_version)} supports. "
+        f"etcd {sanitize(etcd_version)} supports raising the revision, so {script} will be told to do that. "
         f"{_CLIENTS_RELIST_NOTE}.",
     )
 

@@ -135,7 +135,7 @@ def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -
             "A restore needs it on this machine or "
             "on a host.",
             "Download it: "
-            f"{choose_wording('d, then b, or ', '')}{format_cli_command('fetch', backup.stamp)}.",
+            f"{choose_wording('press d, then b, or run ', '')}{format_cli_command('fetch', backup.stamp)}.",
             code=Refusal.NO_BACKUP,
         )
     copy = min(copies, key=lambda candidate: _rank_copy_by_distance(candidate, recovery_host))
@@ -165,9 +165,7 @@ def _advise_verification(backup: Backup) -> str:
     return "Choose another backup."
 
 
-def read_version_from_snapshot(
-    view: ClusterView, backup: Backup, chosen_backup: ChosenBackup
-) -> ChosenBackup:
+def add_snapshot_version(view: ClusterView, backup: Backup, chosen_backup: ChosenBackup) -> ChosenBackup:
     """Return ``chosen_backup`` with the release that is stored in its local snapshot.
 
     The snapshot is read only if the manifest's release did not come from it: older versions of etcdtui

@@ -71,7 +71,7 @@ def describe_difference(before: ObjectVersion, after: ObjectVersion, *, revealed
     old_masked, new_masked = mask_secrets(old), mask_secrets(new)
     has_secrets = (old_masked, new_masked) != (old, new)
     if not revealed:
-        new = _flag_changes(new_masked, old_masked, new, old)
+        new = _mark_changed_secrets(new_masked, old_masked, new, old)
         old = old_masked
     diff = diff_lines(dump_yaml(old).splitlines(), dump_yaml(new).splitlines())
     lines = [(f"{sign} {text}", _DIFF_ROLES[sign]) for sign, text in diff]
@@ -103,7 +103,7 @@ def _drop_metadata(body: ObjectDict, *names: str) -> ObjectDict:
     return {**body, "metadata": {name: value for name, value in metadata.items() if name not in names}}
 
 
-def _flag_changes(new_masked: Any, old_masked: Any, new: Any, old: Any) -> Any:
+def _mark_changed_secrets(new_masked: Any, old_masked: Any, new: Any, old: Any) -> Any:
     """Return ``new_masked`` with "(changed)" after each mask that hides a changed value.
 
     The four arguments are walked in parallel. A digest of the value is not used, because it would give away
@@ -115,11 +115,11 @@ def _flag_changes(new_masked: Any, old_masked: Any, new: Any, old: Any) -> Any:
     if all(isinstance(version, dict) for version in versions):
         shared_names = new_masked.keys() & old_masked.keys() & new.keys() & old.keys()
         return new_masked | {
-            name: _flag_changes(new_masked[name], old_masked[name], new[name], old[name])
+            name: _mark_changed_secrets(new_masked[name], old_masked[name], new[name], old[name])
             for name in shared_names
         }
     if all(isinstance(version, list) for version in versions):
-        flagged_items = [_flag_changes(*items) for items in zip(*versions, strict=False)]
+        flagged_items = [_mark_changed_secrets(*items) for items in zip(*versions, strict=False)]
         added_items = new_masked[len(flagged_items) :]
         return flagged_items + added_items
     return f"{new_masked}{CHANGED_SUFFIX}" if new_masked == old_masked else new_masked

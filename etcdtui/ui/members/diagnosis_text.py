@@ -115,7 +115,7 @@ def render_audit_accounts(audit: AuditSample | None, now: float) -> list[Paragra
     if audit is None:
         return [Paragraph((("Reading the audit logs…", Role.MUTED),))]
     title = (
-        f"Lists and writes in {format_duration(audit.span)} of the audit logs, "
+        f"List and write requests in {format_duration(audit.span)} of audit log, "
         f"read {format_duration(now - audit.at)} ago"
     )
     if not audit.requests:

@@ -33,7 +33,7 @@ from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.local_backups import ReadProgress, reverify_backup
 from etcdtui.procedures.backup.manifests import decode_manifest
-from etcdtui.procedures.restore.selection import choose_backup_files, read_version_from_snapshot
+from etcdtui.procedures.restore.selection import add_snapshot_version, choose_backup_files
 from tests.support.backups.local_backups import write_local_copy
 from tests.support.backups.manifest_editing import edit_manifest
 from tests.support.backups.snapshot_files import (
@@ -199,11 +199,11 @@ def test_restore_checks_the_cluster_id_in_the_snapshot_not_only_in_the_manifest(
     with pytest.raises(
         NotAllowed, match=f"is from another cluster .OpenShift cluster {SNAPSHOT_OPENSHIFT_ID}"
     ):
-        read_version_from_snapshot(make_reinstalled_view(), backup, chosen)
+        add_snapshot_version(make_reinstalled_view(), backup, chosen)
     own = make_reinstalled_view(api=make_api_reading(cluster_id=SNAPSHOT_OPENSHIFT_ID))
-    assert read_version_from_snapshot(own, backup, replace(chosen, version="")).version == "4.16.3"
+    assert add_snapshot_version(own, backup, replace(chosen, version="")).version == "4.16.3"
     (Path(copy.file_set.directory) / chosen.snapshot.name).write_bytes(b"")
-    assert read_version_from_snapshot(make_reinstalled_view(), backup, chosen) == chosen, (
+    assert add_snapshot_version(make_reinstalled_view(), backup, chosen) == chosen, (
         "verification reports the damage"
     )
 

@@ -115,7 +115,7 @@ def test_machine_is_not_matched_by_a_reassigned_or_ambiguous_hostname() -> None:
 @pytest.mark.parametrize(
     ("state", "active"), [("Active", True), ("Inactive", False), (None, False), ("active", False)]
 )
-def test_machine_set_is_active_only_in_the_active_state(state: Any, active: bool) -> None:
+def test_machine_set_counts_as_active_only_if_its_state_field_says_so(state: Any, active: bool) -> None:
     document = {"metadata": {"name": "cluster"}, "spec": {"state": state, "replicas": 3}}
     assert machine_api.has_active_machine_set([document]) is active
     machine_set = machine_api.parse_machine_set(document)

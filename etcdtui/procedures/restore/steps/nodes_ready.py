@@ -23,7 +23,7 @@ USUAL_READY_SECONDS = 300.0
 _APPROVAL_NOTE = "Only requests from known nodes are offered, and each is shown before it is approved."
 _LATER_REQUESTS_NOTE = "A node may request another certificate later."
 _NOT_READY_ADVICE = (
-    "Check the requests that are not offered: oc get csr, oc describe csr NAME. If a node stays NotReady "
+    "Check any other pending CSRs yourself: oc get csr, oc describe csr NAME. If a node stays NotReady "
     "with all requests approved, move the PEM files out of /var/lib/kubelet/pki on that node and restart "
     "its kubelet."
 )

@@ -232,7 +232,7 @@ def test_two_failed_members_of_five_are_replaced_in_turn_on_newer_etcd() -> None
     ],
     ids=["old etcd", "unknown etcd", "operator", "operator and old etcd"],
 )
-def test_two_failed_members_are_removed_together_if_a_failed_member_blocks_additions(
+def test_both_failed_members_are_removed_first_if_etcd_would_refuse_a_new_member(
     view: ClusterView, component: str
 ) -> None:
     because = f"{component} adds no member while a failed one is listed"

@@ -99,10 +99,7 @@ def test_bump_is_requested_when_the_script_and_etcd_support_it() -> None:
     run = get_plan_step(restore_plan, "restore")
     directory = restore_plan.decision.restore_directory
     assert run.argv == (*BUMP_COMMAND, directory)
-    assert any(
-        "is asked to raise the revision, which etcd 3.5.14 supports" in message
-        for message in restore_plan.reasons
-    )
+    assert any("etcd 3.5.14 supports raising the revision" in message for message in restore_plan.reasons)
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,7 @@ def test_undo_of_a_partial_restore_moves_back_what_the_restore_moved(sandbox: Re
     assert_original_state(sandbox.other_host)
 
 
-def test_data_is_not_moved_back_while_any_host_is_still_running(sandbox: RestoreSandbox) -> None:
+def test_data_is_not_moved_back_while_etcd_still_runs_on_any_host(sandbox: RestoreSandbox) -> None:
     mark_original_data(sandbox)
     sandbox.stop_all()
     plan = make_undo_plan(sandbox, ["stop etcd masternode2"])
