@@ -70,11 +70,11 @@ import subprocess, sys
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.findings.all_rules import collect_findings
-from tests.support.clusters.views import endpoint, with_endpoints
+from tests.support.clusters.views import make_endpoint, make_view_with_endpoints
 
 def is_called_slow():
-    slow = endpoint(3, serializable=LatencySeries((0.4,) * 10), diskless=LatencySeries((0.4,) * 10))
-    view = with_endpoints(endpoint(1), endpoint(2), slow)
+    slow = make_endpoint(3, serializable=LatencySeries((0.4,) * 10), diskless=LatencySeries((0.4,) * 10))
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), slow)
     findings = collect_findings(view, assess_cluster_health(view))
     return any(finding.code.value == "member-slow" for finding in findings)
 

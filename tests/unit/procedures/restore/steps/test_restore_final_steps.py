@@ -173,7 +173,7 @@ def test_write_check_puts_gets_and_deletes_a_key(
     assert result.allowed and [line.split()[0] for line in log_lines] == ["put", "get", "del"]
     runner.on("put", status=1, err="Error: etcdserver: mvcc: database space exceeded\n")
     result, _ = run_local_work(step, context)
-    assert not result.allowed and "etcdctl put" in result.reason and "space exceeded" in result.reason
+    assert not result.allowed and "failed to run “put " in result.reason and "space exceeded" in result.reason
     runner.on("put", out="{}")
     runner.on("get", out="{}")
     result, _ = run_local_work(step, context)
