@@ -53,7 +53,7 @@ class RestoreNeed(StrEnum):
     YES = "YES"
     # It depends on unreachable hosts, and only the user knows whether they will come back
     ONLY_IF = "ONLY IF"
-    UNKNOWN = "NOT KNOWN"
+    UNKNOWN = "UNKNOWN"
 
 
 class AlternativeKind(StrEnum):

@@ -139,7 +139,7 @@ def test_unreadable_data_makes_the_need_for_a_restore_unknown() -> None:
     advice = advise_restore(
         make_view_without_quorum(), [unread, make_survivor(3, running=True)], [make_aged_backup()]
     )
-    assert advice.answer == "NOT KNOWN. The data of masternode1 could not be read, but may be intact."
+    assert advice.answer == "UNKNOWN. The data of masternode1 could not be read, but may be intact."
     assert (
         get_start_alternative(advice).title == "Check etcd on masternode1"
         and get_start_alternative(advice).member_id == 0xA1
@@ -395,7 +395,7 @@ def test_restore_is_unnecessary_while_a_majority_of_members_has_reachable_data(k
 def test_need_for_a_restore_is_unknown_when_quorum_cannot_be_checked() -> None:
     view = make_healthy_view(endpoints=(), hosts=tuple(make_host_view(n) for n in (1, 2, 3)), api=Reading())
     advice = advise_restore(view, [make_survivor(1)], [make_aged_backup()])
-    assert advice.need is RestoreNeed.UNKNOWN and advice.answer.startswith("NOT KNOWN. ")
+    assert advice.need is RestoreNeed.UNKNOWN and advice.answer.startswith("UNKNOWN. ")
 
 
 def test_advice_without_data_or_backups_offers_no_recovery_source() -> None:

@@ -59,7 +59,7 @@ def test_two_node_fencing_cluster_allows_backups_but_leaves_recovery_to_pacemake
         view, endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_leaderless_endpoint(3))
     )
     advice = advise_restore(lost, (), ())
-    assert advice.answer.startswith("NOT KNOWN. Pacemaker runs etcd")
+    assert advice.answer.startswith("UNKNOWN. Pacemaker runs etcd")
     assert [alternative.kind for alternative in advice.alternatives] == [
         None
     ] and "fencing" in advice.alternatives[0].title
