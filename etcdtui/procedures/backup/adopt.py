@@ -133,7 +133,7 @@ def _find_backup_files(source: LocalBackupMatch) -> tuple[Path, Path]:
         raise NotAllowed(
             f"A restore needs exactly one static_kuberesources_{stamp or '…'}.tar.gz beside {snapshot.name}.",
             "Put both files in a directory of their own and specify that directory. "
-            "If the archive is lost, see: etcdtui help verify",
+            "If the archive is lost, see: etcdtui help backup",
             code=Refusal.NO_BACKUP,
         )
     return snapshot, resources[0]

@@ -166,7 +166,7 @@ def test_every_help_topic_that_the_program_suggests_exists() -> None:
     topics = {key.page for key in WriteKey}
     for path in (*PACKAGE_DIRECTORY.rglob("*.py"), *DOCUMENT_FILES):
         topics |= {match[1] or match[2] for match in hint_pattern.finditer(path.read_text(encoding="utf-8"))}
-    assert {"install", "verify", "retention"} <= topics
+    assert {"install", "restore"} <= topics
     for topic in topics:
         find_page(topic)
 

@@ -283,7 +283,7 @@ class TestProbes:
     def run_full_probe(self, host: FakeHost, now: float = 0.0) -> Any:
         result = host.run(host_scripts.build_full_probe_script(host.layout))
         assert result.returncode == 0, result
-        return host_output.parse_full_probe(result.stdout, RequestTimes(now, now), "host-1")
+        return host_output.parse_full_probe(result.stdout, RequestTimes(now, now), "master-1")
 
     def test_full_probe_reports_clock_disks_backups_and_jobs(self, fake_host: FakeHost) -> None:
         layout = fake_host.layout
