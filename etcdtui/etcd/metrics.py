@@ -12,7 +12,14 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
-from etcdtui.model.membership.members import DiskMetrics, MethodCalls, PeerRoundTrip, Timing, Traffic
+from etcdtui.model.membership.members import (
+    DiskMetrics,
+    MethodCalls,
+    PeerRoundTrip,
+    ProposalCounters,
+    Timing,
+    Traffic,
+)
 
 FSYNC_METRIC = "etcd_disk_wal_fsync_duration_seconds"
 COMMIT_METRIC = "etcd_disk_backend_commit_duration_seconds"
@@ -20,6 +27,8 @@ PEER_RTT_METRIC = "etcd_network_peer_round_trip_time_seconds"
 GRPC_LATENCY_METRIC = "grpc_server_handling_seconds"
 GRPC_CALLS_METRIC = "grpc_server_handled_total"
 FAILED_PROPOSALS_METRIC = "etcd_server_proposals_failed_total"
+PENDING_PROPOSALS_METRIC = "etcd_server_proposals_pending"
+COMMITTED_PROPOSALS_METRIC = "etcd_server_proposals_committed_total"
 LEADER_CHANGES_METRIC = "etcd_server_leader_changes_seen_total"
 QUOTA_METRIC = "etcd_server_quota_backend_bytes"
 START_TIME_METRIC = "process_start_time_seconds"
@@ -47,6 +56,8 @@ _SCALAR_METRICS = frozenset(
     {
         LEADER_CHANGES_METRIC,
         FAILED_PROPOSALS_METRIC,
+        PENDING_PROPOSALS_METRIC,
+        COMMITTED_PROPOSALS_METRIC,
         QUOTA_METRIC,
         START_TIME_METRIC,
         f"{FSYNC_METRIC}_sum",
@@ -133,7 +144,17 @@ def compute_disk_metrics(before: Scrape | None, after: Scrape, oldest: Scrape | 
         calls=calls,
         failed_proposals=int(_get_counter_increase(before, after, FAILED_PROPOSALS_METRIC)),
         traffic=_measure_traffic(before, after, window) if window else Traffic(),
+        proposals=_read_proposal_counters(after),
     )
+
+
+def _read_proposal_counters(scrape: Scrape) -> ProposalCounters | None:
+    pending = _to_count(scrape.gauges.get(PENDING_PROPOSALS_METRIC))
+    failed = _to_count(scrape.gauges.get(FAILED_PROPOSALS_METRIC))
+    committed = _to_count(scrape.gauges.get(COMMITTED_PROPOSALS_METRIC))
+    if pending is None or failed is None or committed is None:
+        return None
+    return ProposalCounters(pending, failed, committed)
 
 
 def estimate_quantile(buckets: Buckets, fraction: float) -> float | None:

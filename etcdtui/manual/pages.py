@@ -14,7 +14,7 @@ PAGES_DIRECTORY = Path(__file__).parent
 
 TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
     "Getting started": ("start", "install", "doctor", "drills"),
-    "Find what is wrong": ("dashboard", "alerts", "diagnosis"),
+    "Find what is wrong": ("dashboard", "alerts", "diagnosis", "slowness"),
     "Replace a failed member": ("replace",),
     "Back up before maintenance": ("backup", "stores", "schedule", "maintenance"),
     "Restore and recover": ("restore", "recover"),
@@ -41,7 +41,6 @@ FORMER_TOPICS: Mapping[str, tuple[str, str]] = {
     "releases": ("openshift", "Differences between releases"),
     "resume": ("safety", "Interrupted procedures"),
     "retention": ("stores", "Retention"),
-    "slowness": ("diagnosis", "Slowness"),
     "space": ("maintenance", "What fills the database"),
     "terms": ("architecture", "Glossary"),
     "testing": ("architecture", "Source code and tests"),

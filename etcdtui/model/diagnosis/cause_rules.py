@@ -14,7 +14,7 @@ from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
 from etcdtui.model.cluster.probe import ConnectionAttempt, Port
 from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.diagnosis import early_warning_rules, slow_rules, unreachable_rules
+from etcdtui.model.diagnosis import early_warning_rules, invariant_rules, slow_rules, unreachable_rules
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_WITHOUT_API_STEP,
     Cause,
@@ -416,12 +416,14 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     unreachable_rules.diagnose_frozen_process,
     _diagnose_invalid_certificate,
     _diagnose_tls_failure,
+    invariant_rules.diagnose_stalled_writes,
     _diagnose_missing_leader,
     unreachable_rules.diagnose_starting_container,
     unreachable_rules.diagnose_partial_reachability,
     diagnose_uninspected_host,
     unreachable_rules.diagnose_no_response,
     unreachable_rules.diagnose_failed_probe,
+    invariant_rules.diagnose_broken_invariant,
     _diagnose_alarm,
     _diagnose_kubelet,
     diagnose_clock_skew,

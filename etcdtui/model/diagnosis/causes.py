@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.guidance.hints import HintStyle, ReadKey
+from etcdtui.model.cluster.probe import LogSignature
 
 
 class Confidence(StrEnum):
@@ -53,6 +54,8 @@ class Cause(StrEnum):
     CATCHING_UP = "catching-up"
     NO_QUORUM = "no-quorum"
     CUT_OFF = "cut-off"
+    PEER_PORT_CLOSED = "peer-port-closed"
+    WRITES_STALLED = "writes-stalled"
     NETWORK = "network"
     ADDRESS_REUSED = "address-reused"
     FORMER_MEMBER = "former-member"
@@ -154,6 +157,12 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.NO_QUORUM: Remedy(RecommendedAction.LEAVE, "Start the other members first"),
     Cause.CUT_OFF: Remedy(
         RecommendedAction.REPAIR, "Open port 2380 between the control plane hosts, both ways"
+    ),
+    Cause.PEER_PORT_CLOSED: Remedy(
+        RecommendedAction.REPAIR, "Open its peer port in the firewall. Do not replace the member"
+    ),
+    Cause.WRITES_STALLED: Remedy(
+        RecommendedAction.REPAIR, "Check that large packets pass between the hosts (MTU). Do not restore"
     ),
     Cause.NETWORK: Remedy(RecommendedAction.REPAIR, "Repair its network path (firewall, route, interface)"),
     Cause.ADDRESS_REUSED: Remedy(
@@ -384,6 +393,7 @@ class Diagnosis:
     based_on_timeout: bool = False
     culprits: tuple[Culprit, ...] = ()
     alternative_causes: tuple[Cause, ...] = ()  # causes that the evidence does not rule out
+    log_entries: tuple[LogSignature, ...] = ()  # the log messages that the diagnosis relies on
 
 
 def capitalize_summary(summary: str, member_name: str) -> str:

@@ -10,7 +10,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.identity_key import IdentityKey
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.cause_rules import determine_cause, diagnose_clock_skew
 from etcdtui.model.diagnosis.causes import (
@@ -77,6 +77,7 @@ class DiagnosisReport:
     next_leader_id: int | None = None  # the member that should take over from a slow leader
     culprits: tuple[Culprit, ...] = ()
     alternative_causes: tuple[Cause, ...] = ()
+    log_entries: tuple[LogSignature, ...] = ()  # the log messages that the diagnosis relies on
 
     @property
     def is_repairable(self) -> bool:
@@ -240,6 +241,7 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
         member_id=evidence.row.member.id,
         culprits=diagnosis.culprits,
         alternative_causes=diagnosis.alternative_causes,
+        log_entries=diagnosis.log_entries,
     )
 
 

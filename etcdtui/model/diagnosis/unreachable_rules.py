@@ -184,7 +184,8 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
     exit_reason = f"{exit_note}{format_count(container.attempt, 'restart')}"
     reasons = (f"its log: {log_entry.line}", exit_reason, *describe_connection_errors(evidence))
     verb = "keeps crashing" if container.attempt else "cannot start"
-    return Diagnosis(cause, f"etcd on {evidence.name} {verb}: {explanation}", reasons, Confidence.CERTAIN)
+    summary = f"etcd on {evidence.name} {verb}: {explanation}"
+    return Diagnosis(cause, summary, reasons, Confidence.CERTAIN, log_entries=(log_entry,))
 
 
 def diagnose_waiting_to_join(evidence: Evidence) -> Diagnosis | None:

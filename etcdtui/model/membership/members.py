@@ -208,6 +208,19 @@ class Traffic:
 
 
 @dataclass(frozen=True, slots=True)
+class ProposalCounters:
+    """One member's counters of raft proposals at one moment.
+
+    ``pending`` writes are waiting on this member, ``failed`` ones gave up since its process started, and
+    ``committed`` is the index up to which it knows that the cluster has committed.
+    """
+
+    pending: int
+    failed: int
+    committed: int
+
+
+@dataclass(frozen=True, slots=True)
 class DiskMetrics:
     """Values from two scrapes of /metrics, in seconds. None means that there were too few samples."""
 
@@ -227,3 +240,4 @@ class DiskMetrics:
     calls: tuple[MethodCalls, ...] = ()
     failed_proposals: int = 0
     traffic: Traffic = Traffic()
+    proposals: ProposalCounters | None = None  # at the second scrape
