@@ -42,7 +42,12 @@ _CONNECTION_REFUSALS = frozenset({Refusal.STALE_DATA, Refusal.NO_ACCESS, Refusal
 def open_cluster(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
     """Open the cluster and wait for its sources."""
     from etcdtui.config.user import get_state_directory
-    from etcdtui.monitoring.readiness import CONFIRMATION_SECONDS, is_verdict_confirmed
+    from etcdtui.monitoring.readiness import (
+        CONFIRMATION_SECONDS,
+        INVARIANTS_WAIT_TIMEOUT,
+        are_invariants_checked,
+        is_verdict_confirmed,
+    )
     from etcdtui.procedures.service import Operations
 
     cluster = make_cluster(config)
@@ -50,6 +55,7 @@ def open_cluster(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
     cluster.start()
     try:
         wait_for_sources(cluster, SOURCES_TIMEOUT, ETCD_CONNECT_TIMEOUT)
+        cluster.wait(are_invariants_checked, INVARIANTS_WAIT_TIMEOUT)
         cluster.wait(is_verdict_confirmed, CONFIRMATION_SECONDS)
         yield cluster, operations
     finally:

@@ -68,7 +68,9 @@ def _run_status_command(options: argparse.Namespace) -> int:
     from etcdtui.monitoring.diagnoses import diagnose_members
     from etcdtui.monitoring.readiness import (
         CONFIRMATION_SECONDS,
+        INVARIANTS_WAIT_TIMEOUT,
         METRICS_WAIT_TIMEOUT,
+        are_invariants_checked,
         are_locations_listed,
         has_enough_metrics,
         is_verdict_confirmed,
@@ -89,6 +91,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
         stores_timeout = min(STORES_GRACE_SECONDS, options.timeout or STORES_GRACE_SECONDS)
         cluster.wait(are_locations_listed, stores_timeout)
         cluster.wait(has_enough_metrics, min(METRICS_WAIT_TIMEOUT, timeout))
+        cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, etcd_timeout))
         view = cluster.wait(
             lambda latest_view: (
                 is_verdict_confirmed(latest_view)

@@ -8,12 +8,12 @@ from typing import Any
 from etcdtui import text
 from etcdtui.model.backups.locations import Backup, LocationView
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
-from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import choose_status_label
+from etcdtui.model.findings.headline import choose_status_label, format_member_count
 from etcdtui.model.sources.readings import Reading
 
 SCHEMA_VERSION = 1
@@ -46,6 +46,16 @@ def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Fin
         "leader": leader.member.name if leader else None,
         "asked_through": view.query_host or None,
         "platform_version": api.version if api else None,
+        "rejecting_writes": bool(health.write_outage) or health.level is HealthLevel.NO_QUORUM,
+        "invariants": [
+            {
+                "name": check.invariant,
+                "state": check.state,
+                "summary": check.summary,
+                "evidence": check.details,
+            }
+            for check in health.invariants
+        ],
         "members": [_member_to_json(view, row) for row in health.members],
         "hosts": [_host_to_json(host, view.now) for host in view.hosts],
         "api": _reading_to_json(view.api, view.now) if view.api_configured else None,
@@ -87,11 +97,12 @@ def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Fin
 def format_status(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, ...]) -> Iterator[str]:
     """Yield the verdict, the members and the findings as lines, with untrusted text sanitized."""
     quorum = health.quorum
-    count = f"{quorum.healthy}/{quorum.voters}"
     if health.source == "operator":
-        voters = f"etcd operator: {count} available"
+        voters = f"etcd operator: {quorum.healthy}/{quorum.voters} available"
+    elif health.write_outage:
+        voters = f"{health.write_outage}, {format_member_count(health)}"
     else:
-        voters = f"{count} healthy, {describe_fault_tolerance(view, quorum)}"
+        voters = f"{format_member_count(health)}, {describe_fault_tolerance(view, quorum)}"
     label, _ = choose_status_label(health, findings)
     yield f"{text.sanitize(view.name)}: {label}, {voters}"
     yield f"  {text.sanitize(health.summary)}"
@@ -145,6 +156,7 @@ def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
         "db_in_use": status.db_in_use if status else None,
         "raft_term": status.raft_term if status else None,
         "raft_index": status.raft_index if status else None,
+        "raft_applied": status.raft_applied if status else None,
         "raft_lag": row.lag,
         "revision": status.revision if status else None,
         "alarms": list(status.alarms) if status else [],

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
+from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
@@ -58,6 +59,7 @@ class ClusterState:
         self._stored_openshift = ClusterVersion()
         self._locations: dict[Location, LocationView] = {}
         self._probes: Mapping[int, MemberProbeResult] = {}
+        self._network = NetworkSurvey()
         self._profile: Profile | None = None
         self._audit: AuditSample | None = None
         self._history = MetricHistory()
@@ -94,6 +96,7 @@ class ClusterState:
                 max_backup_age=self._settings.max_backup_age,
                 stored_openshift=self._stored_openshift,
                 probes=self._probes,
+                network=self._network,
                 profile=self._profile,
                 audit=self._audit,
                 history=self._history,
@@ -233,6 +236,11 @@ class ClusterState:
                 if probed_id != member_id
             }
             self._probes = other_probes if probe is None else {**other_probes, member_id: probe}
+        self._notify()
+
+    def update_network(self, update: Callable[[NetworkSurvey], NetworkSurvey]) -> None:
+        with self._lock:
+            self._network = update(self._network)
         self._notify()
 
     def set_prometheus_data(self, data: PrometheusData) -> None:

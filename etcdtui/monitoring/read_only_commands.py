@@ -23,6 +23,7 @@ _READ_ONLY_SCRIPTS = (
     "probe/access",
     "probe/changes",
     "probe/endpoint",
+    "probe/peers",
     "probe/quick",
     "probe/host",
     "probe/member",

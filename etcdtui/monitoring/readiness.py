@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.measurements.slowness import MIN_WINDOW_SECONDS, has_signs_of_slowness
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
@@ -13,6 +14,7 @@ from etcdtui.model.sources.readings import Reading
 
 # A timeout or a lost quorum is rechecked for this long, because load peaks and elections pass.
 CONFIRMATION_SECONDS = 3.0
+INVARIANTS_WAIT_TIMEOUT = 8.0  # seconds; enough for two connection attempts that time out
 METRICS_WAIT_TIMEOUT = 6.0  # seconds
 
 
@@ -62,6 +64,12 @@ def is_verdict_confirmed(view: ClusterView) -> bool:
         row.state in timeout_states and view.now - (row.since or view.now) < CONFIRMATION_SECONDS
         for row in build_member_rows(view)
     )
+
+
+def are_invariants_checked(view: ClusterView) -> bool:
+    """Return whether no invariant is still being checked. Without a voting member, none is worth the wait."""
+    health = assess_cluster_health(view)
+    return not health.has_pending_checks or not any(row.is_voting for row in health.members)
 
 
 def has_enough_metrics(view: ClusterView) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
 from etcdtui.errors import EtcdTuiError
@@ -26,7 +27,9 @@ from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher, LinkWatcher
+from etcdtui.monitoring.watchers.peer_port_watcher import PeerPortWatcher
 from etcdtui.monitoring.watchers.stored_version import StoredVersionWatcher
+from etcdtui.monitoring.watchers.unlisted_watcher import UnlistedEndpointWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.text import sanitize
@@ -65,6 +68,7 @@ class WatchList:
         self._link_watchers: dict[str, LinkWatcher] = {}
         self._host_watchers: dict[str, HostWatcher] = {}
         self._endpoint_watchers: dict[str, EndpointWatcher] = {}
+        self._endpoints_by_host: dict[str, tuple[str, ...]] = {}  # from each host's etcd.env
         self._closed = False
         self._save_lock = threading.Lock()  # so that the newest view is saved last
         self._names_known = threading.Event()  # set once the hosts are known by name
@@ -107,6 +111,10 @@ class WatchList:
         self._names_known.set()
         self.start_watchers(QuorumRecheck(self._state, self.selector), *self._backup_watchers.fast_watchers)
         self.start_watchers(StoredVersionWatcher(self._state, self.selector, self.persist_inventory))
+        self.start_watchers(
+            PeerPortWatcher(self._state, self.selector),
+            UnlistedEndpointWatcher(self._state, self.selector, self.handle_member_list),
+        )
         if self._config.kubeconfig is not None:
             # Importing kubernetes slows down every thread, so wait for the first verdict.
             self._state.wait(lambda view: self._closed or is_verdict_due(view), MAX_API_START_DELAY_SECONDS)
@@ -196,6 +204,7 @@ class WatchList:
         Those endpoints correct a saved member list until a member reports the real one.
         """
         self.merge_duplicate_hosts(host, access)
+        self._record_configured_endpoints(host, access)
         if self._state.has_live_member_list or not access.endpoints:
             return
         known_members = self._state.view().members.value
@@ -203,6 +212,13 @@ class WatchList:
             self._state.set_provisional_members(make_provisional_member_list(access))
             self._backup_watchers.recheck_backup_origins()
         self._watch_endpoints(access.endpoints)
+
+    def _record_configured_endpoints(self, host: ConfiguredHost, access: HostAccess) -> None:
+        """Record where this host expects members, so that an etcd there is found even if it is not listed."""
+        with self._lock:
+            self._endpoints_by_host[host.name] = access.endpoints
+            urls = tuple(sorted({url for urls in self._endpoints_by_host.values() for url in urls}))
+            self._state.update_network(lambda network: replace(network, candidate_urls=urls))
 
     def handle_nodes(self, nodes: Sequence[NodeFacts]) -> None:
         """Add the control plane nodes that the API reported as hosts, if discovery is enabled."""
@@ -245,7 +261,9 @@ class WatchList:
         # Ignore doubtful lists while another member responds. The list of a member that is cut off may be
         # outdated, and a member that was restored or bootstrapped on its own belongs to another cluster.
         is_other_cluster = known_members is not None and known_members.cluster_id != member_list.cluster_id
-        if is_previous_current and (is_other_cluster or not has_leader):
+        # If that member happened to respond first, the cluster that it left takes over.
+        takes_over = known_members is not None and member_list.is_larger_cluster_than(known_members)
+        if is_previous_current and (not has_leader or (is_other_cluster and not takes_over)):
             return
         self._state.set_members(member_list)
         # Do this every time, because a thread with an older list may have run in between.

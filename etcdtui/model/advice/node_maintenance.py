@@ -21,6 +21,7 @@ from etcdtui.model.advice.open_items import (
     is_revision_pending,
 )
 from etcdtui.model.advice.reasons import Weight, WeightedReason, make_blocker, make_ok_reason, make_warning
+from etcdtui.model.advice.violations import advise_on_violation
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.health import (
@@ -30,6 +31,7 @@ from etcdtui.model.cluster.health import (
     assess_cluster_health,
     describe_member_state,
 )
+from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts
@@ -318,16 +320,16 @@ def _check_leadership(case: _MaintenanceCase) -> Iterator[WeightedReason]:
         yield make_warning(f"{case.name} is the leader{advice}.")
 
 
-def _check_alarms(case: _MaintenanceCase) -> Iterator[WeightedReason]:
-    statuses = [row.status for row in case.health.members if row.is_current and row.status]
-    kinds = {kind for status in statuses for kind in status.alarms}
-    if kinds:
-        yield make_blocker(
-            f"The {join_with_and(sorted(kinds))} alarm is active. Clear it first (see the findings).",
-            Refusal.ALARM,
-        )
-    else:
-        yield make_ok_reason("No alarm is active.")
+def _check_invariants(case: _MaintenanceCase) -> Iterator[WeightedReason]:
+    """Block while an invariant is violated, and warn about one that has not been checked."""
+    for check in case.health.invariants:
+        if check.is_violated:
+            code = Refusal.ALARM if check.invariant is Invariant.NO_ALARM else Refusal.MEMBER_UNHEALTHY
+            yield make_blocker(f"{check.summary}. {advise_on_violation(case.view, case.health, check)}", code)
+        elif check.state is InvariantState.HOLDS:
+            yield make_ok_reason(f"{check.summary}.")
+        else:
+            yield make_warning(f"{check.summary}.")
 
 
 def _check_platform(case: _MaintenanceCase) -> Iterator[WeightedReason]:
@@ -598,7 +600,7 @@ _RULES: tuple[Callable[[_MaintenanceCase], Iterator[WeightedReason]], ...] = (
     _check_target_member,
     _check_other_members,
     _check_leadership,
-    _check_alarms,
+    _check_invariants,
     _check_restore_pods,
     _check_platform,
     _check_procedure_locks,

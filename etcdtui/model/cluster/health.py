@@ -1,5 +1,7 @@
 """Assesses the health of the whole cluster from a view: a level, the quorum and a one-sentence summary.
 
+Healthy means that all voters respond and that no invariant is violated.
+
 Quorum is reported as lost only if enough voters are known not to be voting: they report it themselves, their
 process is down, or two independent checks fail to reach them. A member that merely could not be queried is
 not evidence.
@@ -11,6 +13,13 @@ from dataclasses import dataclass, field, replace
 from enum import IntEnum
 
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.invariants.checks import (
+    Invariant,
+    InvariantCheck,
+    InvariantState,
+    check_invariants,
+    list_active_alarms,
+)
 from etcdtui.model.cluster.member_state import (
     NO_QUORUM_STATES,
     MemberHealth,
@@ -69,6 +78,30 @@ class ClusterHealth:
     age: float | None = None
     members: tuple[MemberHealth, ...] = field(default=())
     expected_members: int = 0
+    invariants: tuple[InvariantCheck, ...] = ()
+
+    @property
+    def violations(self) -> tuple[InvariantCheck, ...]:
+        return tuple(check for check in self.invariants if check.is_violated)
+
+    def find_violation(self, invariant: Invariant) -> InvariantCheck | None:
+        return next((check for check in self.violations if check.invariant is invariant), None)
+
+    @property
+    def has_pending_checks(self) -> bool:
+        return any(check.state is InvariantState.PENDING for check in self.invariants)
+
+    @property
+    def write_outage(self) -> str:
+        """Why a cluster that has quorum takes no writes, in a few words. It is empty in all other cases."""
+        if self.level is not HealthLevel.DEGRADED:
+            return ""
+        alarms = list_active_alarms(self.members)
+        if "CORRUPT" in alarms:
+            return "CORRUPT alarm"
+        if "NOSPACE" in alarms:
+            return "database full"
+        return "nothing commits" if self.find_violation(Invariant.WRITES_COMMIT) else ""
 
     @property
     def leader(self) -> MemberHealth | None:
@@ -91,6 +124,17 @@ class ClusterHealth:
 def assess_cluster_health(view: ClusterView) -> ClusterHealth:
     """Return the cluster's health as shown in the header and the member table."""
     rows = build_member_rows(view)
+    health = replace(_assess_members(view, rows), invariants=check_invariants(view, rows))
+    if not health.violations or health.level not in (HealthLevel.HEALTHY, HealthLevel.DEGRADED):
+        return health
+    sentences = [f"{violation.summary}." for violation in health.violations]
+    if any(not row.is_voting and not row.member.learner for row in rows):
+        sentences.append(health.summary)
+    return replace(health, level=HealthLevel.DEGRADED, summary=" ".join(sentences))
+
+
+def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> ClusterHealth:
+    """Return the health according to the members' own states."""
     voters = [row for row in rows if not row.member.learner]
     quorum = compute_quorum([row.member for row in rows], [row.member.id for row in rows if row.is_voting])
     # See ``ClusterHealth`` for the meaning of the age.
@@ -209,6 +253,7 @@ def describe_member_state(state: MemberState) -> str:
         MemberState.UNRESPONSIVE: "is not responding",
         MemberState.TLS_ERROR: "fails the TLS handshake",
         MemberState.ALARM: "has an alarm",
+        MemberState.DIVERGED: "holds different data",
         MemberState.NO_LEADER: "has no leader",
         MemberState.ISOLATED: "cannot reach the quorum",
         MemberState.UNSTARTED: "never started",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.measurements.latency import LatencySeries, compute_percentile
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
@@ -25,6 +26,7 @@ class MemberState(StrEnum):
     SLOW = "slow"
     LEARNER = "learner"
     ALARM = "alarm"
+    DIVERGED = "data differs"  # votes, but its revision contradicts the majority
     NO_LEADER = "no leader"
     ISOLATED = "no quorum"  # responds, but cannot confirm reads with the others
     DOWN = "down"  # nothing is listening
@@ -36,7 +38,8 @@ class MemberState(StrEnum):
 
 
 HEALTHY_STATES = frozenset({MemberState.HEALTHY, MemberState.SLOW})
-VOTING_STATES = HEALTHY_STATES | {MemberState.ALARM}  # an alarm blocks writes, but not votes
+# An alarm blocks writes, but not votes.
+VOTING_STATES = HEALTHY_STATES | {MemberState.ALARM, MemberState.DIVERGED}
 NO_QUORUM_STATES = frozenset({MemberState.NO_LEADER, MemberState.ISOLATED})
 
 
@@ -108,6 +111,11 @@ def build_member_rows(view: ClusterView) -> tuple[MemberHealth, ...]:
     rows = _backdate_failure_from_operator(
         view, [_build_member_row(view, member, leader) for member in members]
     )
+    diverged_ids = compare_revisions(view).minority_ids
+    rows = [
+        replace(row, state=MemberState.DIVERGED) if row.is_healthy and row.member.id in diverged_ids else row
+        for row in rows
+    ]
     # "~" sorts members without a name last.
     return tuple(sorted(rows, key=lambda row: (row.member.learner, row.member.name or "~", row.member.id)))
 

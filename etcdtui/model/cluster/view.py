@@ -15,6 +15,7 @@ from etcdtui.model.backups.locations import Backup, BackupCopy, Location, Locati
 from etcdtui.model.backups.time_taken import HostClock
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.invariants.observations import MemberProgress, NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.latency import SLOW_FSYNC_SECONDS, LatencySeries, ReadTimes
 from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
@@ -64,6 +65,7 @@ class EndpointView:
     # runs.
     leader_change_history: tuple[tuple[float, int], ...] = ()
     size_history: tuple[tuple[float, int], ...] = ()
+    progress: MemberProgress = field(default_factory=MemberProgress)
 
     @property
     def max_age(self) -> float:
@@ -124,6 +126,7 @@ class ClusterView:
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
     # The probe results of unhealthy members, by member ID.
     probes: Mapping[int, MemberProbeResult] = field(default_factory=dict, hash=False)
+    network: NetworkSurvey = field(default_factory=NetworkSurvey)
     profile: Profile | None = None  # the latest profile, however old
     audit: AuditSample | None = None  # fetched only on request
     history: MetricHistory = field(default_factory=MetricHistory, hash=False, repr=False)

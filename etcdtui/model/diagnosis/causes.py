@@ -56,6 +56,7 @@ class Cause(StrEnum):
     CUT_OFF = "cut-off"
     PEER_PORT_CLOSED = "peer-port-closed"
     WRITES_STALLED = "writes-stalled"
+    STALE_ALARM = "alarm-of-removed-member"
     NETWORK = "network"
     ADDRESS_REUSED = "address-reused"
     FORMER_MEMBER = "former-member"
@@ -161,6 +162,7 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.PEER_PORT_CLOSED: Remedy(
         RecommendedAction.REPAIR, "Open its peer port in the firewall. Do not replace the member"
     ),
+    Cause.STALE_ALARM: Remedy(RecommendedAction.REPAIR, "Disarm the alarm", runs_anywhere=True),
     Cause.WRITES_STALLED: Remedy(
         RecommendedAction.REPAIR, "Check that large packets pass between the hosts (MTU). Do not restore"
     ),

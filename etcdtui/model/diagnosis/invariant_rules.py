@@ -1,14 +1,137 @@
-"""Rules for a member that responds, but breaks a guarantee of the cluster."""
+"""Rules for a member that responds, while the cluster violates one of its invariants."""
 
 from __future__ import annotations
 
-from etcdtui.model.diagnosis.causes import Diagnosis
+from etcdtui.guidance.hints import ReadKey
+from etcdtui.model.advice.violations import DISARM_COMMAND, list_removed_alarm_members
+from etcdtui.model.cluster.invariants.checks import (
+    Invariant,
+    InvariantCheck,
+    find_peer_port_check,
+    list_peer_links,
+)
+from etcdtui.model.cluster.invariants.observations import PortState
+from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberState
+from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.slow_rules import get_bottleneck
+
+_MTU_STEP = "Check that large packets pass between the hosts (MTU). Do not replace it"
 
 
 def diagnose_stalled_writes(evidence: Evidence) -> Diagnosis | None:
-    return None
+    """Detect raft traffic that does not arrive although connections can be opened."""
+    if evidence.row.state in NO_QUORUM_STATES:
+        return _diagnose_cut_off_with_open_ports(evidence)
+    violation = evidence.health.find_violation(Invariant.WRITES_COMMIT)
+    if violation is None or not evidence.row.is_healthy:
+        return None
+    bottleneck = get_bottleneck(evidence)
+    if bottleneck is not None and bottleneck.cause is Cause.SLOW_DISK:
+        return bottleneck
+    # The stall is measured, but its cause is only inferred: heartbeats are small, and log entries are not.
+    return Diagnosis(
+        Cause.WRITES_STALLED,
+        f"{evidence.name} serves reads, but no write is being committed",
+        _format_reasons(violation),
+        alternative_causes=(Cause.NETWORK, Cause.SLOW_DISK),
+    )
+
+
+def _diagnose_cut_off_with_open_ports(evidence: Evidence) -> Diagnosis | None:
+    """Detect a member that is cut off although every connection to and from it is accepted."""
+    if not any(row.is_voting for row in evidence.health.members):
+        return None
+    checks = [
+        find_peer_port_check(evidence.view, source, target)
+        for source, target in list_peer_links(evidence.health.members)
+        if evidence.row in (source, target)
+    ]
+    cut_off_at = evidence.row.since or evidence.probe.started_at
+    if not checks or not all(
+        check is not None and check.state is PortState.OPEN and check.started_at >= cut_off_at
+        for check in checks
+    ):
+        return None
+    return Diagnosis(
+        Cause.CUT_OFF,
+        f"etcd on {evidence.name} is up, but cut off from the other members",
+        ("the other members have a leader", "the peer ports accept connections in both directions"),
+        step=_MTU_STEP,
+        alternative_causes=(Cause.TLS, Cause.SLOW_DISK),
+    )
 
 
 def diagnose_broken_invariant(evidence: Evidence) -> Diagnosis | None:
-    return None
+    """Diagnose a voting member that is part of a violation, so that it is never called healthy."""
+    if not evidence.row.is_voting:
+        return None
+    return (
+        _diagnose_different_revisions(evidence)
+        or _diagnose_leftover_alarm(evidence)
+        or _diagnose_closed_peer_port(evidence)
+        or _diagnose_second_cluster(evidence)
+    )
+
+
+def _diagnose_different_revisions(evidence: Evidence) -> Diagnosis | None:
+    violation = evidence.health.find_violation(Invariant.SAME_REVISION)
+    if violation is None or evidence.row.state is MemberState.ALARM:
+        return None
+    if evidence.row.state is MemberState.DIVERGED:
+        summary = f"{evidence.name} holds different data than the other members"
+        return Diagnosis(Cause.DIVERGED, summary, _format_reasons(violation), Confidence.CERTAIN)
+    if violation.member_ids:
+        return None  # it belongs to the majority
+    hashes = evidence.view.hints.format_key(ReadKey.HASHES)
+    return Diagnosis(
+        Cause.DIVERGED,
+        "members hold different data, and no majority agrees",
+        _format_reasons(violation),
+        Confidence.UNSURE,
+        f"Compare all members ({hashes}), and save a snapshot of each. Do not remove any yet",
+        advice=RecommendedAction.LEAVE,
+    )
+
+
+def _diagnose_leftover_alarm(evidence: Evidence) -> Diagnosis | None:
+    removed_ids = list_removed_alarm_members(evidence.health)
+    if not removed_ids or evidence.row.state is MemberState.ALARM:
+        return None
+    hashes = evidence.view.hints.format_key(ReadKey.HASHES)
+    return Diagnosis(
+        Cause.STALE_ALARM,
+        f"{evidence.name} is rejecting writes because of a removed member's CORRUPT alarm",
+        tuple(f"the alarm names {member_id:x}, which is not in the member list" for member_id in removed_ids),
+        Confidence.CERTAIN,
+        f"Compare the members ({hashes}). If they agree, disarm the alarm",
+        DISARM_COMMAND,
+    )
+
+
+def _diagnose_closed_peer_port(evidence: Evidence) -> Diagnosis | None:
+    violation = evidence.health.find_violation(Invariant.PEERS_REACHABLE)
+    if violation is None or evidence.row.member.id not in violation.member_ids or not evidence.row.is_healthy:
+        return None
+    reasons = (*_format_reasons(violation), "it still votes, over the connections that do work")
+    step = "Open the peer port in the hosts' firewalls, both ways. Do not replace the member"
+    return Diagnosis(Cause.PEER_PORT_CLOSED, violation.summary, reasons, Confidence.CERTAIN, step)
+
+
+def _diagnose_second_cluster(evidence: Evidence) -> Diagnosis | None:
+    """Report a separate cluster that has no row of its own in the member list."""
+    violation = evidence.health.find_violation(Invariant.ONE_CLUSTER)
+    if violation is None or violation.member_ids or not evidence.row.is_healthy:
+        return None
+    return Diagnosis(
+        Cause.OTHER_CLUSTER,
+        violation.summary,
+        _format_reasons(violation),
+        Confidence.CERTAIN,
+        "Decide which cluster has the data to keep, and stop the other before clients write to both",
+        advice=RecommendedAction.LEAVE,
+    )
+
+
+def _format_reasons(violation: InvariantCheck) -> tuple[str, ...]:
+    return tuple(f"{detail[:1].lower()}{detail[1:]}" for detail in violation.details)

@@ -14,6 +14,7 @@ from etcdtui.model.findings import (
     bottlenecks,
     host_backups,
     hosts,
+    invariants,
     leftover_data,
     locks,
     members,
@@ -31,6 +32,7 @@ from etcdtui.text import sanitize
 
 RULES: tuple[Rule, ...] = (
     *quorum.RULES,
+    *invariants.RULES,
     *members.RULES,
     *bottlenecks.RULES,
     *performance.RULES,

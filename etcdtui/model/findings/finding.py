@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 NO_LOGIN_FINDING_KEY = "no-host"  # key of the finding that no host lets us in
 NO_NETWORK_FINDING_KEY = "no-network"  # key of the finding that no host can be reached at all
+SPLIT_CLUSTER_FINDING_KEY = "cluster-ids"  # key of the finding that a second cluster is running
 SLOW_DISK_FINDING_KEY = "slow-disk"  # key of the finding about all members with slow fsyncs
 
 

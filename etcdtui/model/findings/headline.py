@@ -25,11 +25,20 @@ def choose_status_label(health: ClusterHealth, findings: Iterable[Finding]) -> t
     HEALTHY requires that etcd itself was queried, that nothing is critical, and that no member has a warning.
     A member with a slow disk still votes, but is not healthy.
     """
+    if health.write_outage:
+        return "NO WRITES", HealthLevel.NO_QUORUM
     if health.level is HealthLevel.HEALTHY and health.source == "operator":
         return "NOT CHECKED", HealthLevel.UNKNOWN
     if health.level is HealthLevel.HEALTHY and any(map(_affects_cluster_status, findings)):
         return "WARNING", HealthLevel.DEGRADED
     return health.level.label, health.level
+
+
+def format_member_count(health: ClusterHealth) -> str:
+    """Return the number of working voters, such as "2/3 healthy". While an invariant is violated, they merely
+    vote.
+    """
+    return f"{health.quorum.healthy}/{health.quorum.voters} {'voting' if health.violations else 'healthy'}"
 
 
 def _affects_cluster_status(finding: Finding) -> bool:

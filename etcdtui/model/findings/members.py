@@ -1,11 +1,11 @@
-"""Rules about the members: failures, alarms, learners, versions and identity."""
+"""Rules about the members: failures, errors, learners, versions and leaders."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.hints import HintStyle, ReadKey
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -17,6 +17,7 @@ from etcdtui.model.diagnosis.report import Cause, get_diagnosis
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
+    SPLIT_CLUSTER_FINDING_KEY,
     Finding,
     Rule,
     Severity,
@@ -31,8 +32,8 @@ HOST_DOWN_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fa
 def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report each failed member. Enter on the finding opens its diagnosis."""
     for row in health.members:
-        if row.is_healthy or row.state in {MemberState.LEARNER, MemberState.ALARM}:
-            continue
+        if row.is_healthy or row.state in {MemberState.LEARNER, MemberState.ALARM, MemberState.DIVERGED}:
+            continue  # these have rules of their own
         if row.state is MemberState.UNKNOWN and (not row.problem or row.problem.fault is Fault.NOT_QUERIED):
             continue  # a finding about its host explains this
         report = get_diagnosis(view, row.member.id)
@@ -124,45 +125,8 @@ def _describe_symptom(row: MemberHealth) -> str:
     return "state unknown"
 
 
-def check_alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report active etcd alarms, and any other errors that the members report."""
-    active_alarms = {
-        kind for row in health.members if row.is_current and row.status for kind in row.status.alarms
-    }
-    if "NOSPACE" in active_alarms:
-        alarmed_row = next(
-            row for row in health.members if row.is_current and row.status and row.status.alarms
-        )
-        goal = "free space (compact, defragment, disarm the alarm)"
-        step = view.hints.advise_repair(goal, view.read_only, alarmed_row.member.label, row="a member")
-        action = NextStep(NextStepKind.REPAIR, step, alarmed_row.member.id)
-        yield Finding(
-            FindingCode.ALARM_NOSPACE,
-            "alarm-nospace",
-            Severity.CRITICAL,
-            "Alarm NOSPACE: the database is full and etcd is rejecting writes.",
-            "An alarm on one member blocks writes in the whole cluster. Check the database sizes after each "
-            "step, and write a test key at the end.",
-            action.message,
-            cause=Cause.QUOTA,
-            action=action,
-        )
-    if "CORRUPT" in active_alarms:
-        corrupt_ids = {
-            member_id for row in health.members if row.status for member_id in row.status.corrupt_members
-        }
-        corrupt_names = [row.member.label for row in health.members if row.member.id in corrupt_ids]
-        affected = f"The alarm names {text.join_with_and(corrupt_names)}. " if corrupt_names else ""
-        yield Finding(
-            FindingCode.ALARM_CORRUPT,
-            "alarm-corrupt",
-            Severity.CRITICAL,
-            "Alarm CORRUPT: members hold different data.",
-            f"{affected}Take a snapshot of every member before you repair anything.",
-            f"{view.hints.format_key(ReadKey.HASHES)} shows which member differs. "
-            f"Then: {view.hints.format_help_command('replace')}",
-            cause=Cause.DIVERGED,
-        )
+def check_reported_errors(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report the errors in the members' own status."""
     for row in health.members:
         errors = row.status.errors if row.is_current and row.status else ()
         # Alarms and a missing leader have findings of their own.
@@ -251,25 +215,8 @@ def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
         )
 
 
-def check_split_brain(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report members that belong to different clusters, or follow different leaders."""
-    names_by_cluster_id: dict[int, list[str]] = {}
-    for row in health.members:
-        if row.status and row.is_current and row.status.cluster_id:
-            names_by_cluster_id.setdefault(row.status.cluster_id, []).append(row.member.label)
-    if len(names_by_cluster_id) > 1:
-        members_by_id = "; ".join(
-            f"{cluster_id:x}: {text.join_with_and(names)}"
-            for cluster_id, names in names_by_cluster_id.items()
-        )
-        yield Finding(
-            FindingCode.CLUSTER_IDS_DIFFER,
-            "cluster-ids",
-            Severity.CRITICAL,
-            "Members belong to different clusters.",
-            f"{members_by_id}. One of them was restored or bootstrapped on its own.",
-            "Stop the separate member before clients write to both.",
-        )
+def check_leaders(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report members that follow different leaders."""
     leaders = {row.status.leader_id for row in health.members if row.status and row.is_current}
     leaders.discard(0)  # 0 means "no leader"
     if len(leaders) > 1:
@@ -280,14 +227,15 @@ def check_split_brain(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             "Members report different leaders.",
             ", ".join(f"{leader:x}" for leader in sorted(leaders)),
             "Wait a few seconds for the election. If this persists, check the network.",
+            effect_of=(SPLIT_CLUSTER_FINDING_KEY,),
         )
 
 
 RULES: tuple[Rule, ...] = (
     check_failed_members,
-    check_alarms,
+    check_reported_errors,
     check_learners,
     check_version_skew,
     check_known_defects,
-    check_split_brain,
+    check_leaders,
 )

@@ -18,6 +18,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     NO_LOGIN_FINDING_KEY,
     NO_NETWORK_FINDING_KEY,
+    SPLIT_CLUSTER_FINDING_KEY,
     Finding,
     Rule,
     Severity,
@@ -93,6 +94,7 @@ def _make_missing_members_finding(view: ClusterView, health: ClusterHealth) -> F
         f"{member_count} for {health.expected_members} control plane nodes: {tolerance_note}.",
         " ".join((health.summary, *further_advice, reboot_advice)),
         step,
+        effect_of=(SPLIT_CLUSTER_FINDING_KEY,),
     )
 
 
@@ -178,7 +180,7 @@ def check_all_healthy(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             "good",
             Severity.GOOD,
             f"{health.summary} Leader: {health.leader.member.label}.",
-            tolerance_note,
+            " ".join((tolerance_note, *(f"{check.summary}." for check in health.invariants))),
         )
 
 

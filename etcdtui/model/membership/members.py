@@ -98,6 +98,15 @@ class MemberList:
     def voters(self) -> tuple[Member, ...]:
         return tuple(member for member in self.members if not member.learner)
 
+    def is_larger_cluster_than(self, other: MemberList) -> bool:
+        """Return whether this is another cluster that lists all addresses of ``other``, and more.
+
+        That is how the old cluster looks after a backup was restored on only one of its hosts.
+        """
+        own_urls = {url for member in self.members for url in member.client_urls}
+        other_urls = {url for member in other.members for url in member.client_urls}
+        return self.cluster_id != other.cluster_id and own_urls > other_urls
+
 
 def _disambiguate_names(members: tuple[Member, ...]) -> tuple[Member, ...]:
     """Set ``apart`` on members that share a name: to the host, or to the host and port if they share that

@@ -14,6 +14,9 @@ from etcdtui.errors import EtcdTuiError, TimedOut, TlsFailed, UnexpectedOutput, 
 from etcdtui.etcd import gateway_api
 from etcdtui.etcd.gateway_api import GatewayError
 from etcdtui.etcd.http1 import NoGateway
+from etcdtui.model.cluster.invariants.checks import STALLED_WRITE_SECONDS
+from etcdtui.model.cluster.invariants.observations import MemberProgress
+from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.view import EndpointTransport, EndpointView
 from etcdtui.model.membership.members import EndpointStatus, MemberList
@@ -135,6 +138,7 @@ class EndpointWatcher(Watcher):
                 query_host=self._query_host_name,
                 status=endpoint.status.with_problem(problem, now),
                 reads=endpoint.reads.with_problem(problem, now),
+                progress=MemberProgress(),
             )
             if problem.fault is Fault.NOT_QUERIED and not endpoint.linearizable.samples:
                 return updated  # it was never queried, so there is no gap to record
@@ -268,8 +272,34 @@ class EndpointWatcher(Watcher):
             quorum_wait_seconds = times[last_index] - times[last_index - 1]
             self._adapt_timeout(times[last_index])
         self._record_read_times(query_host, times.get(serializable_index), quorum_wait_seconds, read_problem)
-        if self._metrics.is_due and pipe.is_usable and not self._metrics.fetch(pipe, self._timeout):
+        if (self._metrics.is_due or self._may_be_stalled) and pipe.is_usable:
+            self._scrape_metrics(pipe)
+
+    def _scrape_metrics(self, pipe: GatewayPipe) -> None:
+        if not self._metrics.fetch(pipe, self._timeout):
             self._close_pipe()
+            return
+        now = self.state.clock()
+
+        def update(endpoint: EndpointView) -> EndpointView:
+            counters = endpoint.metrics.value.proposals if endpoint.metrics.value else None
+            if counters is None:
+                return endpoint
+            return replace(endpoint, progress=endpoint.progress.with_counters(counters, now))
+
+        self.state.update_endpoint(self.url, update)
+
+    @property
+    def _may_be_stalled(self) -> bool:
+        """Whether writes have begun to wait without a commit, so that the next scrape should not be
+        delayed."""
+        endpoint = next((known for known in self.state.view().endpoints if known.url == self.url), None)
+        wait = endpoint.progress.commit_wait if endpoint else None
+        return (
+            wait is not None
+            and wait.waiting_since is not None
+            and wait.waited_seconds < STALLED_WRITE_SECONDS
+        )
 
     def _record_status(self, status: EndpointStatus, port: int) -> None:
         self._has_leader = status.leader_id != 0
@@ -285,6 +315,7 @@ class EndpointWatcher(Watcher):
                 status=endpoint.status.with_value(status, now),
                 transport=EndpointTransport.PIPE,
                 port=port,
+                progress=endpoint.progress.with_status(endpoint.status.value, status, now),
                 raft_index_history=raft_indexes[-MAX_RAFT_INDEX_SAMPLES:],
             )
 
@@ -423,6 +454,7 @@ class EndpointWatcher(Watcher):
                 query_host=self._query_host_name,
                 transport=EndpointTransport.ETCDCTL,
                 port=None,
+                progress=endpoint.progress.with_status(endpoint.status.value, reading.status, now),
                 status=endpoint.status.with_value(reading.status, now),
                 reads=reads,
                 # The pipe's latencies are outdated, and etcdctl's times are not comparable with them.
@@ -431,3 +463,5 @@ class EndpointWatcher(Watcher):
             )
 
         self.state.update_endpoint(self.url, update)
+        if compare_revisions(self.state.view()).is_in_doubt:
+            self.period = GATEWAY_POLL_INTERVAL

@@ -148,6 +148,7 @@ def plan_backup(
         host_selection.describe_skipped_checks(view, best.host),
         host_selection.describe_rollout_check(view),
         host_selection.describe_unhealthy_members(view),
+        *host_selection.list_data_warnings(view),
     )
     reasons.extend(note for note in notes if note)
     procedure = build(procedure_id, view.name, decision, tuple(reasons))
@@ -187,6 +188,7 @@ def _build_summary(
     ]
     if unhealthy_members := host_selection.list_unhealthy_members(view):
         rows.append(("Failed", join_with_and(unhealthy_members)))
+    rows.extend(("Warning", warning) for warning in host_selection.list_data_warnings(view))
     rows.extend(("Store error", problem) for problem in find_store_problems(view, decision.stores))
     return tuple(rows)
 
@@ -243,9 +245,9 @@ def _choose_host(
         explanation = "; ".join(dict.fromkeys(rejected.reason for rejected in unsuitable))
         main_obstacle = min(rejected.obstacle for rejected in unsuitable)  # the one with the best hint
         hint = _suggest_remedy(main_obstacle, get_layout(hosts[0].name))
-        raise NotAllowed(
-            f"No backup can be taken now. Checked {host_names}: {explanation}.", hint, code=Refusal.NO_HOST
-        )
+        has_different_data = main_obstacle is host_selection.HostObstacle.DIFFERENT_DATA
+        code = Refusal.MEMBER_UNHEALTHY if has_different_data else Refusal.NO_HOST
+        raise NotAllowed(f"No backup can be taken now. Checked {host_names}: {explanation}.", hint, code=code)
     best = min(candidates, key=lambda candidate: candidate.rank)
     best_layout = get_layout(best.host.name)
     directory = best_layout.resolve(best_layout.backups)
@@ -257,6 +259,11 @@ def _choose_host(
 
 def _suggest_remedy(obstacle: host_selection.HostObstacle, layout: Layout) -> str:
     match obstacle:
+        case host_selection.HostObstacle.DIFFERENT_DATA:
+            return (
+                "Back up from another member. To keep this member's data for analysis, run on its host: "
+                "sudo cluster-backup.sh /home/core/diverged"
+            )
         case host_selection.HostObstacle.DISK_SPACE:
             return "Remove old backups that are also stored elsewhere, or change layout.backups."
         case host_selection.HostObstacle.ROOT_ACCESS:

@@ -38,6 +38,7 @@ def check_host_still_suitable(context: StepContext, decision: BackupDecision) ->
     warnings = (
         host_selection.describe_skipped_checks(view, host),
         host_selection.describe_unhealthy_members(view),
+        *host_selection.list_data_warnings(view),
     )
     if host_selection.is_rollout_known(view):
         return pass_with_warnings(f"{message} {rollout}", *warnings)

@@ -17,6 +17,8 @@ from etcdtui.model.cluster.health import (
     advise_on_api_access,
     assess_cluster_health,
 )
+from etcdtui.model.cluster.invariants.checks import Invariant
+from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, DiskSpace, HostFacts
 from etcdtui.model.cluster.topology import find_external_manager
@@ -154,7 +156,8 @@ def summarise_rollout_state(view: ClusterView) -> str:
 
 
 def list_unhealthy_members(view: ClusterView) -> list[str]:
-    return [row.member.label for row in assess_cluster_health(view).members if not row.is_healthy]
+    """Return the members that do not vote. An alarm or different data is reported separately."""
+    return [row.member.label for row in assess_cluster_health(view).members if not row.is_voting]
 
 
 def describe_skipped_checks(view: ClusterView, host: HostView) -> str:
@@ -184,6 +187,7 @@ def describe_unhealthy_members(view: ClusterView) -> str:
 class HostObstacle(IntEnum):
     """Obstacles that the user can remove, ordered so that the one with the most useful hint comes first."""
 
+    DIFFERENT_DATA = auto()
     DISK_SPACE = auto()
     ROOT_ACCESS = auto()
     SSH = auto()
@@ -213,6 +217,9 @@ def assess_host(
     health = find_member_on_host(view, host)
     if health is None:
         return UnsuitableHost(f"no etcd member is known to run on {host.name}")
+    if _has_different_data(view, health):
+        reason = f"the member on {host.name} holds different data than the other members"
+        return UnsuitableHost(reason, HostObstacle.DIFFERENT_DATA)
     # An alarm stops writes, not snapshots, and a backup is most important before the repair.
     if not health.is_healthy and health.state is not MemberState.ALARM:
         detail = f": {health.problem.message.rstrip('.')}" if health.problem else ""
@@ -249,6 +256,20 @@ def assess_host(
         return disk
     instability = _describe_instability(view, health, offset or 0.0)
     return BackupCandidate(host, health, disk, instability, facts.is_arbiter)
+
+
+def _has_different_data(view: ClusterView, health: MemberHealth) -> bool:
+    """Return whether the member's revision contradicts the majority, or a CORRUPT alarm names it."""
+    is_named_by_alarm = health.status is not None and health.member.id in health.status.corrupt_members
+    return is_named_by_alarm or health.member.id in compare_revisions(view).minority_ids
+
+
+def list_data_warnings(view: ClusterView) -> list[str]:
+    """Return a sentence for each violated invariant that casts doubt on what a backup contains."""
+    doubtful = (Invariant.ONE_CLUSTER, Invariant.SAME_REVISION)
+    return [
+        f"{check.summary}." for check in assess_cluster_health(view).violations if check.invariant in doubtful
+    ]
 
 
 def _describe_instability(view: ClusterView, health: MemberHealth, offset: float) -> str:

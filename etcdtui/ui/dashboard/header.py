@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberState
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import choose_status_label
+from etcdtui.model.findings.headline import choose_status_label, format_member_count
 from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
 from etcdtui.text import format_duration, sanitize
 from etcdtui.ui.read_only import READ_ONLY_BADGE
@@ -76,8 +77,11 @@ def render_health(state: ScreenState) -> Line:
     if health.source == "operator":
         text = f"  etcd operator: {health.quorum.healthy}/{health.quorum.voters} available"
         spans.append((text, Role.PLAIN))
+    elif health.write_outage:
+        spans += [(f"  {health.write_outage}", Role.BAD), (" · ", Role.MUTED)]
+        spans.append((format_member_count(health), Role.PLAIN))
     elif has_voters and health.level is not HealthLevel.UNKNOWN:
-        spans.append((f"  {health.quorum.healthy}/{health.quorum.voters} healthy", Role.PLAIN))
+        spans.append((f"  {format_member_count(health)}", Role.PLAIN))
         spans.append((" · ", Role.MUTED))
         if health.level is HealthLevel.NO_QUORUM:
             spans.append((f"{health.quorum.needed} needed", Role.BAD))
@@ -136,9 +140,8 @@ def needs_banner(state: ScreenState) -> bool:
         # Just after startup, the first responses may still be on their way.
         waited = view.now - view.started if view.started else STARTUP_GRACE_SECONDS
         return health.age is not None or waited >= STARTUP_GRACE_SECONDS
-    return health.level is HealthLevel.NO_QUORUM or any(
-        row.state is MemberState.ALARM for row in health.members
-    )
+    endangers_data = any(check.invariant is not Invariant.PEERS_REACHABLE for check in health.violations)
+    return health.level is HealthLevel.NO_QUORUM or endangers_data
 
 
 def list_findings_outside_banner(state: ScreenState) -> tuple[Finding, ...]:

@@ -27,6 +27,7 @@ MEMBER_STATE_SYMBOLS = {
     MemberState.SLOW: ("▲", Role.WARN),
     MemberState.LEARNER: ("◆", Role.ADVICE),
     MemberState.ALARM: ("✗", Role.BAD),
+    MemberState.DIVERGED: ("✗", Role.BAD),
     MemberState.NO_LEADER: ("✗", Role.BAD),
     MemberState.ISOLATED: ("✗", Role.BAD),
     MemberState.DOWN: ("✗", Role.BAD),

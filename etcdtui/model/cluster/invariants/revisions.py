@@ -1,0 +1,100 @@
+"""Finds members whose revisions contradict each other, although they are polled at different moments.
+
+All members apply the same raft entries, and an entry raises the revision by at most one. So a position of one
+member gives a lowest possible revision for any applied index, and a member below that has missed writes. This
+cannot see different values at equal revisions; only the key hashes show those.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import permutations
+
+from etcdtui.model.cluster.invariants.observations import RaftPosition
+from etcdtui.model.cluster.view import ClusterView
+
+# etcd does not read the revision and the indexes at one instant, so a single response may mislead.
+MIN_CONTRADICTING_RESPONSES = 2
+
+
+@dataclass(frozen=True, slots=True)
+class RevisionGap:
+    """Evidence that one member lacks at least ``revisions`` that another member has."""
+
+    behind_id: int
+    ahead_id: int
+    revisions: int
+
+
+@dataclass(frozen=True, slots=True)
+class RevisionComparison:
+    """The result of comparing the members in ``compared_ids``.
+
+    ``minority_ids`` are the members that disagree with a majority of the voters, and is empty if there is no
+    such majority. ``is_in_doubt`` means that one response showed a gap that the next one has to confirm.
+    """
+
+    compared_ids: frozenset[int] = frozenset()
+    gaps: tuple[RevisionGap, ...] = ()
+    minority_ids: frozenset[int] = frozenset()
+    is_in_doubt: bool = False
+
+
+def compare_revisions(view: ClusterView) -> RevisionComparison:
+    """Compare the members that currently follow a leader of the listed cluster."""
+    member_list = view.members.value
+    if member_list is None or member_list.is_provisional:
+        return RevisionComparison()
+    positions_by_id = {}
+    for member in member_list.members:
+        endpoint = view.find_endpoint(member)
+        status = endpoint.status.get_if_fresh(view.now, endpoint.max_age) if endpoint else None
+        if endpoint is None or status is None or not status.leader_id or not endpoint.progress.positions:
+            continue
+        if (status.cluster_id, status.member_id) == (member_list.cluster_id, member.id):
+            positions_by_id[member.id] = endpoint.progress.positions
+    return compare_positions(positions_by_id, frozenset(member.id for member in member_list.voters))
+
+
+def compare_positions(
+    positions_by_id: Mapping[int, Sequence[RaftPosition]], voter_ids: frozenset[int]
+) -> RevisionComparison:
+    """Compare the recent positions of members of one cluster, given by member ID."""
+    gaps = []
+    is_in_doubt = False
+    for behind_id, ahead_id in permutations(positions_by_id, 2):
+        own_positions = positions_by_id[behind_id]
+        shortfalls = [_count_missing_revisions(own, positions_by_id[ahead_id]) for own in own_positions]
+        shortfalls = sorted((count for count in shortfalls if count > 0), reverse=True)
+        if len(shortfalls) >= MIN_CONTRADICTING_RESPONSES:
+            gaps.append(RevisionGap(behind_id, ahead_id, shortfalls[MIN_CONTRADICTING_RESPONSES - 1]))
+        elif shortfalls:
+            is_in_doubt = True
+    compared_ids = frozenset(positions_by_id)
+    minority_ids = _find_minority(compared_ids, gaps, voter_ids)
+    return RevisionComparison(compared_ids, tuple(gaps), minority_ids, is_in_doubt)
+
+
+def _count_missing_revisions(own: RaftPosition, others: Sequence[RaftPosition]) -> int:
+    """Return how far ``own`` is below the lowest revision that another member's positions allow."""
+    lowest_allowed = 0
+    for other in others:
+        # The commit index is the safe bound, because a revision appears before its entry counts as applied.
+        entries_ahead = max(0, max(other.committed, other.applied) - own.applied)
+        lowest_allowed = max(lowest_allowed, other.revision - entries_ahead)
+    return lowest_allowed - own.revision
+
+
+def _find_minority(
+    compared_ids: frozenset[int], gaps: Sequence[RevisionGap], voter_ids: frozenset[int]
+) -> frozenset[int]:
+    """Return the members that contradict a majority of the voters, provided that this majority agrees."""
+    conflicts = {frozenset((gap.behind_id, gap.ahead_id)) for gap in gaps}
+    minority_ids = set()
+    for member_id in compared_ids:
+        opponents = {other_id for other_id in voter_ids if frozenset((member_id, other_id)) in conflicts}
+        opponents_agree = not any(conflict <= opponents for conflict in conflicts)
+        if 2 * len(opponents) > len(voter_ids) and opponents_agree:
+            minority_ids.add(member_id)
+    return frozenset(minority_ids)
