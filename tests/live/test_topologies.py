@@ -43,4 +43,4 @@ def test_status_of_a_hosted_control_plane_reports_that_etcd_is_elsewhere(tmp_pat
     with Lab(keys=0, topology="External") as lab:
         result = run_etcdtui(tmp_path, "status", "--kubeconfig", str(lab.directory / "kubeconfig"))
         assert result.returncode == 3
-        assert "etcd does not run in this cluster" in result.stdout
+        assert "etcd is not in this cluster" in result.stdout
