@@ -52,7 +52,7 @@ def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Fin
                 "name": check.invariant,
                 "state": check.state,
                 "summary": check.summary,
-                "evidence": check.details,
+                "evidence": list(check.details),
             }
             for check in health.invariants
         ],
@@ -104,7 +104,7 @@ def format_status(view: ClusterView, health: ClusterHealth, findings: tuple[Find
     else:
         voters = f"{format_member_count(health)}, {describe_fault_tolerance(view, quorum)}"
     label, _ = choose_status_label(health, findings)
-    yield f"{text.sanitize(view.name)}: {label}, {voters}"
+    yield f"{text.sanitize(view.name)}: {label}" + (f", {voters}" if quorum.voters else "")
     yield f"  {text.sanitize(health.summary)}"
     api_only_hosts = [text.sanitize(host.name, 60) for host in view.hosts if _is_reached_via_api(host)]
     if api_only_hosts:

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.invariants.checks import Invariant, InvariantCheck
+from etcdtui.model.cluster.invariants.checks import Invariant, InvariantCheck, list_removed_alarm_members
 from etcdtui.model.cluster.view import ClusterView
-
-DISARM_COMMAND = "etcdctl alarm disarm"
+from etcdtui.model.diagnosis.causes import DISARM_COMMAND
 
 
 def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: InvariantCheck) -> str:
@@ -17,7 +16,7 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
             return (
                 "Decide which cluster has the data to keep, and stop the other before clients write to both."
             )
-        case Invariant.NO_ALARM if list_removed_alarm_members(health):
+        case Invariant.NO_ALARM if list_removed_alarm_members(health.members):
             return f"Compare the members ({hashes}). If they agree, disarm the alarm: {DISARM_COMMAND}"
         case Invariant.NO_ALARM:
             return "Clear it first (see the findings)."
@@ -30,18 +29,3 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
             )
         case Invariant.PEERS_REACHABLE:
             return "Open the peer port in the hosts' firewalls, both ways. Do not reboot any node until then."
-
-
-def list_removed_alarm_members(health: ClusterHealth) -> list[int]:
-    """Return the IDs that the CORRUPT alarms name, if none of them belongs to a listed member."""
-    named_ids = {
-        member_id
-        for row in health.members
-        if row.is_running and row.status
-        for member_id in row.status.corrupt_members
-    }
-    is_list_known = all(row.member.listed for row in health.members)
-    # Early releases of etcd 3.5 raise the alarm with ID 0, which names nobody.
-    if not is_list_known or 0 in named_ids or any(row.member.id in named_ids for row in health.members):
-        return []
-    return sorted(named_ids)

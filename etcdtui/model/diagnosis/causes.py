@@ -133,6 +133,7 @@ _DELETE_SECRET_COMMAND = "oc delete secret -n openshift-etcd {secret}"
 _REISSUE_CERTIFICATE_STEP = "Have a new one issued. Do not replace the member"
 _CHECK_AUDIT_LOG_STEP = "Identify the account from the audit log: {audit}"
 DIAGNOSE_AGAIN_STEP = "Diagnose it again while it is slow. Do not remove the member"
+DISARM_COMMAND = "etcdctl alarm disarm"
 START_KUBELET_COMMAND = "sudo systemctl start kubelet"
 START_KUBELET_WITHOUT_API_STEP = "Start the kubelet over SSH or from the console"
 
@@ -162,7 +163,9 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.PEER_PORT_CLOSED: Remedy(
         RecommendedAction.REPAIR, "Open its peer port in the firewall. Do not replace the member"
     ),
-    Cause.STALE_ALARM: Remedy(RecommendedAction.REPAIR, "Disarm the alarm", runs_anywhere=True),
+    Cause.STALE_ALARM: Remedy(
+        RecommendedAction.REPAIR, "Disarm the alarm", DISARM_COMMAND, runs_anywhere=True
+    ),
     Cause.WRITES_STALLED: Remedy(
         RecommendedAction.REPAIR, "Check that large packets pass between the hosts (MTU). Do not restore"
     ),

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from etcdtui.guidance.hints import ReadKey
-from etcdtui.model.advice.violations import DISARM_COMMAND, list_removed_alarm_members
 from etcdtui.model.cluster.invariants.checks import (
     Invariant,
     InvariantCheck,
     find_peer_port_check,
     list_peer_links,
+    list_removed_alarm_members,
 )
 from etcdtui.model.cluster.invariants.observations import PortState
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberState
@@ -95,7 +95,7 @@ def _diagnose_different_revisions(evidence: Evidence) -> Diagnosis | None:
 
 
 def _diagnose_leftover_alarm(evidence: Evidence) -> Diagnosis | None:
-    removed_ids = list_removed_alarm_members(evidence.health)
+    removed_ids = list_removed_alarm_members(evidence.health.members)
     if not removed_ids or evidence.row.state is MemberState.ALARM:
         return None
     hashes = evidence.view.hints.format_key(ReadKey.HASHES)
@@ -105,7 +105,6 @@ def _diagnose_leftover_alarm(evidence: Evidence) -> Diagnosis | None:
         tuple(f"the alarm names {member_id:x}, which is not in the member list" for member_id in removed_ids),
         Confidence.CERTAIN,
         f"Compare the members ({hashes}). If they agree, disarm the alarm",
-        DISARM_COMMAND,
     )
 
 

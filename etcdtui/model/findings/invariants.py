@@ -8,9 +8,14 @@ from collections.abc import Iterable, Iterator
 from etcdtui import text
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.model.advice.violations import advise_on_violation, list_removed_alarm_members
+from etcdtui.model.advice.violations import advise_on_violation
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.invariants.checks import Invariant, InvariantCheck, list_active_alarms
+from etcdtui.model.cluster.invariants.checks import (
+    Invariant,
+    InvariantCheck,
+    list_active_alarms,
+    list_removed_alarm_members,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
@@ -66,7 +71,7 @@ def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
 
 
 def _make_corrupt_finding(view: ClusterView, health: ClusterHealth, violation: InvariantCheck) -> Finding:
-    if removed_ids := list_removed_alarm_members(health):
+    if removed_ids := list_removed_alarm_members(health.members):
         summary = "Alarm CORRUPT of a removed member: etcd is rejecting writes."
         evidence = (
             f"The alarm names {text.join_with_and([f'{member_id:x}' for member_id in removed_ids])}, "

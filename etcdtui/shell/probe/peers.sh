@@ -1,4 +1,4 @@
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC2016
 # Arguments: timeout, openssl (may be empty), CA, certificate, key; then a label, an address and a port for each
 # peer. Only the TCP connection is judged. TLS is tried first, because etcd logs every connection without it.
 

@@ -3,8 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import permutations
 
 from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.cluster.invariants.observations import (
+    MemberProgress,
+    NetworkSurvey,
+    PeerPortCheck,
+    PortState,
+    RaftPosition,
+)
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import (
     ApiFacts,
@@ -62,6 +70,7 @@ def make_endpoint(number: int, **changes: object) -> EndpointView:
         serializable=LatencySeries((0.001,) * 10),
         metrics=Reading(DiskMetrics(0.004, 0.008, 0.002, 1, 8 * 1024 * MIB, 10.0), NOW - 5),
         transport=EndpointTransport.PIPE,
+        progress=MemberProgress((RaftPosition(999, 999, 899), RaftPosition(1000, 1000, 900)), NOW - 60),
     )
     return replace(base, **changes)  # type: ignore[arg-type]
 
@@ -115,6 +124,14 @@ def make_api_reading(**changes: object) -> Reading[ApiFacts]:
     return Reading(replace(base, **changes), NOW - 4)  # type: ignore[arg-type]
 
 
+def make_open_network() -> NetworkSurvey:
+    """Return checks in which up to five members have reached each other's peer ports."""
+    links = permutations(range(0xA1, 0xA6), 2)
+    return NetworkSurvey(
+        tuple(PeerPortCheck(source, target, PortState.OPEN, NOW - 30) for source, target in links)
+    )
+
+
 def make_healthy_view(**changes: object) -> ClusterView:
     base = ClusterView(
         name="prod",
@@ -126,6 +143,7 @@ def make_healthy_view(**changes: object) -> ClusterView:
         api_configured=True,
         query_host="masternode1",
         started=NOW - 60,
+        network=make_open_network(),
     )
     return replace(base, **changes)  # type: ignore[arg-type]
 

@@ -279,7 +279,7 @@ def test_documented_json_fields_and_metrics_match_the_code() -> None:
     status_section = extract_section(find_page("json").text, "Status")
     assert set(extract_first_column_names(status_section)) == set(status)
     entry_fields = re.findall(r"Each entry in `(\w+)` has(.*?)\.\n", status_section, re.DOTALL)
-    assert len(entry_fields) == 6
+    assert len(entry_fields) == 7
     for name, description in entry_fields:
         if status[name]:
             assert set(re.findall(r"`(\w+)`", description)) == set(status[name][0]), name

@@ -148,6 +148,18 @@ def list_active_alarms(rows: Iterable[MemberHealth]) -> tuple[str, ...]:
     )
 
 
+def list_removed_alarm_members(rows: Sequence[MemberHealth]) -> list[int]:
+    """Return the IDs that the CORRUPT alarms name, if none of them belongs to a listed member."""
+    named_ids = {
+        member_id for row in rows if row.is_running and row.status for member_id in row.status.corrupt_members
+    }
+    is_list_known = all(row.member.listed for row in rows)
+    # Early releases of etcd 3.5 raise the alarm with ID 0, which names nobody.
+    if not is_list_known or 0 in named_ids or any(row.member.id in named_ids for row in rows):
+        return []
+    return sorted(named_ids)
+
+
 def _check_alarms(rows: Sequence[MemberHealth]) -> InvariantCheck:
     if not any(row.is_running for row in rows):
         return InvariantCheck(Invariant.NO_ALARM, InvariantState.NOT_CHECKED, "The alarms were not read")

@@ -287,7 +287,7 @@ def test_alarm_marks_all_members_unless_it_is_a_corrupt_alarm_for_a_specific_mem
     health = assess_cluster_health(view)
     assert health.level is HealthLevel.DEGRADED
     assert list_member_states(view) == [MemberState.ALARM] * alarmed + [MemberState.HEALTHY] * (3 - alarmed)
-    assert "has an alarm" in health.summary
+    assert "alarm is active" in health.summary
 
 
 @pytest.mark.parametrize(
