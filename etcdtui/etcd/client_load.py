@@ -74,7 +74,9 @@ def sample_writes(body: Iterable[bytes]) -> WriteSample | None:
     """
     writes_by_key: Counter[str] = Counter()
     bytes_by_resource: Counter[ResourceScope] = Counter()
-    for key, size in _parse_events(body):
+    versions: dict[str, int] = {}
+    for key, size, version in _parse_events(body):
+        versions[key] = version
         writes_by_key[key] += 1
         bytes_by_resource[parse_resource(key)] += size
         if writes_by_key.total() >= MAX_SAMPLE_WRITES:
@@ -93,11 +95,12 @@ def sample_writes(body: Iterable[bytes]) -> WriteSample | None:
         resource_bytes=top_resource_bytes,
         key=str(parse_object_name(top_key)),
         key_writes=top_key_writes,
+        key_version=versions[top_key],
     )
 
 
-def _parse_events(body: Iterable[bytes]) -> Iterator[tuple[str, int]]:
-    """Yield the key and the size in bytes of each write."""
+def _parse_events(body: Iterable[bytes]) -> Iterator[tuple[str, int, int]]:
+    """Yield the key, the size in bytes and the key's version for each write."""
     partial_line, bytes_read = b"", 0
     for data in body:
         *lines, partial_line = (partial_line + data).split(b"\n")
@@ -109,8 +112,9 @@ def _parse_events(body: Iterable[bytes]) -> Iterator[tuple[str, int]]:
                 for event in response.get("result", {}).get("events", ()):
                     key = base64.b64decode(event["kv"]["key"])
                     value_bytes = len(event["kv"].get("value", "")) * 3 // 4  # the value is in base64
-                    yield key.decode("utf-8", "replace"), len(key) + value_bytes
-            except (AttributeError, KeyError, TypeError, ValueError) as error:
+                    version = int(event["kv"].get("version", 0))
+                    yield key.decode("utf-8", "replace"), len(key) + value_bytes, version
+            except (AttributeError, KeyError, OverflowError, TypeError, ValueError) as error:
                 raise UnexpectedOutput("The watch response does not contain valid etcd events.") from error
         bytes_read += len(data)
         if bytes_read > MAX_SAMPLE_BYTES:

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
+from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
 from etcdtui.model.membership.members import (
     DiskMetrics,
     MethodCalls,
@@ -37,6 +38,14 @@ RECEIVED_BYTES_METRIC = "etcd_network_client_grpc_received_bytes_total"
 PUTS_METRIC = "etcd_mvcc_put_total"
 COMPACTION_PAUSE_METRIC = "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_sum"
 DEFRAG_INFLIGHT_METRIC = "etcd_disk_defrag_inflight"
+DEFRAG_COUNT_METRIC = "etcd_disk_backend_defrag_duration_seconds_count"
+DELETES_METRIC = "etcd_mvcc_delete_total"
+RANGES_METRIC = "etcd_mvcc_range_total"
+LEASES_GRANTED_METRIC = "etcd_debugging_lease_granted_total"
+LEASES_REVOKED_METRIC = "etcd_debugging_lease_revoked_total"
+WATCH_EVENTS_METRIC = "etcd_debugging_mvcc_events_total"
+CPU_METRIC = "process_cpu_seconds_total"
+REQUEST_SECONDS_METRIC = f"{GRPC_LATENCY_METRIC}_sum"  # added up over _TIMED_METHODS
 SENT_MESSAGES_METRIC = "grpc_server_msg_sent_total"  # kept only for the Snapshot method
 
 _MAX_PAGE_BYTES = 16 * 1024 * 1024
@@ -50,6 +59,13 @@ _TRAFFIC_METRICS = (
     PUTS_METRIC,
     COMPACTION_PAUSE_METRIC,
     DEFRAG_INFLIGHT_METRIC,
+    DEFRAG_COUNT_METRIC,
+    DELETES_METRIC,
+    RANGES_METRIC,
+    LEASES_GRANTED_METRIC,
+    LEASES_REVOKED_METRIC,
+    WATCH_EVENTS_METRIC,
+    CPU_METRIC,
     SENT_MESSAGES_METRIC,
 )
 _SCALAR_METRICS = frozenset(
@@ -64,8 +80,12 @@ _SCALAR_METRICS = frozenset(
         *_TRAFFIC_METRICS,
     }
 )
-_PREFIXES = tuple(name.encode() for name in (*_HISTOGRAM_BY_BUCKET_NAME, *_SCALAR_METRICS, GRPC_CALLS_METRIC))
-_TIMED_METHODS = ("Range", "Txn")  # the methods whose latency OpenShift's alerts watch
+_PREFIXES = tuple(
+    name.encode()
+    for name in (*_HISTOGRAM_BY_BUCKET_NAME, *_SCALAR_METRICS, GRPC_CALLS_METRIC, REQUEST_SECONDS_METRIC)
+)
+# The calls that a client waits for. Streams and maintenance take long by design.
+_TIMED_METHODS = ("Range", "Txn", "Put", "DeleteRange", "LeaseGrant", "LeaseRevoke")
 # the codes that OpenShift's alert counts as failures
 _FAILURE_CODE_PATTERN = re.compile(
     "Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"
@@ -105,6 +125,8 @@ def parse_scrape(page: bytes | str, taken_at: float) -> Scrape:
                 buckets.setdefault((histogram, peer_or_method), {})[bound] = value
         elif name in _SCALAR_METRICS and method in ("", "Snapshot"):  # see SENT_MESSAGES_METRIC
             gauges[name] = value
+        elif name == REQUEST_SECONDS_METRIC and method in _TIMED_METHODS:
+            gauges[name] = gauges.get(name, 0.0) + value
         elif name == GRPC_CALLS_METRIC and len(calls) < _MAX_SERIES:
             calls[method, labels.get("grpc_code", "")] += _to_count(value) or 0
     histograms = {key: tuple(sorted(bounds.items())) for key, bounds in buckets.items()}
@@ -141,11 +163,29 @@ def compute_disk_metrics(before: Scrape | None, after: Scrape, oldest: Scrape | 
         commit=_summarize_histogram(commit),
         reads=_summarize_histogram(_get_histogram_increase(before, after, GRPC_LATENCY_METRIC, "Range")),
         writes=_summarize_histogram(_get_histogram_increase(before, after, GRPC_LATENCY_METRIC, "Txn")),
+        requests=_summarize_requests(before, after),
         calls=calls,
         failed_proposals=int(_get_counter_increase(before, after, FAILED_PROPOSALS_METRIC)),
-        traffic=_measure_traffic(before, after, window) if window else Traffic(),
+        traffic=_measure_traffic(before, after, window, requests_per_second) if window else Traffic(),
         proposals=_read_proposal_counters(after),
     )
+
+
+def compute_lifetime_metrics(scrape: Scrape, now: float) -> DiskMetrics | None:
+    """Compute the metrics and average rates since the process started, or None if its start is unknown."""
+    age = now - scrape.gauges.get(START_TIME_METRIC, math.inf)
+    if not 0 < age < math.inf:
+        return None
+    return compute_disk_metrics(Scrape(scrape.taken_at - age), scrape)
+
+
+def _summarize_requests(before: Scrape | None, after: Scrape) -> Timing:
+    counts: dict[float, float] = {}
+    for method in _TIMED_METHODS:
+        for bound, count in _get_histogram_increase(before, after, GRPC_LATENCY_METRIC, method):
+            counts[bound] = counts.get(bound, 0.0) + count
+    total_seconds = _get_counter_increase(before, after, REQUEST_SECONDS_METRIC)
+    return _summarize_histogram(tuple(sorted(counts.items())), total_seconds)
 
 
 def _read_proposal_counters(scrape: Scrape) -> ProposalCounters | None:
@@ -192,7 +232,7 @@ def _get_counter_increase(before: Scrape | None, after: Scrape, counter: str) ->
     return increase if math.isfinite(increase) and increase > 0 else 0.0
 
 
-def _measure_traffic(before: Scrape | None, after: Scrape, window: float) -> Traffic:
+def _measure_traffic(before: Scrape | None, after: Scrape, window: float, calls: float | None) -> Traffic:
     def compute_rate(counter: str) -> float:
         return _get_counter_increase(before, after, counter) / window
 
@@ -203,6 +243,13 @@ def _measure_traffic(before: Scrape | None, after: Scrape, window: float) -> Tra
         compacting=compute_rate(COMPACTION_PAUSE_METRIC) / 1000,  # the metric is in milliseconds
         snapshot=compute_rate(SENT_MESSAGES_METRIC) > 0,
         defragmenting=after.gauges.get(DEFRAG_INFLIGHT_METRIC) == 1,
+        defragmented=compute_rate(DEFRAG_COUNT_METRIC) > 0,
+        deletes=compute_rate(DELETES_METRIC),
+        leases=compute_rate(LEASES_GRANTED_METRIC) + compute_rate(LEASES_REVOKED_METRIC),
+        ranges=compute_rate(RANGES_METRIC),
+        calls=calls or 0.0,
+        watch_events=compute_rate(WATCH_EVENTS_METRIC),
+        cpu=compute_rate(CPU_METRIC),
     )
 
 
@@ -216,7 +263,20 @@ def _summarize_histogram(buckets: Buckets, total_seconds: float = 0.0) -> Timing
         third_slowest_fraction = (count - 2.5) / count
         tail = estimate_quantile(buckets, min(0.99, third_slowest_fraction))
     median = estimate_quantile(buckets, 0.5)
-    return Timing(count=count, median=median or 0.0, tail=tail or 0.0, mean=total_seconds / count)
+    # For each bound that some slow samples exceeded, how many did.
+    exceeded = [
+        (bound, _to_count(count - within) or 0)
+        for bound, within in buckets
+        if SLOW_READ_SECONDS <= bound < math.inf and within < count
+    ]
+    return Timing(
+        count=count,
+        median=median or 0.0,
+        tail=tail or 0.0,
+        mean=total_seconds / count,
+        slow_count=max((slow_count for _, slow_count in exceeded), default=0),
+        slowest=max((bound for bound, _ in exceeded), default=0.0),
+    )
 
 
 def _get_histogram_increase(before: Scrape | None, after: Scrape, metric: str, label: str = "") -> Buckets:

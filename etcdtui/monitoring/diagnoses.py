@@ -27,6 +27,7 @@ REPROBE_INTERVAL = 20.0  # the most seconds between two probes of a member
 # The most seconds to wait after a profile that found nothing: with strong signs of slowness, and with mild
 # signs, which a large cluster always shows.
 MAX_SLOW_PROFILE_INTERVAL, MAX_BUSY_PROFILE_INTERVAL = 120.0, 3600.0
+FRESH_DELAY_SECONDS = 2.5
 
 
 class ProbeProvider(Protocol):
@@ -129,12 +130,19 @@ class ProfileWatcher(Watcher):
         elapsed = time.monotonic() - self._last_finished_at
         if elapsed < REPROBE_INTERVAL:
             return
+        from etcdtui.model.cluster.measurements.harm import assess_harm  # keeps startup fast
+
         view = self.state.view()
-        if not self._found_bottleneck and not needs_profiling(view, include_early_signs=True):
+        harms = [harm for harm in assess_harm(view).values() if harm.is_clear]
+        if not (self._found_bottleneck or harms or needs_profiling(view, include_early_signs=True)):
             self._profile_interval = REPROBE_INTERVAL
             return
-        is_due = elapsed >= self._profile_interval or (
-            elapsed >= MAX_SLOW_PROFILE_INTERVAL and needs_profiling(view)
+        # A fault that comes and goes can be measured only while it is there.
+        is_delay_fresh = any(harm.is_recurring and harm.age <= FRESH_DELAY_SECONDS for harm in harms)
+        is_due = (
+            is_delay_fresh
+            or elapsed >= self._profile_interval
+            or (elapsed >= MAX_SLOW_PROFILE_INTERVAL and (bool(harms) or needs_profiling(view)))
         )
         if is_due and are_hosts_inspected(view) and self._running.acquire(blocking=False):
             # Use a separate thread, because a refresh waits for the poll of every watcher.

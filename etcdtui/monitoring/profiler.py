@@ -1,35 +1,49 @@
-"""Profiles all members at once, each from its own host. Any part that fails is left out of the profile."""
+"""Profiles all members at once, each from its own host. Any part that fails is left out of the profile.
+
+The parts record each measurement as they make it, so the profile has what was measured by its deadline.
+"""
 
 from __future__ import annotations
 
 import contextlib
+import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import TypeVar
+from itertools import pairwise
 from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, TimedOut, Unreachable
 from etcdtui.etcd import gateway_api
-from etcdtui.etcd.client_load import WATCH_ALL_REQUEST, parse_slow_ranges, sample_writes
+from etcdtui.etcd.client_load import WATCH_ALL_REQUEST, sample_writes
 from etcdtui.etcd.http1 import HttpRequest
-from etcdtui.etcd.metrics import Scrape, compute_disk_metrics, parse_scrape
+from etcdtui.etcd.metrics import (
+    Scrape,
+    compute_disk_metrics,
+    compute_lifetime_metrics,
+    has_restarted,
+    parse_scrape,
+)
+from etcdtui.model.cluster.measurements.delays import convert_log_events, group_into_episodes
+from etcdtui.model.cluster.measurements.harm import (
+    RECURRING_HARM_SECONDS,
+    assess_harm,
+    has_slow_requests,
+    is_fsync_elevated,
+    is_notable,
+)
+from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS
+from etcdtui.model.cluster.measurements.load import FAST_LOOP_WRITES_PER_SECOND
 from etcdtui.model.cluster.measurements.profile import (
     AuditSample,
     HostLoad,
     MemberProfile,
     PeerLink,
     Profile,
-    SlowRange,
     WriteSample,
 )
-from etcdtui.model.cluster.measurements.slowness import (
-    LOOP_WRITES_PER_SECOND,
-    RESPONSIVE_PROCESS_SECONDS,
-    has_heavy_writes,
-    may_be_running,
-)
+from etcdtui.model.cluster.measurements.slowness import has_heavy_writes, may_be_running
 from etcdtui.model.cluster.member_state import MemberHealth, build_member_rows
 from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.model.sources.problems import Problem
@@ -37,92 +51,111 @@ from etcdtui.monitoring.gateway_connection import open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.member_probe import ProbedCluster
 from etcdtui.monitoring.problems import make_problem
-from etcdtui.openshift import pod_containers
 from etcdtui.openshift.api_objects import PODS_PATH
 from etcdtui.openshift.etcd_pod import format_pod_name, has_exec_prefix
-from etcdtui.openshift.host import audit_log
+from etcdtui.openshift.host import audit_log, slow_log_script
 from etcdtui.openshift.host.host_load import build_load_script, parse_load
 from etcdtui.openshift.host.host_output import make_script_error
-from etcdtui.parallel import BackgroundCall, Failure, Outcome, Timeout, Value, call_for_each
+from etcdtui.openshift.host.slow_log_script import SlowLog
+from etcdtui.parallel import BackgroundCall, Failure, Outcome, Value, call_for_each
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
-SAMPLE_WINDOW_SECONDS = 3.0  # between the two readings of each counter
-PROFILE_TIMEOUT = 8.0  # seconds; a part that takes longer is left out
+SLICE_SECONDS = 1.5  # between two scrapes of the metrics
+# A profile takes the longer time if anything looks slow, to tell a burst from lasting trouble.
+SAMPLE_WINDOW_SECONDS, EXTENDED_WINDOW_SECONDS = 3.0, 6.0
+PROFILE_TIMEOUT = 8.0  # seconds; what has not been measured by then is left out
 RESPONSE_TIMEOUT = 4  # seconds
-CONTAINER_RUNTIME_TIMEOUT = 2  # seconds for each call
-PING_INTERVAL = 0.1  # seconds
-MAX_PEER_PINGS = 12
+CONTAINER_RUNTIME_TIMEOUT, LOG_READ_TIMEOUT = 2, 6  # seconds for each call
+PING_INTERVAL, PEER_PING_INTERVAL = 0.1, 0.2  # seconds
 WRITE_SAMPLE_SECONDS = 1.5
 AUDIT_READ_TIMEOUT = 30.0  # seconds
 _PEER_PROBE_REQUEST = HttpRequest("GET", "/raft/probing")  # the same request that etcd's own probes send
 
-_T = TypeVar("_T")
-_MetricsAndPings = tuple[DiskMetrics, tuple[float, ...]]
-_LoadAndSlowRanges = tuple[HostLoad, tuple[SlowRange, ...]]
+
+class _Window:
+    """The time during which all parts of a profile measure. Any part can extend it."""
+
+    def __init__(self) -> None:
+        self._started_at = time.monotonic()
+        self._extended = threading.Event()
+
+    def extend(self) -> None:
+        self._extended.set()
+
+    @property
+    def seconds_left(self) -> float:
+        seconds = EXTENDED_WINDOW_SECONDS if self._extended.is_set() else SAMPLE_WINDOW_SECONDS
+        return self._started_at + seconds - time.monotonic()
+
+    @property
+    def is_open(self) -> bool:
+        return self.seconds_left > 0
+
+
+@dataclass(slots=True)
+class _Recording:
+    """What has been measured of one member so far. Each field is written by one thread."""
+
+    row: MemberHealth
+    query_host: QueryHost | None
+    is_own_host: bool
+    scrapes: list[tuple[float, Scrape]] = field(default_factory=list)  # with epoch seconds
+    pings: list[float] = field(default_factory=list)
+    host_loads: list[HostLoad] = field(default_factory=list)
+    peer_pings: dict[int, list[float]] = field(default_factory=dict)  # by the member ID of the target
+    log: SlowLog | None = None
+
+    def compute_metrics(self) -> DiskMetrics | None:
+        scrapes = list(self.scrapes)
+        if len(scrapes) < 2 or has_restarted(scrapes[0][1], scrapes[-1][1]):
+            return None
+        intervals = tuple(
+            (ended_at, compute_disk_metrics(before, after))
+            for (_, before), (ended_at, after) in pairwise(scrapes)
+        )
+        return replace(compute_disk_metrics(scrapes[0][1], scrapes[-1][1]), intervals=intervals)
 
 
 def take_profile(
     cluster: ProbedCluster, query_hosts: Sequence[QueryHost], clock: Callable[[], float]
 ) -> Profile:
-    """Profile all members that may be running. Blocks for at most ``PROFILE_TIMEOUT`` plus
-    ``WRITE_SAMPLE_SECONDS``.
-    """
-    rows = [row for row in build_member_rows(cluster.view()) if may_be_running(row)]
-    pipe_hosts = {
-        query_host.host: query_host for query_host in query_hosts if query_host.access.can_open_pipe
-    }
-    own_hosts = {
-        row.member.id: pipe_hosts[row.host.name] for row in rows if row.host and row.host.name in pipe_hosts
-    }
-    # Each member is queried from its own host if possible, and otherwise from any other.
-    any_pipe_host = next(iter(pipe_hosts.values()), None)
-    query_host_by_member = {row.member.id: own_hosts.get(row.member.id, any_pipe_host) for row in rows}
-    metrics_calls = [
-        _start_part(partial(_measure_member, query_host_by_member[row.member.id], row)) for row in rows
+    """Profile all members that may be running. Blocks for at most ``PROFILE_TIMEOUT``."""
+    deadline = time.monotonic() + PROFILE_TIMEOUT
+
+    def start_part(measure: Callable[..., object], *args: object) -> BackgroundCall[object]:
+        return BackgroundCall("taking a profile", partial(measure, *args), deadline - time.monotonic())
+
+    view, window = cluster.view(), _Window()
+    if any(harm.is_clear for harm in assess_harm(view).values()):
+        window.extend()
+    recordings = [
+        _start_recording(row, query_hosts) for row in build_member_rows(view) if may_be_running(row)
     ]
-    load_calls = [_start_part(partial(_read_host_load, cluster, row, clock)) for row in rows]
-    round_trip_calls = {
-        (row.member.id, other.member.id): _start_part(
-            partial(_measure_peer_round_trip, own_hosts[row.member.id], other)
+    member_calls = [
+        (
+            start_part(_measure_member, recording, window, clock),
+            start_part(_measure_host, cluster, recording, window),
+            start_part(_read_log, cluster, recording, window, clock),
         )
-        for row in rows
-        for other in rows
-        if row.member.id in own_hosts and other is not row
-    }
-    early_sample = _start_part(partial(_sample_writes_if_busy, cluster, query_host_by_member)).wait()
-    all_metrics = [call.wait() for call in metrics_calls]
-    loads = [call.wait() for call in load_calls]
-    round_trips = {member_ids: call.wait() for member_ids, call in round_trip_calls.items()}
-    pings: dict[int, tuple[float, ...]] = {}  # only for members that were pinged from their own host
-    for row, outcome in zip(rows, all_metrics, strict=True):
-        if row.member.id in own_hosts and isinstance(outcome, Value):
-            _, member_pings = outcome.value
-            pings[row.member.id] = member_pings
-    members = [
-        _build_member_profile(row, metrics, load, pings.get(row.member.id, ()))
-        for row, metrics, load in zip(rows, all_metrics, loads, strict=True)
+        for recording in recordings
     ]
-    # Every ping includes the round trip from this machine to the host. The fastest ping of the host's own
-    # member is little more than that, so it serves as the baseline.
-    baselines = {member_id: min(times) for member_id, times in pings.items() if times}
-    links = [
-        PeerLink(source, target, max(0.0, round_trip.value - baselines[source]))
-        for (source, target), round_trip in round_trips.items()
-        if source in baselines and isinstance(round_trip, Value)
+    link_calls = [
+        start_part(_measure_link, source, target.row, window)
+        for source in recordings
+        for target in recordings
+        if source.is_own_host and target is not source
     ]
-    busy_rows = [
-        row
-        for row, member in zip(rows, members, strict=True)
-        if member.metrics and has_heavy_writes(member.metrics)
-    ]
-    writes = early_sample.value if isinstance(early_sample, Value) else None
-    if busy_rows and writes is None:
-        # The metrics show heavy writes that the early sample missed, so sample them now.
-        busy_row = busy_rows[0]
-        sample_late = partial(_watch_and_sample_writes, query_host_by_member[busy_row.member.id], busy_row)
-        late_sample = BackgroundCall("sampling the writes", sample_late).wait()
-        writes = late_sample.value if isinstance(late_sample, Value) else None
-    return Profile(clock(), tuple(members), tuple(links), writes)
+    write_sample = start_part(_sample_writes_if_busy, recordings, window).wait()
+    outcomes = [[call.wait() for call in calls] for calls in member_calls]
+    for call in link_calls:
+        call.wait()
+    members = tuple(
+        _build_member_profile(recording, *parts)
+        for recording, parts in zip(recordings, outcomes, strict=True)
+    )
+    links = tuple(link for recording in recordings for link in _build_links(recording))
+    writes = write_sample.value if isinstance(write_sample, Value) else None
+    return Profile(clock(), members, links, writes if isinstance(writes, WriteSample) else None)
 
 
 def read_audit(cluster: ProbedCluster, clock: Callable[[], float]) -> AuditSample:
@@ -131,7 +164,10 @@ def read_audit(cluster: ProbedCluster, clock: Callable[[], float]) -> AuditSampl
     def read_host_log(host: str) -> bytes:
         layout = cluster.get_read_layout(host)
         if has_exec_prefix(layout.sudo):
-            raise Unreachable(f"The audit log of {host} can be read only over SSH.")
+            raise Unreachable(
+                f"etcdtui reads the audit log of {host} only over SSH. "
+                f"Read it with: oc adm node-logs {host} --path=kube-apiserver/audit.log"
+            )
         completed = cluster.runner(host).run(audit_log.build_audit_script(layout), timeout=AUDIT_READ_TIMEOUT)
         if completed.status == audit_log.MISSING_LOG_EXIT_CODE:
             raise Unreachable(f"{host} has no {audit_log.AUDIT_LOG_PATH}.")
@@ -146,34 +182,79 @@ def read_audit(cluster: ProbedCluster, clock: Callable[[], float]) -> AuditSampl
     return audit_log.parse_audit(outputs, clock(), read_errors)
 
 
-def _start_part(measure: Callable[[], _T]) -> BackgroundCall[_T]:
-    return BackgroundCall("taking a profile", measure, PROFILE_TIMEOUT)
+def _start_recording(row: MemberHealth, query_hosts: Sequence[QueryHost]) -> _Recording:
+    """Choose the host that queries the member: its own if possible, and otherwise any other."""
+    pipe_hosts = [query_host for query_host in query_hosts if query_host.access.can_open_pipe]
+    own_host = next((host for host in pipe_hosts if row.host and host.host == row.host.name), None)
+    return _Recording(row, own_host or next(iter(pipe_hosts), None), is_own_host=own_host is not None)
 
 
 def _build_member_profile(
-    row: MemberHealth,
-    metrics: Outcome[_MetricsAndPings],
-    load: Outcome[_LoadAndSlowRanges],
-    pings: Sequence[float],
+    recording: _Recording,
+    metrics_outcome: Outcome[object],
+    host_outcome: Outcome[object],
+    log_outcome: Outcome[object],
 ) -> MemberProfile:
-    """Combine a member's measurements into its profile. A missing part is recorded as the problem."""
-    response_delay = sum(pings) / len(pings) - min(pings) if pings else None  # the mean minus the fastest
-    member_profile = MemberProfile(row.member.id, response_delay=response_delay)
-    if isinstance(load, Value):
-        host, ranges = load.value
-        member_profile = replace(member_profile, host=host, slow_ranges=ranges)
-    else:
-        member_profile = replace(member_profile, problem=_explain_missing_part(load))
-    if isinstance(metrics, Value):
-        disk_metrics, _ = metrics.value
-        return replace(member_profile, metrics=disk_metrics)
-    return replace(member_profile, problem=_explain_missing_part(metrics))
+    """Combine a member's measurements into its profile. The first missing part is recorded as the problem."""
+    pings = list(recording.pings) if recording.is_own_host else []
+    fastest_ping = min(pings, default=0.0)
+    response_delays = tuple(ping - fastest_ping for ping in pings)
+    metrics, log = recording.compute_metrics(), recording.log
+    # A fault that comes and goes shows in the reading that caught it.
+    host = max(recording.host_loads, key=_rate_contention, default=None)
+    problem = None
+    if metrics is None:
+        problem = _explain_missing_part(metrics_outcome)
+    elif host is None:
+        problem = _explain_missing_part(host_outcome)
+    elif log is None:
+        problem = _explain_missing_part(log_outcome)
+        message = f"Its log could not be read, so only the last seconds were checked. {problem.message}"
+        problem = replace(problem, message=message)
+    lifetime = None
+    if recording.scrapes:
+        scraped_at, first_scrape = recording.scrapes[0]
+        lifetime = compute_lifetime_metrics(first_scrape, scraped_at + _get_clock_offset(recording.row))
+    return MemberProfile(
+        recording.row.member.id,
+        metrics,
+        response_delay=sum(response_delays) / len(response_delays) if response_delays else None,
+        host=host,
+        slow_ranges=log.ranges if log else (),
+        problem=problem,
+        response_delays=response_delays,
+        log_events=log.events if log else (),
+        lifetime=lifetime,
+    )
 
 
-def _explain_missing_part(outcome: Failure | Timeout) -> Problem:
+def _rate_contention(load: HostLoad) -> float:
+    cpu_contention = load.etcd.waiting + load.etcd.throttled if load.etcd else 0.0
+    return cpu_contention + load.steal + (load.device.busy if load.device else 0.0)
+
+
+def _build_links(recording: _Recording) -> Iterator[PeerLink]:
+    """Yield the links from the member's host, without the round trip from this machine to that host.
+
+    The fastest ping of the host's own member is little more than that, so it serves as the baseline.
+    """
+    if not recording.pings:
+        return
+    baseline = min(recording.pings)
+    for target_id, times in list(recording.peer_pings.items()):
+        round_trips = tuple(max(0.0, seconds - baseline) for seconds in list(times))
+        yield PeerLink(recording.row.member.id, target_id, round_trips)
+
+
+def _explain_missing_part(outcome: Outcome[object]) -> Problem:
     if isinstance(outcome, Failure):
         return make_problem(outcome.error)
     return make_problem(TimedOut(f"No response within {PROFILE_TIMEOUT:g} s."))
+
+
+def _get_clock_offset(row: MemberHealth) -> float:
+    facts = row.host.facts.value if row.host else None
+    return (facts.clock_offset if facts else None) or 0.0
 
 
 def _open_member_pipe(query_host: QueryHost | None, row: MemberHealth, *, bulk: bool = False) -> GatewayPipe:
@@ -182,87 +263,113 @@ def _open_member_pipe(query_host: QueryHost | None, row: MemberHealth, *, bulk: 
     return open_gateway_pipe(query_host, row.endpoint.url, row.endpoint.port or None, bulk=bulk)
 
 
-def _time_request(pipe: GatewayPipe, request: HttpRequest) -> float:
-    return next(pipe.send_requests([request], RESPONSE_TIMEOUT)).seconds
+def _time_request(pipe: GatewayPipe, request: HttpRequest, times: list[float]) -> None:
+    """Append the duration of the request to ``times``. One that times out is appended too, and raises."""
+    try:
+        times.append(next(pipe.send_requests([request], RESPONSE_TIMEOUT)).seconds)
+    except TimedOut:
+        times.append(RESPONSE_TIMEOUT)
+        raise
 
 
-def _scrape_metrics(pipe: GatewayPipe) -> Scrape:
-    reply = next(pipe.send_requests([gateway_api.make_metrics_request()], RESPONSE_TIMEOUT))
-    return parse_scrape(gateway_api.parse_metrics(reply.response), time.monotonic())
+def _measure_member(recording: _Recording, window: _Window, clock: Callable[[], float]) -> None:
+    """Scrape the member's metrics at both ends of each slice, and ping it in between."""
+
+    def scrape(pipe: GatewayPipe) -> Scrape:
+        reply = next(pipe.send_requests([gateway_api.make_metrics_request()], RESPONSE_TIMEOUT))
+        latest = parse_scrape(gateway_api.parse_metrics(reply.response), time.monotonic())
+        recording.scrapes.append((clock(), latest))
+        return latest
+
+    with contextlib.closing(_open_member_pipe(recording.query_host, recording.row)) as pipe:
+        before = scrape(pipe)
+        while len(recording.scrapes) < 2 or window.seconds_left > SLICE_SECONDS / 3:
+            while time.monotonic() - before.taken_at < SLICE_SECONDS:
+                _time_request(pipe, gateway_api.make_ping_request(), recording.pings)
+                time.sleep(PING_INTERVAL)
+            after = scrape(pipe)
+            metrics = compute_disk_metrics(before, after)
+            if is_fsync_elevated(metrics.fsync) or has_slow_requests(metrics):
+                window.extend()
+            before = after
 
 
-def _measure_member(query_host: QueryHost | None, row: MemberHealth) -> _MetricsAndPings:
-    """Scrape the member's metrics at both ends of the sample window, and ping it in between."""
-    with contextlib.closing(_open_member_pipe(query_host, row)) as pipe:
-        first_scrape = _scrape_metrics(pipe)
-        pings = []
-        while time.monotonic() - first_scrape.taken_at < SAMPLE_WINDOW_SECONDS:
-            pings.append(_time_request(pipe, gateway_api.make_ping_request()))
-            time.sleep(PING_INTERVAL)
-        return compute_disk_metrics(first_scrape, _scrape_metrics(pipe)), tuple(pings)
+def _measure_link(source: _Recording, target: MemberHealth, window: _Window) -> None:
+    """Time round trips to the target's peer port throughout, because a link may be slow only at times."""
+    assert source.query_host is not None
+    url, times = target.member.peer_urls[0], list[float]()
+    with contextlib.closing(open_gateway_pipe(source.query_host, url, urlsplit(url).port or 2380)) as pipe:
+        try:
+            _time_request(pipe, _PEER_PROBE_REQUEST, [])  # includes the TLS handshake
+        except Unreachable:
+            source.peer_pings[target.member.id] = []
+            raise
+        while not times or window.is_open:
+            try:
+                _time_request(pipe, _PEER_PROBE_REQUEST, times)
+            finally:
+                source.peer_pings[target.member.id] = times
+            if sum(seconds - min(times) > RTT_RECOMMENDED_SECONDS for seconds in times) >= 2:
+                window.extend()
+            time.sleep(PEER_PING_INTERVAL)
 
 
-def _measure_peer_round_trip(query_host: QueryHost, row: MemberHealth) -> float:
-    """Return the fastest of several round trips to the member's peer port.
-
-    A busy process delays only some of them, whereas a slow network delays all.
-    """
-    url = row.member.peer_urls[0]
-    with contextlib.closing(open_gateway_pipe(query_host, url, urlsplit(url).port or 2380)) as pipe:
-        _time_request(pipe, _PEER_PROBE_REQUEST)  # includes the TLS handshake
-        times = [_time_request(pipe, _PEER_PROBE_REQUEST)]
-        # Stop early once one round trip is fast, or half of the sample window is used up.
-        while (
-            len(times) < MAX_PEER_PINGS
-            and min(times) > RESPONSIVE_PROCESS_SECONDS / 2
-            and sum(times) < SAMPLE_WINDOW_SECONDS / 2
-        ):
-            times.append(_time_request(pipe, _PEER_PROBE_REQUEST))
-        return min(times)
-
-
-def _read_host_load(
-    cluster: ProbedCluster, row: MemberHealth, clock: Callable[[], float]
-) -> _LoadAndSlowRanges:
-    """Measure the load on the member's host, and read the slow reads from etcd's log."""
-    if row.host is None:
-        raise Unreachable(f"The host of {row.member.label} is not known.")
-    name = row.host.name
-    layout = cluster.get_read_layout(name)
-    completed = cluster.runner(name).run(
-        build_load_script(layout, SAMPLE_WINDOW_SECONDS, CONTAINER_RUNTIME_TIMEOUT), timeout=PROFILE_TIMEOUT
-    )
-    if not completed.ok:
-        raise make_script_error(name, completed.status, completed.stderr_text())
-    load, ranges = parse_load(completed.stdout, name)
-    if has_exec_prefix(layout.sudo):  # the script ran inside the etcd pod
-        load = replace(load, other_processes=())  # a container sees only its own processes
-        with contextlib.suppress(EtcdTuiError):
-            path = f"{PODS_PATH}/{format_pod_name(row.host.node or name)}/log"
-            current_log_query = pod_containers.build_log_queries()[0]
-            log_text = cluster.get_api_client().get_text(path, current_log_query)
-            ranges = parse_slow_ranges(log_text.split("\n"), clock())
-    return load, ranges
+def _measure_host(cluster: ProbedCluster, recording: _Recording, window: _Window) -> None:
+    """Measure the load on the member's host, and again if the window has been extended meanwhile."""
+    host = recording.row.host
+    if host is None:
+        raise Unreachable(f"The host of {recording.row.member.label} is not known.")
+    layout = cluster.get_read_layout(host.name)
+    seconds = SAMPLE_WINDOW_SECONDS
+    while seconds >= SLICE_SECONDS and len(recording.host_loads) < 2:
+        script = build_load_script(layout, round(seconds, 1), CONTAINER_RUNTIME_TIMEOUT)
+        completed = cluster.runner(host.name).run(script, timeout=PROFILE_TIMEOUT)
+        if not completed.ok:
+            raise make_script_error(host.name, completed.status, completed.stderr_text())
+        load = parse_load(completed.stdout, host.name)
+        if has_exec_prefix(layout.sudo):  # the script ran inside the etcd pod, which sees only itself
+            load = replace(load, other_processes=())
+        recording.host_loads.append(load)
+        seconds = min(window.seconds_left, SAMPLE_WINDOW_SECONDS)
 
 
-def _sample_writes_if_busy(
-    cluster: ProbedCluster, query_host_by_member: Mapping[int, QueryHost | None]
-) -> WriteSample | None:
-    """Sample the writes during the profile's window if the revision is rising fast.
+def _read_log(
+    cluster: ProbedCluster, recording: _Recording, window: _Window, clock: Callable[[], float]
+) -> None:
+    """Read the last minutes of the member's log: on its host if possible, and otherwise through the API."""
+    host = recording.row.host
+    if host is None:
+        raise Unreachable(f"The host of {recording.row.member.label} is not known.")
+    layout = cluster.get_read_layout(host.name)
+    if has_exec_prefix(layout.sudo):
+        path = f"{PODS_PATH}/{format_pod_name(host.node or host.name)}/log"
+        text = cluster.get_api_client().get_text(path, slow_log_script.POD_LOG_QUERY)
+        log = slow_log_script.parse_pod_log(text, clock(), _get_clock_offset(recording.row))
+    else:
+        script = slow_log_script.build_slow_log_script(layout, LOG_READ_TIMEOUT)
+        completed = cluster.runner(host.name).run(script, timeout=PROFILE_TIMEOUT)
+        log = slow_log_script.parse_slow_log(completed.stdout, host.name, clock())
+    recording.log = log
+    episodes = group_into_episodes(convert_log_events(log.events))
+    if any(is_notable(episode) and clock() - episode.end <= RECURRING_HARM_SECONDS for episode in episodes):
+        window.extend()
 
-    The revision reveals heavy writing sooner than the metrics do.
-    """
-    initial_revisions = {
-        row.member.id: row.status.revision for row in build_member_rows(cluster.view()) if row.status
-    }
-    time.sleep(SAMPLE_WINDOW_SECONDS - WRITE_SAMPLE_SECONDS)
-    for row in build_member_rows(cluster.view()):
-        if row.status is None:
-            continue
-        new_revisions = row.status.revision - initial_revisions.get(row.member.id, row.status.revision)
-        # Statuses arrive every second, so these two are up to two seconds apart.
-        if new_revisions >= 2 * LOOP_WRITES_PER_SECOND:
-            return _watch_and_sample_writes(query_host_by_member.get(row.member.id), row)
+
+def _sample_writes_if_busy(recordings: Sequence[_Recording], window: _Window) -> WriteSample | None:
+    """Sample the writes once, as soon as the latest slice of any member shows that there are many."""
+    seen_counts = [1] * len(recordings)
+    while window.is_open:
+        for index, recording in enumerate(recordings):
+            scrapes = list(recording.scrapes)
+            if len(scrapes) <= seen_counts[index]:
+                continue
+            seen_counts[index] = len(scrapes)
+            metrics = compute_disk_metrics(scrapes[-2][1], scrapes[-1][1])
+            if has_heavy_writes(metrics):
+                if metrics.traffic.writes >= FAST_LOOP_WRITES_PER_SECOND:
+                    window.extend()  # A loop is reported without delays, so it must be seen to last.
+                return _watch_and_sample_writes(recording.query_host, recording.row)
+        time.sleep(PING_INTERVAL)
     return None
 
 

@@ -28,6 +28,7 @@ _READ_ONLY_SCRIPTS = (
     "probe/member",
     "probe/audit",
     "probe/load",
+    "probe/slow_log",
     "repair/disk_usage",
     "repair/host_state",
     "replace/etcd_state",

@@ -8,6 +8,8 @@ from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.profiled_member import list_profiled_members
+from etcdtui.model.diagnosis.unexplained_slowness import list_local_signs
 
 
 def choose_next_leader(view: ClusterView, leader_id: int) -> MemberHealth | None:
@@ -37,17 +39,24 @@ def find_faster_leader(view: ClusterView, row: MemberHealth) -> MemberHealth | N
     candidate = choose_next_leader(view, row.member.id) if row.role == "leader" else None
     if candidate is None or _is_member_slow(view, candidate):
         return None
+    members = list_profiled_members(view)
+    diagnoses = find_bottlenecks(view)
+    # With a member missing, one late vote during the transfer would leave the cluster without a leader.
+    if any(member.has_failed and member.id not in (row.member.id, *diagnoses) for member in members):
+        return None
+    leader = next(member for member in members if member.id == row.member.id)
+    diagnosis = diagnoses.get(row.member.id)
+    is_cause_unknown = diagnosis is not None and diagnosis.cause is Cause.SLOW
+    has_ended = not leader.harm.is_ongoing and not leader.harm.is_recurring
+    if is_cause_unknown and (has_ended or not any(list_local_signs(leader))):
+        return None
     # If the follower's disk is not at least twice as fast, the same advice would immediately apply to it.
-    diagnosis = find_bottlenecks(view).get(row.member.id)
-    disks_are_similar = 2 * _get_mean_fsync_time(view, candidate) > _get_mean_fsync_time(view, row)
+    # A disk that stalls only at times may have been fast during the profile.
+    follower = next(member for member in members if member.id == candidate.member.id)
+    disks_are_similar = leader.has_slow_fsyncs and 2 * follower.fsync_timing.mean > leader.fsync_timing.mean
     if diagnosis is not None and diagnosis.cause is Cause.SLOW_DISK and disks_are_similar:
         return None
     return candidate
-
-
-def _get_mean_fsync_time(view: ClusterView, row: MemberHealth) -> float:
-    member_profile = view.profile.find_member(row.member.id) if view.profile else None
-    return member_profile.metrics.fsync.mean if member_profile and member_profile.metrics else 0.0
 
 
 def _is_member_slow(view: ClusterView, row: MemberHealth) -> bool:

@@ -1,7 +1,10 @@
-"""Rules for a member that is running but slow. They use the profile, or else the monitored metrics."""
+"""Rules for a member that is running but slow. They use the bottlenecks, or else the monitored metrics."""
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from etcdtui.model.cluster.measurements.harm import STALL_SECONDS
 from etcdtui.model.cluster.measurements.profile import PROFILE_REUSE_SECONDS
 from etcdtui.model.cluster.measurements.slowness import (
     get_diskless_latency,
@@ -13,25 +16,26 @@ from etcdtui.model.cluster.measurements.slowness import (
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, NO_QUORUM_STATES, MemberState
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN_STEP, Cause, Confidence, Diagnosis
-from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence
+from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
+from etcdtui.model.diagnosis.unexplained_slowness import LOAD_CAUSES, summarize_log
 from etcdtui.text import format_milliseconds
 
 MIN_LOGGED_STALLS = 3  # Logged fsyncs of over a second. A process that was paused once logs only one.
-_RESOURCE_SHORTAGE_CAUSES = (Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY)
+_RESOURCE_SHORTAGE_CAUSES: tuple[Cause, ...] = (Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY, *LOAD_CAUSES)
 
 
 def get_bottleneck(evidence: Evidence) -> Diagnosis | None:
-    """Return the member's bottleneck according to the profile.
+    """Return why the member's clients are harmed, which may be unknown, or None if they are not.
 
     An old profile is ignored for a member that has failed since, because the cause may have changed.
     """
-    profile = evidence.view.profile
-    if profile is None:
-        return None
-    predates_probe = profile.at < evidence.probe.started_at - PROFILE_REUSE_SECONDS
-    if predates_probe and not evidence.row.is_healthy:
-        return None
-    return find_bottlenecks(evidence.view).get(evidence.row.member.id)
+    view = evidence.view
+    if view.profile is not None and not evidence.row.is_healthy:
+        predates_probe = view.profile.at < evidence.probe.started_at - PROFILE_REUSE_SECONDS
+        if predates_probe:
+            view = replace(view, profile=None)
+    return find_bottlenecks(view).get(evidence.row.member.id)
 
 
 def diagnose_stalls(evidence: Evidence) -> Diagnosis | None:
@@ -40,29 +44,40 @@ def diagnose_stalls(evidence: Evidence) -> Diagnosis | None:
         return get_bottleneck(evidence)
     if evidence.row.state not in (*NO_QUORUM_STATES, MemberState.UNRESPONSIVE):
         return None
+    member = _get_profiled_member(evidence)
     if _is_process_suspended(evidence):
         responded_during_probe = (
             evidence.row.endpoint is not None
             and (evidence.row.endpoint.status.read_at or 0.0) > evidence.probe.started_at
         )
-        if responded_during_probe and is_cpu_starved(evidence.row):
-            return diagnose_slowness(evidence)
+        if member.is_stalling or (responded_during_probe and is_cpu_starved(evidence.row)):
+            return _make_pausing_diagnosis(evidence)
         return None
-    if (
-        evidence.row.state in NO_QUORUM_STATES
-        and not evidence.health.quorum.has_majority
-        and any(not row.is_running for row in evidence.health.members)
-    ):
-        return None  # the missing members explain more
-    return get_bottleneck(evidence) or _diagnose_slow_disk(evidence)
+    if evidence.row.state in NO_QUORUM_STATES:
+        if not evidence.health.quorum.has_majority and any(
+            not row.is_running for row in evidence.health.members
+        ):
+            return None  # the missing members explain more
+        if member.has_dead_link or _is_only_peer_port_unreachable(evidence):
+            return None  # and so does a partition
+    bottleneck = get_bottleneck(evidence)
+    if bottleneck is not None and bottleneck.cause is not Cause.SLOW:
+        return bottleneck
+    slow_disk = _diagnose_slow_disk(evidence)
+    metrics = get_recent_metrics(evidence.view, evidence.row)
+    has_long_fsyncs = metrics is not None and metrics.fsync.tail >= STALL_SECONDS / 2
+    if slow_disk is not None and (has_long_fsyncs or slow_disk.log_entries):
+        return slow_disk
+    return bottleneck
 
 
 def diagnose_slowness(evidence: Evidence) -> Diagnosis | None:
     """Diagnose a slow member: from the profile if that is conclusive, and otherwise from its metrics."""
     metrics = get_recent_metrics(evidence.view, evidence.row)
     bottleneck = get_bottleneck(evidence)
-    fsyncs_are_slow = metrics is not None and has_slow_fsyncs(metrics)
-    reasons = _describe_measurements(evidence)
+    harm = _get_profiled_member(evidence).harm
+    is_explained = harm.is_expected and not harm.is_clear  # by a start, a backup or a defragmentation
+    fsyncs_are_slow = metrics is not None and has_slow_fsyncs(metrics) and not is_explained
     is_lagging = (evidence.row.lag or 0) > MAX_LAG_ENTRIES
     has_symptoms = evidence.is_responding_slowly or fsyncs_are_slow or is_lagging
     if has_symptoms and bottleneck and bottleneck.confidence is not Confidence.UNSURE:
@@ -70,17 +85,50 @@ def diagnose_slowness(evidence: Evidence) -> Diagnosis | None:
     if diagnosis := _diagnose_slow_disk(evidence):
         return diagnosis
     if _is_process_suspended(evidence):
-        reasons = ("its process was seen stopped (state T), although it responds", *reasons)
-        return Diagnosis(Cause.SLOW, f"etcd on {evidence.name} keeps pausing", reasons)
+        return _make_pausing_diagnosis(evidence)
     if not evidence.is_responding_slowly and not fsyncs_are_slow:
         return None
+    if bottleneck is not None and bottleneck.cause in LOAD_CAUSES:
+        return bottleneck
     if is_cpu_starved(evidence.row):
-        summary = f"etcd on {evidence.name} is slow even without disk I/O: CPU or memory"
-        return Diagnosis(Cause.SLOW, summary, reasons, alternative_causes=_RESOURCE_SHORTAGE_CAUSES)
-    alternatives = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.LARGE_READS)
-    summary = f"{evidence.name} is slow: its disk, too little CPU, or large requests"
+        summary = f"etcd on {evidence.name} is slow even without disk I/O: CPU, memory or load"
+        confidence, alternatives = Confidence.LIKELY, _RESOURCE_SHORTAGE_CAUSES
+    else:
+        summary = f"{evidence.name} is slow: its disk, too little CPU, or load from clients"
+        confidence, alternatives = Confidence.UNSURE, (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, *LOAD_CAUSES)
+    history = bottleneck.reasons if bottleneck and bottleneck.cause is Cause.SLOW else ()
     return Diagnosis(
-        Cause.SLOW, summary, reasons, Confidence.UNSURE, DIAGNOSE_AGAIN_STEP, alternative_causes=alternatives
+        Cause.SLOW,
+        summary,
+        (*_describe_measurements(evidence), *history),
+        confidence,
+        DIAGNOSE_AGAIN_STEP,
+        alternative_causes=alternatives,
+        log_entries=bottleneck.log_entries if bottleneck else (),
+    )
+
+
+def _make_pausing_diagnosis(evidence: Evidence) -> Diagnosis:
+    member = _get_profiled_member(evidence)
+    reasons = (
+        "its process was seen stopped (state T), although it responds",
+        *_describe_measurements(evidence),
+        *member.harm.describe(evidence.view.now),
+    )
+    summary = f"etcd on {evidence.name} keeps pausing"
+    return Diagnosis(Cause.SLOW, summary, reasons, log_entries=summarize_log(member))
+
+
+def _get_profiled_member(evidence: Evidence) -> ProfiledMember:
+    members = list_profiled_members(evidence.view)
+    return next(member for member in members if member.id == evidence.row.member.id)
+
+
+def _is_only_peer_port_unreachable(evidence: Evidence) -> bool:
+    """Return whether the probe failed only at the peer port. A slow process fails at both ports."""
+    return not evidence.all_attempts_failed and any(
+        attempt.problem is not None and attempt.problem.fault in NETWORK_FAULTS
+        for attempt in evidence.peer_attempts
     )
 
 
@@ -110,7 +158,9 @@ def _diagnose_slow_disk(evidence: Evidence) -> Diagnosis | None:
     if log_entry is not None and shown_by_log:
         reasons = (f"its log, {log_entry.count} times: {log_entry.line}", *reasons)
     confidence = Confidence.CERTAIN if shown_by_metrics and shown_by_log else Confidence.LIKELY
-    return Diagnosis(Cause.SLOW_DISK, f"slow disk on {evidence.name}: {symptom}", reasons, confidence)
+    log_entries = (log_entry,) if log_entry is not None and shown_by_log else ()
+    summary = f"slow disk on {evidence.name}: {symptom}"
+    return Diagnosis(Cause.SLOW_DISK, summary, reasons, confidence, log_entries=log_entries)
 
 
 def _describe_measurements(evidence: Evidence) -> tuple[str, ...]:

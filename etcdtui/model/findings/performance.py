@@ -11,7 +11,9 @@ from etcdtui.guidance.hints import HintStyle, ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.database_growth import estimate_growth
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, is_latency_slow
+from etcdtui.model.cluster.measurements.expected_delays import Activity
 from etcdtui.model.cluster.measurements.growth_rate import compute_growth_rate
+from etcdtui.model.cluster.measurements.harm import assess_harm
 from etcdtui.model.cluster.measurements.latency import (
     COMMIT_ALERT_SECONDS,
     COMMIT_RECOMMENDED_SECONDS,
@@ -53,7 +55,7 @@ SNAPSHOT_CATCH_UP_ENTRIES = 5000  # A follower that is further behind is sent a 
 def check_slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report slow members, and members whose quorum reads are slow."""
     for row in health.members:
-        if row.endpoint is None:
+        if row.endpoint is None or _is_slowness_expected(view, row):
             continue
         name = row.member.label
         metrics = get_recent_metrics(view, row)
@@ -97,6 +99,18 @@ def check_slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
             )
 
 
+def _is_slowness_expected(view: ClusterView, row: MemberHealth, seconds: float = 0.0) -> bool:
+    """Return whether a start, a backup or a defragmentation in the last ``seconds`` explains all delays."""
+    harm = assess_harm(view)[row.member.id]
+    has_recent_activity = any(
+        not period.is_repeated
+        and period.activity is not Activity.FAILURE
+        and view.now - period.end <= seconds
+        for period in harm.activities
+    )
+    return has_recent_activity and not harm.is_clear
+
+
 @dataclass(frozen=True, slots=True)
 class _DiskLatencyMetric:
     """A disk latency metric, with its recommended maximum and its alert threshold in seconds."""
@@ -128,6 +142,10 @@ def check_slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
         recent_metrics = get_recent_metrics(view, member_row)
         # A process that is waiting for a CPU counts that time as disk time.
         if recent_metrics is not None and not is_cpu_starved(member_row):
+            # The window still holds the few long stalls of an operation that has finished.
+            is_steady = has_slow_disk(member_row, recent_metrics)
+            if not is_steady and _is_slowness_expected(view, member_row, recent_metrics.window or 0.0):
+                continue
             measured.append((member_row, recent_metrics))
     above_alert = [(row, metrics) for row, metrics in measured if has_slow_fsyncs(metrics)]
     if above_alert:

@@ -168,13 +168,16 @@ class Timing:
     """A summary of a histogram, in seconds.
 
     ``tail`` is the p99, capped at the third slowest sample so that a single stall does not determine it. It
-    is 0 with fewer than three samples.
+    is 0 with fewer than three samples. ``slow_count`` samples took long enough to delay a client, and the
+    slowest of them took at least ``slowest``.
     """
 
     count: int = 0
     median: float = 0.0
     tail: float = 0.0
     mean: float = 0.0
+    slow_count: int = 0
+    slowest: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,7 +200,10 @@ class MethodCalls:
 
 @dataclass(frozen=True, slots=True)
 class Traffic:
-    """Rates per second: bytes to and from clients, keys written in the cluster, time spent compacting."""
+    """Rates per second: bytes to and from clients, keys written in the cluster, time spent compacting.
+
+    ``writes``, ``deletes`` and ``leases`` are the same on all members. The other rates are the member's own.
+    """
 
     sent: float = 0.0
     received: float = 0.0
@@ -205,6 +211,13 @@ class Traffic:
     compacting: float = 0.0
     snapshot: bool = False  # ``sent`` includes a snapshot
     defragmenting: bool = False
+    defragmented: bool = False  # a defragmentation has finished
+    deletes: float = 0.0
+    leases: float = 0.0  # granted or revoked
+    ranges: float = 0.0  # reads of the database, including those inside transactions
+    calls: float = 0.0  # finished gRPC calls of any method
+    watch_events: float = 0.0
+    cpu: float = 0.0  # cores that the process used
 
 
 @dataclass(frozen=True, slots=True)
@@ -237,6 +250,9 @@ class DiskMetrics:
     commit: Timing = Timing()
     reads: Timing = Timing()  # Range; etcd times requests only with --metrics=extensive
     writes: Timing = Timing()  # Txn
+    requests: Timing = Timing()  # all calls that read or change keys or leases
+    # The metrics between each two consecutive scrapes with the time of the second, oldest first.
+    intervals: tuple[tuple[float, DiskMetrics], ...] = ()
     calls: tuple[MethodCalls, ...] = ()
     failed_proposals: int = 0
     traffic: Traffic = Traffic()

@@ -8,7 +8,7 @@ from dataclasses import replace
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import gateway_api
 from etcdtui.etcd.metrics import Scrape, compute_disk_metrics, has_restarted, parse_scrape
-from etcdtui.model.cluster.measurements.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS, LatencySeries
 from etcdtui.model.cluster.measurements.slowness import has_signs_of_slowness
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
 from etcdtui.model.membership.members import DiskMetrics
@@ -31,6 +31,7 @@ class MemberMetrics:
     def __init__(self, url: str, state: ClusterState, saved_state: SavedClusterState | None) -> None:
         self._url, self._state, self._saved_state = url, state, saved_state
         self._scrapes: list[Scrape] = []
+        self._intervals: tuple[tuple[float, DiskMetrics], ...] = ()
         self._next_scrape_at = self._seems_slow_until = 0.0  # monotonic
 
     @property
@@ -88,6 +89,14 @@ class MemberMetrics:
         window_start = old_enough[-1] if old_enough else oldest
         peer_window_start = oldest if span >= MIN_PEER_WINDOW_SECONDS else None
         metrics = compute_disk_metrics(window_start, latest, peer_window_start)
+        self._intervals = tuple(
+            (ended_at, interval)
+            for ended_at, interval in self._intervals
+            if 0 <= now - ended_at <= HISTORY_WINDOW_SECONDS
+        )
+        if recent:
+            self._intervals += ((now, compute_disk_metrics(recent[-1], latest)),)
+        metrics = replace(metrics, intervals=self._intervals)
         next_scrape_delay = SCRAPE_INTERVAL if span >= WARM_UP_SECONDS else 0.0
         self._next_scrape_at = time.monotonic() + next_scrape_delay
         if has_signs_of_slowness(metrics):

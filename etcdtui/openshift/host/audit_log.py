@@ -6,7 +6,7 @@ etcd cannot tell, because its only clients are the API servers.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from etcdtui.model.cluster.measurements.profile import AccountRequests, AuditSample, ResourceScope
@@ -18,6 +18,7 @@ from etcdtui.text import sanitize
 AUDIT_LOG_PATH = "/var/log/kube-apiserver/audit.log"
 TAIL_BYTES = 16 << 20  # of each log: about 15,000 events
 WINDOW_SECONDS = 300.0  # before the newest event
+MAX_SILENCE_SECONDS = 600.0  # An API server that records its requests writes entries all the time.
 MISSING_LOG_EXIT_CODE = 3
 _MAX_ROWS = 200
 
@@ -40,7 +41,7 @@ def build_audit_script(layout: Layout) -> tuple[str, ...]:
     )
 
 
-def parse_audit(outputs: Iterable[bytes], now: float, unread: tuple[str, ...] = ()) -> AuditSample:
+def parse_audit(outputs: Sequence[bytes], now: float, unread: tuple[str, ...] = ()) -> AuditSample:
     """Sum up list and write requests by account, verb and resource, the most time-consuming first."""
     events = [event for output in outputs for event in _parse_events(output)]
     newest = max((event.finished for event in events), default=0.0)
@@ -57,7 +58,9 @@ def parse_audit(outputs: Iterable[bytes], now: float, unread: tuple[str, ...] = 
             AccountRequests(account, verb, ResourceScope(resource, namespace), counts[group], seconds[group])
         )
     oldest = min((event.finished for event in events), default=0.0)
-    return AuditSample(now, newest - oldest, tuple(requests), unread)
+    has_readable_log = bool(outputs)
+    is_outdated = has_readable_log and now - newest > MAX_SILENCE_SECONDS
+    return AuditSample(now, newest - oldest, tuple(requests), unread, is_outdated)
 
 
 def _parse_events(output: bytes) -> Iterator[_AuditEvent]:

@@ -6,9 +6,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd.client_load import parse_slow_ranges
-from etcdtui.model.cluster.measurements.profile import DeviceLoad, EtcdLoad, HostLoad, ProcessLoad, SlowRange
-from etcdtui.openshift.host.host_clock import parse_first_time
+from etcdtui.model.cluster.measurements.profile import DeviceLoad, EtcdLoad, HostLoad, ProcessLoad
 from etcdtui.openshift.host.printed_values import get_first_line, group_by_keyword
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script
@@ -42,7 +40,7 @@ def build_load_script(layout: Layout, seconds: float, runtime_timeout: int) -> t
     return (*layout.sudo, "sh", "-c", load_script("probe/load"), "etcdtui-load", *args)
 
 
-def parse_load(stdout: bytes, host: str) -> tuple[HostLoad, tuple[SlowRange, ...]]:
+def parse_load(stdout: bytes, host: str) -> HostLoad:
     """Parse the output of the load script. Raises UnexpectedOutput unless it has two readings."""
     sections = group_by_keyword(stdout.decode("utf-8", "replace").split("\n")[:_MAX_LINES])
     (seconds,) = _compute_deltas(sections, "uptime", 1)
@@ -53,15 +51,17 @@ def parse_load(stdout: bytes, host: str) -> tuple[HostLoad, tuple[SlowRange, ...
     total_ticks = sum(cpu_ticks) or 1.0
     (total,) = _parse_numbers(get_first_line(sections, "MemTotal:"), 1)
     (free,) = _parse_numbers(get_first_line(sections, "MemAvailable:"), 1)
-    load = HostLoad(
+    hertz, _page_bytes = _parse_numbers(get_first_line(sections, "units"), 2)
+    return HostLoad(
         idle=(idle + iowait) / total_ticks,
         steal=steal / total_ticks,
         memory_free=free / total if total else 1.0,
         device=_parse_device(sections, seconds),
         etcd=_parse_etcd(sections, seconds),
         other_processes=tuple(_parse_other_processes(sections, seconds)),
+        busy_cores=(sum(cpu_ticks) - idle - iowait - steal) / (hertz or 100) / seconds,
+        memory_total=int(total) * 1024,
     )
-    return load, parse_slow_ranges(sections.get("log", ()), parse_first_time(sections.get("date", ())))
 
 
 def _parse_numbers(line: str, count: int) -> list[float]:
@@ -90,6 +90,7 @@ def _parse_device(sections: _Sections, seconds: float) -> DeviceLoad | None:
         return None
     _major, _minor, device_name, *_ = columns
     counters = _compute_deltas(sections, "disk", 13)
+    sectors_read = counters[5]
     writes, _merged, sectors, write_ms, _in_flight, busy_ms = counters[7:]  # after the columns for reads
     write_latency = write_ms / 1000 / writes if writes else 0.0
     return DeviceLoad(
@@ -97,6 +98,7 @@ def _parse_device(sections: _Sections, seconds: float) -> DeviceLoad | None:
         sectors * _SECTOR_BYTES / seconds,
         write_latency,
         min(1, busy_ms / 1000 / seconds),
+        sectors_read * _SECTOR_BYTES / seconds,
     )
 
 
@@ -104,12 +106,19 @@ def _parse_etcd(sections: _Sections, seconds: float) -> EtcdLoad | None:
     """Return etcd's CPU use, throttling, page faults and writes, or None if it is not listed."""
     if "etcd" not in sections:
         return None
-    _pid, _ticks, written, _pages, faults = _parse_numbers(get_first_line(sections, "etcd"), 5)
+    _pid, _ticks, written, pages, faults, read = _parse_numbers(get_first_line(sections, "etcd"), 6)
+    _hertz, page_bytes = _parse_numbers(get_first_line(sections, "units"), 2)
     running, waiting = (nanoseconds / 1e9 / seconds for nanoseconds in _compute_deltas(sections, "sched", 2))
     (periods,) = _compute_deltas(sections, "nr_periods", 1)
     (throttled,) = _compute_deltas(sections, "nr_throttled", 1)
     return EtcdLoad(
-        running, waiting, throttled / periods if periods else 0.0, faults / seconds, written / seconds
+        running,
+        waiting,
+        throttled / periods if periods else 0.0,
+        faults / seconds,
+        written / seconds,
+        read / seconds,
+        int(pages) * int(page_bytes),
     )
 
 
@@ -127,17 +136,25 @@ def _parse_other_processes(sections: _Sections, seconds: float) -> Iterator[Proc
             platform_pids.add(pid)
     etcd_pid = get_first_line(sections, "etcd").partition(" ")[0]
     for line in sections.get("process", ()):
-        fields = line.split(" ", 5)
-        if len(fields) != 6:
+        fields = line.split(" ", 7)
+        if len(fields) != 8:
             continue
         pid, *_, command = fields
         if pid == etcd_pid:
             continue
-        pid_number, ticks, written, pages, _faults = _parse_numbers(line, 5)
+        pid_number, ticks, written, pages, _faults, read, times_blocked = _parse_numbers(line, 7)
         name = sanitize(command, 20)
         owner = sanitize(owners.get(pid, ""), 130)
         cpu = ticks / (hertz or 100) / seconds
         vital = pid in platform_pids or name.startswith(_VITAL_PROCESS_PREFIXES)
         yield ProcessLoad(
-            int(pid_number), name, owner, cpu, written / seconds, int(pages * page_bytes), vital
+            int(pid_number),
+            name,
+            owner,
+            cpu,
+            written / seconds,
+            int(pages) * int(page_bytes),
+            vital,
+            read / seconds,
+            is_blocked=times_blocked >= 2,
         )

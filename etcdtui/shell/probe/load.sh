@@ -4,13 +4,10 @@
 # read.
 
 . ./common.sh
+. ./etcd_container.sh
 
 limit=$1 seconds=$2 data=$3
 printf 'etcdtui load\n'
-find_container() {
-  timeout -k 1 "$limit" crictl ps -q --label io.kubernetes.pod.namespace=openshift-etcd \
-    --label io.kubernetes.container.name=etcd 2>/dev/null | grep -E '^[0-9a-f]{6,64}$' | head -n 1
-}
 # The metrics proxy is named etcd as well, and so are those of other pods: the member has the database open.
 find_process() {
   grep -lx etcd /proc/[0-9]*/comm 2>/dev/null | cut -d / -f 3 | while read -r number; do
@@ -37,35 +34,35 @@ read_counters() {
   cat "/proc/$pid"/task/*/schedstat | awk '{ r += $1; w += $2 } END { if (NR) printf "sched %.0f %.0f\n", r, w }'
   grep -E '^nr_(periods|throttled) ' "$group/cpu.stat"
   grep -H '' /proc/[0-9]*/stat
-  grep -H '^write_bytes' /proc/[0-9]*/io
+  grep -HE '^(read|write)_bytes' /proc/[0-9]*/io
 }
-# For each process: number, ticks, bytes written, pages in memory, major faults, name. A parent inherits the
-# counters of a child that ends, also what that did earlier. Kernel threads work for others.
+# For each process: number, ticks, bytes written, pages in memory, major faults, bytes read, how often it was
+# seen waiting for a disk, name. A parent inherits the counters of a child that ends, also what that did
+# earlier. Kernel threads work for others.
 # shellcheck disable=SC2016
 subtract='
   /^uptime / { n++ }
   !/^\/proc\// { print; next }
   { split($1, path, "/"); p = path[3] }
+  /^\/proc\/[0-9]+\/io:read/ { got[n, p] = $2; next }
   /^\/proc\/[0-9]+\/io:/ { io[n, p] = $2; next }
   { name[p] = $0; sub(/^[^(]*\(/, "", name[p]); sub(/\) [^)]*$/, "", name[p]); sub(/.*\) /, "")
     seen[n, p] = 1; up[p] = $2; kernel[p] = int($7 / 2097152) % 2; faults[n, p] = $10
-    cpu[n, p] = $12 + $13 + $14 + $15; pages[p] = $22 }
+    cpu[n, p] = $12 + $13 + $14 + $15; pages[p] = $22; blocked[p] += ($1 == "D") }
   END {
-    for (p in name) if (!((2, p) in seen)) { cpu[1, up[p]] += cpu[1, p]; io[1, up[p]] += io[1, p] }
+    for (p in name) if (!((2, p) in seen)) {
+      cpu[1, up[p]] += cpu[1, p]; io[1, up[p]] += io[1, p]; got[1, up[p]] += got[1, p]
+    }
     for (p in name) if ((2, p) in seen && !kernel[p])
-      printf "process %s %.0f %.0f %s %.0f %s\n", p, cpu[2, p] - cpu[1, p], io[2, p] - io[1, p], pages[p],
-        faults[2, p] - faults[1, p], name[p]
+      printf "process %s %.0f %.0f %s %.0f %.0f %d %s\n", p, cpu[2, p] - cpu[1, p], io[2, p] - io[1, p],
+        pages[p], faults[2, p] - faults[1, p], got[2, p] - got[1, p], blocked[p], name[p]
   }'
-read_log() {
-  timeout -k 1 "$limit" crictl logs --tail 400 "$(find_container)" 2>&1 | grep 'read-only range ' |
-    tail -n 40 | cut -c 1-1500 | told log
-}
-found=$({ read_counters; sleep "$seconds" & read_log; wait; read_counters; } 2>/dev/null | awk "$subtract")
+found=$({ read_counters; sleep "$seconds"; read_counters; } 2>/dev/null | awk "$subtract")
 printf '%s\n' "$found" | grep -v '^process ' | head -n 60
 printf '%s\n' "$found" | sed -n "s/^process $pid /etcd $pid /p"
 printf 'units %s %s\n' "$(getconf CLK_TCK)" "$(getconf PAGESIZE)"
 grep -E '^Mem(Total|Available):' /proc/meminfo
-for column in 3 4 5; do
+for column in 3 4 5 7; do
   printf '%s\n' "$found" | grep '^process ' | sort -k "$column,${column}nr" | head -n 5
 done | sort -u | while read -r word number rest; do
   printf '%s %s %s\n' "$word" "$number" "$rest"
@@ -76,5 +73,4 @@ done | sort -u | while read -r word number rest; do
   done
   printf '%s\n' "$groups" | grep -oE '[^/]+\.service$' | head -n 1 | told "unit $number"
 done
-{ date +%s.%N; date +%s; } | told date
 printf 'end\n'

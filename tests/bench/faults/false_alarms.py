@@ -15,7 +15,14 @@ from etcdtui.cli.session import ETCD_CONNECT_TIMEOUT, SOURCES_TIMEOUT, wait_for_
 from etcdtui.config.clusters import load_config
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.findings.all_rules import collect_findings
-from etcdtui.model.findings.finding import Severity
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import Finding, Severity
+
+
+def _is_about_slowness(finding: Finding) -> bool:
+    """Return whether it is advice about a cause or about harm, which is printed but not counted."""
+    has_harm = finding.cause is not None or finding.code is FindingCode.REQUESTS_SLOW
+    return finding.severity is Severity.ADVICE and has_harm
 
 
 def watch_for_warnings(config: Path, minutes: float) -> int:
@@ -23,16 +30,22 @@ def watch_for_warnings(config: Path, minutes: float) -> int:
     cluster.start()
     cluster.start_diagnosing()
     started, count, previous = time.monotonic(), 0, dict[str, str]()
+    previous_advice: dict[str, str] = {}
     try:
         wait_for_sources(cluster, SOURCES_TIMEOUT, ETCD_CONNECT_TIMEOUT)
         while (seconds := time.monotonic() - started) < minutes * 60:
             view = cluster.view()
             health = assess_cluster_health(view)
+            findings = collect_findings(view, health)
             warnings = {
                 f"{finding.code} {finding.key}": finding.summary
-                for finding in collect_findings(view, health)
+                for finding in findings
                 if finding.severity in (Severity.CRITICAL, Severity.WARNING)
             }
+            advice = {finding.key: finding.summary for finding in findings if _is_about_slowness(finding)}
+            for key in advice.keys() - previous_advice.keys():
+                print(f"{seconds:4.0f} s  (advice) {advice[key]}", flush=True)
+            previous_advice = advice
             if health.level is not HealthLevel.HEALTHY:
                 warnings["verdict"] = health.level.name
             for key in warnings.keys() - previous.keys():

@@ -21,6 +21,11 @@ class Score:
     is_correct: bool
     confidently_wrong: tuple[Diagnosis, ...]
 
+    @property
+    def is_inconclusive(self) -> bool:
+        """Whether the answer admits the slowness without naming a wrong cause."""
+        return self.diagnosis.get("cause") in ("slow", "waits-for-member") and not self.confidently_wrong
+
 
 def score_diagnoses(
     fault: Fault, member: str, culprits: Sequence[str], diagnoses: Sequence[Diagnosis]
@@ -46,7 +51,7 @@ def score_diagnoses(
         diagnosis
         for diagnosis in diagnoses
         if diagnosis["certainty"] != "unsure"
-        and diagnosis["cause"] not in _NEUTRAL_CAUSES
+        and diagnosis["cause"] not in (*_NEUTRAL_CAUSES, *fault.other_causes)
         and not (diagnosis["cause"] == fault.cause and may_be_affected(diagnosis["member"]))
     )
     return Score(candidates[0] if candidates else {}, any(map(is_correct, candidates)), wrong)

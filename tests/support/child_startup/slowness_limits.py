@@ -17,10 +17,18 @@ LIMITS = {
         "READ_ALERT_SECONDS",
         "WRITE_ALERT_SECONDS",
     ),
-    "etcdtui.model.diagnosis.bottlenecks": (
+    "etcdtui.model.cluster.measurements.harm": (
+        "NOTABLE_WAIT_SECONDS",
+        "NOTABLE_EPISODE_SECONDS",
+        "STALL_SECONDS",
+        "MIN_NOTABLE_EPISODES",
+        "MIN_BRIEF_EPISODES",
+        "MIN_DELAYED_SECONDS",
+        "MIN_SEVERE_STALLS",
+        "MIN_SEVERE_SECONDS",
+        "SLOW_MEAN_REQUEST_SECONDS",
         "SLOW_RESPONSE_SECONDS",
-        "HIGH_CPU_WAIT_RATIO",
         "FSYNC_STALL_SECONDS",
-        "HIGH_STEAL_FRACTION",
     ),
+    "etcdtui.model.diagnosis.host_rules": ("HIGH_CPU_WAIT_RATIO", "HIGH_STEAL_FRACTION"),
 }

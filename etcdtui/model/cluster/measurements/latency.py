@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from math import ceil
 
 MAX_LATENCY_SAMPLES = 120  # two minutes at one sample per second
+HISTORY_WINDOW_SECONDS = 300.0  # how far back slowness is judged
 
 FSYNC_RECOMMENDED_SECONDS, FSYNC_ALERT_SECONDS = 0.010, 0.5
 COMMIT_RECOMMENDED_SECONDS, COMMIT_ALERT_SECONDS = 0.025, 0.5

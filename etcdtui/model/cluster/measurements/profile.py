@@ -1,22 +1,39 @@
-"""A profile records what all members, their hosts and the links between them did in the same few seconds.
+"""A profile records what all members, their hosts and the links between them did in the same few seconds,
+and what the members logged in the minutes before.
 
 Rates are per second, and fractions range from 0 to 1.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
+from enum import StrEnum
 
 from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.model.sources.problems import Problem
 
 PROFILE_MAX_AGE_SECONDS = 40.0  # a slow cluster is profiled more often than this
 PROFILE_REUSE_SECONDS = 2.0  # a profile that finished this recently counts as new
+LARGE_RESPONSE_BYTES = 1 << 20
+# The kinds that have another name in etcd's keys than in the API.
+_API_NAME_BY_KEY_NAME = {
+    "accesstokens": "oauthaccesstokens",
+    "authorizetokens": "oauthauthorizetokens",
+    "clientauthorizations": "oauthclientauthorizations",
+    "clients": "oauthclients",
+    "useridentities": "identities",
+    "controllers": "replicationcontrollers",
+    "ingress": "ingresses",
+}
 
 
 @dataclass(frozen=True, slots=True)
 class ProcessLoad:
-    """The load of one process. ``owner`` is its pod or unit. ``cpu`` is in cores, and the rest in bytes."""
+    """The load of one process. ``owner`` is its pod or unit. ``cpu`` is in cores, and the rest in bytes.
+
+    ``is_blocked`` means that it was waiting for a disk at both ends of the measurement.
+    """
 
     pid: int
     name: str
@@ -25,6 +42,8 @@ class ProcessLoad:
     written: float = 0.0
     memory: int = 0
     is_platform_process: bool = False
+    read: float = 0.0
+    is_blocked: bool = False
 
     @property
     def label(self) -> str:
@@ -43,6 +62,7 @@ class DeviceLoad:
     written: float = 0.0
     write_time: float = 0.0
     busy: float = 0.0
+    read: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +79,8 @@ class EtcdLoad:
     throttled: float = 0.0
     faults: float = 0.0
     written: float = 0.0
+    read: float = 0.0
+    memory: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +88,7 @@ class HostLoad:
     """The load on a host.
 
     ``etcd`` is None if processes are not visible, for example from inside the etcd pod. ``other_processes``
-    are the busiest processes apart from etcd.
+    are the busiest processes apart from etcd. ``memory_total`` is in bytes.
     """
 
     idle: float = 1.0
@@ -75,6 +97,8 @@ class HostLoad:
     device: DeviceLoad | None = None
     etcd: EtcdLoad | None = None
     other_processes: tuple[ProcessLoad, ...] = ()
+    busy_cores: float = 0.0
+    memory_total: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +113,8 @@ class ResourceScope:
 
         For some requests in a single namespace, the API server lists all objects of that kind from etcd.
         """
-        return self.kind == other.kind and self.namespace in ("", other.namespace)
+        is_same_kind = other.kind in (self.kind, _API_NAME_BY_KEY_NAME.get(self.kind))
+        return is_same_kind and self.namespace in ("", other.namespace)
 
     def __str__(self) -> str:
         return f"{self.kind} in {self.namespace}" if self.namespace else self.kind
@@ -107,12 +132,46 @@ class SlowRange:
     size: int
 
 
+class LogEventKind(StrEnum):
+    """A kind of log message that shows a delay, or explains one."""
+
+    SLOW_REQUEST = "slow-apply"
+    FAILED_REQUEST = "failed-request"
+    LARGE_READ = "large-read"  # slow because of its own size
+    SLOW_TRACE = "slow-trace"
+    SLOW_READ_INDEX = "slow-read-index"
+    SLOW_FSYNC = "slow-flush"
+    LATE_HEARTBEAT = "late-heartbeat"
+    ELECTION = "election"
+    LEADER_TRANSFER = "leader-transfer"
+    STARTED = "started"
+    BACKUP_STARTED = "backup-started"
+    BACKUP_FINISHED = "backup-finished"
+    DEFRAG_STARTED = "defrag-started"
+    DEFRAG_FINISHED = "defrag-finished"
+
+
+@dataclass(frozen=True, slots=True)
+class LogEvent:
+    """``count`` log messages of one kind within a second, by this machine's clock.
+
+    ``seconds`` and ``line`` are those of the slowest.
+    """
+
+    kind: LogEventKind
+    at: float
+    seconds: float = 0.0
+    count: int = 1
+    line: str = ""
+
+
 @dataclass(frozen=True, slots=True)
 class MemberProfile:
     """The part of a profile that covers one member.
 
     ``response_delay`` is how many seconds longer than the fastest one its responses take on average, for
-    requests that need no disk and are sent from its own host. ``problem`` says why a field is None.
+    requests that need no disk and are sent from its own host, and ``response_delays`` has that for each
+    request. ``lifetime`` covers the time since its process started. ``problem`` says why a part is missing.
     """
 
     member_id: int
@@ -121,15 +180,33 @@ class MemberProfile:
     host: HostLoad | None = None
     slow_ranges: tuple[SlowRange, ...] = ()
     problem: Problem | None = None
+    response_delays: tuple[float, ...] = ()
+    log_events: tuple[LogEvent, ...] = ()  # oldest first
+    lifetime: DiskMetrics | None = None
+
+    @property
+    def slices(self) -> tuple[DiskMetrics, ...]:
+        """The metrics of each part of the profile, oldest first."""
+        if self.metrics is None:
+            return ()
+        return tuple(metrics for _, metrics in self.metrics.intervals) or (self.metrics,)
+
+    def shows_throughout(self, condition: Callable[[DiskMetrics], bool]) -> bool:
+        """Return whether the condition holds at the start, at the end and on average, unlike in a burst."""
+        return self.metrics is not None and all(
+            map(condition, (self.slices[0], self.slices[-1], self.metrics))
+        )
 
 
 @dataclass(frozen=True, slots=True)
 class PeerLink:
-    """The shortest round trip from one member's host to another's peer port, in seconds."""
+    """The round trips from one member's host to another's peer port, in seconds. None got through if there
+    are none.
+    """
 
     source: int
     target: int
-    seconds: float
+    round_trips: tuple[float, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,6 +214,7 @@ class WriteSample:
     """A summary of ``count`` consecutive writes.
 
     It names the resource with the most bytes written, and that resource's most frequently written key.
+    ``key_version`` is how often that key has been written since it was created.
     """
 
     count: int
@@ -145,6 +223,7 @@ class WriteSample:
     resource_bytes: int
     key: str
     key_writes: int
+    key_version: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,13 +245,14 @@ class AuditSample:
     """The most recent entries of the API servers' audit logs.
 
     ``span`` is the number of seconds that they cover. ``read_errors`` has a reason for each host whose log
-    could not be read.
+    could not be read. ``is_outdated`` means that the logs have no recent entries.
     """
 
     at: float
     span: float = 0.0
     requests: tuple[AccountRequests, ...] = ()
     read_errors: tuple[str, ...] = ()
+    is_outdated: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -133,7 +133,7 @@ def has_heavy_reads(metrics: DiskMetrics) -> bool:
 def has_heavy_writes(metrics: DiskMetrics) -> bool:
     """Return whether the member's clients may be writing in a loop."""
     return (
-        metrics.traffic.writes >= LOOP_WRITES_PER_SECOND
+        metrics.traffic.writes + metrics.traffic.deletes >= LOOP_WRITES_PER_SECOND
         or metrics.traffic.received >= HEAVY_WRITE_BYTES_PER_SECOND
     )
 
@@ -151,13 +151,22 @@ def get_quorum_read_latency(row: MemberHealth) -> float:
 
 def _has_early_signs(row: MemberHealth, metrics: DiskMetrics) -> bool:
     """Return whether fsyncs, traffic or round trips are elevated, even if below the alert thresholds."""
+    # A burst raises the average of the whole window, but it is over before a profile could measure it.
+    latest = [interval for _, interval in metrics.intervals[-2:]]
+    has_lasting_traffic = all(map(_has_heavy_traffic, (metrics, *latest)))
     return (
         (metrics.fsync.count >= MIN_FSYNC_SAMPLES and metrics.fsync.mean > ELEVATED_FSYNC_SECONDS)
-        or has_heavy_reads(metrics)
-        or metrics.traffic.writes >= HEAVY_WRITES_PER_SECOND
-        or metrics.traffic.received >= HEAVY_WRITE_BYTES_PER_SECOND
+        or has_lasting_traffic
         or get_quorum_read_latency(row) > RTT_RECOMMENDED_SECONDS
         or any(peer.timing.median > RTT_RECOMMENDED_SECONDS for peer in metrics.peers)
+    )
+
+
+def _has_heavy_traffic(metrics: DiskMetrics) -> bool:
+    return (
+        has_heavy_reads(metrics)
+        or metrics.traffic.writes >= HEAVY_WRITES_PER_SECOND
+        or metrics.traffic.received >= HEAVY_WRITE_BYTES_PER_SECOND
     )
 
 

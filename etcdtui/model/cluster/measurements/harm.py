@@ -1,0 +1,247 @@
+"""Decides whether a member's clients are harmed, before anything asks why.
+
+Both the diagnosis and the findings start from ``assess_harm``. It looks at the last minutes, so that a fault
+that comes and goes is not missed, and it needs duration or repetition, so that a burst is not reported.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import IntEnum
+from functools import lru_cache
+
+from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.measurements.delays import (
+    DelaySource,
+    Episode,
+    collect_delays,
+    group_into_episodes,
+    list_intervals,
+)
+from etcdtui.model.cluster.measurements.expected_delays import ActivityPeriod, list_activities
+from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS
+from etcdtui.model.cluster.measurements.profile import PROFILE_MAX_AGE_SECONDS, MemberProfile, Profile
+from etcdtui.model.cluster.measurements.slowness import (
+    ELEVATED_FSYNC_SECONDS,
+    get_quorum_read_latency,
+    is_cpu_starved,
+)
+from etcdtui.model.cluster.member_state import MemberHealth, MemberState, build_member_rows
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.membership.members import DiskMetrics, Timing
+from etcdtui.text import format_count, format_duration, format_milliseconds, join_with_and
+
+# An episode is notable if a request waited this long, or if requests were delayed for this long.
+NOTABLE_WAIT_SECONDS, NOTABLE_EPISODE_SECONDS = 0.25, 2.0
+STALL_SECONDS = 1.0  # a wait that is as long as etcd's election timeout
+# Clients are harmed by this many notable episodes, by this many of any size, or by this much time in them.
+MIN_NOTABLE_EPISODES, MIN_BRIEF_EPISODES, MIN_DELAYED_SECONDS = 3, 15, 10.0
+MIN_SEVERE_STALLS, MIN_SEVERE_SECONDS = 3, 30.0
+ONGOING_SECONDS = 10.0  # Harm that was seen this recently may still be going on.
+# How long harm is reported after it was last seen: if it came once, and if it kept coming back.
+ENDED_HARM_SECONDS, RECURRING_HARM_SECONDS = 60.0, 150.0
+SLOW_MEAN_REQUEST_SECONDS = 0.03  # A healthy cluster takes a few milliseconds.
+SLOW_RESPONSE_SECONDS = 0.01  # The mean time of a response that needs only 0.1 ms of CPU.
+FSYNC_STALL_SECONDS = 0.5
+MIN_STEADY_SECONDS = 25.0  # Without a profile, the metrics must be slow for this long.
+HIGH_COMPACTION_FRACTION = 0.3  # of the elapsed time
+
+
+class HarmLevel(IntEnum):
+    NONE = 0
+    SLIGHT = 1  # slower than it should be; reported only if a cause is found
+    CLEAR = 2  # reported even without a cause
+    SEVERE = 3  # worth a warning
+
+
+@dataclass(frozen=True, slots=True)
+class Harm:
+    """The harm to one member's clients.
+
+    ``episodes`` leaves out the delays that ``activities`` explain. ``steady_symptoms`` describes what is slow
+    all the time. ``age`` is the number of seconds since the harm was last seen. ``is_expected`` means that an
+    activity explains any slowness at the moment.
+    """
+
+    level: HarmLevel = HarmLevel.NONE
+    episodes: tuple[Episode, ...] = ()
+    steady_symptoms: tuple[str, ...] = ()
+    age: float = 0.0
+    activities: tuple[ActivityPeriod, ...] = ()
+    is_expected: bool = False
+
+    @property
+    def is_clear(self) -> bool:
+        return self.level >= HarmLevel.CLEAR
+
+    @property
+    def is_ongoing(self) -> bool:
+        return self.level > HarmLevel.NONE and self.age <= ONGOING_SECONDS
+
+    @property
+    def is_recurring(self) -> bool:
+        return self.is_clear and _is_recurring(self.episodes)
+
+    @property
+    def worst(self) -> float:
+        """The longest wait in any episode, in seconds."""
+        return max((episode.worst for episode in self.episodes), default=0.0)
+
+    @property
+    def sources(self) -> list[DelaySource]:
+        seen = {delay.source for episode in self.episodes for delay in episode.delays}
+        return [source for source in DelaySource if source in seen]
+
+    def describe(self, now: float) -> tuple[str, ...]:
+        """Return the measurements as reasons for a diagnosis, including when the harm was last seen."""
+        if not self.episodes:
+            return self.steady_symptoms
+        span = format_duration(max(1.0, now - self.episodes[0].start))
+        delayed = format_duration(max(1.0, sum(episode.seconds for episode in self.episodes)))
+        history = (
+            f"requests were delayed {format_count(len(self.episodes), 'time')} in the last {span}, "
+            f"for {delayed} in total and by up to {format_milliseconds(self.worst)} ms; "
+            f"last seen {format_duration(now - self.episodes[-1].end)} ago ({join_with_and(self.sources)})"
+        )
+        return (*self.steady_symptoms, history)
+
+
+def assess_harm(view: ClusterView) -> Mapping[int, Harm]:
+    """Return the harm to the clients of each member, by member ID."""
+    return _assess_cached(IdentityKey(view))
+
+
+def get_current_profile(view: ClusterView) -> Profile | None:
+    """Return the profile if it is recent enough to describe the present."""
+    profile = view.profile
+    return profile if profile and view.now - profile.at <= PROFILE_MAX_AGE_SECONDS else None
+
+
+def is_fsync_elevated(fsync: Timing) -> bool:
+    """Return whether fsyncs are slow. With only one or two samples, only a stall counts."""
+    return fsync.mean >= (ELEVATED_FSYNC_SECONDS if fsync.count >= 3 else FSYNC_STALL_SECONDS)
+
+
+def has_slow_requests(metrics: DiskMetrics) -> bool:
+    return metrics.requests.mean >= SLOW_MEAN_REQUEST_SECONDS
+
+
+def is_notable(episode: Episode) -> bool:
+    return episode.worst >= NOTABLE_WAIT_SECONDS or episode.seconds >= NOTABLE_EPISODE_SECONDS
+
+
+@lru_cache(maxsize=4)  # several rules need it at every redraw
+def _assess_cached(view: IdentityKey[ClusterView]) -> Mapping[int, Harm]:
+    rows = build_member_rows(view.value)
+    activities = list_activities(view.value, rows)
+    return {row.member.id: _assess_member(view.value, row, activities) for row in rows}
+
+
+def _assess_member(view: ClusterView, row: MemberHealth, all_activities: Sequence[ActivityPeriod]) -> Harm:
+    activities = tuple(
+        period for period in all_activities if period.affects_all or period.member_id == row.member.id
+    )
+    expected = [period for period in activities if not period.is_repeated]
+    episodes = _list_unexplained_episodes(view, row, expected)
+    profile = get_current_profile(view)
+    member_profile = profile.find_member(row.member.id) if profile else None
+    measured_at = profile.at if profile else view.now
+    is_expected = any(period.start <= measured_at <= period.end + 3 for period in expected)
+    symptoms = () if is_expected else tuple(_list_steady_symptoms(view, row, member_profile))
+    level = _rate_episodes(episodes, view.now)
+    age = view.now - episodes[-1].end if episodes else 0.0
+    if symptoms:
+        level, age = max(level, HarmLevel.CLEAR), 0.0
+    elif level is HarmLevel.NONE and _has_slight_symptoms(row, member_profile, profile):
+        level, age = HarmLevel.SLIGHT, 0.0
+    return Harm(level, episodes, symptoms, age, activities, is_expected)
+
+
+def _list_unexplained_episodes(
+    view: ClusterView, row: MemberHealth, expected: Sequence[ActivityPeriod]
+) -> tuple[Episode, ...]:
+    delays = [
+        delay
+        for episode in group_into_episodes(collect_delays(view, row))
+        if not any(period.ends_outage(episode) for period in expected)
+        for delay in episode.delays
+        if not any(period.covers(delay) for period in expected)
+    ]
+    return tuple(group_into_episodes(delays))
+
+
+def _is_recurring(episodes: Sequence[Episode]) -> bool:
+    # A stall counts for more than other notable episodes, so that two of them are enough.
+    weight = sum(1.5 if episode.worst >= STALL_SECONDS else 1 for episode in episodes if is_notable(episode))
+    return weight >= MIN_NOTABLE_EPISODES or len(episodes) >= MIN_BRIEF_EPISODES
+
+
+def _rate_episodes(episodes: Sequence[Episode], now: float) -> HarmLevel:
+    """Rate the episodes by how often they came, how long they lasted, and how long ago the last one was."""
+    # A stray delay must not keep a fault alive that has ended.
+    counted = episodes if len(episodes) >= MIN_BRIEF_EPISODES else list(filter(is_notable, episodes))
+    if not counted:
+        return HarmLevel.NONE
+    age = now - counted[-1].end
+    is_recurring = _is_recurring(episodes)
+    if age > (RECURRING_HARM_SECONDS if is_recurring else ENDED_HARM_SECONDS):
+        return HarmLevel.NONE
+    delayed_seconds = sum(episode.seconds for episode in counted)
+    has_long_stall = counted[-1].worst >= 3 * STALL_SECONDS
+    if not (is_recurring or has_long_stall or delayed_seconds >= MIN_DELAYED_SECONDS):
+        return HarmLevel.SLIGHT if age <= ONGOING_SECONDS else HarmLevel.NONE
+    stalls = [episode for episode in counted if episode.worst >= STALL_SECONDS]
+    keeps_stalling = len(stalls) >= MIN_SEVERE_STALLS and now - stalls[-1].end <= RECURRING_HARM_SECONDS
+    long_waits = [episode for episode in counted if episode.worst >= 2 * NOTABLE_WAIT_SECONDS]
+    stays_slow = sum(episode.seconds for episode in long_waits) >= MIN_SEVERE_SECONDS and (
+        now - long_waits[-1].end <= (ENDED_HARM_SECONDS if is_recurring else ONGOING_SECONDS)
+    )
+    # etcdtui's own reads also cross the network from this machine, which etcd's clients do not.
+    is_confirmed = any(
+        delay.source is not DelaySource.READS for episode in counted for delay in episode.delays
+    )
+    return HarmLevel.SEVERE if is_confirmed and (keeps_stalling or stays_slow) else HarmLevel.CLEAR
+
+
+def _list_steady_symptoms(
+    view: ClusterView, row: MemberHealth, profile: MemberProfile | None
+) -> Iterator[str]:
+    """Describe what has been slow throughout the profile or, without one, in the latest metrics."""
+    if profile is not None and profile.metrics is not None:
+        requests, fsync = profile.metrics.requests, profile.metrics.fsync
+        if profile.shows_throughout(has_slow_requests):
+            yield f"{requests.count} requests took {format_milliseconds(requests.mean)} ms each"
+        # A very slow disk finishes no fsync at all in some slices.
+        if is_fsync_elevated(fsync) and profile.shows_throughout(
+            lambda metrics: not metrics.fsync.count or metrics.fsync.mean >= ELEVATED_FSYNC_SECONDS
+        ):
+            yield f"{fsync.count} fsyncs took {format_milliseconds(fsync.mean)} ms each"
+    else:
+        recent = [metrics for at, metrics in list_intervals(view, row) if view.now - at <= 35]
+        seconds = sum(metrics.window or 0.0 for metrics in recent)
+        if seconds >= MIN_STEADY_SECONDS and all(map(has_slow_requests, recent)):
+            mean = format_milliseconds(min(metrics.requests.mean for metrics in recent))
+            yield f"requests have taken at least {mean} ms each for {format_duration(seconds)}"
+    if row.is_healthy and (latency := get_quorum_read_latency(row)) > RTT_RECOMMENDED_SECONDS:
+        yield f"a quorum read takes {format_milliseconds(latency)} ms"
+
+
+def _has_slight_symptoms(row: MemberHealth, member: MemberProfile | None, profile: Profile | None) -> bool:
+    """Return whether anything in the profile is slower than it should be, if only briefly."""
+    if member is None or profile is None:
+        return False
+    if member.metrics is None or row.state is not MemberState.HEALTHY or is_cpu_starved(row):
+        return True
+    traffic = member.metrics.traffic
+    return (
+        (member.response_delay or 0.0) >= SLOW_RESPONSE_SECONDS
+        or any(is_fsync_elevated(metrics.fsync) or has_slow_requests(metrics) for metrics in member.slices)
+        or traffic.defragmenting
+        or traffic.compacting >= HIGH_COMPACTION_FRACTION
+        or any(
+            max(link.round_trips, default=0.0) > RTT_RECOMMENDED_SECONDS
+            for link in profile.links
+            if member.member_id in (link.source, link.target)
+        )
+    )

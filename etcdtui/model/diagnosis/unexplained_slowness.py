@@ -1,0 +1,168 @@
+"""Describes harm whose cause no profile has caught: what is known about it, and what is still possible."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from etcdtui.model.cluster.measurements.delays import DelaySource, list_intervals, list_log_events
+from etcdtui.model.cluster.measurements.harm import NOTABLE_WAIT_SECONDS, STALL_SECONDS
+from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
+from etcdtui.model.cluster.measurements.load import ALL_SHAPES
+from etcdtui.model.cluster.measurements.profile import LogEvent, LogEventKind
+from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
+from etcdtui.model.cluster.probe import LogSignature
+from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN_STEP, Cause, Confidence, Diagnosis
+from etcdtui.model.diagnosis.profiled_member import ProfiledMember
+from etcdtui.text import format_count, format_duration, format_milliseconds, join_with_and
+
+LOAD_CAUSES = (Cause.LARGE_READS, Cause.WRITE_LOAD)
+MIN_SLOW_SAMPLES = 3  # fewer are chance
+_NOUN_BY_KIND = {
+    LogEventKind.SLOW_FSYNC: "slow fsync",
+    LogEventKind.LATE_HEARTBEAT: "late heartbeat",
+    LogEventKind.SLOW_REQUEST: "slow request",
+    LogEventKind.FAILED_REQUEST: "failed request",
+    LogEventKind.LARGE_READ: "large read",
+    LogEventKind.SLOW_READ_INDEX: "slow quorum read",
+    LogEventKind.SLOW_TRACE: "slow trace",
+    LogEventKind.ELECTION: "election",
+}
+
+
+def diagnose_from_history(member: ProfiledMember, members: Sequence[ProfiledMember]) -> Diagnosis:
+    """Return a slow disk if the member's log keeps showing one, and else that the cause is unknown."""
+    harm, now = member.harm, member.view.now
+    log_entries = summarize_log(member)
+    local_signs = tuple(list_local_signs(member))
+    reasons = [*harm.describe(now), *local_signs, *_list_context(member, members)]
+    if log_entries:
+        reasons.append(f"its log has {join_with_and([entry.description for entry in log_entries])}")
+    reasons = list(dict.fromkeys(reasons))
+    if harm.is_recurring:
+        state = "is slow from time to time"
+    elif harm.is_ongoing:
+        state = "is slow"
+    else:
+        state = f"was slow until {format_duration(harm.age)} ago"
+    if _has_stalling_disk(member):
+        return Diagnosis(
+            Cause.SLOW_DISK,
+            f"slow disk on {member.name} from time to time: fsyncs take over a second",
+            tuple(reasons),
+            alternative_causes=(Cause.SHORT_OF_CPU,),
+            log_entries=log_entries,
+        )
+    # A slow network does not delay what a member does on its own.
+    network = () if local_signs else (Cause.SLOW_NETWORK,)
+    return Diagnosis(
+        Cause.SLOW,
+        f"{member.name} {state}, cause unknown",
+        tuple(reasons),
+        Confidence.UNSURE,
+        DIAGNOSE_AGAIN_STEP,
+        alternative_causes=(
+            Cause.SLOW_DISK,
+            Cause.SHORT_OF_CPU,
+            Cause.SHORT_OF_MEMORY,
+            *network,
+            *LOAD_CAUSES,
+        ),
+        log_entries=log_entries,
+    )
+
+
+def list_local_signs(member: ProfiledMember) -> Iterator[str]:
+    """Describe the delays that arose in the member itself, and not from waiting for the others."""
+    if member.is_profiled and member.has_slow_fsyncs:
+        fsyncs = member.fsync_timing
+        yield f"{fsyncs.count} fsyncs took {format_milliseconds(fsyncs.mean)} ms each"
+    else:
+        # The intervals of the profile and of the watcher overlap, so this is not a count.
+        intervals = [metrics.fsync for _, metrics in list_intervals(member.view, member.row)]
+        if sum(fsync.slow_count for fsync in intervals) >= MIN_SLOW_SAMPLES:
+            slowest = format_milliseconds(max(fsync.slowest for fsync in intervals))
+            yield f"some of its recent fsyncs took over {slowest} ms"
+    pause = max(member.profile.response_delays, default=0.0)
+    if pause >= NOTABLE_WAIT_SECONDS:
+        yield f"a request that needs no disk took up to {format_milliseconds(pause)} ms"
+    local_reads = member.row.endpoint.serializable.samples if member.row.endpoint else ()
+    slow_count = sum(seconds is not None and seconds > SLOW_READ_SECONDS for seconds in local_reads)
+    if slow_count >= MIN_SLOW_SAMPLES:
+        yield f"{slow_count} of its last {len(local_reads)} local reads were slow"
+    kinds = {event.kind for event in _list_harmful_events(member)}
+    if LogEventKind.LATE_HEARTBEAT in kinds:
+        yield "it sent heartbeats late"
+    if LogEventKind.SLOW_FSYNC in kinds:
+        yield "it logged fsyncs of over a second"
+
+
+def summarize_log(member: ProfiledMember) -> tuple[LogSignature, ...]:
+    """Return an entry for each kind of message that the member logged while its clients were harmed."""
+    events = _list_harmful_events(member)
+    entries = []
+    for kind, noun in _NOUN_BY_KIND.items():
+        matching = [event for event in events if event.kind is kind]
+        if matching:
+            count = sum(event.count for event in matching)
+            slowest = max(matching, key=lambda event: event.seconds)
+            worst = f" (up to {slowest.seconds:.1f} s)" if slowest.seconds else ""
+            description = f"{format_count(count, noun)}{worst}"
+            entries.append(LogSignature(kind.value, description, slowest.line, at=slowest.at, count=count))
+    return tuple(entries)
+
+
+def _list_harmful_events(member: ProfiledMember) -> list[LogEvent]:
+    return [
+        event
+        for event in list_log_events(member.view, member.row)
+        if any(episode.start <= event.at <= episode.end for episode in member.harm.episodes)
+        or (event.kind is LogEventKind.LARGE_READ and member.harm.is_clear)
+    ]
+
+
+def _has_stalling_disk(member: ProfiledMember) -> bool:
+    """Return whether most stalls had a slow fsync. A pause of the process catches one only by chance."""
+    fsync_times = [
+        event.at for event in _list_harmful_events(member) if event.kind is LogEventKind.SLOW_FSYNC
+    ]
+    stalls = [episode for episode in member.harm.episodes if episode.worst >= STALL_SECONDS]
+    with_fsync = [stall for stall in stalls if any(stall.start <= at <= stall.end for at in fsync_times)]
+    return (
+        member.harm.is_recurring
+        and len(with_fsync) >= max(2, 2 * len(stalls) / 3)
+        and not member.responds_slowly
+    )
+
+
+def _list_context(member: ProfiledMember, members: Sequence[ProfiledMember]) -> Iterator[str]:
+    """Describe what else may have a part in the slowness, without claiming that it does."""
+    view, profile = member.view, member.profile
+    names = {other.id: other.name for other in members}
+    yield from (
+        f"{names[period.member_id]} has had one {period.activity} after another"
+        for period in member.harm.activities
+        if period.is_repeated
+    )
+    elections = sum(
+        event.is_election and 0 <= view.now - event.at <= HISTORY_WINDOW_SECONDS
+        for event in view.history.events
+    )
+    if elections:
+        window = format_duration(HISTORY_WINDOW_SECONDS)
+        yield f"{format_count(elections, 'leader change')} in the last {window}"
+    slow_fsyncs = {
+        other.id: other.profile.lifetime.fsync.slow_count for other in members if other.profile.lifetime
+    }
+    own_count = slow_fsyncs.pop(member.id, 0)
+    other_count = max(slow_fsyncs.values(), default=own_count)
+    if own_count >= MIN_SLOW_SAMPLES * max(1, other_count):
+        yield f"it has had {own_count} slow fsyncs since it started, the others at most {other_count}"
+    if profile.metrics is not None:
+        traffic = profile.metrics.traffic
+        heavy = [shape.describe(profile.metrics) for shape in ALL_SHAPES if shape.is_heavy(profile.metrics)]
+        ordinary = f"sending {traffic.calls:.0f} requests and writing {traffic.writes:.0f} keys a second"
+        yield f"clients are {join_with_and(heavy) or ordinary}"
+    if member.harm.sources == [DelaySource.READS]:
+        yield "etcd itself recorded no delay, so it may be on the way from this machine to the hosts"
+    if profile.problem is not None:
+        yield profile.problem.message.rstrip(".")
