@@ -4,7 +4,7 @@
     python -m tests.bench.faults --hold CASE              hold one case (or "none") until Ctrl-C
     python -m tests.bench.faults --quiet [MINUTES]        only bursts and a backup: list every warning
 
-A case is called FAULT-ROLE-DEGREE, such as flushes-leader-mild, and --list prints them all. Faults that end in
+A case is called FAULT-ROLE-DEGREE, such as flushes-leader-mild; --list prints them all. Faults that end in
 at-times come and go. PATTERN is a regular expression. While a case is held, enter the name of another case to
 heal the current fault and inject that one.
 

@@ -29,16 +29,16 @@ nr_periods 100
 nr_throttled 0
 uptime 102.00
 cpu  1100 0 550 8100 150 0 0 100 0 0
-disk  252 4 vda4 10 0 80 5 1100 0 24096 7000 2 2900 7000
+disk  252 4 vda4 90 0 8272 5 1100 0 24096 7000 2 2900 7000
 sched 1200000000 3500000000
 nr_periods 120
 nr_throttled 15
-etcd 40 20 8192 1000 60 etcd
+etcd 40 20 8192 1000 60 0 0 etcd
 units 100 4096
 MemTotal:       16000000 kB
 MemAvailable:     800000 kB
-process 40 20 8192 1000 60 etcd
-process 7 300 4194304 256 0 a b) \x1b[31m
+process 40 20 8192 1000 60 0 0 etcd
+process 7 300 4194304 256 0 8388608 2 a b) \x1b[31m
 pod 7 build-1_ci_builder-abc.log
 unit 7 crio.service
 end
@@ -46,7 +46,7 @@ end
 
 
 def test_counters_are_converted_to_rates_and_ratios():
-    load, _ = parse_load(COUNTERS.encode(), "m1")
+    load = parse_load(COUNTERS.encode(), "m1")
     assert (load.idle, load.steal, load.memory_free) == (0.375, 0.25, 0.05)
     assert (load.device.name, load.device.written, load.device.write_time) == ("vda4", 1 << 20, 0.04)
     assert load.device.busy == 0.95
@@ -58,6 +58,7 @@ def test_counters_are_converted_to_rates_and_ratios():
     )
     (other,) = load.other_processes
     assert (other.owner, other.cpu, other.written, other.memory) == ("pod ci/build-1", 1.5, 2 << 20, 1 << 20)
+    assert (load.device.read, other.read, other.is_blocked, load.busy_cores) == (2 << 20, 4 << 20, True, 0.75)
     assert other.name.startswith("a b) ") and "\x1b" not in other.name
 
 
@@ -68,7 +69,7 @@ def test_counters_are_converted_to_rates_and_ratios():
 )
 def test_corrupt_output_is_parsed_or_raises_unexpected_output(at, noise, cut):
     try:
-        load, _ = parse_load((COUNTERS[:at] + noise + COUNTERS[at + cut :]).encode(), "m1")
+        load = parse_load((COUNTERS[:at] + noise + COUNTERS[at + cut :]).encode(), "m1")
     except UnexpectedOutput:
         return
     assert 0 <= load.steal <= 1
@@ -92,7 +93,7 @@ def test_script_reads_the_counters_of_a_real_process(tmp_path):
             result = subprocess.run(argv, env=path, capture_output=True, check=True)
         finally:
             busy.kill()
-    load, _ = parse_load(result.stdout, "here")
+    load = parse_load(result.stdout, "here")
     assert load.etcd.running + load.etcd.waiting > 0
     assert load.other_processes and busy.pid not in {process.pid for process in load.other_processes}
 
@@ -129,7 +130,8 @@ def test_audit_script_counts_recent_requests_without_leaking_request_bodies(tmp_
     log.write_text("".join(events))
     output = subprocess.run(argv, capture_output=True, check=True).stdout
     audit = audit_log.parse_audit([output], 0)
-    assert b"hunter2" not in output and audit.span == 10
+    assert b"hunter2" not in output and audit.span == 10 and not audit.is_outdated
+    assert audit_log.parse_audit([output], 2e9).is_outdated and audit_log.parse_audit([b""], 2e9).is_outdated
     assert [(row.account, row.verb, row.resource, row.count, row.seconds) for row in audit.requests] == [
         ("Jane Doe", "list", ResourceScope("secrets"), 4, 2.0),
         ("sync", "update", ResourceScope("secrets"), 1, 0.5),
@@ -137,7 +139,7 @@ def test_audit_script_counts_recent_requests_without_leaking_request_bodies(tmp_
 
 
 def test_other_processes_are_kept_when_etcd_is_not_found():
-    load, _ = parse_load(COUNTERS.replace("etcd 40 20 8192 1000 60 etcd\n", "").encode(), "m1")
+    load = parse_load(COUNTERS.replace("etcd 40 20 8192 1000 60 0 0 etcd\n", "").encode(), "m1")
     assert load.etcd is None and "pod ci/build-1" in [process.owner for process in load.other_processes]
 
 
@@ -146,6 +148,7 @@ def test_other_processes_are_reported_only_when_read_on_the_host_itself(layout, 
     cluster = Mock()
     cluster.get_read_layout.return_value = layout
     cluster.runner().run.return_value = CommandResult((), 0, COUNTERS.encode(), b"")
-    cluster.get_api_client().get_text.return_value = ""
-    load, _ = profiler._read_host_load(cluster, Mock(), lambda: 0.0)
+    recording = profiler._Recording(Mock(), None, is_own_host=False)
+    profiler._measure_host(cluster, recording, Mock(seconds_left=0))
+    (load,) = recording.host_loads
     assert [process.pid for process in load.other_processes] == pids

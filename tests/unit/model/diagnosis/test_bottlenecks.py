@@ -9,13 +9,10 @@ from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import (
     AccountRequests,
     AuditSample,
-    DeviceLoad,
     EtcdLoad,
-    HostLoad,
-    MemberProfile,
+    LogEventKind,
     PeerLink,
     ProcessLoad,
-    Profile,
     ResourceScope,
     SlowRange,
     WriteSample,
@@ -29,7 +26,22 @@ from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Severity
-from etcdtui.model.membership.members import DiskMetrics, Timing, Traffic
+from etcdtui.model.membership.members import Traffic
+from tests.support.clusters.profiles import (
+    IDLE_DISK,
+    LEADER_ID,
+    MEMBER_IDS,
+    NORMAL_ETCD_LOAD,
+    SATURATED_DISK,
+    SECOND_ID,
+    THIRD_ID,
+    add_profile,
+    add_slices,
+    list_causes,
+    make_log,
+    make_member_profile,
+    make_metrics,
+)
 from tests.support.clusters.views import (
     MIB,
     NOW,
@@ -41,35 +53,10 @@ from tests.support.clusters.views import (
     make_view_with_endpoints,
 )
 
-LEADER_ID, SECOND_ID, THIRD_ID = 0xA1, 0xA2, 0xA3
-NORMAL_ETCD_LOAD = EtcdLoad(running=0.1, waiting=0.01, written=100_000)
-IDLE_DISK = DeviceLoad("vda4", 200_000, 0.001, 0.05)
-SATURATED_DISK = DeviceLoad("vda4", 200_000, 0.04, 0.95)
 CPU_HOG = ProcessLoad(7, "buildah", "pod ci/build-1", cpu=3.0, memory=9000 * MIB)
 HEAVY_WRITER = ProcessLoad(8, "vector", "vector.service", written=80 * MIB)
 SECRETS, CONFIGMAPS = ResourceScope("secrets"), ResourceScope("configmaps", "shop")
-WRITE_LOOP = WriteSample(300, CONFIGMAPS, 280, 280 * 4096, "configmaps shop/prices", 70)
-
-
-def make_member_profile(member=THIRD_ID, *, fsync=0.003, lateness=0.001, traffic=None, ranges=(), **host):
-    metrics = DiskMetrics(fsync=Timing(30, fsync, fsync, fsync), traffic=traffic or Traffic(MIB, 50_000, 30))
-    return MemberProfile(
-        member, metrics, lateness, HostLoad(**{"device": IDLE_DISK, "etcd": NORMAL_ETCD_LOAD, **host}), ranges
-    )
-
-
-def add_profile(*changed, view=None, profiled_at=NOW, **fields):
-    members = {
-        profile.member_id: profile
-        for profile in (*map(make_member_profile, (LEADER_ID, SECOND_ID, THIRD_ID)), *changed)
-    }
-    return replace(
-        view or make_healthy_view(), profile=Profile(profiled_at, tuple(members.values()), **fields)
-    )
-
-
-def list_causes(view):
-    return {member: bottleneck.cause for member, bottleneck in find_bottlenecks(view).items()}
+WRITE_LOOP = WriteSample(300, CONFIGMAPS, 280, 280 * 4096, "configmaps shop/prices", 70, key_version=9000)
 
 
 def list_culprits(view, member=THIRD_ID):
@@ -82,7 +69,7 @@ def test_ordinary_load_has_no_bottleneck():
         other_processes=(CPU_HOG, HEAVY_WRITER), device=replace(IDLE_DISK, written=90 * MIB)
     )
     assert not find_bottlenecks(
-        add_profile(busy, writes=leases, links=(PeerLink(LEADER_ID, THIRD_ID, 0.02),))
+        add_profile(busy, writes=leases, links=(PeerLink(LEADER_ID, THIRD_ID, (0.02,) * 10),))
     )
     assert not needs_profiling(make_healthy_view(), include_early_signs=True)
 
@@ -143,7 +130,7 @@ def test_ordinary_load_has_no_bottleneck():
         (make_member_profile(traffic=Traffic(compacting=0.7)), Cause.COMPACTING, []),
         (make_member_profile(fsync=0.2, traffic=Traffic(compacting=0.7)), Cause.SLOW_DISK, ["vda4"]),
         (make_member_profile(fsync=0.2, traffic=Traffic(defragmenting=True)), Cause.DEFRAGMENTING, []),
-        (make_member_profile(traffic=Traffic(60 * MIB)), Cause.LARGE_READS, []),
+        (make_member_profile(requests=0.05, traffic=Traffic(60 * MIB)), Cause.LARGE_READS, []),
         (
             make_member_profile(
                 fsync=0.04, traffic=Traffic(60 * MIB), ranges=(SlowRange(SECRETS, 9, 4000, 60 * MIB),)
@@ -168,18 +155,20 @@ def test_slow_fsync_may_be_due_to_disk_or_cpu_when_the_etcd_process_also_lags():
     view = add_profile(make_member_profile(fsync=0.08, lateness=0.06))
     bottleneck = find_bottlenecks(view)[THIRD_ID]
     assert (bottleneck.cause, bottleneck.confidence) == (Cause.SLOW, Confidence.UNSURE)
-    assert set(bottleneck.alternative_causes) == {Cause.SLOW_DISK, Cause.SHORT_OF_CPU}
+    assert set(bottleneck.alternative_causes) >= {Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.WRITE_LOAD}
     assert not [finding for finding in collect_findings(view, assess_cluster_health(view)) if finding.cause]
 
 
 @pytest.mark.parametrize("traffic", [Traffic(90 * MIB, snapshot=True), Traffic(9 * MIB, 1.5 * MIB)])
 def test_snapshot_and_watch_traffic_do_not_count_as_large_reads(traffic):
-    assert not find_bottlenecks(add_profile(make_member_profile(traffic=traffic)))
+    view = add_profile(make_member_profile(requests=0.05, traffic=traffic))
+    assert Cause.LARGE_READS not in list_causes(view).values()
 
 
 def test_slow_links_that_share_a_member_are_blamed_on_that_member():
     links = tuple(
-        PeerLink(*pair, 0.3) for pair in ((LEADER_ID, THIRD_ID), (THIRD_ID, LEADER_ID), (SECOND_ID, THIRD_ID))
+        PeerLink(*pair, (0.3,) * 10)
+        for pair in ((LEADER_ID, THIRD_ID), (THIRD_ID, LEADER_ID), (SECOND_ID, THIRD_ID))
     )
     view = add_profile(links=links)
     assert list_causes(view) == {THIRD_ID: Cause.SLOW_NETWORK}
@@ -187,7 +176,9 @@ def test_slow_links_that_share_a_member_are_blamed_on_that_member():
 
 
 def test_slow_link_gives_a_single_finding_for_both_members():
-    view = add_profile(links=(PeerLink(SECOND_ID, THIRD_ID, 0.08), PeerLink(THIRD_ID, SECOND_ID, 0.08)))
+    view = add_profile(
+        links=(PeerLink(SECOND_ID, THIRD_ID, (0.08,) * 10), PeerLink(THIRD_ID, SECOND_ID, (0.08,) * 10))
+    )
     assert list_causes(view) == {SECOND_ID: Cause.SLOW_NETWORK, THIRD_ID: Cause.SLOW_NETWORK}
     assert [
         finding.code for finding in collect_findings(view, assess_cluster_health(view)) if finding.cause
@@ -196,7 +187,7 @@ def test_slow_link_gives_a_single_finding_for_both_members():
 
 def test_slow_link_may_be_a_cpu_shortage_when_the_etcd_process_also_lags():
     bottlenecks = find_bottlenecks(
-        add_profile(make_member_profile(lateness=0.2), links=(PeerLink(SECOND_ID, THIRD_ID, 0.08),))
+        add_profile(make_member_profile(lateness=0.2), links=(PeerLink(SECOND_ID, THIRD_ID, (0.08,) * 10),))
     )
     assert {
         (bottleneck.confidence, bottleneck.alternative_causes) for bottleneck in bottlenecks.values()
@@ -295,10 +286,12 @@ def test_profiling_is_needed_for_a_slow_member_but_not_for_failed_members():
     )
 
 
-def test_platform_process_is_named_as_culprit_with_advice_not_to_stop_it():
+def test_platform_process_is_named_as_culprit_with_advice_to_leave_it_running():
     server = ProcessLoad(9, "kube-apiserver", cpu=6.0, is_platform_process=True)
     view = add_profile(make_member_profile(lateness=0.06, etcd=EtcdLoad(0.05, 4), other_processes=(server,)))
-    assert list_culprits(view) == [server.label] and "Do not stop" in find_bottlenecks(view)[THIRD_ID].step
+    assert (
+        list_culprits(view) == [server.label] and "leave it running" in find_bottlenecks(view)[THIRD_ID].step
+    )
 
 
 def test_ordinary_pod_churn_is_not_a_write_loop():
@@ -318,13 +311,17 @@ def test_failing_disk_is_still_reported_under_heavy_client_load():
 
 
 def test_single_large_list_request_gives_an_unsure_diagnosis():
-    once = make_member_profile(traffic=Traffic(10 * MIB), ranges=(SlowRange(SECRETS, 1, 4000, 30 * MIB),))
+    once = make_member_profile(
+        requests=0.05, traffic=Traffic(10 * MIB), ranges=(SlowRange(SECRETS, 1, 4000, 30 * MIB),)
+    )
     assert find_bottlenecks(add_profile(once))[THIRD_ID].confidence is Confidence.UNSURE
 
 
 def test_delay_in_a_single_direction_is_not_a_slow_link():
     assert not find_bottlenecks(
-        add_profile(links=(PeerLink(SECOND_ID, THIRD_ID, 0.06), PeerLink(THIRD_ID, SECOND_ID, 0.001)))
+        add_profile(
+            links=(PeerLink(SECOND_ID, THIRD_ID, (0.06,) * 10), PeerLink(THIRD_ID, SECOND_ID, (0.001,) * 10))
+        )
     )
 
 
@@ -351,3 +348,190 @@ def test_compaction_on_all_members_gives_a_single_finding_without_an_action():
         for item in collect_findings(view, assess_cluster_health(view))
         if item.cause
     ] == [(Cause.COMPACTING, None)]
+
+
+def diagnose(view, member=THIRD_ID):
+    return diagnose_member(view, member, MemberProbeResult(NOW, duration=1))
+
+
+def list_member_findings(view):
+    return [finding for finding in collect_findings(view, assess_cluster_health(view)) if finding.member_id]
+
+
+def make_cut_off_view():
+    return make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_leaderless_endpoint(3))
+
+
+@pytest.mark.parametrize("slow_member", [LEADER_ID, THIRD_ID])
+@pytest.mark.parametrize("fsync", [0.025, 0.15])
+def test_mildly_slow_disk_does_not_hide_a_partition(slow_member, fsync):
+    view = add_profile(make_member_profile(slow_member, fsync=fsync), view=make_cut_off_view())
+    assert THIRD_ID not in find_bottlenecks(view) and diagnose(view).cause is Cause.CUT_OFF
+    assert diagnose(view, LEADER_ID).next_leader_id is None
+
+
+def test_very_slow_leader_explains_a_follower_without_quorum_only_if_their_link_works():
+    leader = make_member_profile(LEADER_ID, fsync=1.2)
+    assert diagnose(add_profile(leader, view=make_cut_off_view())).cause is Cause.WAITING_FOR_MEMBER
+    cut = add_profile(leader, view=make_cut_off_view(), links=(PeerLink(LEADER_ID, THIRD_ID, ()),))
+    assert diagnose(cut).cause is Cause.CUT_OFF
+
+
+def test_member_that_still_completes_slow_requests_is_not_called_cut_off():
+    view = add_profile(make_member_profile(log=make_log([2, 14, 26], 2.0)), view=make_cut_off_view())
+    assert (diagnose(view).cause, diagnose(view).confidence) == (Cause.SLOW, Confidence.UNSURE)
+    failing = make_log(range(1, 30), 2.0, LogEventKind.FAILED_REQUEST)
+    assert (
+        diagnose(add_profile(make_member_profile(log=failing), view=make_cut_off_view())).cause
+        is Cause.CUT_OFF
+    )
+
+
+def test_fault_that_is_absent_during_the_profile_is_reported_from_the_log():
+    view = add_profile(make_member_profile(log=make_log([20, 50, 80])))
+    report = diagnose(view)
+    assert (report.cause, report.confidence) == (Cause.SLOW, Confidence.UNSURE)
+    assert {Cause.WRITE_LOAD, Cause.LARGE_READS, Cause.SLOW_NETWORK} <= set(report.alternative_causes)
+    assert "last seen 20 s ago" in report.reasons[0]
+    assert [(entry.name, entry.count) for entry in report.log_entries] == [("slow-apply", 3)]
+    assert [(item.code, item.severity) for item in list_member_findings(view)] == [
+        (FindingCode.REQUESTS_SLOW, Severity.ADVICE)
+    ]
+
+
+def test_leader_whose_log_keeps_showing_slow_fsyncs_has_a_slow_disk_and_followers_wait():
+    stalls = make_log([20, 50, 80], 1.5)
+    leader = make_member_profile(LEADER_ID, log=make_log([20, 50, 80], 1.5, LogEventKind.SLOW_FSYNC))
+    view = add_profile(leader, make_member_profile(SECOND_ID, log=stalls))
+    assert list_causes(view) == {LEADER_ID: Cause.SLOW_DISK, SECOND_ID: Cause.WAITING_FOR_MEMBER}
+    assert [(item.code, item.severity) for item in list_member_findings(view)] == [
+        (FindingCode.DISK_SLOW, Severity.WARNING)
+    ]
+    assert diagnose(view, LEADER_ID).confidence is Confidence.LIKELY
+
+
+def test_mildly_slow_leader_does_not_explain_long_stalls_of_a_follower():
+    view = add_profile(
+        make_member_profile(LEADER_ID, fsync=0.03), make_member_profile(log=make_log([20, 50], 2.0))
+    )
+    assert list_causes(view) == {LEADER_ID: Cause.SLOW_DISK, THIRD_ID: Cause.SLOW}
+
+
+def test_leader_waits_if_both_followers_are_slow():
+    followers = [make_member_profile(member, fsync=0.08) for member in (SECOND_ID, THIRD_ID)]
+    view = add_profile(make_member_profile(LEADER_ID, requests=0.05), *followers)
+    assert list_causes(view)[LEADER_ID] is Cause.WAITING_FOR_MEMBER
+
+
+def test_link_that_is_slow_at_times_is_found_although_its_fastest_round_trip_is_fast():
+    times = (0.001,) * 20 + (0.4,) * 5
+    links = (PeerLink(LEADER_ID, THIRD_ID, times), PeerLink(THIRD_ID, LEADER_ID, times))
+    bottleneck = find_bottlenecks(add_profile(make_member_profile(log=make_log([2, 14, 26])), links=links))[
+        THIRD_ID
+    ]
+    assert (bottleneck.cause, bottleneck.confidence) == (Cause.SLOW_NETWORK, Confidence.LIKELY)
+    pausing = make_member_profile(log=make_log([2, 14, 26]), lateness=0.05)
+    assert list_causes(add_profile(pausing, links=links)) == {THIRD_ID: Cause.SLOW}
+
+
+LOAD_SHAPES = [
+    (Traffic(ranges=3000), Cause.LARGE_READS),
+    (Traffic(watch_events=50_000), Cause.LARGE_READS),
+    (Traffic(calls=2000), Cause.LARGE_READS),
+    (Traffic(cpu=1.8), Cause.LARGE_READS),
+    (Traffic(received=100_000, writes=900, calls=900), Cause.WRITE_LOAD),
+    (Traffic(received=9 * MIB, writes=9), Cause.WRITE_LOAD),
+    (Traffic(received=100_000, deletes=900), Cause.WRITE_LOAD),
+    (Traffic(received=100_000, leases=900), Cause.WRITE_LOAD),
+]
+
+
+@pytest.mark.parametrize(("traffic", "cause"), LOAD_SHAPES)
+def test_load_of_any_shape_is_a_cause_only_with_harm_and_duration(traffic, cause):
+    harmed = make_member_profile(requests=0.06, traffic=traffic)
+    assert list_causes(add_profile(harmed)) == {THIRD_ID: cause}
+    assert not find_bottlenecks(add_profile(make_member_profile(traffic=traffic)))
+    burst = replace(harmed, metrics=make_metrics(fsync=0.03, requests=0.06, traffic=traffic))
+    burst = add_slices(burst, make_metrics(), burst.metrics, burst.metrics, make_metrics())
+    assert not find_bottlenecks(add_profile(burst))
+
+
+@pytest.mark.parametrize("traffic", [traffic for traffic, _ in LOAD_SHAPES])
+def test_load_that_a_member_always_carries_is_only_an_alternative(traffic):
+    harmed = make_member_profile(requests=0.06, traffic=traffic)
+    always_busy = replace(harmed, lifetime=replace(harmed.metrics, window=86_400))
+    assert list_causes(add_profile(always_busy)) == {THIRD_ID: Cause.SLOW}
+
+
+def test_write_loop_that_has_just_begun_is_not_reported():
+    member = make_member_profile(traffic=Traffic(MIB, 900_000, 200))
+    assert not find_bottlenecks(add_profile(member, writes=replace(WRITE_LOOP, key_version=90)))
+
+
+def test_certain_cause_outranks_a_single_large_list():
+    member = make_member_profile(
+        lateness=0.05,
+        etcd=replace(NORMAL_ETCD_LOAD, throttled=0.9),
+        traffic=Traffic(10 * MIB),
+        ranges=(SlowRange(SECRETS, 1, 4000, 30 * MIB),),
+    )
+    assert [finding.cause for finding in list_member_findings(add_profile(member))] == [Cause.SHORT_OF_CPU]
+
+
+@pytest.mark.parametrize(
+    ("device", "process"),
+    [
+        (replace(SATURATED_DISK, read=90 * MIB), ProcessLoad(8, "scanner", read=90 * MIB)),
+        (SATURATED_DISK, ProcessLoad(8, "scanner", written=100_000, is_blocked=True)),
+    ],
+)
+def test_process_that_keeps_the_disk_busy_without_writing_much_is_named(device, process):
+    view = add_profile(make_member_profile(fsync=0.1, device=device, other_processes=(process,)))
+    assert list_culprits(view) == ["vda4", "scanner (PID 8)"] and "Top disk user" in diagnose(view).summary
+
+
+@pytest.mark.parametrize(
+    "process",
+    [
+        ProcessLoad(1, "systemd", cpu=3.0, memory=9000 * MIB),
+        ProcessLoad(9, "chronyd", cpu=0.3, memory=4 * MIB),
+        ProcessLoad(9, "one-of-many", cpu=1.0, memory=900 * MIB),
+    ],
+)
+@pytest.mark.parametrize(
+    "shortage",
+    [{"etcd": EtcdLoad(0.05, 4)}, {"etcd": EtcdLoad(faults=300), "memory_free": 0.02}],
+)
+def test_pid_1_and_small_processes_are_never_blamed(process, shortage):
+    view = add_profile(
+        make_member_profile(lateness=0.06, other_processes=(process,), busy_cores=8, **shortage)
+    )
+    assert list_culprits(view) == []
+
+
+@pytest.mark.parametrize("symptom", [{"fsync": 0.04}, {"log": make_log([20, 50, 80])}])
+def test_same_symptom_on_all_members_gives_one_finding_about_a_shared_cause(symptom):
+    view = add_profile(*(make_member_profile(member, **symptom) for member in MEMBER_IDS))
+    (finding,) = list_member_findings(view)
+    assert "all members" in finding.summary.lower() and "all members share" in finding.next_step
+    assert diagnose(view, LEADER_ID).next_leader_id is None
+
+
+@pytest.mark.parametrize(
+    ("kind", "audit", "expected"),
+    [
+        ("events", AuditSample(NOW), "does not record requests for Events"),
+        ("configmaps", AuditSample(NOW, is_outdated=True), "no recent entries"),
+        (
+            "accesstokens",
+            AuditSample(
+                NOW, 60, (AccountRequests("robot", "create", ResourceScope("oauthaccesstokens"), 99, 5),)
+            ),
+            "audit logs: create oauthaccesstokens",
+        ),
+    ],
+)
+def test_audit_log_is_matched_by_api_name_or_said_not_to_record_the_requests(kind, audit, expected):
+    member = make_member_profile(traffic=Traffic(MIB, 900_000, 200))
+    view = add_profile(member, writes=replace(WRITE_LOOP, resource=ResourceScope(kind)))
+    assert expected in "; ".join(diagnose(replace(view, audit=audit)).reasons)

@@ -1,0 +1,157 @@
+"""Harm to clients is judged over minutes, and a harmed member is never diagnosed as healthy."""
+
+from dataclasses import replace
+
+import pytest
+from hypothesis import given, strategies
+
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.measurements.harm import HarmLevel, assess_harm
+from etcdtui.model.cluster.measurements.history import FAILED_READ
+from etcdtui.model.cluster.measurements.profile import LogEventKind
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.diagnosis.causes import Cause, Confidence
+from etcdtui.model.diagnosis.report import diagnose_member
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import Severity
+from etcdtui.model.membership.members import Timing, Traffic
+from etcdtui.model.sources.readings import Reading
+from tests.support.clusters.profiles import (
+    LEADER_ID,
+    MEMBER_IDS,
+    SECOND_ID,
+    THIRD_ID,
+    add_profile,
+    add_reads,
+    make_log,
+    make_member_profile,
+    make_metrics,
+)
+from tests.support.clusters.views import NOW, make_endpoint, make_healthy_view, make_view_with_endpoints
+
+
+def rate(view, member=THIRD_ID):
+    return assess_harm(view)[member].level
+
+
+def make_view_with_metrics(metrics):
+    return make_view_with_endpoints(
+        make_endpoint(1), make_endpoint(2), make_endpoint(3, metrics=Reading(metrics, NOW))
+    )
+
+
+def make_operation_log(start_kind, end_kind, start_age, end_age):
+    return make_log([start_age], 0, start_kind) + make_log([end_age], 0, end_kind)
+
+
+@pytest.mark.parametrize(
+    ("log", "level"),
+    [
+        (make_log([20, 70, 130, 200], 0.12), HarmLevel.NONE),  # stray delays
+        (make_log([20, 21, 22], 0.4), HarmLevel.NONE),  # one burst
+        (make_log([20, 50, 80], 0.4), HarmLevel.CLEAR),
+        (make_log(range(5, 200, 10), 0.12), HarmLevel.CLEAR),
+        (make_log(range(20, 35), 0.15), HarmLevel.CLEAR),
+        (make_log([20], 4.0), HarmLevel.CLEAR),
+        (make_log([20, 50, 80], 1.5), HarmLevel.SEVERE),
+        (make_log(range(1, 40), 0.6), HarmLevel.SEVERE),
+        (make_log(range(20, 60), 0.6), HarmLevel.CLEAR),  # it has ended
+        (make_log(range(70, 110), 0.6), HarmLevel.NONE),
+        (make_log([160, 190, 220], 1.5) + make_log([5], 0.12), HarmLevel.NONE),
+        (make_log([20, 50, 80], 0.9, LogEventKind.LARGE_READ), HarmLevel.NONE),
+        (make_log([20, 50, 80], 0, LogEventKind.ELECTION), HarmLevel.CLEAR),
+    ],
+)
+def test_level_depends_on_repetition_duration_and_age(log, level):
+    assert rate(add_profile(make_member_profile(log=log))) is level
+
+
+@pytest.mark.parametrize("seconds", [1.5, FAILED_READ])
+def test_own_reads_alone_show_harm_but_give_no_warning(seconds):
+    view = add_reads(make_healthy_view(), [20, 50, 80], seconds)
+    assert (rate(view), rate(view, SECOND_ID)) == (HarmLevel.CLEAR, HarmLevel.NONE)
+
+
+def test_histograms_show_harm_and_a_delay_that_is_also_logged_counts_once():
+    slow = replace(make_metrics(), window=10.0, requests=Timing(300, slow_count=30, slowest=0.5))
+
+    def make_view(*ages):
+        return make_view_with_metrics(
+            replace(make_metrics(), intervals=tuple((NOW - age, slow) for age in ages))
+        )
+
+    assert rate(make_view(80, 50, 20)) is HarmLevel.CLEAR
+    assert (
+        rate(add_profile(make_member_profile(log=make_log([27, 57])), view=make_view(50, 20)))
+        is HarmLevel.NONE
+    )
+
+
+@pytest.mark.parametrize(
+    "kinds",
+    [
+        (LogEventKind.BACKUP_STARTED, LogEventKind.BACKUP_FINISHED),
+        (LogEventKind.DEFRAG_STARTED, LogEventKind.DEFRAG_FINISHED),
+    ],
+)
+def test_operation_explains_the_delays_of_its_member_and_of_all_if_that_is_the_leader(kinds):
+    stall, operation = make_log(range(20, 40), 2.0), make_operation_log(*kinds, 42, 21)
+    for operating, harmed in ((LEADER_ID, []), (THIRD_ID, [LEADER_ID, SECOND_ID])):
+        members = [
+            make_member_profile(m, log=stall + operation if m == operating else stall) for m in MEMBER_IDS
+        ]
+        view = add_profile(*members)
+        assert [member for member in MEMBER_IDS if rate(view, member)] == harmed
+
+
+def test_operation_that_is_repeated_again_and_again_explains_nothing():
+    kinds, ages = (LogEventKind.DEFRAG_STARTED, LogEventKind.DEFRAG_FINISHED), (20, 50, 80, 110)
+    log = make_log(ages, 2.0) + [event for age in ages for event in make_operation_log(*kinds, age + 2, age)]
+    report = diagnose_member(
+        add_profile(make_member_profile(log=log)), THIRD_ID, MemberProbeResult(NOW, duration=1)
+    )
+    assert report.cause is Cause.SLOW and any("defragmentation" in reason for reason in report.reasons)
+
+
+def test_outage_that_ended_with_a_start_is_not_slowness():
+    def make_view(started):
+        view = make_view_with_metrics(replace(make_metrics(), started=int(started)))
+        return add_reads(view, range(20, 90), FAILED_READ)
+
+    assert (rate(make_view(NOW - 23)), rate(make_view(NOW - 9000))) == (HarmLevel.NONE, HarmLevel.CLEAR)
+
+
+def test_slow_fsyncs_during_a_backup_are_not_a_slow_disk():
+    member = make_member_profile(fsync=0.05, requests=0.05, log=make_log([9], 0, LogEventKind.BACKUP_STARTED))
+    member = replace(member, metrics=replace(member.metrics, traffic=Traffic(90 << 20, snapshot=True)))
+    assert (
+        diagnose_member(add_profile(member), THIRD_ID, MemberProbeResult(NOW, duration=1)).cause
+        is Cause.HEALTHY
+    )
+
+
+EVENTS = strategies.lists(
+    strategies.builds(
+        lambda age, seconds, kind: make_log([age], seconds, kind)[0],
+        strategies.floats(0, 320),
+        strategies.floats(0, 8),
+        strategies.sampled_from(LogEventKind),
+    ),
+    max_size=25,
+)
+
+
+@given(strategies.tuples(EVENTS, EVENTS, EVENTS))
+def test_diagnosis_and_findings_agree_with_the_harm_and_a_log_alone_is_never_certain(logs):
+    view = add_profile(*(make_member_profile(m, log=log) for m, log in zip(MEMBER_IDS, logs, strict=True)))
+    for member in MEMBER_IDS:
+        report = diagnose_member(view, member, MemberProbeResult(NOW, duration=1))
+        assert report.has_problem == (rate(view, member) >= HarmLevel.CLEAR)
+        assert not report.has_problem or report.confidence is not Confidence.CERTAIN
+    findings = collect_findings(view, assess_cluster_health(view))
+    assert FindingCode.INTERNAL_ERROR not in [finding.code for finding in findings]
+    severities = {finding.severity for finding in findings if finding.member_id}
+    worst = max(rate(view, member) for member in MEMBER_IDS)
+    assert bool(severities) == (worst >= HarmLevel.CLEAR)
+    assert (Severity.WARNING in severities) == (worst is HarmLevel.SEVERE)
