@@ -34,7 +34,7 @@ from etcdtui.model.cluster.measurements.harm import (
     is_notable,
 )
 from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS
-from etcdtui.model.cluster.measurements.load import FAST_LOOP_WRITES_PER_SECOND
+from etcdtui.model.cluster.measurements.load import FAST_LOOP_WRITES_PER_SECOND, is_heavy_load
 from etcdtui.model.cluster.measurements.profile import (
     AuditSample,
     HostLoad,
@@ -61,7 +61,7 @@ from etcdtui.parallel import BackgroundCall, Failure, Outcome, Value, call_for_e
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
 SLICE_SECONDS = 1.5  # between two scrapes of the metrics
-# A profile takes the longer time if anything looks slow, to tell a burst from lasting trouble.
+# A profile takes the longer time if anything looks slow or busy, to tell a burst from lasting trouble.
 SAMPLE_WINDOW_SECONDS, EXTENDED_WINDOW_SECONDS = 3.0, 6.0
 PROFILE_TIMEOUT = 8.0  # seconds; what has not been measured by then is left out
 RESPONSE_TIMEOUT = 4  # seconds
@@ -289,7 +289,7 @@ def _measure_member(recording: _Recording, window: _Window, clock: Callable[[], 
                 time.sleep(PING_INTERVAL)
             after = scrape(pipe)
             metrics = compute_disk_metrics(before, after)
-            if is_fsync_elevated(metrics.fsync) or has_slow_requests(metrics):
+            if is_fsync_elevated(metrics.fsync) or has_slow_requests(metrics) or is_heavy_load(metrics):
                 window.extend()
             before = after
 

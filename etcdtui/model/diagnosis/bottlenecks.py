@@ -59,7 +59,11 @@ def find_shared_cause(view: ClusterView) -> Cause | None:
 def _find_cached(view: IdentityKey[ClusterView]) -> Mapping[int, Diagnosis]:
     members = list_profiled_members(view.value)
     own_causes = {member.id: _list_own_causes(member, members) for member in members}
-    suffering_ids = {member.id for member in members if member.harm.is_clear or own_causes[member.id]}
+    suffering_ids = {
+        member.id
+        for member in members
+        if member.harm.is_clear or member.harm.is_degraded or own_causes[member.id]
+    }
     client_causes = diagnose_client_load(members, suffering_ids)
     diagnoses = {}
     for member in members:
@@ -107,15 +111,7 @@ def _is_slowness_passing(member: ProfiledMember, members: Sequence[ProfiledMembe
         any(map(is_heavy_load, other.profile.slices)) and not other.profile.shows_throughout(is_heavy_load)
         for other in members
     )
-    return member.harm.is_expected or (is_burst and not _is_slow_without_load(member))
-
-
-def _is_slow_without_load(member: ProfiledMember) -> bool:
-    """Return whether most responses are slow, as they are not when only a burst keeps the member busy."""
-    delays = sorted(member.profile.response_delays)
-    return (
-        bool(delays) and member.responds_slowly and delays[len(delays) // 2] >= sum(delays) / len(delays) / 2
-    )
+    return member.harm.is_expected or (is_burst and not member.harm.is_degraded)
 
 
 def _needs_explanation(member: ProfiledMember) -> bool:

@@ -199,7 +199,11 @@ def _diagnose_writes(
         writes_per_second, bytes_per_second = sample.resource_writes * scale, sample.resource_bytes * scale
         # Many lease writes are normal, because each node renews its own lease.
         is_flood = writes_per_second >= FLOOD_WRITES_PER_SECOND and sample.resource.kind != "leases"
-        if is_loop or is_flood or bytes_per_second >= HEAVY_WRITE_BYTES_PER_SECOND:
+        is_heavy = is_flood or bytes_per_second >= HEAVY_WRITE_BYTES_PER_SECOND
+        stands_out = (
+            sample.resource_writes >= sample.count / 3 or bytes_per_second >= metrics.traffic.received / 2
+        )
+        if is_loop or (is_heavy and stands_out):
             summary = (
                 f"a client writes {sample.resource} {writes_per_second:.0f} times a second, "
                 f"{format_size(bytes_per_second)}/s"

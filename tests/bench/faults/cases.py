@@ -192,7 +192,7 @@ def start_watches(target: FaultTarget) -> list[str]:
 
 def start_clients(count: int, send: Callable[[MemberGateway, int], object], target: FaultTarget) -> list[str]:
     target.cleanup.callback(clients.compact_history, target.plane)
-    target.cleanup.enter_context(clients.run_clients(target.host.node, count, send))
+    target.cleanup.enter_context(clients.run_clients_in_process(target.host.node, count, send))
     return []
 
 
@@ -277,12 +277,12 @@ FOLLOWER_FAULTS = (
     Fault("cut-and-flushes", cut_off_beside_slow_leader, "cut-off", other_causes=("slow-disk",)),
     Fault("cpu-and-lists", starve_beside_large_lists, "short-of-cpu", other_causes=("expensive-requests",)),
     Fault("small-reads", partial(start_clients, 32, clients.read_secrets_one_by_one), "expensive-requests"),
-    Fault("searches", partial(start_clients, 8, clients.search_secrets), "expensive-requests"),
+    Fault("searches", partial(start_clients, 3, clients.search_secrets), "expensive-requests"),
     Fault("watches", start_watches, "expensive-requests"),
     Fault("transactions", partial(start_clients, 32, clients.write_in_bulk), "write-load"),
     Fault("values", partial(start_clients, 3, write_large_value), "write-load"),
     Fault("deletes", partial(start_clients, 32, clients.create_and_delete), "write-load"),
-    Fault("leases", partial(start_clients, 128, clients.grant_and_revoke_lease), "write-load"),
+    Fault("leases", partial(start_clients, 48, clients.grant_and_revoke_lease), "write-load"),
     Fault("burst", start_bursts, "nothing"),
 )
 CASES = (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import multiprocessing
 import random
 import subprocess
 import threading
@@ -108,6 +109,30 @@ def run_clients(
         yield
 
 
+@contextmanager
+def run_clients_in_process(
+    node: LabNode, count: int, send: Callable[[MemberGateway, int], object]
+) -> Iterator[None]:
+    """Keep busy clients from delaying the ordinary ones through the interpreter lock."""
+    context = multiprocessing.get_context("spawn")
+    process = context.Process(target=_run_clients_until_parent_exits, args=(node, count, send), daemon=True)
+    process.start()
+    try:
+        yield
+    finally:
+        process.kill()
+        process.join()
+
+
+def _run_clients_until_parent_exits(
+    node: LabNode, count: int, send: Callable[[MemberGateway, int], object]
+) -> None:
+    parent = multiprocessing.parent_process()
+    assert parent is not None
+    with run_clients(node, count, send):
+        parent.join()
+
+
 def build_spread_put(number: int, size: int = 500) -> dict[str, str]:
     """Return a write to one of 4,000 keys, of which no kind and no namespace stands out."""
     kind = ("pods", "events", "configmaps", "replicasets", "endpointslices")[number % 5]
@@ -124,7 +149,7 @@ def read_secrets_one_by_one(gateway: MemberGateway, number: int) -> None:
 def search_secrets(gateway: MemberGateway, _number: int) -> None:
     """Make etcd load and sort all secrets for a response of a few bytes."""
     start, end = (encode_base64(f"{SECRETS_PREFIX[:-1]}{last}".encode()) for last in "/0")
-    request = {"key": start, "range_end": end, "limit": 1, "keys_only": True, "sort_target": "MOD"}
+    request = {"key": start, "range_end": end, "limit": 1, "keys_only": True, "sort_order": "DESCEND"}
     gateway.post("/v3/kv/range", request)
 
 

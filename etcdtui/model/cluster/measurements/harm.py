@@ -20,7 +20,7 @@ from etcdtui.model.cluster.measurements.delays import (
     list_intervals,
 )
 from etcdtui.model.cluster.measurements.expected_delays import ActivityPeriod, list_activities
-from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS
+from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS, compute_percentile
 from etcdtui.model.cluster.measurements.profile import PROFILE_MAX_AGE_SECONDS, MemberProfile, Profile
 from etcdtui.model.cluster.measurements.slowness import (
     ELEVATED_FSYNC_SECONDS,
@@ -41,7 +41,8 @@ MIN_SEVERE_STALLS, MIN_SEVERE_SECONDS = 3, 30.0
 ONGOING_SECONDS = 10.0  # Harm that was seen this recently may still be going on.
 # How long harm is reported after it was last seen: if it came once, and if it kept coming back.
 ENDED_HARM_SECONDS, RECURRING_HARM_SECONDS = 60.0, 150.0
-SLOW_MEAN_REQUEST_SECONDS = 0.03  # A healthy cluster takes a few milliseconds.
+# The mean time of requests. A healthy cluster takes a few milliseconds.
+ELEVATED_MEAN_REQUEST_SECONDS, SLOW_MEAN_REQUEST_SECONDS = 0.015, 0.03
 SLOW_RESPONSE_SECONDS = 0.01  # The mean time of a response that needs only 0.1 ms of CPU.
 FSYNC_STALL_SECONDS = 0.5
 MIN_STEADY_SECONDS = 25.0  # Without a profile, the metrics must be slow for this long.
@@ -61,7 +62,8 @@ class Harm:
 
     ``episodes`` leaves out the delays that ``activities`` explain. ``steady_symptoms`` describes what is slow
     all the time. ``age`` is the number of seconds since the harm was last seen. ``is_expected`` means that an
-    activity explains any slowness at the moment.
+    activity explains any slowness at the moment. ``is_degraded`` means that requests are slower than normal
+    all the time, if only slightly.
     """
 
     level: HarmLevel = HarmLevel.NONE
@@ -70,6 +72,7 @@ class Harm:
     age: float = 0.0
     activities: tuple[ActivityPeriod, ...] = ()
     is_expected: bool = False
+    is_degraded: bool = False
 
     @property
     def is_clear(self) -> bool:
@@ -151,11 +154,12 @@ def _assess_member(view: ClusterView, row: MemberHealth, all_activities: Sequenc
     symptoms = () if is_expected else tuple(_list_steady_symptoms(view, row, member_profile))
     level = _rate_episodes(episodes, view.now)
     age = view.now - episodes[-1].end if episodes else 0.0
+    is_degraded = not is_expected and _is_degraded(row, member_profile)
     if symptoms:
         level, age = max(level, HarmLevel.CLEAR), 0.0
-    elif level is HarmLevel.NONE and _has_slight_symptoms(row, member_profile, profile):
+    elif level is HarmLevel.NONE and (is_degraded or _has_slight_symptoms(row, member_profile, profile)):
         level, age = HarmLevel.SLIGHT, 0.0
-    return Harm(level, episodes, symptoms, age, activities, is_expected)
+    return Harm(level, episodes, symptoms, age, activities, is_expected, is_degraded)
 
 
 def _list_unexplained_episodes(
@@ -225,6 +229,17 @@ def _list_steady_symptoms(
             yield f"requests have taken at least {mean} ms each for {format_duration(seconds)}"
     if row.is_healthy and (latency := get_quorum_read_latency(row)) > RTT_RECOMMENDED_SECONDS:
         yield f"a quorum read takes {format_milliseconds(latency)} ms"
+
+
+def _is_degraded(row: MemberHealth, profile: MemberProfile | None) -> bool:
+    if profile is None:
+        return False
+    # A flood of quick requests hides the slow ones in the mean, but not from etcdtui's own requests.
+    return (
+        profile.shows_throughout(lambda metrics: metrics.requests.mean >= ELEVATED_MEAN_REQUEST_SECONDS)
+        or get_quorum_read_latency(row) >= SLOW_MEAN_REQUEST_SECONDS
+        or (compute_percentile(profile.response_delays, 0.5) or 0.0) >= SLOW_RESPONSE_SECONDS
+    )
 
 
 def _has_slight_symptoms(row: MemberHealth, member: MemberProfile | None, profile: Profile | None) -> bool:

@@ -463,6 +463,18 @@ def test_load_that_a_member_always_carries_is_only_an_alternative(traffic):
     assert list_causes(add_profile(always_busy)) == {THIRD_ID: Cause.SLOW}
 
 
+def test_slightly_slow_requests_are_reported_only_together_with_lasting_load():
+    assert not find_bottlenecks(add_profile(make_member_profile(requests=0.02)))
+    loaded = make_member_profile(requests=0.02, traffic=Traffic(ranges=3000))
+    assert list_causes(add_profile(loaded)) == {THIRD_ID: Cause.LARGE_READS}
+
+
+def test_resource_is_not_named_when_large_writes_are_spread_over_many():
+    member = make_member_profile(requests=0.06, traffic=Traffic(received=20 * MIB, writes=40))
+    view = add_profile(member, writes=WriteSample(20, CONFIGMAPS, 1, MIB, "configmaps shop/a", 1))
+    assert list_causes(view) == {THIRD_ID: Cause.WRITE_LOAD} and list_culprits(view) == []
+
+
 def test_write_loop_that_has_just_begun_is_not_reported():
     member = make_member_profile(traffic=Traffic(MIB, 900_000, 200))
     assert not find_bottlenecks(add_profile(member, writes=replace(WRITE_LOOP, key_version=90)))
