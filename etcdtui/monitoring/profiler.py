@@ -63,6 +63,7 @@ from etcdtui.remote.etcd_pipe import GatewayPipe
 SLICE_SECONDS = 1.5  # between two scrapes of the metrics
 # A profile takes the longer time if anything looks slow or busy, to tell a burst from lasting trouble.
 SAMPLE_WINDOW_SECONDS, EXTENDED_WINDOW_SECONDS = 3.0, 6.0
+MIN_HISTORY_SECONDS = 60.0  # So does one without this much history, as in a one-off command.
 PROFILE_TIMEOUT = 8.0  # seconds; what has not been measured by then is left out
 RESPONSE_TIMEOUT = 4  # seconds
 CONTAINER_RUNTIME_TIMEOUT, LOG_READ_TIMEOUT = 2, 6  # seconds for each call
@@ -126,7 +127,8 @@ def take_profile(
         return BackgroundCall("taking a profile", partial(measure, *args), deadline - time.monotonic())
 
     view, window = cluster.view(), _Window()
-    if any(harm.is_clear for harm in assess_harm(view).values()):
+    has_history = view.now - view.started >= MIN_HISTORY_SECONDS
+    if not has_history or any(harm.is_clear for harm in assess_harm(view).values()):
         window.extend()
     recordings = [
         _start_recording(row, query_hosts) for row in build_member_rows(view) if may_be_running(row)

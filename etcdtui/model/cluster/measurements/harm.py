@@ -61,7 +61,7 @@ class Harm:
     """The harm to one member's clients.
 
     ``episodes`` leaves out the delays that ``activities`` explain. ``steady_symptoms`` describes what is slow
-    all the time. ``age`` is the number of seconds since the harm was last seen. ``is_expected`` means that an
+    at present. ``age`` is the number of seconds since the harm was last seen. ``is_expected`` means that an
     activity explains any slowness at the moment. ``is_degraded`` means that requests are slower than normal
     all the time, if only slightly.
     """
@@ -154,6 +154,8 @@ def _assess_member(view: ClusterView, row: MemberHealth, all_activities: Sequenc
     symptoms = () if is_expected else tuple(_list_steady_symptoms(view, row, member_profile))
     level = _rate_episodes(episodes, view.now)
     age = view.now - episodes[-1].end if episodes else 0.0
+    if not is_expected and profile and (pause := _find_pause(profile, row.member.id)):
+        symptoms += (f"a request that needs no disk took up to {format_milliseconds(pause)} ms",)
     is_degraded = not is_expected and _is_degraded(row, member_profile)
     if symptoms:
         level, age = max(level, HarmLevel.CLEAR), 0.0
@@ -229,6 +231,18 @@ def _list_steady_symptoms(
             yield f"requests have taken at least {mean} ms each for {format_duration(seconds)}"
     if row.is_healthy and (latency := get_quorum_read_latency(row)) > RTT_RECOMMENDED_SECONDS:
         yield f"a quorum read takes {format_milliseconds(latency)} ms"
+
+
+def _find_pause(profile: Profile, member_id: int) -> float | None:
+    """Return the longest time for which the member's process alone stood still during the profile.
+
+    One pause is enough, because etcd cannot log the requests that wait while it is not running. A pause of
+    all members at once is more likely one of this machine or its network.
+    """
+    pauses = {member.member_id: max(member.response_delays, default=0.0) for member in profile.members}
+    pause = pauses.pop(member_id, 0.0)
+    is_alone = min(pauses.values(), default=pause) < pause / 2
+    return pause if pause >= STALL_SECONDS / 2 and is_alone else None
 
 
 def _is_degraded(row: MemberHealth, profile: MemberProfile | None) -> bool:

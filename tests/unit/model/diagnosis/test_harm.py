@@ -131,6 +131,11 @@ def test_slow_fsyncs_during_a_backup_are_not_a_slow_disk():
     )
 
 
+def test_one_pause_during_the_profile_is_harm_unless_all_members_show_it():
+    paused = [replace(make_member_profile(m), response_delays=(0.0,) * 50 + (0.8,)) for m in MEMBER_IDS]
+    assert (rate(add_profile(paused[2])), rate(add_profile(*paused))) == (HarmLevel.CLEAR, HarmLevel.NONE)
+
+
 EVENTS = strategies.lists(
     strategies.builds(
         lambda age, seconds, kind: make_log([age], seconds, kind)[0],
