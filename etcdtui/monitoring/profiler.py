@@ -102,9 +102,15 @@ class _Recording:
     is_own_host: bool
     scrapes: list[tuple[float, Scrape]] = field(default_factory=list)  # with epoch seconds
     pings: list[float] = field(default_factory=list)
+    # Pings right after a slow one. A process that keeps pausing is fast only then.
+    follow_up_pings: list[float] = field(default_factory=list)
     host_loads: list[HostLoad] = field(default_factory=list)
     peer_pings: dict[int, list[float]] = field(default_factory=dict)  # by the member ID of the target
     log: SlowLog | None = None
+
+    @property
+    def fastest_ping(self) -> float:
+        return min((*self.pings, *self.follow_up_pings), default=0.0)
 
     def compute_metrics(self) -> DiskMetrics | None:
         scrapes = list(self.scrapes)
@@ -199,7 +205,7 @@ def _build_member_profile(
 ) -> MemberProfile:
     """Combine a member's measurements into its profile. The first missing part is recorded as the problem."""
     pings = list(recording.pings) if recording.is_own_host else []
-    fastest_ping = min(pings, default=0.0)
+    fastest_ping = recording.fastest_ping
     response_delays = tuple(ping - fastest_ping for ping in pings)
     metrics, log = recording.compute_metrics(), recording.log
     # A fault that comes and goes shows in the reading that caught it.
@@ -242,7 +248,7 @@ def _build_links(recording: _Recording) -> Iterator[PeerLink]:
     """
     if not recording.pings:
         return
-    baseline = min(recording.pings)
+    baseline = recording.fastest_ping
     for target_id, times in list(recording.peer_pings.items()):
         round_trips = tuple(max(0.0, seconds - baseline) for seconds in list(times))
         yield PeerLink(recording.row.member.id, target_id, round_trips)
@@ -288,6 +294,8 @@ def _measure_member(recording: _Recording, window: _Window, clock: Callable[[], 
         while len(recording.scrapes) < 2 or window.seconds_left > SLICE_SECONDS / 3:
             while time.monotonic() - before.taken_at < SLICE_SECONDS:
                 _time_request(pipe, gateway_api.make_ping_request(), recording.pings)
+                if recording.pings[-1] > RTT_RECOMMENDED_SECONDS:
+                    _time_request(pipe, gateway_api.make_ping_request(), recording.follow_up_pings)
                 time.sleep(PING_INTERVAL)
             after = scrape(pipe)
             metrics = compute_disk_metrics(before, after)
@@ -313,7 +321,9 @@ def _measure_link(source: _Recording, target: MemberHealth, window: _Window) -> 
                 source.peer_pings[target.member.id] = times
             if sum(seconds - min(times) > RTT_RECOMMENDED_SECONDS for seconds in times) >= 2:
                 window.extend()
-            time.sleep(PEER_PING_INTERVAL)
+            # Right after a slow response, a process that keeps pausing is fast, and a slow link is not.
+            if times[-1] - source.fastest_ping <= RTT_RECOMMENDED_SECONDS:
+                time.sleep(PEER_PING_INTERVAL)
 
 
 def _measure_host(cluster: ProbedCluster, recording: _Recording, window: _Window) -> None:

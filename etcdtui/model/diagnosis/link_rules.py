@@ -8,6 +8,8 @@ from statistics import median
 
 from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS
 from etcdtui.model.cluster.measurements.profile import PeerLink
+from etcdtui.model.cluster.measurements.slowness import is_cpu_starved
+from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, CulpritKind, Diagnosis
 from etcdtui.model.diagnosis.profiled_member import DEAD_LINK_SECONDS, ProfiledMember
 from etcdtui.text import format_milliseconds, join_with_and
@@ -121,5 +123,7 @@ def _has_fast_link(member: ProfiledMember) -> bool:
 def _is_responsive(end: ProfiledMember, link_seconds: float, slow_fraction: float) -> bool:
     """Return whether the member's own responses are too fast to account for the delays of the link."""
     delay = end.profile.response_delay
+    if end.row.state is MemberState.SLOW or is_cpu_starved(end.row):
+        return False
     # Its own pings are twice as frequent, so a pause delays a smaller share of them.
     return delay is not None and delay < link_seconds * slow_fraction / 4

@@ -434,6 +434,15 @@ def test_link_that_is_slow_at_times_is_found_although_its_fastest_round_trip_is_
     assert list_causes(add_profile(pausing, links=links)) == {THIRD_ID: Cause.SLOW}
 
 
+def test_member_with_slow_local_reads_is_not_diagnosed_with_a_slow_network():
+    pausing = make_endpoint(3, serializable=LatencySeries((0.3,) * 9))
+    links = (PeerLink(LEADER_ID, THIRD_ID, (0.2,) * 9), PeerLink(THIRD_ID, LEADER_ID, (0.2,) * 9))
+    view = add_profile(
+        view=make_view_with_endpoints(make_endpoint(1), make_endpoint(2), pausing), links=links
+    )
+    assert diagnose(view).cause is Cause.SLOW
+
+
 LOAD_SHAPES = [
     (Traffic(ranges=3000), Cause.LARGE_READS),
     (Traffic(watch_events=50_000), Cause.LARGE_READS),
