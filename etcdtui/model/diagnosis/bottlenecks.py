@@ -25,9 +25,9 @@ from etcdtui.model.diagnosis.causes import (
     Diagnosis,
 )
 from etcdtui.model.diagnosis.client_rules import diagnose_client_load
-from etcdtui.model.diagnosis.host_rules import list_host_causes
 from etcdtui.model.diagnosis.link_rules import diagnose_slow_link
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
+from etcdtui.model.diagnosis.resource_rules import list_host_causes
 from etcdtui.model.diagnosis.unexplained_slowness import (
     diagnose_from_history,
     list_local_signs,

@@ -31,5 +31,5 @@ LIMITS = {
         "SLOW_RESPONSE_SECONDS",
         "FSYNC_STALL_SECONDS",
     ),
-    "etcdtui.model.diagnosis.host_rules": ("HIGH_CPU_WAIT_RATIO", "HIGH_STEAL_FRACTION"),
+    "etcdtui.model.diagnosis.resource_rules": ("HIGH_CPU_WAIT_RATIO", "HIGH_STEAL_FRACTION"),
 }
