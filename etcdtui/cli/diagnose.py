@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import argparse
 import json
-from collections.abc import Iterator
+import threading
+import time
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, print_probe_error
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
-    ETCD_CONNECT_TIMEOUT,
     EXIT_OK,
     EXIT_PARTIAL,
     SOURCES_TIMEOUT,
@@ -24,8 +26,17 @@ from etcdtui.terminal_output import wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize
 
 if TYPE_CHECKING:
+    from etcdtui.model.cluster.probe import MemberProbeResult
     from etcdtui.model.cluster.view import ClusterView
     from etcdtui.model.diagnosis.report import DiagnosisReport
+    from etcdtui.model.membership.members import Member
+    from etcdtui.monitoring import Cluster
+
+# Seconds. The result is due after 15, and a busy machine needs the rest to start the program and to print.
+DIAGNOSE_TIMEOUT = 13.0
+_SLOW_SOURCES_TIMEOUT = 4.0  # seconds for sources other than the members, such as a host that is off
+_MIN_PROBE_SECONDS = 4.0  # of the total, so that a slow profile does not use it up
+_PROFILE_CHECK = "the load of the hosts"
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -46,38 +57,83 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 def _run_diagnose_command(options: argparse.Namespace) -> int:
     """Diagnose the selected members, print the diagnoses with problems first, and return the exit code."""
-    from etcdtui.model.cluster.member_state import build_member_rows
-    from etcdtui.model.cluster.probe import MemberProbeResult
-    from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
-    from etcdtui.model.diagnosis.report import Cause, Confidence, diagnose_member
-    from etcdtui.monitoring.diagnoses import diagnose_members
-
+    deadline = time.monotonic() + DIAGNOSE_TIMEOUT
     cluster = make_cluster(load_cluster_config(options))
     cluster.start()
     try:
-        wait_for_sources(cluster, SOURCES_TIMEOUT, ETCD_CONNECT_TIMEOUT)
-        view = cluster.view()
+        view = _wait_for_members(cluster, deadline)
         members = [find_member(view, options.node)] if options.node else list_members(view)
-        # Profile first, because the processes of the other probes would show up as load.
-        cluster.collect_profile()
-        if options.audit:
-            cluster.read_audit()
-        view = cluster.view()
-        explained_ids = {
-            member_id
-            for member_id, bottleneck in find_bottlenecks(view).items()
-            if bottleneck.confidence is not Confidence.UNSURE
-        }
-        # A slow cluster is slow to answer probes, so skip them if the profile explains every symptom.
-        is_explained_by_profile = bool(explained_ids) and all(
-            row.is_healthy or row.member.id in explained_ids for row in build_member_rows(view)
-        )
-        if not is_explained_by_profile:
-            view = diagnose_members(
-                cluster, extra_ids=[member.id for member in members], on_error=print_probe_error
-            )
+        view = _collect_evidence(cluster, members, deadline, audit=options.audit)
+        return _print_diagnoses(view, members, as_json=options.json)
     finally:
         cluster.close()
+
+
+def _get_seconds_left(deadline: float) -> float:
+    return max(0.0, deadline - time.monotonic())
+
+
+def _wait_for_members(cluster: Cluster, deadline: float) -> ClusterView:
+    """Wait for all sources, but for slow ones only until the members have been queried."""
+    from etcdtui.monitoring.readiness import has_verdict
+    from etcdtui.parallel import BackgroundCall
+
+    wait = partial(wait_for_sources, cluster, SOURCES_TIMEOUT, SOURCES_TIMEOUT)
+    BackgroundCall("waiting for the sources", wait, _SLOW_SOURCES_TIMEOUT).wait()
+    return cluster.wait(has_verdict, _get_seconds_left(deadline - _MIN_PROBE_SECONDS / 2))
+
+
+def _collect_evidence(
+    cluster: Cluster, members: Sequence[Member], deadline: float, *, audit: bool
+) -> ClusterView:
+    """Profile the cluster and probe the members, and return the view with all that arrives in time."""
+    from etcdtui.model.cluster.measurements.slowness import may_be_running
+    from etcdtui.model.cluster.member_state import build_member_rows
+    from etcdtui.monitoring.diagnoses import diagnose_members
+    from etcdtui.parallel import BackgroundCall
+
+    def profile_and_read_audit() -> None:
+        cluster.collect_profile()
+        if audit:
+            cluster.read_audit()
+
+    profiled = threading.Event()
+    # Reading the audit logs was requested explicitly, and has a timeout of its own.
+    timeout = None if audit else _get_seconds_left(deadline)
+    profiling = BackgroundCall("taking a profile", profile_and_read_audit, timeout, lambda _: profiled.set())
+    # Profile first, because the processes of the probes would show up as load. A stopped member cannot wait.
+    if all(map(may_be_running, build_member_rows(cluster.view()))):
+        profiled.wait(_get_seconds_left(deadline - _MIN_PROBE_SECONDS))
+    probes: Mapping[int, MemberProbeResult] = {}
+    if not _is_explained_by_profile(cluster.view()):
+        member_ids = [member.id for member in members]
+        seconds = _get_seconds_left(deadline)
+        probes = diagnose_members(cluster, seconds, member_ids, print_probe_error, keep_partial=True).probes
+    profiling.wait()
+    return replace(cluster.view(), probes=probes)
+
+
+def _is_explained_by_profile(view: ClusterView) -> bool:
+    """Return whether the profile explains every symptom. A slow cluster is slow to answer probes."""
+    from etcdtui.model.cluster.member_state import build_member_rows
+    from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
+    from etcdtui.model.diagnosis.causes import Confidence
+
+    explained_ids = {
+        member_id
+        for member_id, bottleneck in find_bottlenecks(view).items()
+        if bottleneck.confidence is not Confidence.UNSURE
+    }
+    return bool(explained_ids) and all(
+        row.is_healthy or row.member.id in explained_ids for row in build_member_rows(view)
+    )
+
+
+def _print_diagnoses(view: ClusterView, members: Sequence[Member], *, as_json: bool) -> int:
+    """Print the diagnosis of each member, and return the exit code."""
+    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.diagnosis.report import Cause, diagnose_member
+
     # A member that was not probed is diagnosed with an empty probe result.
     empty_probe = MemberProbeResult(started_at=view.profile.at if view.profile else view.now, duration=0.0)
     empty_probes = {member.id: empty_probe for member in members}
@@ -91,7 +147,7 @@ def _run_diagnose_command(options: argparse.Namespace) -> int:
             diagnosis.name,
         )
     )
-    if options.json:
+    if as_json:
         diagnoses_json = [_diagnosis_to_json(view, diagnosis) for diagnosis in diagnoses]
         print(json.dumps({"cluster": view.name, "diagnoses": diagnoses_json}, indent=2))
     else:
@@ -114,16 +170,30 @@ def _choose_exit_code(diagnoses: list[DiagnosisReport]) -> int:
 
 
 def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) -> DiagnosisReport:
-    """Mark a healthy diagnosis as unsure if the member's performance could not be measured."""
+    """Mark a healthy diagnosis as unsure if the member's performance or its host was not checked in time."""
     from etcdtui.model.diagnosis.causes import Confidence
 
-    profile = view.profile.find_member(diagnosis.member_id) if view.profile else None
-    if diagnosis.has_problem or profile is None or profile.problem is None:
+    if view.profile is None:
+        unfinished = dict.fromkeys((*diagnosis.unfinished_checks, _PROFILE_CHECK))
+        diagnosis = replace(diagnosis, unfinished_checks=tuple(unfinished))
+    if diagnosis.has_problem:
         return diagnosis
-    summary = f"{diagnosis.name} is responding, but its speed could not be measured"
-    return replace(
-        diagnosis, summary=summary, confidence=Confidence.UNSURE, reasons=(profile.problem.message,)
-    )
+    profile = view.profile.find_member(diagnosis.member_id) if view.profile else None
+    if profile is not None and profile.problem is not None:
+        summary = f"{diagnosis.name} is responding, but its speed could not be measured"
+        reason = profile.problem.message
+    elif view.profile is None or (
+        diagnosis.unfinished_checks and diagnosis.confidence is not Confidence.CERTAIN
+    ):
+        summary = f"{diagnosis.name} is responding, but was not fully checked"
+        reason = _describe_unfinished_checks(diagnosis)
+    else:
+        return diagnosis
+    return replace(diagnosis, summary=summary, confidence=Confidence.UNSURE, reasons=(reason,))
+
+
+def _describe_unfinished_checks(diagnosis: DiagnosisReport) -> str:
+    return f"still waiting for {join_with_and(diagnosis.unfinished_checks)}"
 
 
 def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
@@ -157,11 +227,18 @@ def _diagnosis_to_json(view: ClusterView, diagnosis: DiagnosisReport) -> dict[st
         "culprits": [{"kind": culprit.kind, "name": culprit.name} for culprit in diagnosis.culprits],
         "rivals": diagnosis.alternative_causes,
         "next_step": _describe_next_step(view, diagnosis),
+        "ruled_out": diagnosis.ruled_out,
+        "unfinished": diagnosis.unfinished_checks,
+        "host_evidence": [
+            {"topic": observation.topic, "checked": bool(observation.lines), "lines": observation.lines}
+            for observation in diagnosis.host_observations
+        ],
     }
 
 
 def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator[str]:
     from etcdtui.model.diagnosis.causes import Confidence
+    from etcdtui.model.diagnosis.host_evidence_text import format_observations
 
     if not diagnosis.has_problem:
         if diagnosis.confidence is Confidence.UNSURE:
@@ -174,3 +251,11 @@ def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator
     yield from (f"    {evidence}" for evidence in diagnosis.reasons)
     if diagnosis.alternative_causes:
         yield f"    not ruled out: {join_with_and([cause.label for cause in diagnosis.alternative_causes])}"
+    if diagnosis.ruled_out:
+        yield f"    ruled out: {join_with_and(diagnosis.ruled_out)}"
+    if diagnosis.unfinished_checks:
+        yield f"    {_describe_unfinished_checks(diagnosis)}"
+    if diagnosis.host_observations:
+        yield "  Evidence from its host:"
+    for topic, line in format_observations(diagnosis.host_observations):
+        yield f"    {topic:<14}{line}"

@@ -76,6 +76,24 @@ _RULES = (
     ),
     _make_rule("memory", 93, r"out of memory|cannot allocate memory", "its host is out of memory"),
     _make_rule(
+        "files",
+        93,
+        r"open /\S+\.(crt|key|pem): |failed to find any PEM data|private key does not match",
+        "certificate files unusable",
+    ),
+    _make_rule(
+        "forbidden",
+        93,
+        r"permission denied|read-only file system|(open|mkdir|write|rename|remove) .*operation not permitted",
+        "data directory not writable",
+    ),
+    _make_rule(
+        "limit",
+        93,
+        r"too many open files|file too large|disk quota exceeded|failed to create new OS thread",
+        "it reached a resource limit",
+    ),
+    _make_rule(
         "wal",
         90,
         r"wal(pb)?: .*(crc mismatch|not found|unexpected|corrupt)|state\.commit \d+ is out of range"
@@ -88,10 +106,10 @@ _RULES = (
         90,
         r"crc mismatch|invalid database|file size too small|page \d+ already freed"
         r"|freepages:|panic: (assertion failed|page |freelist|.*bbolt|.*bucket|.*unreachable)"
-        r"|failed to recover v3 backend|fail(ed)? to open (the )?database|snap(shot)?: .*(empty|corrupt|crc)"
+        r"|failed to recover v3 backend|snap(shot)?: .*(empty|corrupt|crc)"
         r"|snapshot file (path )?(doesn't exist|not found)"
         r"|unexpected fault address|panic: runtime error: (index|slice bounds) out of range"
-        r"|invalid (page|checksum|meta)|version mismatch",
+        r"|invalid (page|checksum|meta)\b|checksum error|database.*version mismatch",
         "database corrupt",
     ),
     _make_rule(
@@ -102,12 +120,12 @@ _RULES = (
     ),
     _make_rule("port", 87, r"bind: address already in use", "its port is in use"),
     _make_rule(
-        "files",
+        "flags",
         86,
-        r"open /\S+\.(crt|key|pem): |failed to find any PEM data|private key does not match",
-        "certificate files unusable",
+        r"flag provided but not defined|invalid (boolean )?value .* for (flag |-|ETCD_)"
+        r"|(failed to verify|error verifying) flags|conflicting environment variable",
+        "its configuration is invalid",
     ),
-    _make_rule("forbidden", 85, r"permission denied|read-only file system", "data directory not writable"),
     _make_rule(
         "unlisted",
         72,

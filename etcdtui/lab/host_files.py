@@ -21,7 +21,7 @@ from etcdtui.lab.paths import LabLayout, LabNode
 from etcdtui.lab.releases import LabRelease, select_release_parts
 
 _TEMPLATES_DIR = Path(__file__).parent / "files"
-_SHELL_TOOLS = ("sudo", "chronyc", "crictl", "df", "hostname", "podman", "systemctl")
+_SHELL_TOOLS = ("sudo", "chronyc", "crictl", "df", "hostname", "journalctl", "podman", "systemctl")
 # Tools that report the host's values. Containers share its kernel and disks, and etcd's pod also its host
 # name.
 _CONTAINER_TOOLS = ("date", "df", "hostname")

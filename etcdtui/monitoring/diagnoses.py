@@ -41,14 +41,18 @@ def diagnose_members(
     timeout: float = PROBE_WAIT_TIMEOUT,
     extra_ids: Iterable[int] = (),
     on_error: Callable[[EtcdTuiError], None] = lambda error: None,
+    *,
+    keep_partial: bool = False,
 ) -> ClusterView:
     """Probe the unhealthy members and ``extra_ids`` in parallel, and return the view with the results.
 
     A probe that fails or takes longer than ``timeout`` is left out. ``on_error`` receives each failure.
+    With ``keep_partial``, a probe that takes too long is ended with the results that it has.
     """
+    partial_results: dict[int, MemberProbeResult] = {}
 
     def run_probe(member_id: int) -> MemberProbeResult:
-        return cluster.probe_member(member_id, lambda partial_result: None)
+        return cluster.probe_member(member_id, partial(partial_results.__setitem__, member_id))
 
     member_ids = {*_find_unhealthy_members(cluster.view()), *extra_ids}
     probes: dict[int, MemberProbeResult] = {}
@@ -57,6 +61,10 @@ def diagnose_members(
             probes[member_id] = outcome.value
         elif isinstance(outcome, Failure):
             on_error(outcome.error)
+        elif keep_partial and member_id in partial_results:
+            from etcdtui.monitoring.member_probe import complete_probe  # keeps startup fast
+
+            probes[member_id] = complete_probe(partial_results[member_id], timeout)
     return replace(cluster.view(), probes=probes)
 
 

@@ -17,6 +17,7 @@ from typing import Any, Protocol
 from urllib.parse import urlsplit
 
 from etcdtui.errors import NotFound, UnexpectedOutput
+from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.measurements.slowness import may_be_running, needs_profiling
 from etcdtui.model.cluster.member_state import build_member_rows
 from etcdtui.model.cluster.probe import (
@@ -35,6 +36,7 @@ from etcdtui.monitoring.problems import make_problem
 from etcdtui.openshift import pod_containers
 from etcdtui.openshift.api_objects import PODS_PATH
 from etcdtui.openshift.etcd_pod import format_pod_name, has_exec_prefix
+from etcdtui.openshift.host.failure_output import parse_host_evidence
 from etcdtui.openshift.host.host_clock import RequestTimes
 from etcdtui.openshift.host.host_output import make_script_error
 from etcdtui.openshift.host.probe_output import (
@@ -42,9 +44,13 @@ from etcdtui.openshift.host.probe_output import (
     parse_machine_of_node,
     parse_member_probe,
 )
-from etcdtui.openshift.host.probe_scripts import build_connect_script, build_member_script
+from etcdtui.openshift.host.probe_scripts import (
+    build_connect_script,
+    build_failure_script,
+    build_member_script,
+)
 from etcdtui.openshift.paths import Layout
-from etcdtui.parallel import BackgroundCall, Failure, Finished
+from etcdtui.parallel import BackgroundCall, Failure, Finished, Value, call_for_each
 from etcdtui.remote.runner import Runner
 
 QUICK_RESULT_SECONDS = 4.6
@@ -52,6 +58,7 @@ PROBE_TIMEOUT = 25.0
 # Seconds for a port to respond: at first, and on a retry if it accepted the connection.
 PORT_TIMEOUT, CONNECTED_PORT_TIMEOUT = 3, 15
 HOST_COMMAND_TIMEOUT = 10  # seconds for each command on the member's own host
+EVIDENCE_QUERY_TIMEOUT = 5  # seconds for each query for general evidence; at most two follow each other
 
 MACHINES_API_PATH = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
 
@@ -130,6 +137,10 @@ class _ProbeRun:
         self._node = node if api_is_responding and view.is_name_owner(member) else ""
         # Do not spend time on a profile while a member is down, as a replacement or a restore may be waiting.
         self._should_profile = needs_profiling(view) and all(map(may_be_running, build_member_rows(view)))
+        self._has_failed = any(
+            row.member.id == member.id and not row.is_voting and not (member.learner and row.is_current)
+            for row in build_member_rows(view)
+        )
         self._lock = threading.Lock()
         self._result_arrived = threading.Condition(self._lock)
         self._probe = MemberProbeResult(started_at=prober.clock())
@@ -155,31 +166,13 @@ class _ProbeRun:
                 next_deadline = QUICK_RESULT_SECONDS if elapsed < QUICK_RESULT_SECONDS else PROBE_TIMEOUT
                 self._result_arrived.wait(next_deadline - elapsed)
             self._is_finished = True
-            unfinished = self._probe.pending
-            elapsed = time.monotonic() - started_at
-            final = replace(self._probe, pending=(), duration=elapsed)
-        if unfinished:
-            timeout_problem = Problem(Fault.SILENT, f"no response within {elapsed:.0f} s")
-            # The remaining checks are named after hosts. A host counts as skipped if it delivered nothing.
-            accounted_for = {
-                _OWN_HOST_CHECK,
-                _MACHINE_CHECK,
-                _LOAD_CHECK,
-                *(attempt.host for attempt in final.attempts),
-            }
-            timed_out_hosts = tuple(
-                (check_name, timeout_problem) for check_name in unfinished if check_name not in accounted_for
-            )
-            own_host_problem = timeout_problem if _OWN_HOST_CHECK in unfinished else final.own_host_problem
-            final = replace(
-                final,
-                skipped_hosts=(*final.skipped_hosts, *timed_out_hosts),
-                own_host_problem=own_host_problem,
-            )
+            final = complete_probe(self._probe, time.monotonic() - started_at)
         self._on_progress(final)
         return final
 
     def _is_diagnosis_final(self) -> bool:
+        if _EVIDENCE_CHECK in self._probe.pending and self._probe.own_host is not None:
+            return False  # the host responds, and its evidence may change the cause
         profile_pending = _LOAD_CHECK in self._probe.pending
         return is_diagnosis_final(
             self._cluster.view(), self._member.id, self._probe, profiling=profile_pending
@@ -208,6 +201,8 @@ class _ProbeRun:
         if self._own_host is not None:
             own_host = self._own_host
             checks.append((_OWN_HOST_CHECK, lambda: self._inspect_host(own_host)))
+            if self._has_failed:
+                checks.append((_EVIDENCE_CHECK, lambda: self._collect_evidence(own_host)))
         if self._node:
             checks.append((_MACHINE_CHECK, self._read_machine))
         if self._should_profile:
@@ -241,6 +236,7 @@ class _ProbeRun:
                 attempts=tuple(sorted(attempts, key=lambda attempt: attempt.host)),
                 own_host=result.own_host or current.own_host,
                 machine=result.machine or current.machine,
+                host_evidence=result.host_evidence or current.host_evidence,
                 own_host_problem=result.own_host_problem or current.own_host_problem,
                 skipped_hosts=current.skipped_hosts + result.skipped_hosts,
                 pending=tuple(check_name for check_name in current.pending if check_name != finished_check),
@@ -321,6 +317,40 @@ class _ProbeRun:
                 logs.append("")
         return pod_containers.parse_pod_containers(api.get(path), logs, self._clock())
 
+    def _collect_evidence(self, host: HostView) -> MemberProbeResult:
+        """Collect general evidence from the host or, without access to it, from the pod's status."""
+        layout = self._cluster.get_read_layout(host.name)
+        if has_exec_prefix(layout.sudo):
+            return MemberProbeResult(host_evidence=self._read_evidence_from_api(host))
+        completed = self._cluster.runner(host.name).run(
+            build_failure_script(layout, EVIDENCE_QUERY_TIMEOUT), timeout=PROBE_TIMEOUT
+        )
+        return MemberProbeResult(host_evidence=parse_host_evidence(completed.stdout, host.name, layout))
+
+    def _read_evidence_from_api(self, host: HostView) -> HostEvidence | None:
+        if not self._node:  # the API is down
+            return None
+        api = self._cluster.get_api_client()
+        path = f"{PODS_PATH}/{format_pod_name(host.node or host.name)}"
+        containers = pod_containers.list_pod_containers(api.get(path))
+
+        def read_log(name: str) -> str:
+            query = (("container", name), ("tailLines", str(pod_containers.LAST_OUTPUT_LINES)))
+            return api.get_text(f"{path}/log", query)
+
+        started_names = [container.name for container in containers if container.created is not None]
+        logs = call_for_each("reading a container's log", read_log, started_names, EVIDENCE_QUERY_TIMEOUT)
+        last_lines = {
+            name: pod_containers.parse_last_output(log.value)
+            for name, log in logs.items()
+            if isinstance(log, Value)
+        }
+        return HostEvidence(
+            tuple(
+                replace(container, last_lines=last_lines.get(container.name, ())) for container in containers
+            )
+        )
+
     def _collect_profile(self) -> MemberProbeResult:
         self._prober.collect_profile()
         return MemberProbeResult()
@@ -336,11 +366,29 @@ class _ProbeRun:
 _OWN_HOST_CHECK = "its own host"
 _MACHINE_CHECK = "its machine"
 _LOAD_CHECK = "the load of the hosts"
+_EVIDENCE_CHECK = "the evidence on its host"
+
+
+def complete_probe(probe: MemberProbeResult, elapsed: float) -> MemberProbeResult:
+    """End a probe after ``elapsed`` seconds, and record its outstanding checks as timed out."""
+    timeout_problem = Problem(Fault.SILENT, f"no response within {elapsed:.0f} s")
+    # The remaining checks are named after hosts. A host counts as skipped if it delivered nothing.
+    accounted_for = {_OWN_HOST_CHECK, _MACHINE_CHECK, _LOAD_CHECK, _EVIDENCE_CHECK}
+    accounted_for.update(attempt.host for attempt in probe.attempts)
+    timed_out_hosts = [(name, timeout_problem) for name in probe.pending if name not in accounted_for]
+    return replace(
+        probe,
+        pending=(),
+        unfinished=probe.pending,
+        duration=elapsed,
+        skipped_hosts=(*probe.skipped_hosts, *timed_out_hosts),
+        own_host_problem=timeout_problem if _OWN_HOST_CHECK in probe.pending else probe.own_host_problem,
+    )
 
 
 def _make_failed_result(check_name: str, problem: Problem) -> MemberProbeResult:
-    """Return the result of a check that failed. An unreachable API is reported elsewhere."""
-    if check_name == _MACHINE_CHECK:
+    """Return the result of a check that failed. An unreachable API or host is reported by another."""
+    if check_name in (_MACHINE_CHECK, _EVIDENCE_CHECK):
         return MemberProbeResult()
     if check_name == _OWN_HOST_CHECK:
         return MemberProbeResult(own_host_problem=problem)

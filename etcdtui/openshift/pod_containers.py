@@ -6,14 +6,17 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from etcdtui.etcd.log_signatures import extract_message, find_signatures
+from etcdtui.model.cluster.host_evidence import PodContainer
 from etcdtui.model.cluster.probe import ContainerInfo
 from etcdtui.openshift.host.etcd_startup import parse_own_peer_url, parse_startup_phase
 from etcdtui.openshift.host.probe_output import MAX_DISPLAYED_LOG_LINES, drop_stale_signatures
-from etcdtui.openshift.json_values import parse_timestamp
+from etcdtui.openshift.json_values import dicts_at, parse_timestamp, text_at, value_at
 from etcdtui.text import sanitize
 
 CONTAINER_NAME = "etcd"
 MAX_REQUESTED_LOG_LINES = 2000
+MAX_POD_CONTAINERS = 12
+LAST_OUTPUT_LINES = 5
 
 
 def build_log_queries() -> tuple[tuple[tuple[str, str], ...], tuple[tuple[str, str], ...]]:
@@ -66,9 +69,49 @@ def _parse_container(
         attempt=attempt,
         exit_code=None if running or not isinstance(code, int) else code,
         started=parse_timestamp(state.get("startedAt")),
+        finished=parse_timestamp(state.get("finishedAt")),
         reason=sanitize(str(state.get("reason") or ""), 60),
         last_lines=tuple(sanitize(extract_message(line), 300) for line in lines[-MAX_DISPLAYED_LOG_LINES:]),
         signatures=find_signatures(lines, running=running, now=now),
         startup=parse_startup_phase(lines),
         peer_url=sanitize(parse_own_peer_url(lines), 200),
+    )
+
+
+def list_pod_containers(pod: Mapping[str, Any]) -> tuple[PodContainer, ...]:
+    """Return all containers of the pod without their output, init containers first."""
+    containers = [
+        _parse_container_status(status, is_init=key == "initContainerStatuses")
+        for key in ("initContainerStatuses", "containerStatuses")
+        for status in dicts_at(pod, "status", key)
+    ]
+    return tuple(containers[:MAX_POD_CONTAINERS])
+
+
+def parse_last_output(log: str) -> tuple[str, ...]:
+    lines = [line for line in log.splitlines() if line.strip()]
+    return tuple(sanitize(extract_message(line), 300) for line in lines[-LAST_OUTPUT_LINES:])
+
+
+def _parse_container_status(status: Mapping[str, Any], *, is_init: bool) -> PodContainer:
+    """Describe a container from its status. One that is waiting has the exit code of its last run."""
+    if value_at(status, "state", "running") is not None:
+        state, last_run = "running", value_at(status, "state", "running")
+    elif value_at(status, "state", "terminated") is not None:
+        state, last_run = "exited", value_at(status, "state", "terminated")
+    else:
+        state, last_run = "waiting", value_at(status, "lastState", "terminated")
+    reason, message = (text_at(status, "state", "waiting", key) for key in ("reason", "message"))
+    if reason in ("", "CrashLoopBackOff") and last_run:  # the last run says more than the back-off does
+        reason, message = text_at(last_run, "reason"), text_at(last_run, "message")
+    exit_code, restarts = value_at(last_run, "exitCode"), status.get("restartCount")
+    return PodContainer(
+        name=sanitize(text_at(status, "name"), 63),
+        state=state,
+        is_init=is_init,
+        restarts=restarts if isinstance(restarts, int) else 0,
+        exit_code=exit_code if isinstance(exit_code, int) else None,
+        reason=sanitize(reason, 60),
+        message=sanitize(message.strip(), 300),
+        created=parse_timestamp(value_at(last_run, "startedAt")),
     )

@@ -162,7 +162,9 @@ def _choose_own_step(
     kind = NextStepKind.WAIT if diagnosis.cause in _TRANSIENT_CAUSES else NextStepKind.MANUAL
     fallback_step = NextStep(kind, message, member_id)
     if health.level is HealthLevel.NO_QUORUM and (
-        diagnosis.advice in _REMOVAL_ADVICE or diagnosis.cause is Cause.NO_QUORUM
+        diagnosis.advice in _REMOVAL_ADVICE
+        or diagnosis.may_need_replacement
+        or diagnosis.cause is Cause.NO_QUORUM
     ):
         return _choose_step_without_quorum(view, health, row) or fallback_step
     if diagnosis.advice not in _REMOVAL_ADVICE:

@@ -18,6 +18,7 @@ from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause
 from etcdtui.model.diagnosis.report import get_diagnosis
+from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.text import join_with_and
 
 
@@ -38,7 +39,7 @@ _PROSPECT_BY_CAUSE = {
         (Cause.REMOVED, Cause.FORMER_MEMBER, Cause.OTHER_CLUSTER, Cause.MACHINE_GONE), Prospect.LOST
     ),
     **dict.fromkeys((Cause.NODE_DOWN, Cause.ADDRESS_REUSED), Prospect.HOST_DOWN),
-    **dict.fromkeys((Cause.CRASH_LOOP, Cause.FILESYSTEM_ERROR), Prospect.DATA_UNCERTAIN),
+    **dict.fromkeys((Cause.CRASH_LOOP, Cause.FILESYSTEM_ERROR, Cause.NOT_MOUNTED), Prospect.DATA_UNCERTAIN),
 }
 
 
@@ -102,6 +103,8 @@ def _assess_voter(
         return Prospect.RESPONDING
     diagnosis = get_diagnosis(view, row.member.id)
     by_cause = _PROSPECT_BY_CAUSE.get(diagnosis.cause) if diagnosis else None
+    if by_cause is Prospect.LOST and diagnosis is not None and diagnosis.may_need_replacement:
+        by_cause = Prospect.DATA_UNCERTAIN  # a reversible cause has not been ruled out
     link = row.host.link if row.host else None
     # A host that has not responded yet may be off, unless it refused a connection.
     is_reachable = (
@@ -116,7 +119,18 @@ def _assess_voter(
         return by_cause or Prospect.STOPPED
     if not is_reachable:
         return Prospect.HOST_DOWN
-    return Prospect.DATA_UNCERTAIN if survivor is not None and survivor.unreadable else Prospect.LOST
+    if survivor is not None and survivor.unreadable:
+        return Prospect.DATA_UNCERTAIN
+    # The data may only seem to be missing or foreign, because its disk is not mounted.
+    if diagnosis is not None and (
+        diagnosis.may_need_replacement
+        or diagnosis.cause is Cause.NOT_MOUNTED
+        or (
+            survivor is not None and survivor.has_no_data and ReversibleCause.MOUNT not in diagnosis.ruled_out
+        )
+    ):
+        return Prospect.DATA_UNCERTAIN
+    return Prospect.LOST
 
 
 def is_startable(view: ClusterView, row: MemberHealth) -> bool:

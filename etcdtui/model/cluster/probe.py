@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.platform import DiskSpace, TimeSource
 from etcdtui.model.sources.problems import Problem
 
@@ -146,7 +147,7 @@ class HostInspection:
     manifest_path: str = ""
     runtime_responded: bool = False  # whether the container runtime responded
     containers: tuple[ContainerInfo, ...] = ()  # newest first
-    kubelet: str = ""  # state of the systemd unit: active, inactive, failed
+    kubelet: str = ""  # state of the systemd unit: active, inactive, failed, restarting, masked
     data: DataDirectoryInfo | None = None
     disk: DiskSpace | None = None
     load: float | None = None  # runnable processes per CPU, averaged over a minute
@@ -154,6 +155,7 @@ class HostInspection:
     clock_error: float = 0.0  # possible error of ``clock_offset`` after a slow response
     # False if inspected from the etcd pod, which shows neither processes nor services.
     has_host_access: bool = True
+    runtime_error: str = ""  # what crictl printed when it failed
 
     @property
     def latest_container(self) -> ContainerInfo | None:
@@ -230,6 +232,8 @@ class MemberProbeResult:
     duration: float | None = None  # seconds; None while results are outstanding
     # None if not queried, or if the cluster has no Machines.
     machine: MachineInfo | None = None
+    host_evidence: HostEvidence | None = None  # collected only for a failed member
+    unfinished: tuple[str, ...] = ()  # the results that were still outstanding when the probe ended
 
     @property
     def is_complete(self) -> bool:

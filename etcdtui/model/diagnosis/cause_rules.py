@@ -14,7 +14,14 @@ from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
 from etcdtui.model.cluster.probe import ConnectionAttempt, Port
 from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.diagnosis import early_warning_rules, invariant_rules, slow_rules, unreachable_rules
+from etcdtui.model.diagnosis import (
+    early_warning_rules,
+    exit_rules,
+    host_rules,
+    invariant_rules,
+    slow_rules,
+    unreachable_rules,
+)
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_WITHOUT_API_STEP,
     Cause,
@@ -23,6 +30,7 @@ from etcdtui.model.diagnosis.causes import (
     RecommendedAction,
 )
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
+from etcdtui.model.diagnosis.reversible_causes import gate_irreversible_advice
 from etcdtui.model.diagnosis.uninspected_host_rules import diagnose_uninspected_host
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.problems import Fault
@@ -42,7 +50,7 @@ def determine_cause(evidence: Evidence) -> Diagnosis:
     for rule in _RULES:
         diagnosis = rule(evidence)
         if diagnosis is not None:
-            return diagnosis
+            return gate_irreversible_advice(evidence, diagnosis)
     summary = f"{evidence.name} {describe_member_state(evidence.row.state)}: cause unknown"
     return Diagnosis(Cause.UNKNOWN, summary, confidence=Confidence.UNSURE, based_on_timeout=True)
 
@@ -54,12 +62,8 @@ def _diagnose_other_etcd_at_address(evidence: Evidence) -> Diagnosis | None:
         return None
     member_list, status = evidence.view.members.value, evidence.row.status
     is_other_cluster = bool(member_list and status and status.cluster_id != member_list.cluster_id)
-    # "alien" is the log signature of a cluster ID mismatch.
-    runs_on_own_host = (
-        evidence.host_was_inspected
-        and evidence.is_container_running
-        and evidence.find_signature("alien") is not None
-    )
+    mismatch = evidence.find_signature("alien")  # of the cluster IDs
+    runs_on_own_host = evidence.is_container_running and mismatch is not None
     cause = Cause.ADDRESS_REUSED
     confidence = _rate_confidence(evidence)
     cluster_note = ", from another cluster" if is_other_cluster else ""
@@ -70,7 +74,15 @@ def _diagnose_other_etcd_at_address(evidence: Evidence) -> Diagnosis | None:
     step = "Stop it before clients write to it. Then replace the member"
     if not is_other_cluster:
         step = "Compare the member list with the hosts before you change anything"
-    return Diagnosis(cause, summary, (problem.message,), confidence, step, advice=RecommendedAction.REPAIR)
+    return Diagnosis(
+        cause,
+        summary,
+        (problem.message,),
+        confidence,
+        step,
+        advice=RecommendedAction.REPAIR,
+        log_entries=(mismatch,) if mismatch is not None and cause is Cause.OTHER_CLUSTER else (),
+    )
 
 
 def _diagnose_former_member(evidence: Evidence) -> Diagnosis | None:
@@ -153,7 +165,11 @@ def _diagnose_changed_hostname(evidence: Evidence) -> Diagnosis | None:
         reasons.append(
             f"no etcd responds there, checked from {format_source_hosts(evidence.client_attempts)}"
         )
-    confidence = Confidence.CERTAIN if len(reasons) > 1 else Confidence.LIKELY
+    # The member's own machine would have its manifest, even if it had lost its name and its data.
+    is_blank = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest is False
+    if is_blank:
+        reasons.append("that machine has neither etcd's manifest nor its data")
+    confidence = Confidence.CERTAIN if is_blank and node_is_down else Confidence.LIKELY
     summary = f"another machine has {evidence.name}'s address: {evidence.unexpected_hostname}"
     return Diagnosis(Cause.ADDRESS_REUSED, summary, tuple(reasons), confidence)
 
@@ -262,7 +278,10 @@ def _diagnose_tls_failure(evidence: Evidence) -> Diagnosis | None:
     log_entry = evidence.find_signature("client-expired", "untrusted", "misnamed", "tls")
     if log_entry is not None:
         reasons.append(f"its log: {log_entry.line}")
-    return Diagnosis(Cause.TLS, f"TLS handshake with {evidence.name} fails", tuple(reasons))
+    log_entries = (log_entry,) if log_entry is not None else ()
+    return Diagnosis(
+        Cause.TLS, f"TLS handshake with {evidence.name} fails", tuple(reasons), log_entries=log_entries
+    )
 
 
 def _diagnose_missing_leader(evidence: Evidence) -> Diagnosis | None:
@@ -381,11 +400,12 @@ def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
             if evidence.is_accessed_via_api
             else "; its host is unreachable"
         )
+    is_fully_checked = bool(successful) and own_host is not None and not clock_unknown
     return Diagnosis(
         Cause.HEALTHY,
         f"{evidence.name} is healthy{caveat}",
         (*response_reasons, "it has just completed a quorum read"),
-        Confidence.CERTAIN if successful and not clock_unknown else Confidence.LIKELY,
+        Confidence.CERTAIN if is_fully_checked else Confidence.LIKELY,
     )
 
 
@@ -399,18 +419,26 @@ def _rate_confidence(evidence: Evidence) -> Confidence:
 
 _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     _diagnose_other_etcd_at_address,
+    host_rules.diagnose_changed_address,
     _diagnose_former_member,
     _diagnose_surplus_member,
     _diagnose_duplicate_names_down,
+    host_rules.diagnose_wrong_hostname,
     _diagnose_changed_hostname,
     _diagnose_unstarted_member,
     unreachable_rules.diagnose_changed_host_key,
     unreachable_rules.diagnose_machine_down,
-    unreachable_rules.diagnose_fatal_log_message,
+    host_rules.diagnose_unusable_filesystem,
+    host_rules.diagnose_runtime_of_stopped_member,
+    host_rules.diagnose_blocked_pod,
+    exit_rules.diagnose_fatal_log_message,
     unreachable_rules.diagnose_waiting_to_join,
     unreachable_rules.diagnose_missing_manifest,
     unreachable_rules.diagnose_full_disk,
-    unreachable_rules.diagnose_exited_process,
+    host_rules.diagnose_failing_kubelet,
+    host_rules.diagnose_memory_kill,
+    exit_rules.diagnose_exited_process,
+    exit_rules.diagnose_repeated_exits,
     unreachable_rules.diagnose_defragmentation,
     slow_rules.diagnose_stalls,
     unreachable_rules.diagnose_frozen_process,
@@ -425,6 +453,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     unreachable_rules.diagnose_failed_probe,
     invariant_rules.diagnose_broken_invariant,
     _diagnose_alarm,
+    host_rules.diagnose_runtime_down,
     _diagnose_kubelet,
     diagnose_clock_skew,
     slow_rules.diagnose_slowness,

@@ -65,6 +65,12 @@ class Cause(StrEnum):
     MANIFEST_MISSING = "manifest-taken-away"
     PROCESS_EXITED = "process-ended"
     KUBELET_STOPPED = "kubelet-stopped"
+    KUBELET_FAILING = "kubelet-failing"
+    RUNTIME_DOWN = "runtime-down"
+    POD_BLOCKED = "pod-blocked"
+    NOT_MOUNTED = "disk-not-mounted"
+    WRONG_HOSTNAME = "wrong-host-name"
+    RESOURCE_LIMIT = "resource-limit"
     CRASH_LOOP = "crash-loop"
     FROZEN = "frozen"
     DEFRAGMENTING = "being-defragmented"
@@ -115,7 +121,8 @@ class Remedy:
 
     ``step`` is the next safe step and starts with a verb; see ``format_default_step``. ``command`` is ready
     to copy, and performs the step or shows what it needs. It must be run on the member's host unless
-    ``runs_anywhere`` is set. {id}, {container}, {disk} and {secret} are replaced with the member's values.
+    ``runs_anywhere`` is set. {id}, {name}, {container}, {disk}, {mount} and {secret} are replaced with the
+    member's values.
     """
 
     advice: RecommendedAction
@@ -181,7 +188,7 @@ REMEDIES: dict[Cause, Remedy] = {
     ),
     Cause.MACHINE_GONE: Remedy(RecommendedAction.REPLACE, "Replace the member", case=_MACHINE_DOWN),
     Cause.NODE_DOWN: Remedy(
-        RecommendedAction.REPLACE, "Start the machine. If that fails, replace the member", case=_MACHINE_DOWN
+        RecommendedAction.REPAIR, "Check its power, network and address. Replace it only if it is gone"
     ),
     Cause.MANIFEST_MISSING: Remedy(
         RecommendedAction.REPAIR, "Find out who moved etcd-pod.yaml, then move it back"
@@ -190,10 +197,34 @@ REMEDIES: dict[Cause, Remedy] = {
         RecommendedAction.RESTART, "Restart the kubelet, which starts etcd", "sudo systemctl restart kubelet"
     ),
     Cause.KUBELET_STOPPED: Remedy(RecommendedAction.REPAIR, "Start the kubelet", START_KUBELET_COMMAND),
+    Cause.KUBELET_FAILING: Remedy(
+        RecommendedAction.REPAIR,
+        "Find out why the kubelet cannot run. Do not replace the member",
+        "systemctl status kubelet",
+    ),
+    Cause.RUNTIME_DOWN: Remedy(
+        RecommendedAction.REPAIR,
+        "Get the container runtime running. Do not replace the member",
+        "systemctl status crio",
+    ),
+    Cause.POD_BLOCKED: Remedy(
+        RecommendedAction.REPAIR, "Fix what that container reports. Do not replace the member"
+    ),
+    Cause.NOT_MOUNTED: Remedy(
+        RecommendedAction.REPAIR,
+        "Mount the disk, then let etcd restart. Do not replace the member",
+        "systemctl status {mount}",
+    ),
+    Cause.WRONG_HOSTNAME: Remedy(
+        RecommendedAction.REPAIR,
+        "Set its host name, then restart the kubelet. Do not replace the member",
+        "sudo hostnamectl set-hostname {name}",
+    ),
+    Cause.RESOURCE_LIMIT: Remedy(
+        RecommendedAction.REPAIR, "Raise the limit that its log names. Do not replace the member"
+    ),
     Cause.CRASH_LOOP: Remedy(
-        RecommendedAction.REPLACE,
-        "Read its log ({logs}). If that suggests no fix, replace the member",
-        case=_CRASH_LOOP,
+        RecommendedAction.REPAIR, "Read its log ({logs}) and the evidence from its host"
     ),
     Cause.FROZEN: Remedy(
         RecommendedAction.RESTART,
@@ -217,7 +248,7 @@ REMEDIES: dict[Cause, Remedy] = {
     ),
     Cause.OUT_OF_MEMORY: Remedy(
         RecommendedAction.REPAIR,
-        "Free up memory. Do not replace the member",
+        "Free up memory, or raise its limit. Do not replace the member",
         "ps -eo rss,comm --sort=-rss | head",
     ),
     Cause.DIVERGED: Remedy(
@@ -394,6 +425,8 @@ class Diagnosis:
     culprits: tuple[Culprit, ...] = ()
     alternative_causes: tuple[Cause, ...] = ()  # causes that the evidence does not rule out
     log_entries: tuple[LogSignature, ...] = ()  # the log messages that the diagnosis relies on
+    shows_corruption: bool = False  # etcd found data and could not decode it
+    may_need_replacement: bool = False  # if the recommended checks find nothing that can be repaired
 
 
 def capitalize_summary(summary: str, member_name: str) -> str:

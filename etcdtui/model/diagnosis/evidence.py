@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
+from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.platform import NodeFacts, TimeSource
 from etcdtui.model.cluster.probe import (
     ConnectionAttempt,
@@ -111,6 +112,36 @@ class Evidence:
         return self.container is not None and self.container.is_running
 
     @property
+    def container_uptime(self) -> float | None:
+        """The seconds since the member's newest container was started."""
+        if self.container is None or self.container.started is None:
+            return None
+        return self.probe.started_at + (self.clock_offset or 0.0) - self.container.started
+
+    @property
+    def last_exited_container(self) -> ContainerInfo | None:
+        if self.probe.own_host is None or self.host_runs_other_member:
+            return None
+        return next((entry for entry in self.probe.own_host.containers if entry.state == "exited"), None)
+
+    @property
+    def host_evidence(self) -> HostEvidence:
+        """The general evidence from the host. If none was collected, every part counts as not checked."""
+        return self.probe.host_evidence or HostEvidence()
+
+    @property
+    def has_data(self) -> bool | None:
+        """Whether the host's data directory holds a database, or None if that is unknown."""
+        data = self.probe.own_host.data if self.probe.own_host else None
+        return None if data is None else data.present and data.database_size is not None
+
+    @property
+    def is_address_silent(self) -> bool:
+        """Whether no host gets any reply from the member's address, not even a refusal."""
+        is_connected = any(attempt.connected for attempt in (*self.client_attempts, *self.peer_attempts))
+        return self.all_attempts_failed_with(*NETWORK_FAULTS) and not is_connected
+
+    @property
     def signatures(self) -> tuple[LogSignature, ...]:
         """The known messages in the log of the member's own etcd, highest weight first."""
         if self.probe.own_host is None or self.host_runs_other_member:
@@ -131,7 +162,7 @@ class Evidence:
 
     @property
     def unexpected_hostname(self) -> str:
-        """The host name of a different machine at the member's address, or "" if there is none."""
+        """The name of the machine at the member's address if it is not the expected one, or ""."""
         host = self.row.host
         if self.probe.own_host is not None:
             hostname = self.probe.own_host.hostname
@@ -155,9 +186,9 @@ class Evidence:
             return bool(faults & CONNECTION_FAULTS)
         if self.all_attempts_failed_with(Fault.REFUSED):
             return False  # the machine is running
-        # A fault other than the kubelet's may be the API server's own, so it counts only if the node is down.
+        # A fault other than the kubelet's may be the API server's own, so it needs a second source.
         node_down = self.is_node_deleted or (self.node is not None and not self.node.ready)
-        return Fault.KUBELET in faults or (bool(faults) and node_down)
+        return Fault.KUBELET in faults or (bool(faults) and (node_down or self.is_address_silent))
 
     @property
     def is_accessed_via_api(self) -> bool:

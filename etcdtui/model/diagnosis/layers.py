@@ -411,7 +411,7 @@ def _check_host_access(evidence: Evidence) -> _LayerResult:
     if evidence.unexpected_hostname and not evidence.row.is_current:
         return (
             LayerStatus.BAD,
-            f"{host.address} is another machine, {evidence.unexpected_hostname}{clock_note}",
+            f"{host.address} is named {evidence.unexpected_hostname}{clock_note}",
             (),
         )
     return LayerStatus.BAD if is_bad else LayerStatus.OK, f"{host.address}, {round_trip}{clock_note}", ()

@@ -10,10 +10,12 @@ from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 
 
 def find_unexpected_hostname(health: ClusterHealth, row: MemberHealth, hostname: str) -> str:
-    """Return ``hostname`` if it belongs to a different machine than the member's, and "" otherwise."""
+    """Return ``hostname`` if the member's machine should not have that name, and "" otherwise."""
     name = _strip_domain(row.member.name)
     if not name or not hostname or _strip_domain(hostname) == name:
         return ""
+    if is_default_hostname(hostname):
+        return hostname
     other_names = [
         (_strip_domain(other.member.name), _strip_domain(other.host.facts.value.hostname))
         for other in health.members
@@ -23,6 +25,11 @@ def find_unexpected_hostname(health: ClusterHealth, row: MemberHealth, hostname:
     if other_names and all(member_name == machine_name for member_name, machine_name in other_names):
         return hostname
     return ""
+
+
+def is_default_hostname(hostname: str) -> bool:
+    """Return whether this is the name of a machine that was not given one."""
+    return _strip_domain(hostname) in ("localhost", "localhost6", "(none)")
 
 
 def _strip_domain(name: str) -> str:

@@ -29,8 +29,10 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.early_warning_rules import diagnose_drifting_clock
 from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.host_evidence_text import HostObservation, list_host_observations
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus, check_layers
 from etcdtui.model.diagnosis.next_leader import find_faster_leader
+from etcdtui.model.diagnosis.reversible_causes import ReversibleCause, list_ruled_out_causes
 from etcdtui.text import join_with_and, sanitize
 
 __all__ = [
@@ -78,6 +80,10 @@ class DiagnosisReport:
     culprits: tuple[Culprit, ...] = ()
     alternative_causes: tuple[Cause, ...] = ()
     log_entries: tuple[LogSignature, ...] = ()  # the log messages that the diagnosis relies on
+    may_need_replacement: bool = False  # if the recommended checks find nothing that can be repaired
+    ruled_out: tuple[ReversibleCause, ...] = ()
+    host_observations: tuple[HostObservation, ...] = ()
+    unfinished_checks: tuple[str, ...] = ()
 
     @property
     def is_repairable(self) -> bool:
@@ -129,6 +135,8 @@ def diagnose_member(view: ClusterView, member_id: int, probe: MemberProbeResult)
         and diagnosis.cause is not Cause.UNSTARTED
     ):
         diagnosis = replace(diagnosis, confidence=Confidence.LIKELY)  # outstanding results may disagree
+    elif probe.unfinished and diagnosis.based_on_timeout and diagnosis.confidence is Confidence.CERTAIN:
+        diagnosis = replace(diagnosis, confidence=Confidence.LIKELY)  # the responses may only be late
     report = _build_report(evidence, diagnosis)
     if report.cause in SLOW_CAUSES and (next_leader := find_faster_leader(view, row)):
         manual_command = ""
@@ -192,7 +200,9 @@ def is_diagnosis_final(
         and row.host.link.problem is None
     ):
         return False  # only the host can reveal a stopped kubelet or a wrong clock
-    return diagnosis.confidence is Confidence.CERTAIN and not diagnosis.based_on_timeout
+    # Results from a machine that is gone are not worth a wait.
+    is_settled = diagnosis.confidence is Confidence.CERTAIN or diagnosis.cause is Cause.MACHINE_GONE
+    return is_settled and not diagnosis.based_on_timeout
 
 
 def _make_preliminary_diagnosis(evidence: Evidence) -> Diagnosis:
@@ -221,9 +231,6 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
     if advice is RecommendedAction.REPLACE and evidence.health.level is HealthLevel.NO_QUORUM:
         restore = evidence.view.hints.format_write_key(WriteKey.RESTORE, evidence.view.read_only)
         step = f"It cannot be replaced without quorum. Start another member, or restore: {restore}"
-        if diagnosis.cause is Cause.CRASH_LOOP:
-            logs = evidence.view.hints.format_key_hint("l in its diagnosis", ":logs")
-            step = f"Read its log ({logs}). If that suggests no fix, restore: {restore}"
     return DiagnosisReport(
         evidence.name,
         check_layers(evidence),
@@ -242,6 +249,10 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
         culprits=diagnosis.culprits,
         alternative_causes=diagnosis.alternative_causes,
         log_entries=diagnosis.log_entries,
+        may_need_replacement=diagnosis.may_need_replacement,
+        ruled_out=list_ruled_out_causes(evidence),
+        host_observations=list_host_observations(evidence),
+        unfinished_checks=evidence.probe.unfinished,
     )
 
 
@@ -255,7 +266,10 @@ def _fill_in_command(evidence: Evidence, template: str) -> str:
     data_directory = facts.data_directory if facts else ""
     if not data_directory and own_host and own_host.data:
         data_directory = own_host.data.path
+    mounts = evidence.host_evidence.mounts
     values = {
+        "name": evidence.row.member.name,
+        "mount": mounts.missing_path if mounts else "",
         "id": evidence.row.member.hex_id,
         "container": evidence.container.id[:13] if evidence.container else "",  # as crictl shortens it
         "disk": data_directory,

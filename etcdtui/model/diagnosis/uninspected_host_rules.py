@@ -10,6 +10,7 @@ from etcdtui.model.diagnosis.causes import (
     Diagnosis,
 )
 from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.host_evidence_text import describe_container
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.problems import Fault
 
@@ -45,6 +46,12 @@ def diagnose_uninspected_host(evidence: Evidence) -> Diagnosis | None:
     ):
         summary = f"etcd on {evidence.name} has no pod: its static pod manifest is missing or invalid"
         return Diagnosis(Cause.MANIFEST_MISSING, summary, ("its node is Ready", *reasons))
+    container = evidence.host_evidence.find_container("etcd")
+    if refused and container is not None and container.has_failed and evidence.node and evidence.node.ready:
+        reasons = (describe_container(container), *reasons)
+        if container.reason == "OOMKilled":
+            summary = f"etcd on {evidence.name} was killed for lack of memory"
+            return Diagnosis(Cause.OUT_OF_MEMORY, summary, reasons)
     if evidence.is_accessed_via_api or any(attempt.connected for attempt in evidence.client_attempts):
         symptom = "running" if refused else "responding"
         summary = f"etcd on {evidence.name} is not {symptom}; its host cannot be read"

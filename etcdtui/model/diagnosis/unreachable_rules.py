@@ -8,9 +8,8 @@ from __future__ import annotations
 
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel, describe_member_state
-from etcdtui.model.cluster.probe import ConnectionAttempt, ContainerInfo, MachineInfo, StartupPhase
+from etcdtui.model.cluster.probe import ConnectionAttempt, MachineInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import (
-    START_KUBELET_COMMAND,
     Cause,
     Confidence,
     Diagnosis,
@@ -18,7 +17,7 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.sources.problems import Fault
-from etcdtui.text import format_count, format_duration, format_size, join_with_and
+from etcdtui.text import format_duration, format_size, join_with_and
 
 # How long the kubelet lets etcd's container start up (startupProbe) before restarting it.
 STARTUP_PROBE_SECONDS = 190.0
@@ -28,41 +27,27 @@ OVERLOADED_LOAD_PER_CPU = 3.0
 # After this long without a write, a defragmentation has failed or is hanging.
 _DEFRAG_STALL_SECONDS = 300.0
 REBOOT_GRACE_SECONDS = 300.0  # For this long, an unreachable machine may just be rebooting.
-_MAX_NEW_DATABASE_BYTES = 2**20  # In an empty directory, etcd creates a database far smaller than this.
-
-_CAUSE_BY_SIGNATURE = {
-    "removed": Cause.REMOVED,
-    "wiped": Cause.DATA_WIPED,
-    "bootstrapped": Cause.DATA_WIPED,
-    "unequal": Cause.MISCONFIGURED,
-    "full": Cause.DISK_FULL,
-    "diverged": Cause.DIVERGED,
-    "damaged": Cause.DATA_DAMAGED,
-    "wal": Cause.DATA_DAMAGED,
-    "filesystem": Cause.FILESYSTEM_ERROR,
-    "memory": Cause.OUT_OF_MEMORY,
-    "address": Cause.ADDRESS_MISSING,
-    "port": Cause.PORT_TAKEN,
-    "files": Cause.CERTIFICATE_FILES,
-    "forbidden": Cause.WRITE_DENIED,
-}
 
 
 def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     """Detect a host that is unreachable, as confirmed by its node or by the other hosts."""
     if evidence.is_responding or evidence.host_was_inspected:
         return None
-    node = evidence.node
+    node, machine_info = evidence.node, evidence.probe.machine
+    # Deleting a Node does not touch its machine, which may still exist or even reply.
+    has_machine = machine_info is not None and bool(machine_info.name) and not machine_info.is_gone
+    is_refusing = evidence.all_attempts_failed_with(Fault.REFUSED)
+    is_replying = is_refusing or any(attempt.connected for attempt in evidence.client_attempts)
+    is_given_up = evidence.is_node_deleted and not is_replying
+    if machine_info is not None and has_machine and not machine_info.bare_metal:
+        is_given_up = False
     if not evidence.is_host_unreachable:
-        if not evidence.is_node_deleted:
-            return None
-        if evidence.client_attempts and not evidence.all_attempts_failed:
+        if not is_given_up or not evidence.all_attempts_failed:
             return None
         return Diagnosis(
             Cause.MACHINE_GONE,
             f"{evidence.name}'s node has been deleted",
             ("the API has no such node", *describe_connection_errors(evidence)),
-            Confidence.CERTAIN if evidence.all_attempts_failed else Confidence.LIKELY,
         )
     if evidence.client_attempts and not evidence.all_attempts_failed:
         return None
@@ -71,8 +56,7 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     else:
         access_reason = f"SSH to {evidence.host_name} fails"
     reasons = [access_reason, *describe_connection_errors(evidence)]
-    machine_info = evidence.probe.machine
-    if any(attempt.connected for attempt in evidence.client_attempts) and not evidence.is_node_deleted:
+    if any(attempt.connected for attempt in evidence.client_attempts):
         # The kernel accepts connections, so the machine is running, but no process responds.
         return Diagnosis(
             Cause.HOST_OVERLOADED,
@@ -84,8 +68,6 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
         )
     if evidence.is_node_deleted:
         reasons.append("the API has no such node")
-        summary = f"{evidence.name}'s machine is gone and its node was deleted"
-        return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons), Confidence.CERTAIN)
     if machine_info is not None and machine_info.name:
         reasons.insert(0, _describe_machine(machine_info))
     elif machine_info is not None:
@@ -94,6 +76,9 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     if machine_info is not None and machine_info.is_gone and not machine_info.bare_metal:
         summary = f"{evidence.name}'s machine is gone"
         return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons), Confidence.CERTAIN)
+    if is_given_up and evidence.client_attempts:
+        summary = f"{evidence.name}'s host is unreachable and its node was deleted"
+        return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons))
     if node is not None and node.ready:
         reasons.append(
             "the API still reports the node as Ready, which it does for 40 s after the last heartbeat"
@@ -114,14 +99,14 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
         if is_stopped
         else f"{evidence.name}'s host is down or cut off"
     )
-    if evidence.all_attempts_failed_with(Fault.REFUSED) and not confirmed_by_api:
+    if is_refusing and not is_stopped:  # only a running machine refuses
         summary = f"{evidence.name}'s host refuses both SSH and etcd connections"
         confidence = Confidence.UNSURE
     based_on_timeout = confidence is not Confidence.CERTAIN  # a busy host would look the same
     if evidence.seconds_in_state < REBOOT_GRACE_SECONDS or confidence is Confidence.UNSURE:
         first_step = "Start its machine" if is_stopped else "Check its console: it may be rebooting"
         restore = evidence.view.hints.format_write_key(WriteKey.RESTORE, evidence.view.read_only)
-        fallback_step = "Replace it if it is not back in 5 minutes"
+        fallback_step = "Diagnose it again in 5 minutes"
         if evidence.health.level is HealthLevel.NO_QUORUM:
             fallback_step = f"Restore if no member can be recovered: {restore}"
         step = f"{first_step}. {fallback_step}"
@@ -134,7 +119,14 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
             advice=RecommendedAction.WAIT,
             based_on_timeout=based_on_timeout,
         )
-    return Diagnosis(Cause.NODE_DOWN, summary, tuple(reasons), confidence, based_on_timeout=based_on_timeout)
+    return Diagnosis(
+        Cause.NODE_DOWN,
+        summary,
+        tuple(reasons),
+        confidence,
+        based_on_timeout=based_on_timeout,
+        may_need_replacement=True,
+    )
 
 
 def diagnose_changed_host_key(evidence: Evidence) -> Diagnosis | None:
@@ -148,10 +140,12 @@ def diagnose_changed_host_key(evidence: Evidence) -> Diagnosis | None:
     reasons += describe_connection_errors(evidence)
     return Diagnosis(
         Cause.ADDRESS_REUSED,
-        f"another machine without etcd has {evidence.name}'s address",
+        f"another machine may have {evidence.name}'s address: its host key changed",
         tuple(reasons),
-        Confidence.CERTAIN if node_is_down else Confidence.LIKELY,
-        "Find out whose machine it is. If it is the new host, replace the member",
+        Confidence.LIKELY if node_is_down else Confidence.UNSURE,
+        "Find out whose machine it is. Its own host may only have a new key",
+        advice=RecommendedAction.REPAIR,
+        may_need_replacement=True,
     )
 
 
@@ -162,30 +156,6 @@ def _describe_machine(machine_info: MachineInfo) -> str:
         part for part in (machine_info.phase, machine_info.state, machine_info.message) if part
     )
     return f"its Machine {machine_info.name}: {status or 'no status'}"
-
-
-def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
-    """Detect an etcd that has exited or is crash-looping, and whose log gives the reason."""
-    container, log_entry = evidence.container, evidence.fatal_signature
-    if container is None or log_entry is None or evidence.row.is_current:
-        return None
-    cause, explanation = _CAUSE_BY_SIGNATURE[log_entry.name], log_entry.description
-    data = evidence.probe.own_host.data if evidence.probe.own_host else None
-    # A large database with at most one WAL file was not wiped: it has lost only its write-ahead log. etcd
-    # then acts as a new member and may start a new log.
-    if (
-        cause is Cause.DATA_WIPED
-        and data
-        and (data.database_size or 0) > _MAX_NEW_DATABASE_BYTES
-        and data.wal_files in (0, 1)
-    ):
-        cause, explanation = Cause.DATA_DAMAGED, "its write-ahead log is missing"
-    exit_note = f"exit code {container.exit_code}, " if container.exit_code is not None else ""
-    exit_reason = f"{exit_note}{format_count(container.attempt, 'restart')}"
-    reasons = (f"its log: {log_entry.line}", exit_reason, *describe_connection_errors(evidence))
-    verb = "keeps crashing" if container.attempt else "cannot start"
-    summary = f"etcd on {evidence.name} {verb}: {explanation}"
-    return Diagnosis(cause, summary, reasons, Confidence.CERTAIN, log_entries=(log_entry,))
 
 
 def diagnose_waiting_to_join(evidence: Evidence) -> Diagnosis | None:
@@ -202,7 +172,9 @@ def diagnose_waiting_to_join(evidence: Evidence) -> Diagnosis | None:
         return None
     cause = Cause.NOT_ADDED_YET if log_entry.name == "unlisted" else Cause.STARTING
     summary = f"etcd on {evidence.name} is waiting to join: {log_entry.description}"
-    return Diagnosis(cause, summary, (f"its log: {log_entry.line}",), Confidence.CERTAIN)
+    return Diagnosis(
+        cause, summary, (f"its log: {log_entry.line}",), Confidence.CERTAIN, log_entries=(log_entry,)
+    )
 
 
 def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
@@ -243,55 +215,6 @@ def diagnose_full_disk(evidence: Evidence) -> Diagnosis | None:
     etcd_status = "etcd is still up" if evidence.is_responding else "etcd is down"
     summary = f"{evidence.name}'s etcd disk is full; {etcd_status}"
     return Diagnosis(Cause.DISK_FULL, summary, (free_space,), Confidence.CERTAIN)
-
-
-def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
-    """Detect an etcd that is not running and left no known message in its log."""
-    own_host, container, pod = evidence.probe.own_host, evidence.container, evidence.row.pod
-    if (
-        own_host is None
-        or not own_host.runtime_responded
-        or evidence.is_container_running
-        or evidence.row.is_current
-    ):
-        return None
-    if evidence.kubelet_problem:
-        return Diagnosis(
-            Cause.PROCESS_EXITED,
-            f"etcd on {evidence.name} stopped{_format_exit_code(container)}; "
-            f"its kubelet {evidence.kubelet_problem}",
-            ("no etcd container is running", *describe_connection_errors(evidence)),
-            Confidence.CERTAIN,
-            "Start the kubelet, which starts etcd",
-            START_KUBELET_COMMAND,
-        )
-    if container is None:
-        reasons = (
-            "its static pod manifest exists, but there is no etcd container",
-            *describe_connection_errors(evidence),
-        )
-        return Diagnosis(
-            Cause.PROCESS_EXITED, f"etcd on {evidence.name} is not running", reasons, Confidence.CERTAIN
-        )
-    exit_code = container.exit_code
-    # The API's data may predate a repair, in which case it lacks the latest restart.
-    in_backoff = pod is not None and pod.waiting == "CrashLoopBackOff" and pod.restarts >= container.attempt
-    is_crash_looping = in_backoff or not container.was_killed
-    restarts = format_count(container.attempt, "restart")
-    reasons = (f"exit code {exit_code}, {restarts}", *describe_connection_errors(evidence))
-    if is_crash_looping and exit_code is not None:
-        summary = f"etcd on {evidence.name} keeps crashing{_format_exit_code(container)}"
-        return Diagnosis(
-            Cause.CRASH_LOOP, summary, (*reasons, f"its log: {container.exit_message}"), Confidence.LIKELY
-        )
-    if exit_code == 137:  # SIGKILL
-        reasons = ("killed manually, or because memory ran out", *reasons)
-    summary = f"etcd on {evidence.name} stopped{_format_exit_code(container)}"
-    return Diagnosis(Cause.PROCESS_EXITED, summary, reasons, Confidence.CERTAIN)
-
-
-def _format_exit_code(container: ContainerInfo | None) -> str:
-    return f" (exit code {container.exit_code})" if container and container.exit_code is not None else ""
 
 
 def diagnose_defragmentation(evidence: Evidence) -> Diagnosis | None:
@@ -338,9 +261,10 @@ def diagnose_frozen_process(evidence: Evidence) -> Diagnosis | None:
     if any(attempt.health is not None for attempt in evidence.client_attempts):
         return None
     if container.process_state == "D":
-        reasons = ("its process is waiting for the disk (state D)", *describe_connection_errors(evidence))
-        summary = f"etcd on {evidence.name} is hung: its disk is not responding"
-        return Diagnosis(Cause.SLOW_DISK, summary, reasons, Confidence.CERTAIN, based_on_timeout=True)
+        # A frozen control group and a lack of memory put a process in the same state.
+        reasons = ("its process is blocked in the kernel (state D)", *describe_connection_errors(evidence))
+        summary = f"etcd on {evidence.name} is hung, probably waiting for its disk"
+        return Diagnosis(Cause.SLOW_DISK, summary, reasons, based_on_timeout=True)
     summary = f"etcd on {evidence.name} is suspended"
     reasons = ("its process is stopped (state T)", *describe_connection_errors(evidence))
     return Diagnosis(Cause.FROZEN, summary, reasons, Confidence.CERTAIN)
@@ -374,7 +298,8 @@ def diagnose_starting_container(evidence: Evidence) -> Diagnosis | None:
         reasons = (f"{container.startup}, for more than {format_duration(STARTUP_PROBE_SECONDS)}", *reasons)
         return _diagnose_stuck_start(evidence, container.startup, reasons, stuck_before)
     summary = f"etcd on {evidence.name} is starting: {container.startup}"
-    return Diagnosis(Cause.STARTING, summary, reasons, Confidence.CERTAIN)
+    # It may be waiting for something that never happens, such as a port that another process holds.
+    return Diagnosis(Cause.STARTING, summary, reasons)
 
 
 def _diagnose_stuck_start(
@@ -389,8 +314,8 @@ def _diagnose_stuck_start(
         return Diagnosis(Cause.PORT_TAKEN, summary, reasons, Confidence.CERTAIN)
     if stuck_before:
         summary = f"etcd on {evidence.name} cannot open its database: locked, or the disk is slow"
-        return Diagnosis(Cause.DATABASE_LOCKED, summary, reasons, Confidence.CERTAIN)
-    return Diagnosis(Cause.HUNG, f"etcd on {evidence.name} is stuck starting up", reasons, Confidence.CERTAIN)
+        return Diagnosis(Cause.DATABASE_LOCKED, summary, reasons)
+    return Diagnosis(Cause.HUNG, f"etcd on {evidence.name} is stuck starting up", reasons)
 
 
 def _was_previous_container_stuck(evidence: Evidence) -> bool:
@@ -440,16 +365,16 @@ def diagnose_no_response(evidence: Evidence) -> Diagnosis | None:
         if evidence.is_container_running:
             summary = f"etcd on {evidence.name} is hung: running, but its port is closed"
             return Diagnosis(Cause.HUNG, summary, reasons)
-        summary = f"etcd on {evidence.name} is not running"
+        summary = f"etcd on {evidence.name} is not running: cause unknown"
         step = "Check the kubelet and the container on its host"
         command = (
             "systemctl status kubelet; sudo crictl ps -a --label io.kubernetes.pod.namespace=openshift-etcd"
         )
         return Diagnosis(
-            Cause.PROCESS_EXITED,
+            Cause.UNKNOWN,
             summary,
             reasons,
-            Confidence.LIKELY,
+            Confidence.UNSURE,
             step,
             command,
             based_on_timeout=container_unknown,
@@ -475,6 +400,9 @@ def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...])
     no_quorum = evidence.health.level is HealthLevel.NO_QUORUM
     if no_quorum and (waiting := _diagnose_waiting_for_quorum(evidence, reasons)):
         return waiting  # that explains the silence, however busy the host is
+    if evidence.is_address_silent:  # the kernel would accept connections even for a hung process
+        summary = f"etcd on {evidence.name} is running, but no connection reaches it"
+        return Diagnosis(Cause.NETWORK, summary, reasons, based_on_timeout=True)
     own_host = evidence.probe.own_host
     if own_host is not None and not own_host.has_host_access and not no_quorum:
         summary = f"etcd on {evidence.name} is not responding: suspended, hung or short of CPU"
@@ -501,8 +429,7 @@ def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...])
             Cause.HUNG, summary, reasons, Confidence.UNSURE, step, command="", based_on_timeout=True
         )
     summary = f"etcd on {evidence.name} is hung: running, but not responding"
-    confidence = Confidence.CERTAIN if len(evidence.client_attempts) > 1 else Confidence.LIKELY
-    return Diagnosis(Cause.HUNG, summary, reasons, confidence, based_on_timeout=True)
+    return Diagnosis(Cause.HUNG, summary, reasons, based_on_timeout=True)
 
 
 def _diagnose_waiting_for_quorum(evidence: Evidence, reasons: tuple[str, ...]) -> Diagnosis | None:

@@ -47,7 +47,7 @@ _VERIFY_RESULT_PATTERN = re.compile(r"Verify return code: (\d{1,4}) \((.*)\)")
 _VERIFY_ERROR_PATTERN = re.compile(r"verify error:num=(\d{1,4}):(.*)")
 _HTTP_STATUS_PATTERN = re.compile(r"HTTP/1\.[01] ([1-5]\d\d)")
 _JSON_FIELD_PATTERN = re.compile(r'\s*"(\w+)": "?([^",]*)"?,?\s*\Z')
-_TIMEOUT_EXIT_CODES = frozenset({"124", "137", "143"})  # of timeout(1), and of processes it killed
+TIMEOUT_EXIT_CODES = frozenset({"124", "137", "143"})  # of timeout(1), and of processes it killed
 _MAX_LINES = 2000
 MAX_DISPLAYED_LOG_LINES = 50
 
@@ -59,7 +59,7 @@ def parse_connection_attempts(
 
     Raises UnexpectedOutput if there is no output.
     """
-    lines = _split_output(stdout, "etcdtui try", host)
+    lines = split_output(stdout, "etcdtui try", host)
     lines_by_port = group_by_keyword(line for line in lines if " " in line)
     return tuple(
         _parse_attempt(host, port, target, lines_by_port.get(str(port), []), seconds)
@@ -74,13 +74,13 @@ def parse_member_probe(
 
     Without ``request_times`` the clock offset is unknown. Raises UnexpectedOutput if there is no output.
     """
-    lines = _split_output(stdout, "etcdtui member", host)
+    lines = split_output(stdout, "etcdtui member", host)
     first_container = next(
         (index for index, line in enumerate(lines) if line.startswith("container ")), len(lines)
     )
     sections = group_by_keyword(lines[:first_container])
     date = host_clock.parse_first_time(sections.get("date", ()))
-    units = _parse_assignments(sections.get("unit", ()))
+    units = parse_assignments(sections.get("unit", ()))
     offset, error = host_clock.measure_clock_offset(
         sections.get("date", ()), group_by_keyword(lines).get("ended", ()), request_times
     )
@@ -94,7 +94,8 @@ def parse_member_probe(
         manifest_path=f"{layout.resolve(layout.manifests)}/{MANIFEST}",
         runtime_responded=get_first_line(sections, "runtime") == "0",
         containers=drop_stale_signatures(tuple(_parse_containers(lines[first_container:], date)), date),
-        kubelet=sanitize(units.get("ActiveState", ""), 40) if units.get("LoadState") == "loaded" else "",
+        runtime_error=sanitize(get_first_line(sections, "runtime-error"), 300),
+        kubelet=_parse_kubelet_state(units),
         data=_parse_data_directory(sections, layout),
         disk=_parse_disk(sections),
         load=_parse_load_average(sections.get("load", ())),
@@ -126,7 +127,7 @@ def _clean_text_at(item: Any, *path: str) -> str:
     return sanitize(text_at(item, *path), 200)
 
 
-def _split_output(stdout: bytes, title: str, host: str) -> list[str]:
+def split_output(stdout: bytes, title: str, host: str) -> list[str]:
     """Return the lines after the script's title line. Raises UnexpectedOutput if the title is missing."""
     lines = stdout.decode("utf-8", "replace").split("\n")[:_MAX_LINES]
     if lines[0].strip() != title:
@@ -135,7 +136,7 @@ def _split_output(stdout: bytes, title: str, host: str) -> list[str]:
     return lines[1:]
 
 
-def _parse_assignments(lines: Iterable[str]) -> dict[str, str]:
+def parse_assignments(lines: Iterable[str]) -> dict[str, str]:
     """Parse lines of the form ``NAME=VALUE``."""
     parts = (line.partition("=") for line in lines)
     return {name: value for name, _, value in parts}
@@ -200,7 +201,7 @@ def _diagnose_attempt(
     seconds: int,
 ) -> Problem | None:
     """Return why the attempt failed, or None if there was a response and the certificate is valid."""
-    timed_out = exit_code in _TIMEOUT_EXIT_CODES
+    timed_out = exit_code in TIMEOUT_EXIT_CODES
     if certificate is not None and verify_code:
         return Problem(Fault.TLS, f"its certificate is invalid: {sanitize(verify_message, 200)}")
     if responses:
@@ -212,7 +213,7 @@ def _diagnose_attempt(
         return Problem(Fault.SILENT, f"no connection within {seconds} s")
     if timed_out and certificate is None:
         return Problem(Fault.SILENT, f"it accepts the connection, but no TLS handshake within {seconds} s")
-    if timed_out or http_exit_code in _TIMEOUT_EXIT_CODES:
+    if timed_out or http_exit_code in TIMEOUT_EXIT_CODES:
         return Problem(Fault.SILENT, f"TLS works, no HTTP answer within {seconds} s")
     if not exit_code:
         return Problem(Fault.NOT_QUERIED, "it was not tried")
@@ -251,7 +252,7 @@ def _parse_certificate(lines: Sequence[str]) -> ServerCertificate | None:
     """Parse openssl's description of a server certificate. Return None if there is none."""
     if not lines:
         return None
-    fields = _parse_assignments(line.strip() for line in lines if "=" in line)
+    fields = parse_assignments(line.strip() for line in lines if "=" in line)
     names: tuple[str, ...] = ()
     for line in lines:
         if "DNS:" in line or "IP Address:" in line:
@@ -266,6 +267,15 @@ def _parse_certificate(lines: Sequence[str]) -> ServerCertificate | None:
 
 
 # -- the member's host
+
+
+def _parse_kubelet_state(properties: Mapping[str, str]) -> str:
+    state = sanitize(properties.get("ActiveState", ""), 40)
+    if properties.get("LoadState") == "masked" and state != "active":
+        return "masked"
+    if properties.get("SubState", "").startswith("auto-restart"):
+        return "restarting"
+    return state if properties.get("LoadState") == "loaded" else ""
 
 
 def _parse_containers(lines: Sequence[str], now: float | None) -> Iterable[ContainerInfo]:
@@ -285,7 +295,7 @@ def _parse_containers(lines: Sequence[str], now: float | None) -> Iterable[Conta
                 fields.setdefault(match[1], match[2])
         state = fields.get("state", "").removeprefix("CONTAINER_").lower()
         running = state == "running"
-        timed_out = get_first_line(sections, "logged") in _TIMEOUT_EXIT_CODES
+        timed_out = get_first_line(sections, "logged") in TIMEOUT_EXIT_CODES
         log = [] if timed_out else [line for line in sections.get("log", ()) if line.strip()]
         yield ContainerInfo(
             id=sanitize(get_first_line(sections, "container"), 64),

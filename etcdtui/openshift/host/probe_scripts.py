@@ -23,6 +23,8 @@ _CONNECT_SCRIPT = load_script("probe/endpoint")
 
 _MEMBER_SCRIPT = load_script("probe/member")
 
+_FAILURE_SCRIPT = load_script("probe/failure")
+
 
 def build_connect_script(
     layout: Layout, access: HostAccess, targets: Sequence[tuple[Port, str, int]], seconds: int
@@ -67,4 +69,20 @@ def build_member_script(layout: Layout, seconds: int) -> tuple[str, ...]:
         layout.resolve(layout.data),
         str(MAX_LOG_LINES),
         str(_SEARCHED_LOG_LINES),
+    )
+
+
+def build_failure_script(layout: Layout, seconds: int) -> tuple[str, ...]:
+    """Return the command that collects general evidence from the host of a failed member."""
+    return (
+        *layout.sudo,
+        "sh",
+        "-c",
+        _FAILURE_SCRIPT,
+        "etcdtui-failure",
+        str(seconds),
+        layout.root,
+        f"{layout.resolve(layout.manifests)}/{MANIFEST}",
+        layout.resolve(layout.resources),
+        layout.resolve(layout.data),
     )

@@ -38,7 +38,7 @@ def check_cause_unchanged(context: StepContext, decision: RepairDecision) -> Che
         return CheckResult(True, f"{diagnosis.headline}.")
     if diagnosis.cause is Cause.HEALTHY:
         return CheckResult(False, f"{decision.name} is healthy: no repair is needed.")
-    if decision.cause is Cause.MANIFEST_MISSING and diagnosis.cause is Cause.PROCESS_EXITED:
+    if decision.cause is Cause.MANIFEST_MISSING and diagnosis.cause in (Cause.PROCESS_EXITED, Cause.UNKNOWN):
         return CheckResult(
             False,
             f"The manifest is on {decision.host}, but the kubelet is not running etcd. To see why, run this "

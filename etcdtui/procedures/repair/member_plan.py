@@ -189,7 +189,10 @@ def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: Next
         return NotAllowed(
             f"{diagnosis.headline}. {reason}.", code=Refusal.MEMBER_UNHEALTHY, next_step=next_step
         )
-    if diagnosis.cause in (Cause.UNKNOWN, Cause.CANNOT_PROBE) and evidence:
+    if (
+        diagnosis.cause in (Cause.UNKNOWN, Cause.CANNOT_PROBE, Cause.CRASH_LOOP, Cause.POD_BLOCKED)
+        and evidence
+    ):
         reason = evidence
     elif diagnosis.advice is RecommendedAction.REPLACE:
         reason = " It cannot be repaired in place."

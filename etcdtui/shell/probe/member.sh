@@ -25,12 +25,15 @@ if [ -d "$data/member" ]; then
   if [ -e "$1" ]; then printf 'wal %s\n' $#; else printf 'wal 0\n'; fi
 fi
 if have systemctl; then
-  timeout -k 1 "$limit" systemctl show -p LoadState -p ActiveState kubelet.service 2>/dev/null | told unit
+  timeout -k 1 "$limit" systemctl show -p LoadState -p ActiveState -p SubState kubelet.service 2>/dev/null |
+    told unit
 fi
 if have crictl; then
   ids=$(timeout -k 1 "$limit" crictl ps -a -q --label io.kubernetes.pod.namespace=openshift-etcd \
-    --label io.kubernetes.container.name=etcd 2>/dev/null)
-  printf 'runtime %s\n' $?
+    --label io.kubernetes.container.name=etcd 2>&1)
+  status=$?
+  printf 'runtime %s\n' $status
+  [ $status = 0 ] || printf '%s\n' "$ids" | tail -n 1 | cut -c 1-600 | told runtime-error
   for id in $(printf '%s\n' "$ids" | grep -E '^[0-9a-f]{6,64}$' | head -n 2); do
     printf 'container %s\n' "$id"
     # The container's status comes first, with the smallest indentation.

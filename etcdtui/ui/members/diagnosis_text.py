@@ -6,6 +6,7 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.measurements.profile import AuditSample
 from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.diagnosis.host_evidence_text import format_observations
 from etcdtui.model.diagnosis.report import (
     Cause,
     Confidence,
@@ -15,12 +16,13 @@ from etcdtui.model.diagnosis.report import (
     RecommendedAction,
     ReplacementScenario,
 )
-from etcdtui.text import format_duration, format_number, sanitize
+from etcdtui.text import format_duration, format_number, join_with_and, sanitize
 from etcdtui.ui.rendering.document_rows import make_heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
 
 MAX_AUDIT_ROWS = 20
 LAYER_COLUMN_WIDTH = 12  # width of a layer's symbol and name, in cells
+_TOPIC_COLUMN_WIDTH = 16  # of the evidence from the host
 _OUTCOME_SYMBOLS = {
     LayerStatus.OK: ("✓", Role.GOOD),
     LayerStatus.BAD: ("✗", Role.BAD),
@@ -62,6 +64,7 @@ def render_diagnosis(
         Paragraph(()),
         *_render_layers(diagnosis.layers),
         *_render_evidence(diagnosis),
+        *_render_host_observations(diagnosis),
     ]
 
 
@@ -156,6 +159,8 @@ def _render_evidence(diagnosis: DiagnosisReport) -> list[Paragraph]:
     reasons = list(diagnosis.reasons[1:])  # the first is shown with the conclusion
     if diagnosis.case is not ReplacementScenario.NONE:
         reasons.append(f"OpenShift's documentation calls this case: {diagnosis.case.value}")
+    if diagnosis.ruled_out:
+        reasons.append(f"ruled out: {join_with_and(diagnosis.ruled_out)}")
     if reasons:
         paragraphs += make_heading("Reasons")
         paragraphs += [
@@ -173,4 +178,16 @@ def _render_evidence(diagnosis: DiagnosisReport) -> list[Paragraph]:
             paragraphs.append(
                 Paragraph(((name, Role.MUTED), (sanitize(line, 1000), Role.PLAIN)), LAYER_COLUMN_WIDTH)
             )
+    return paragraphs
+
+
+def _render_host_observations(diagnosis: DiagnosisReport) -> list[Paragraph]:
+    if not diagnosis.host_observations:
+        return []
+    paragraphs = [*make_heading("Evidence from its host")]
+    for topic, line in format_observations(diagnosis.host_observations):
+        label = fit_to_width(f"  {topic}", _TOPIC_COLUMN_WIDTH)
+        paragraphs.append(
+            Paragraph(((label, Role.MUTED), (sanitize(line, 1000), Role.PLAIN)), _TOPIC_COLUMN_WIDTH)
+        )
     return paragraphs

@@ -2,12 +2,14 @@
 
 import json
 import os
+import socket
 import sys
 import time
 
 import crictl
 
 LOGS = "/var/log/containers"
+SOCKET = "/run/containerd/containerd.sock"
 STATES = "/var/lib/containerd/io.containerd.grpc.v1.cri/containers"
 
 
@@ -34,6 +36,7 @@ def read_containers():
             "finished_at": format_time(status["FinishedAt"]),
             "exit_code": status["ExitCode"],
             "message": status["Message"],
+            "reason": status["Reason"],
             "pid": status["Pid"],
         }
 
@@ -44,7 +47,20 @@ def print_log(container, args):
     sys.stdout.writelines(lines[-int(args[1]) :] if args[0] == "--tail" else lines)
 
 
+def require_runtime():
+    """Fail like crictl if containerd does not greet a new connection."""
+    try:
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(10)
+            connection.connect(SOCKET)
+            connection.recv(1)
+    except OSError as error:
+        sys.exit(crictl.report_fatal(f"validate service connection: dial unix {SOCKET}: {error}"))
+
+
 def main(verb, *args):
+    require_runtime()
+    crictl.get_exit_reason = lambda container: container["reason"]
     containers = sorted(read_containers(), key=lambda container: container["created"], reverse=True)
     if verb == "ps":
         return crictl.run_ps(containers, args)

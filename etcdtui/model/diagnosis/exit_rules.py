@@ -1,0 +1,210 @@
+"""Rules for an etcd that has exited or keeps exiting. If nothing shows why, they say so."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdtui.model.cluster.probe import ContainerInfo, LogSignature, StartupPhase
+from etcdtui.model.diagnosis.causes import (
+    START_KUBELET_COMMAND,
+    Cause,
+    Confidence,
+    Diagnosis,
+    RecommendedAction,
+)
+from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.reversible_causes import check_configuration
+from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
+from etcdtui.text import format_count, format_duration
+
+_MAX_NEW_DATABASE_BYTES = 2**20  # In an empty directory, etcd creates a database far smaller than this.
+_MIN_LOOP_RESTARTS = 3
+_SHORT_RUN_SECONDS = 120.0  # A run that ends sooner may be part of a loop.
+_MIN_SERVING_SECONDS = 5.0  # A run that ends sooner failed to start.
+_SIGNAL_EXIT_CODES = (137, 143)
+_COMPARE_MANIFEST_STEP = "Compare etcd-pod.yaml with its revision, and undo the change"
+
+_CAUSE_BY_SIGNATURE = {
+    "removed": Cause.REMOVED,
+    "wiped": Cause.DATA_WIPED,
+    "bootstrapped": Cause.DATA_WIPED,
+    "unequal": Cause.MISCONFIGURED,
+    "flags": Cause.MISCONFIGURED,
+    "full": Cause.DISK_FULL,
+    "diverged": Cause.DIVERGED,
+    "damaged": Cause.DATA_DAMAGED,
+    "wal": Cause.DATA_DAMAGED,
+    "filesystem": Cause.FILESYSTEM_ERROR,
+    "memory": Cause.OUT_OF_MEMORY,
+    "limit": Cause.RESOURCE_LIMIT,
+    "address": Cause.ADDRESS_MISSING,
+    "port": Cause.PORT_TAKEN,
+    "files": Cause.CERTIFICATE_FILES,
+    "forbidden": Cause.WRITE_DENIED,
+}
+
+
+def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
+    """Detect an etcd that has exited or is crash-looping, and whose log gives the reason."""
+    container, log_entry = evidence.container, evidence.fatal_signature
+    if container is None or log_entry is None or evidence.row.is_current:
+        return None
+    if container.exit_code in _SIGNAL_EXIT_CODES and container.reason == "OOMKilled":
+        return None  # it did not exit because of that message
+    exit_note = f"exit code {container.exit_code}, " if container.exit_code is not None else ""
+    exit_reason = f"{exit_note}{format_count(container.attempt, 'restart')}"
+    verb = "keeps crashing" if container.attempt else "cannot start"
+    subject = f"etcd on {evidence.name} {verb}"
+    cause = _CAUSE_BY_SIGNATURE[log_entry.name]
+    diagnosis = Diagnosis(
+        cause,
+        f"{subject}: {log_entry.description}",
+        (f"its log: {log_entry.line}", exit_reason, *describe_connection_errors(evidence)),
+        Confidence.LIKELY if container.exit_code in _SIGNAL_EXIT_CODES else Confidence.CERTAIN,
+        "Correct the setting that its log names in etcd-pod.yaml" if log_entry.name == "flags" else "",
+        log_entries=(log_entry,),
+        # etcd also reports an intact but outdated log, such as one below a mount point, as out of range.
+        shows_corruption=cause is Cause.DATA_DAMAGED and "tocommit" not in log_entry.line,
+    )
+    if cause is Cause.DATA_WIPED:
+        return _compare_with_data_directory(evidence, diagnosis, subject, log_entry)
+    return diagnosis
+
+
+def _compare_with_data_directory(
+    evidence: Evidence, diagnosis: Diagnosis, subject: str, log_entry: LogSignature
+) -> Diagnosis:
+    """Correct a diagnosis of deleted data if the host still has that data, or part of it."""
+    data = evidence.probe.own_host.data if evidence.probe.own_host else None
+    if evidence.host_evidence.moved_data:
+        return replace(
+            diagnosis,
+            summary=f"{subject}: its data seems to have been moved",
+            reasons=(f"{evidence.host_evidence.moved_data} holds a recent database", *diagnosis.reasons),
+            confidence=Confidence.LIKELY,
+            advice=RecommendedAction.REPAIR,
+            step="Find out who moved it. If it is this member's latest data, move it back",
+            may_need_replacement=True,
+        )
+    if data is None or not evidence.has_data:
+        return diagnosis
+    # The start-up program found no directory at all, so the container does not see what the host has.
+    if "dataDir has been destroyed" in log_entry.line and data.wal_files:
+        return Diagnosis(
+            Cause.MISCONFIGURED,
+            f"{subject}: it does not see its data",
+            (f"{data.path} holds a database and a write-ahead log", *diagnosis.reasons),
+            step="Check the data volume in etcd-pod.yaml. Do not replace the member",
+            log_entries=diagnosis.log_entries,
+        )
+    # A large database with at most one WAL file was not wiped: it has lost only its write-ahead log. etcd
+    # then acts as a new member and may start a new log.
+    if (data.database_size or 0) > _MAX_NEW_DATABASE_BYTES and data.wal_files in (0, 1):
+        return replace(
+            diagnosis, cause=Cause.DATA_DAMAGED, summary=f"{subject}: its write-ahead log is missing"
+        )
+    return diagnosis
+
+
+def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
+    """Detect an etcd that is not running and left no known message in its log."""
+    own_host, container, pod = evidence.probe.own_host, evidence.container, evidence.row.pod
+    if (
+        own_host is None
+        or not own_host.runtime_responded
+        or evidence.is_container_running
+        or evidence.row.is_current
+    ):
+        return None
+    connection_errors = describe_connection_errors(evidence)
+    stopped = f"etcd on {evidence.name} stopped{_format_exit_code(container)}"
+    if evidence.kubelet_problem:
+        return Diagnosis(
+            Cause.PROCESS_EXITED,
+            f"{stopped}; its kubelet {evidence.kubelet_problem}",
+            ("no etcd container is running", *connection_errors),
+            Confidence.CERTAIN,
+            "Start the kubelet, which starts etcd",
+            START_KUBELET_COMMAND,
+        )
+    if container is None:
+        reasons = ("its static pod manifest exists, but there is no etcd container", *connection_errors)
+        return _diagnose_unexplained_stop(evidence, f"etcd on {evidence.name} is not running", reasons)
+    # The API's data may predate a repair, in which case it lacks the latest restart.
+    in_backoff = pod is not None and pod.waiting == "CrashLoopBackOff" and pod.restarts >= container.attempt
+    if container.exit_code is not None and (in_backoff or not container.was_killed):
+        return _diagnose_crash_loop(evidence, container)
+    return _diagnose_unexplained_stop(evidence, stopped, (*_describe_exit(container), *connection_errors))
+
+
+def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
+    """Detect a crash loop at a moment when etcd happens to be running."""
+    container, previous = evidence.container, evidence.last_exited_container
+    uptime = evidence.container_uptime
+    if container is None or previous is None or uptime is None or not container.is_running:
+        return None
+    if previous.started is None or previous.finished is None or previous.exit_code in (None, 0, 143):
+        return None
+    previous_run = previous.finished - previous.started
+    if (
+        container.attempt < _MIN_LOOP_RESTARTS
+        or container.process_state in ("T", "t", "D")
+        or previous.startup is not StartupPhase.FINISHED
+        or previous_run > _SHORT_RUN_SECONDS
+        # Once it has clearly outlived the previous run, the fault is gone.
+        or uptime > 2 * max(previous_run, _MIN_SERVING_SECONDS)
+        or (evidence.is_responding and previous_run < _MIN_SERVING_SECONDS)
+    ):
+        return None
+    diagnosis = _diagnose_crash_loop(evidence, previous)
+    runs = f"it ran for {format_duration(previous_run)}, and was restarted {format_duration(uptime)} ago"
+    return replace(diagnosis, reasons=(runs, *diagnosis.reasons), may_need_replacement=False)
+
+
+def _diagnose_crash_loop(evidence: Evidence, exited: ContainerInfo) -> Diagnosis:
+    symptom = f"etcd on {evidence.name} keeps crashing{_format_exit_code(exited)}"
+    reasons = (
+        f"its log: {exited.exit_message}",
+        *_describe_exit(exited),
+        *describe_connection_errors(evidence),
+    )
+    return _diagnose_edited_manifest(evidence, symptom, reasons) or Diagnosis(
+        Cause.CRASH_LOOP, f"{symptom}: cause unknown", reasons, Confidence.UNSURE, may_need_replacement=True
+    )
+
+
+def _diagnose_unexplained_stop(evidence: Evidence, symptom: str, reasons: tuple[str, ...]) -> Diagnosis:
+    """Diagnose an etcd that is not running, although its kubelet is not known to be stopped."""
+    if edited := _diagnose_edited_manifest(evidence, symptom, reasons):
+        return edited
+    own_host = evidence.probe.own_host
+    if own_host is not None and own_host.has_host_access and not own_host.kubelet:
+        # The kubelet's state is unknown, so starting it may help.
+        return Diagnosis(Cause.PROCESS_EXITED, symptom, reasons)
+    return Diagnosis(
+        Cause.UNKNOWN,
+        f"{symptom}: cause unknown",
+        (*reasons, "its kubelet is running, and should start etcd by itself"),
+        Confidence.UNSURE,
+        "If etcd does not come back, read the kubelet's log",
+        "sudo journalctl -u kubelet -n 100",
+    )
+
+
+def _diagnose_edited_manifest(evidence: Evidence, symptom: str, reasons: tuple[str, ...]) -> Diagnosis | None:
+    finding = check_configuration(evidence).finding
+    if not finding:
+        return None
+    summary = f"{symptom}; its manifest was edited"
+    return Diagnosis(Cause.MISCONFIGURED, summary, (finding, *reasons), step=_COMPARE_MANIFEST_STEP)
+
+
+def _describe_exit(container: ContainerInfo) -> tuple[str, ...]:
+    exit_reason = f"exit code {container.exit_code}, {format_count(container.attempt, 'restart')}"
+    if container.exit_code == 137:
+        return exit_reason, "it was killed: by a process, a failed probe, or a lack of memory"
+    return (exit_reason,)
+
+
+def _format_exit_code(container: ContainerInfo | None) -> str:
+    return f" (exit code {container.exit_code})" if container and container.exit_code is not None else ""

@@ -1,0 +1,125 @@
+"""Describes the general evidence from a failed member's host, so that an unknown cause is still visible."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from etcdtui.model.cluster.host_evidence import HostMessage, PodContainer
+from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.reversible_causes import (
+    CheckOutcome,
+    check_address,
+    check_mount,
+    check_read_only,
+)
+from etcdtui.text import format_count, format_duration, format_size, join_with_and
+
+
+@dataclass(frozen=True, slots=True)
+class HostObservation:
+    """What was seen about one topic. Without ``lines``, the topic could not be checked.
+
+    The topics appear in JSON output.
+    """
+
+    topic: str
+    lines: tuple[str, ...] = ()
+
+
+def list_host_observations(evidence: Evidence) -> tuple[HostObservation, ...]:
+    """Return an observation for every topic, or none if the host was not searched for evidence."""
+    host, own_host = evidence.probe.host_evidence, evidence.probe.own_host
+    if host is None:
+        return ()
+    containers = [describe_container(container) for container in host.containers or ()]
+    if host.containers == ():
+        containers = ["none in etcd's pod"]
+    units = [] if host.failed_units is None else [join_with_and(host.failed_units) or "none"]
+    lines_by_topic = {
+        "containers": containers,
+        "runtime": list(_describe_runtime(evidence)),
+        "failed units": units,
+        "kubelet": _describe_messages(host.kubelet_errors, "no errors in the last 15 min"),
+        "kernel": _describe_messages(host.kernel_messages, "nothing on memory or I/O in the last hour"),
+        "memory": list(_describe_memory(evidence)),
+        "mount": list(_describe_mounts(evidence)),
+        "host name": [own_host.hostname] if own_host is not None and own_host.hostname else [],
+        "address": list(_describe_address(evidence)),
+        "manifest": list(_describe_manifest(evidence)),
+        "last boot": [] if host.uptime is None else [f"{format_duration(host.uptime)} ago"],
+    }
+    return tuple(HostObservation(topic, tuple(lines)) for topic, lines in lines_by_topic.items())
+
+
+def format_observations(observations: Sequence[HostObservation]) -> Iterator[tuple[str, str]]:
+    """Yield rows of a label and a line. The topics that were not checked share the last row."""
+    for observation in observations:
+        for index, line in enumerate(observation.lines):
+            yield "" if index else observation.topic, line
+    if unchecked := [observation.topic for observation in observations if not observation.lines]:
+        yield "not checked", join_with_and(unchecked)
+
+
+def describe_container(container: PodContainer) -> str:
+    """Describe a container in one line, such as "setup (init): exited, exit code 1; last output: …"."""
+    parts = [container.state or "state unknown"]
+    if container.exit_code is not None:
+        parts.append(f"exit code {container.exit_code}")
+    if container.reason not in ("", "Error", "Completed"):
+        parts.append(container.reason)
+    if container.restarts:
+        parts.append(format_count(container.restarts, "restart"))
+    init_note = " (init)" if container.is_init else ""
+    output = f"; last output: {container.last_output}" if container.last_output else ""
+    return f"{container.name}{init_note}: {', '.join(parts)}{output}"
+
+
+def _describe_messages(messages: Sequence[HostMessage] | None, text_if_empty: str) -> list[str]:
+    if messages is None:
+        return []
+    return [f"{format_duration(message.age)} ago: {message.text}" for message in messages] or [text_if_empty]
+
+
+def _describe_runtime(evidence: Evidence) -> Iterator[str]:
+    host, own_host = evidence.host_evidence, evidence.probe.own_host
+    if host.runtime_unit:
+        yield f"{host.runtime_unit}.service is {host.runtime_state}"
+    if own_host is not None and own_host.runtime_error:
+        yield f"crictl: {own_host.runtime_error}"
+    elif host.runtime_timed_out:
+        yield "crictl timed out"
+    elif not host.runtime_unit and own_host is not None and own_host.runtime_responded:
+        yield "responding"
+
+
+def _describe_memory(evidence: Evidence) -> Iterator[str]:
+    host = evidence.host_evidence
+    if host.memory_available is not None and host.memory_total is not None:
+        yield f"{format_size(host.memory_available)} of {format_size(host.memory_total)} available"
+
+
+def _describe_mounts(evidence: Evidence) -> Iterator[str]:
+    host = evidence.host_evidence
+    if host.mounts is None:
+        return
+    yield from filter(None, (check_mount(evidence).finding, check_read_only(evidence).finding))
+    permissions = f", owner and mode {host.data_permissions}" if host.data_permissions else ""
+    yield f"the data directory is on {host.mounts.mount_point} ({host.mounts.filesystem}){permissions}"
+    if not host.mounts.units_checked:
+        yield "the mount units could not be read"
+
+
+def _describe_address(evidence: Evidence) -> Iterator[str]:
+    check = check_address(evidence)
+    if check.outcome is not CheckOutcome.NOT_CHECKED:
+        yield check.finding or f"{evidence.row.member.address} is on the host"
+
+
+def _describe_manifest(evidence: Evidence) -> Iterator[str]:
+    host, own_host = evidence.host_evidence, evidence.probe.own_host
+    if host.manifest_age is not None:
+        edit_note = "; it differs from every revision on the host" if host.is_manifest_edited else ""
+        yield f"changed {format_duration(host.manifest_age)} ago{edit_note}"
+    elif own_host is not None and own_host.has_host_access and own_host.has_manifest is False:
+        yield "missing"

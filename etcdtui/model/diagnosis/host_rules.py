@@ -1,0 +1,194 @@
+"""Rules for faults of the member's host that keep etcd from running, and that can be undone.
+
+They come before the rules that read etcd's log, because etcd only reports the consequences.
+"""
+
+from __future__ import annotations
+
+from etcdtui.model.cluster.host_evidence import PodContainer
+from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
+from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.host_evidence_text import describe_container
+from etcdtui.model.diagnosis.replaced_machine import is_default_hostname
+from etcdtui.model.diagnosis.reversible_causes import (
+    check_address,
+    check_memory,
+    check_mount,
+    check_read_only,
+    check_runtime,
+)
+from etcdtui.text import format_count, format_duration
+
+RECENT_RESTART_SECONDS = 300.0  # For this long after etcd was killed, it does not count as healthy.
+# An init container normally finishes within seconds, but one of them may wait a minute for the ports.
+_INIT_CONTAINER_TIMEOUT = 120.0
+_NORMAL_WAITING_REASONS = frozenset({"", "PodInitializing", "ContainerCreating", "CrashLoopBackOff"})
+
+
+def diagnose_wrong_hostname(evidence: Evidence) -> Diagnosis | None:
+    """Detect the member's own machine under another name. It still has the data, or has no name at all."""
+    hostname = evidence.unexpected_hostname
+    if not hostname or evidence.row.is_current:
+        return None
+    has_no_name = is_default_hostname(hostname)
+    if not has_no_name and not evidence.has_data:
+        return None
+    reasons = [f"its host is named {hostname} instead of {evidence.row.member.name}"]
+    if evidence.has_data:
+        reasons.append("etcd's data is still on that host")
+    return Diagnosis(
+        Cause.WRONG_HOSTNAME,
+        f"{evidence.name}'s host has the wrong name: {hostname}",
+        tuple(reasons),
+        Confidence.CERTAIN if has_no_name and evidence.has_data else Confidence.LIKELY,
+    )
+
+
+def diagnose_changed_address(evidence: Evidence) -> Diagnosis | None:
+    """Detect a host that has the member's data, but no longer its address."""
+    if evidence.row.is_voting or evidence.same_name_member is not None:
+        return None
+    summary = f"{evidence.name}'s host no longer has the member's address"
+    container = evidence.host_container
+    if evidence.host_runs_other_member and container is not None:
+        # A rebuilt host also has a new address, but it has no data until it has joined.
+        log_entry = next((entry for entry in container.signatures if "dataDir exists" in entry.line), None)
+        if log_entry is None or log_entry.name != "unlisted":
+            return None
+        reasons = (f"its etcd has data, but now starts as {container.peer_url}", f"its log: {log_entry.line}")
+        return Diagnosis(Cause.ADDRESS_MISSING, summary, reasons, log_entries=(log_entry,))
+    finding = check_address(evidence).finding
+    if not finding or not evidence.has_data or evidence.is_responding:
+        return None
+    # Behind NAT, a host never has the address, but then its port refuses connections.
+    is_confirmed = evidence.find_signature("address") or _find_blocking_init_container(evidence)
+    if not is_confirmed and not evidence.is_address_silent:
+        return None
+    return Diagnosis(Cause.ADDRESS_MISSING, summary, (finding,), Confidence.CERTAIN)
+
+
+def diagnose_unusable_filesystem(evidence: Evidence) -> Diagnosis | None:
+    """Detect a data disk that is not mounted, is hidden by another mount, or is read-only."""
+    mounts = evidence.host_evidence.mounts
+    if evidence.is_responding or mounts is None:
+        return None
+    if finding := check_mount(evidence).finding:
+        if not mounts.missing_path:
+            summary = f"a mount may be hiding {evidence.name}'s etcd data"
+            step = "Check what is mounted on its data directory. Do not replace the member"
+            return Diagnosis(Cause.NOT_MOUNTED, summary, (finding,), step=step, command="findmnt -R {disk}")
+        # With data below the mount point, the disk may have been retired on purpose.
+        confidence = Confidence.CERTAIN if evidence.has_data is False else Confidence.LIKELY
+        return Diagnosis(
+            Cause.NOT_MOUNTED, f"{evidence.name}'s etcd disk is not mounted", (finding,), confidence
+        )
+    if finding := check_read_only(evidence).finding:
+        return Diagnosis(
+            Cause.WRITE_DENIED,
+            f"{evidence.name}'s etcd data is on a read-only filesystem",
+            (finding,),
+            Confidence.LIKELY if evidence.is_container_running else Confidence.CERTAIN,
+            "Check its disk for errors, then mount it read-write",
+            "findmnt -T {disk}; sudo journalctl -k -p err",
+        )
+    return None
+
+
+def diagnose_runtime_down(evidence: Evidence) -> Diagnosis | None:
+    """Detect a container runtime that does not respond. Its containers may keep running."""
+    finding, host = check_runtime(evidence).finding, evidence.host_evidence
+    if not finding:
+        return None
+    is_stopped = host.runtime_state in ("failed", "inactive", "masked")
+    reasons = [finding]
+    if host.runtime_unit:
+        reasons.append(f"{host.runtime_unit}.service is {host.runtime_state}")
+    state = "is down" if is_stopped else "is not responding"
+    etcd_note = "; etcd is still up" if evidence.is_responding else ""
+    return Diagnosis(
+        Cause.RUNTIME_DOWN,
+        f"the container runtime on {evidence.name} {state}{etcd_note}",
+        tuple(dict.fromkeys(reasons)),
+        Confidence.CERTAIN if is_stopped else Confidence.LIKELY,
+        command=f"systemctl status {host.runtime_unit or 'crio'}",
+        based_on_timeout=host.runtime_timed_out and not is_stopped,
+    )
+
+
+def diagnose_runtime_of_stopped_member(evidence: Evidence) -> Diagnosis | None:
+    return None if evidence.is_responding else diagnose_runtime_down(evidence)
+
+
+def diagnose_failing_kubelet(evidence: Evidence) -> Diagnosis | None:
+    """Detect a kubelet that cannot run, so that starting it would not help."""
+    own_host = evidence.probe.own_host
+    if own_host is None or own_host.kubelet not in ("restarting", "masked"):
+        return None
+    if evidence.is_container_running and not evidence.row.is_healthy:
+        return None  # the kubelet does not explain what is wrong with a running etcd
+    state = "keeps failing" if own_host.kubelet == "restarting" else "is masked"
+    etcd_state = "etcd is still up" if evidence.is_responding else "etcd is down"
+    errors = [f"the kubelet: {error.text}" for error in (evidence.host_evidence.kubelet_errors or ())[:2]]
+    return Diagnosis(
+        Cause.KUBELET_FAILING,
+        f"{evidence.name}'s kubelet {state}; {etcd_state}",
+        (f"kubelet.service is {own_host.kubelet}", *errors),
+        Confidence.CERTAIN,
+    )
+
+
+def diagnose_memory_kill(evidence: Evidence) -> Diagnosis | None:
+    """Detect an etcd that was killed for lack of memory. Its own log does not show that."""
+    finding, killed = check_memory(evidence).finding, evidence.last_exited_container
+    container = evidence.container
+    if not finding or killed is None or container is None:
+        return None
+    reasons = (finding, f"exit code {killed.exit_code}, {format_count(container.attempt, 'restart')}")
+    if not container.is_running:
+        if evidence.is_responding or evidence.kubelet_problem:
+            return None
+        summary = f"etcd on {evidence.name} was killed for lack of memory"
+        return Diagnosis(Cause.OUT_OF_MEMORY, summary, reasons, Confidence.CERTAIN)
+    uptime = evidence.container_uptime
+    # The first container of a new pod may have another memory limit.
+    if not container.attempt or uptime is None or uptime > RECENT_RESTART_SECONDS:
+        return None
+    summary = f"etcd on {evidence.name} ran out of memory and restarted {format_duration(uptime)} ago"
+    return Diagnosis(Cause.OUT_OF_MEMORY, summary, reasons)
+
+
+def diagnose_blocked_pod(evidence: Evidence) -> Diagnosis | None:
+    """Detect a pod in which etcd's container is never started."""
+    if evidence.is_responding or evidence.is_container_running or evidence.kubelet_problem:
+        return None
+    if not evidence.host_was_inspected and not (evidence.node and evidence.node.ready):
+        return None  # the pod's status in the API may be outdated
+    if init_container := _find_blocking_init_container(evidence):
+        verb = "is failing" if init_container.has_failed else "does not finish"
+        return Diagnosis(
+            Cause.POD_BLOCKED,
+            f"etcd on {evidence.name} cannot start: init container {init_container.name} {verb}",
+            (describe_container(init_container),),
+            Confidence.CERTAIN if init_container.has_failed else Confidence.LIKELY,
+        )
+    for container in evidence.host_evidence.containers or ():
+        is_needed = container.is_init or container.name == "etcd"
+        is_stuck = container.state == "waiting" and container.reason not in _NORMAL_WAITING_REASONS
+        if is_needed and (is_stuck or container.reason == "StartError"):
+            summary = f"etcd on {evidence.name} cannot start: {container.reason}"
+            return Diagnosis(Cause.POD_BLOCKED, summary, (describe_container(container),), Confidence.CERTAIN)
+    return None
+
+
+def _find_blocking_init_container(evidence: Evidence) -> PodContainer | None:
+    """Return an init container that has failed or is stuck, unless etcd's container was created after it."""
+    etcd = evidence.host_evidence.find_container("etcd")
+    etcd_created = etcd.created if etcd is not None else None
+    host_now = evidence.probe.started_at + (evidence.clock_offset or 0.0)
+    for container in evidence.host_evidence.containers or ():
+        if not container.is_init or container.created is None or container.created < (etcd_created or 0.0):
+            continue
+        is_stuck = container.state == "running" and host_now - container.created > _INIT_CONTAINER_TIMEOUT
+        if container.has_failed or is_stuck:
+            return container
+    return None

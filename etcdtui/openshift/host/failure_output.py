@@ -1,0 +1,240 @@
+"""Parses the output of ``build_failure_script``. A query that failed or timed out counts as not checked."""
+
+from __future__ import annotations
+
+import ipaddress
+import json
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from etcdtui.etcd.log_signatures import extract_message
+from etcdtui.model.cluster.host_evidence import DataMounts, HostEvidence, HostMessage, PodContainer
+from etcdtui.openshift.host.printed_values import get_first_line, group_by_keyword
+from etcdtui.openshift.host.probe_output import TIMEOUT_EXIT_CODES, parse_assignments, split_output
+from etcdtui.openshift.json_values import parse_timestamp
+from etcdtui.openshift.paths import Layout
+from etcdtui.text import sanitize
+
+MAX_MESSAGE_AGE_SECONDS = 3600.0
+MAX_MOVED_DATA_AGE_SECONDS = 86400.0
+_MAX_KUBELET_ERRORS = 2  # about etcd, and again about anything else
+# The container runtime does not know which containers are init containers, so all others count as such.
+_REGULAR_CONTAINERS = frozenset(
+    {"etcd", "etcdctl", "etcd-metrics", "etcd-readyz", "etcd-rev", "etcd-health-monitor"}
+)
+_NUMBER_PATTERN = re.compile(r"-?\d{1,15}(\.\d{1,9})?\Z", re.ASCII)
+_JOURNAL_LINE_PATTERN = re.compile(r"(\d{1,12})\.\d+ \S+ [^:]+: (?:[EF]\d{4} [^\]]*\] )?(.*)", re.ASCII)
+_INSPECT_FIELD_PATTERN = re.compile(r'\s*"(\w+)": (.*?),?\s*\Z')
+# A restore, a replacement and etcd's start-up program set aside data that must never be moved back.
+_SUPERSEDED_DATA_PATTERN = re.compile(r"-backup(/|\Z)|-(replaced|removed|restore|before)|\d{6}")
+
+_Sections = Mapping[str, Sequence[str]]
+
+
+def parse_host_evidence(stdout: bytes, host: str, layout: Layout) -> HostEvidence:
+    """Parse the script's output on ``host``. Raises UnexpectedOutput if there is none."""
+    sections = group_by_keyword(split_output(stdout, "etcdtui failure", host))
+    now = _parse_number(get_first_line(sections, "date"))
+    manifest_changed = _parse_number(get_first_line(sections, "manifest-changed"))
+    runtime_unit, runtime_state = _parse_runtime_service(sections)
+    permissions = _get_result(sections, "mode")
+    return HostEvidence(
+        containers=_parse_containers(sections),
+        failed_units=_parse_failed_units(sections),
+        runtime_unit=runtime_unit,
+        runtime_state=runtime_state,
+        runtime_timed_out=get_first_line(sections, "containers-status") in TIMEOUT_EXIT_CODES,
+        kernel_messages=_parse_journal(_get_result(sections, "kernel"), now),
+        kubelet_errors=_parse_kubelet_errors(sections, now),
+        uptime=_parse_number(get_first_line(sections, "uptime")),
+        memory_available=_parse_memory(sections, "MemAvailable:"),
+        memory_total=_parse_memory(sections, "MemTotal:"),
+        mounts=_parse_mounts(sections, layout),
+        data_permissions=sanitize(permissions[0], 60) if permissions else "",
+        moved_data=_find_moved_data(sections, layout, now),
+        addresses=_parse_addresses(_get_result(sections, "addresses")),
+        manifest_age=None if now is None or manifest_changed is None else now - manifest_changed,
+        is_manifest_edited={"edited": True, "installed": False}.get(
+            get_first_line(sections, "manifest-state")
+        ),
+    )
+
+
+def _get_result(sections: _Sections, keyword: str) -> Sequence[str] | None:
+    """Return the lines of a query, or None unless it succeeded."""
+    if get_first_line(sections, f"{keyword}-status") != "0":
+        return None
+    return [line for line in sections.get(keyword, ()) if line.strip()]
+
+
+def _parse_number(text: str) -> float | None:
+    return float(text) if _NUMBER_PATTERN.match(text) else None
+
+
+def _parse_memory(sections: _Sections, label: str) -> int | None:
+    for fields in map(str.split, sections.get("memory", ())):
+        if len(fields) == 3 and fields[0] == label and (kibibytes := _parse_number(fields[1])) is not None:
+            return int(kibibytes) * 1024
+    return None
+
+
+def _parse_failed_units(sections: _Sections) -> tuple[str, ...] | None:
+    lines = _get_result(sections, "units")
+    if lines is None:
+        return None
+    return tuple(sanitize(fields[0], 100) for fields in map(str.split, lines) if "failed" in fields[1:4])
+
+
+def _parse_runtime_service(sections: _Sections) -> tuple[str, str]:
+    """Return the name and the state of the container runtime's unit."""
+    for unit in ("crio", "containerd"):
+        properties = parse_assignments(_get_result(sections, f"service-{unit}") or ())
+        if properties.get("LoadState") == "masked":
+            return unit, "masked"
+        if properties.get("LoadState") == "loaded":
+            return unit, sanitize(properties.get("ActiveState", ""), 40)
+    return "", ""
+
+
+def _parse_addresses(lines: Sequence[str] | None) -> tuple[str, ...] | None:
+    """Parse the output of ``ip -o address`` or of ``hostname -I``."""
+    addresses = []
+    for fields in map(str.split, lines or ()):
+        has_family = len(fields) > 3 and fields[2] in ("inet", "inet6")
+        for field in fields[3:4] if has_family else fields:
+            try:
+                addresses.append(sanitize(str(ipaddress.ip_interface(field).ip), 60))
+            except ValueError:
+                continue
+    return tuple(addresses) or None
+
+
+def _parse_journal(lines: Sequence[str] | None, now: float | None) -> tuple[HostMessage, ...] | None:
+    """Return the recent messages, with only the last of those that repeat."""
+    if lines is None or now is None:
+        return None
+    messages: dict[str, HostMessage] = {}
+    for match in filter(None, map(_JOURNAL_LINE_PATTERN.match, lines)):
+        message = HostMessage(sanitize(match[2], 400), max(0.0, now - int(match[1])))
+        if message.age <= MAX_MESSAGE_AGE_SECONDS:
+            messages.pop(message.text, None)
+            messages[message.text] = message
+    return tuple(messages.values())
+
+
+def _parse_kubelet_errors(sections: _Sections, now: float | None) -> tuple[HostMessage, ...] | None:
+    errors = _parse_journal(_get_result(sections, "kubelet"), now)
+    if errors is None:
+        return None
+    about_etcd = _parse_journal(sections.get("kubelet-etcd", ()), now) or ()
+    others = [error for error in errors if error not in about_etcd]
+    return (*others[-_MAX_KUBELET_ERRORS:], *about_etcd[-_MAX_KUBELET_ERRORS:])
+
+
+def _parse_containers(sections: _Sections) -> tuple[PodContainer, ...] | None:
+    if get_first_line(sections, "containers-status") != "0":
+        return None
+    return tuple(_parse_container(sections, name) for name in reversed(sections.get("container", ())))
+
+
+def _parse_container(sections: _Sections, name: str) -> PodContainer:
+    fields: dict[str, str] = {}
+    for match in filter(None, map(_INSPECT_FIELD_PATTERN.match, sections.get(f"inspect:{name}", ()))):
+        fields.setdefault(match[1], _unquote(match[2]))
+    state = fields.get("state", "").removeprefix("CONTAINER_").lower()
+    exit_code = _parse_number(fields.get("exitCode", "")) if state == "exited" else None
+    output = _get_result(sections, f"output:{name}") or ()
+    return PodContainer(
+        name=sanitize(name, 63),
+        state=sanitize(state, 20),
+        is_init=name not in _REGULAR_CONTAINERS,
+        restarts=int(_parse_number(fields.get("attempt", "")) or 0),
+        exit_code=None if exit_code is None else int(exit_code),
+        reason=sanitize(fields.get("reason", ""), 60),
+        message=sanitize(fields.get("message", "").strip(), 300),
+        created=parse_timestamp(fields.get("createdAt", "")),
+        last_lines=tuple(sanitize(extract_message(line), 300) for line in output),
+    )
+
+
+def _unquote(value: str) -> str:
+    """Return the text of a JSON value, which may have been truncated."""
+    try:
+        return str(json.loads(value)) if value.startswith('"') else value
+    except ValueError:
+        return value.strip('"')
+
+
+@dataclass(frozen=True, slots=True)
+class _Mount:
+    path: str
+    filesystem: str
+    is_read_only: bool
+
+
+def _parse_mounts(sections: _Sections, layout: Layout) -> DataMounts | None:
+    """Compare what is mounted around the data directory with what fstab and the mount units declare."""
+    data_path = get_first_line(sections, "data-path")
+    # Of several mounts on one path, the last hides the others.
+    mounts = {
+        fields[0]: _Mount(fields[0], fields[1], "ro" in fields[2:])
+        for fields in map(str.split, _get_result(sections, "mounted") or ())
+        if len(fields) == 4
+    }
+    above = [mount for mount in mounts.values() if len(mount.path) <= len(data_path)]
+    if not above:
+        return None
+    holder = max(above, key=lambda mount: len(mount.path))
+    holders = [holder, *(mount for mount in mounts.values() if mount.path.startswith(f"{data_path}/member"))]
+    fstab_paths = {layout.resolve(path.rstrip("/")) for path in sections.get("fstab", ())}
+    declared: dict[str, str] = {}
+    units_checked = True
+    for line in sections.get("mount-point", ()):
+        depth, _, path = line.partition(" ")
+        unit_lines = _get_result(sections, f"mount-unit:{depth}")
+        units_checked = units_checked and unit_lines is not None
+        source = _describe_mount_unit(parse_assignments(unit_lines or ()))
+        if path in fstab_paths:
+            source = "/etc/fstab lists it"
+        if source:
+            declared[path] = source
+    missing_path = min((path for path in declared if path not in mounts), key=len, default="")
+    undeclared = [
+        mount.path for mount in holders if len(mount.path) >= len(data_path) and mount.path not in declared
+    ]
+    return DataMounts(
+        mount_point=sanitize(holder.path, 200),
+        filesystem=sanitize(holder.filesystem, 40),
+        read_only_path=sanitize(next((mount.path for mount in holders if mount.is_read_only), ""), 200),
+        missing_path=sanitize(missing_path, 200),
+        missing_source=declared.get(missing_path, ""),
+        undeclared_path=sanitize(undeclared[0], 200) if undeclared and units_checked else "",
+        units_checked=units_checked,
+    )
+
+
+def _describe_mount_unit(properties: Mapping[str, str]) -> str:
+    """Describe a mount unit that somebody has written. Return "" for any other."""
+    load_state, state = properties.get("LoadState"), sanitize(properties.get("ActiveState", ""), 40)
+    if load_state in ("masked", "bad-setting", "error"):
+        return f"its mount unit cannot be loaded ({load_state})"
+    # systemd also makes up a unit, without a file, for everything that is mounted.
+    if load_state == "loaded" and (properties.get("FragmentPath") or state == "failed"):
+        return "its mount unit has failed" if state == "failed" else f"its mount unit is {state}"
+    return ""
+
+
+def _find_moved_data(sections: _Sections, layout: Layout, now: float | None) -> str:
+    """Return the directory of the newest database that somebody has recently moved out of its place."""
+    data_path = layout.resolve(layout.data)
+    for line in reversed(sections.get("database", ())):
+        written, _, path = line.partition(" ")
+        written_at = _parse_number(written)
+        directory = path.removesuffix("/snap/db")
+        if now is None or written_at is None or now - written_at > MAX_MOVED_DATA_AGE_SECONDS:
+            continue
+        suffix = directory.removeprefix(data_path)
+        if suffix != "/member" and not _SUPERSEDED_DATA_PATTERN.search(suffix):
+            return sanitize(directory, 200)
+    return ""
