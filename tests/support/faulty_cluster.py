@@ -36,6 +36,7 @@ from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.remote.etcd_data import DatabaseOnDisk
+from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (
     MIB,
     NOW,
@@ -293,6 +294,7 @@ class FakeFaultyCluster(FakeContext):
             None if inspection else NO_ANSWER,
             duration=0.5,
             machine=member_fault.machine,
+            host_evidence=SOUND_HOST_EVIDENCE if inspection else None,
         )
 
     def get_api_client(self) -> Any:

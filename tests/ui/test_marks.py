@@ -18,6 +18,7 @@ from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.ui.members.marks import Mark, MarkedMembers, render_mark_verdicts
 from etcdtui.ui.rendering.styled_text import to_plain_text
+from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import NOW, make_down_endpoint, make_endpoint, make_member
 from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, drive_app
@@ -29,7 +30,9 @@ THIRD_MEMBER_ID = 0xA3
 SAFE_MESSAGE = "Safe to remove masternode3: quorum holds."
 DAMAGED_PROBE = MemberProbeResult(
     duration=0.1,
+    host_evidence=SOUND_HOST_EVIDENCE,
     own_host=HostInspection(
+        "masternode3",
         "masternode3",
         has_manifest=True,
         runtime_responded=True,

@@ -21,6 +21,7 @@ from etcdtui.model.cluster.probe import (
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.ui.members.screen import STALE_DIAGNOSIS_SECONDS
+from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.ui.driver import drive_app
 from tests.support.ui.fakes import (
     NOW,
@@ -88,12 +89,17 @@ HEALTHY_PROBE = MemberProbeResult(
     started_at=NOW, attempts=make_attempts(problem=None), own_host=make_inspection(RUNNING), duration=0.4
 )
 WIPED_PROBE = MemberProbeResult(
-    started_at=NOW, attempts=make_attempts(), own_host=make_inspection(CRASHED), duration=0.4
+    started_at=NOW,
+    attempts=make_attempts(),
+    own_host=make_inspection(CRASHED),
+    duration=0.4,
+    host_evidence=SOUND_HOST_EVIDENCE,
 )
 PARTIAL_PROBE = replace(
     WIPED_PROBE,
     attempts=make_attempts(HOSTS[:1]),
     own_host=None,
+    host_evidence=None,
     duration=None,
     pending=("masternode2", "its own host"),
 )

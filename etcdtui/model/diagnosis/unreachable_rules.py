@@ -100,7 +100,7 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
         else f"{evidence.name}'s host is down or cut off"
     )
     if is_refusing and not is_stopped:  # only a running machine refuses
-        summary = f"{evidence.name}'s host refuses both SSH and etcd connections"
+        summary = f"{evidence.name}'s host cannot be read, and refuses etcd connections"
         confidence = Confidence.UNSURE
     based_on_timeout = confidence is not Confidence.CERTAIN  # a busy host would look the same
     if evidence.seconds_in_state < REBOOT_GRACE_SECONDS or confidence is Confidence.UNSURE:

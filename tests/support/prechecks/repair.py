@@ -104,7 +104,11 @@ class Repair(Scenario):
             e.status.problem for e in self.context.current_view.endpoints if e.member_id == member_id
         )
         attempt = ConnectionAttempt(
-            "", Port.CLIENT, "192.168.50.12:2379", connected=problem is None, problem=problem
+            "",
+            Port.CLIENT,
+            "192.168.50.12:2379",
+            connected=problem is None or problem.fault is Fault.SILENT,
+            problem=problem,
         )
         if self.expired:
             certificate = ServerCertificate(

@@ -54,6 +54,7 @@ from tests.support.clusters.duplicate_names import (
     VIEW_WITH_FORMER_MEMBER_DOWN,
     make_view_with_duplicate_name,
 )
+from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (
     NODE_NAMES,
     NOW,
@@ -134,8 +135,9 @@ def make_exited_container(code: int, *lines: str, attempt: int = 6) -> Container
 def make_probe(
     attempts: tuple[ConnectionAttempt, ...] = (), inspection: HostInspection | None = None, **changes: Any
 ) -> MemberProbeResult:
+    host_evidence = SOUND_HOST_EVIDENCE if inspection else None
     return replace(
-        MemberProbeResult(started_at=NOW, attempts=attempts, own_host=inspection, duration=0.5), **changes
+        MemberProbeResult(NOW, attempts, inspection, duration=0.5, host_evidence=host_evidence), **changes
     )
 
 
@@ -411,11 +413,12 @@ def test_crash_loop_with_an_unknown_log_line_quotes_that_line() -> None:
             make_attempts(REFUSED), make_inspection(make_exited_container(1, "a line nobody has ever seen"))
         ),
     )
-    assert (report.cause, report.confidence, report.case) == (
+    assert (report.cause, report.confidence, report.advice) == (
         Cause.CRASH_LOOP,
-        Confidence.LIKELY,
-        ReplacementScenario.CRASH_LOOP,
+        Confidence.UNSURE,
+        RecommendedAction.REPAIR,
     )
+    assert "cause unknown" in report.summary
     assert any("a line nobody has ever seen" in reason for reason in report.reasons)
 
 
@@ -481,7 +484,7 @@ def test_deleted_node_or_terminated_machine_is_diagnosed_as_machine_gone() -> No
     view, probe_result = make_unreachable_node3(api=make_api_with_node3(None))
     report = diagnose_node3(view, probe_result)
     assert (report.cause, report.confidence, report.advice, report.case) == (
-        Cause.MACHINE_GONE, Confidence.CERTAIN, RecommendedAction.REPLACE, ReplacementScenario.MACHINE,
+        Cause.MACHINE_GONE, Confidence.LIKELY, RecommendedAction.REPLACE, ReplacementScenario.MACHINE,
     )  # fmt: skip
     assert (
         "its node was deleted" in report.one_line_text and get_layer_status(report, "Node") is LayerStatus.BAD
@@ -554,14 +557,14 @@ def test_lost_node_without_quorum_points_to_restore_not_to_replacement() -> None
         assert report.cause is cause and report.step.endswith("R") and "Replace" not in report.step
 
 
-def test_node_that_is_down_is_waited_for_before_replacement_is_advised() -> None:
+def test_node_that_is_down_is_waited_for_and_then_checked_but_not_replaced() -> None:
     not_ready = NodeFacts(NODE3, "192.168.50.12", False, "Kubelet stopped posting node status")
     view, probe_result = make_unreachable_node3(api=make_api_with_node3(not_ready))
     report = diagnose_node3(view, probe_result)
     assert (report.cause, report.confidence, report.advice) == (
         Cause.NODE_DOWN,
         Confidence.CERTAIN,
-        RecommendedAction.REPLACE,
+        RecommendedAction.REPAIR,
     )
     view, probe_result = make_unreachable_node3(60.0, api=make_api_with_node3(not_ready))
     assert (
@@ -924,10 +927,10 @@ def test_changed_ssh_host_key_is_diagnosed_as_address_reused() -> None:
     report = diagnose_node3(replace(view, hosts=hosts), probe_result)
     assert (report.cause, report.advice, report.confidence) == (
         Cause.ADDRESS_REUSED,
-        RecommendedAction.REPLACE,
-        Confidence.CERTAIN,
+        RecommendedAction.REPAIR,
+        Confidence.LIKELY,
     ), report.one_line_text
-    assert "another machine without etcd has masternode3's address" in report.one_line_text
+    assert "another machine may have masternode3's address" in report.one_line_text
 
 
 def test_host_with_a_timed_out_inspection_is_not_down_while_ssh_still_works() -> None:
@@ -935,7 +938,7 @@ def test_host_with_a_timed_out_inspection_is_not_down_while_ssh_still_works() ->
     probe_result = make_probe(make_attempts(REFUSED), None, own_host_problem=slow)
     fresh = replace(make_view_with_node3(make_down_endpoint(3)), now=NOW + 10)
     hosts = tuple(replace(h, link=Reading(0.001, NOW + 9)) if h.name == NODE3 else h for h in fresh.hosts)
-    assert diagnose_node3(replace(fresh, hosts=hosts), probe_result).cause is Cause.PROCESS_EXITED
+    assert diagnose_node3(replace(fresh, hosts=hosts), probe_result).cause is Cause.UNKNOWN
     silent = tuple(replace(h, link=Reading(0.001, NOW - 60)) if h.name == NODE3 else h for h in fresh.hosts)
     assert diagnose_node3(replace(fresh, hosts=silent), probe_result).cause is Cause.NODE_DOWN
 
@@ -987,7 +990,7 @@ def test_container_in_a_startup_phase_is_waited_for_not_restarted(startup: Start
     assert (report.cause, report.advice, report.confidence) == (
         Cause.STARTING,
         RecommendedAction.WAIT,
-        Confidence.CERTAIN,
+        Confidence.LIKELY,
     ), report.one_line_text
     assert startup.value in report.one_line_text and "crictl stop" not in report.one_line_text
 
@@ -1059,7 +1062,7 @@ def test_hung_startup_calls_for_a_restart_and_means_a_locked_database_if_it_recu
     stuck = diagnose_node3(NODE3_DOWN, make_probe(make_attempts(TLS_TIMEOUT, connected=True), busy))
     assert (stuck.cause, stuck.confidence, stuck.advice) == (
         Cause.HUNG,
-        Confidence.CERTAIN,
+        Confidence.LIKELY,
         RecommendedAction.RESTART,
     )
     assert "is stuck starting up" in stuck.one_line_text and "crictl stop" in stuck.command
@@ -1090,7 +1093,12 @@ def test_restarted_container_waiting_again_for_the_member_list_counts_as_startin
 def test_startup_that_finds_its_data_destroyed_is_diagnosed_as_data_wiped() -> None:
     report = diagnose_node3(
         NODE3_DOWN,
-        make_probe(make_attempts(REFUSED), make_inspection(make_exited_container(1, DATA_DESTROYED_LINE))),
+        make_probe(
+            make_attempts(REFUSED),
+            make_inspection(
+                make_exited_container(1, DATA_DESTROYED_LINE), data=DataDirectoryInfo("/var/lib/etcd")
+            ),
+        ),
     )
     assert (report.cause, report.advice, report.case) == (
         Cause.DATA_WIPED,
@@ -1434,7 +1442,7 @@ def test_unresponsive_member_is_defragmenting_only_while_it_writes_the_new_file(
     assert (
         diagnose_node3(
             make_view_with_node3(make_down_endpoint(3, Fault.SILENT)),
-            make_probe(make_attempts(TLS_TIMEOUT), inspection),
+            make_probe(make_attempts(TLS_TIMEOUT, connected=True), inspection),
         ).cause
         is cause
     )

@@ -44,16 +44,20 @@ ScriptResponse = bytes | Exception | Callable[[], bytes]
 
 @dataclass
 class FakeHost:
-    """A host that responds to the two probe scripts as configured. Any other command is an error."""
+    """A host that responds to the probe scripts as configured. Any other command is an error."""
 
     host: str
     connect_response: ScriptResponse = CONNECT_OUTPUT
     inspect_response: ScriptResponse = INSPECT_OUTPUT
     connect_timeouts: list[int] = field(default_factory=list)  # in seconds, one per connection attempt
+    evidence_requests: int = 0
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         if argv[5] == "etcdtui-try":
             self.connect_timeouts.append(int(argv[6]))
+        if argv[5] == "etcdtui-failure":
+            self.evidence_requests += 1
+            return CommandResult(tuple(argv), 0, b"etcdtui failure\nuptime 42.5\nend\n", b"")
         response = {"etcdtui-try": self.connect_response, "etcdtui-member": self.inspect_response}[argv[5]]
         if isinstance(response, Exception):
             raise response
@@ -312,3 +316,12 @@ def test_results_that_arrive_after_the_timeout_are_dropped(monkeypatch: pytest.M
         if thread.name.startswith("examine "):
             thread.join(WAIT_TIMEOUT)
     assert probe.own_host is None and updates[-1] is probe
+
+
+def test_general_evidence_is_collected_only_from_the_host_of_a_failed_member() -> None:
+    cluster = FakeCluster(
+        current_view=make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
+    )
+    assert cluster.run_probe(0xA2)[0].host_evidence is None
+    assert cluster.run_probe(0xA3)[0].host_evidence.uptime == 42.5
+    assert [host.evidence_requests for host in cluster.hosts.values()] == [0, 0, 1]

@@ -89,7 +89,7 @@ def plan_repair(context: FakeFailedMemberContext) -> Procedure:
     ("inspection", "command"),
     [
         (make_inspection(kubelet="inactive"), "sudo -n systemctl start kubelet.service"),
-        (make_inspection(), "sudo -n systemctl restart kubelet.service"),
+        (make_inspection(kubelet=""), "sudo -n systemctl restart kubelet.service"),
         (make_inspection(containers=(FROZEN,)), "sudo -n crictl stop --timeout=1 4f2a"),
     ],
 )
@@ -150,7 +150,7 @@ def test_repair_is_refused_for_a_healthy_member_a_crash_loop_and_in_read_only_mo
         plan_repair(
             FakeFailedMemberContext(make_inspection(containers=(replace(EXITED, exit_code=2, attempt=9),)))
         )
-    assert "cannot be repaired in place" in refusal.value.message and ":replace" in refusal.value.hint
+    assert "cause unknown" in refusal.value.message and "replace" not in refusal.value.hint
     with pytest.raises(NotAllowed, match="read-only"):
         plan_repair(FakeFailedMemberContext(make_inspection(), make_healthy_view(read_only=True)))
 
@@ -228,7 +228,9 @@ def test_repair_of_a_healthy_member_on_an_unready_node_plans_a_csr_approval(
     context = FakeFailedMemberContext(
         make_inspection(), make_healthy_view(api=make_api_reading(nodes=(node,)))
     )
-    csr_plan = replace(plan_repair(FakeFailedMemberContext(make_inspection())), kind="requests")
+    csr_plan = replace(
+        plan_repair(FakeFailedMemberContext(make_inspection(kubelet="inactive"))), kind="requests"
+    )
     monkeypatch.setattr(member_plan.CsrRequest, "plan", lambda *_: csr_plan)
     assert make_plan_without_history(member_plan.RepairRequest(0xA1), context).kind == "requests"
 

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
+from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, TimeSource
@@ -30,6 +31,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair import member_plan
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.repair_runs import is_temporary
+from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (
     MIB,
     NOW,
@@ -78,7 +80,8 @@ SYMPTOMS_BY_CAUSE = {
     ),
     Cause.HUNG: Symptoms(HEALTHY_HOST, make_down_endpoint(3, Fault.SILENT)),
     Cause.MANIFEST_MISSING: Symptoms(
-        replace(HEALTHY_HOST, has_manifest=False, containers=(EXITED,)), make_down_endpoint(3)
+        replace(HEALTHY_HOST, has_manifest=False, containers=(EXITED,), kubelet="inactive"),
+        make_down_endpoint(3),
     ),
     Cause.CERTIFICATE_EXPIRED: Symptoms(HEALTHY_HOST, make_down_endpoint(3, Fault.TLS), 10),
     Cause.CERTIFICATE_NAME_MISMATCH: Symptoms(HEALTHY_HOST, make_down_endpoint(3, Fault.TLS), 62),
@@ -143,10 +146,12 @@ class FakeRepairContext(FakeContext):
             attempt = replace(
                 attempt, connected=True, certificate=certificate, verify_code=current.verify_code
             )
-        elif current.endpoint_view.status.problem is None:
+        elif attempt.problem is None or attempt.problem.fault is Fault.SILENT:
             attempt = replace(attempt, connected=True)
         attempts = tuple(replace(attempt, host=host) for host in ("masternode1", "masternode2"))
-        return MemberProbeResult(NOW, attempts, current.inspection, duration=0.5)
+        return MemberProbeResult(
+            NOW, attempts, current.inspection, duration=0.5, host_evidence=SOUND_HOST_EVIDENCE
+        )
 
 
 def plan_repair(context: FakeRepairContext) -> Procedure:
@@ -233,14 +238,23 @@ def test_unresponsive_container_is_stopped_only_if_its_host_confirms_the_hang(on
         (Symptoms(replace(HEALTHY_HOST, load=9.0), make_down_endpoint(3, Fault.SILENT)), True),
         (
             Symptoms(
-                replace(HEALTHY_HOST, containers=(replace(EXITED, exit_code=2, attempt=9),)),
+                replace(
+                    HEALTHY_HOST,
+                    containers=(
+                        replace(
+                            EXITED,
+                            exit_code=2,
+                            signatures=find_signatures(["wal: crc mismatch"], running=False),
+                        ),
+                    ),
+                ),
                 make_down_endpoint(3),
             ),
             False,
         ),
         (Symptoms(HEALTHY_HOST, make_endpoint(3)), False),
     ],
-    ids=["overloaded", "crash loop", "healthy"],
+    ids=["overloaded", "damaged data", "healthy"],
 )
 def test_live_tests_retry_a_refused_repair_only_if_the_host_is_overloaded(symptoms, temporary):
     with pytest.raises(NotAllowed) as refused:

@@ -389,7 +389,7 @@ def with_version(original: EndpointView, version: str) -> EndpointView:
 def test_plan_warns_if_the_diagnosis_advises_against_a_replacement() -> None:
     """The node may only be rebooting."""
     warning = FakeReplacementCluster(objects=FakeApi.openshift()).plan().warning
-    assert warning.startswith("masternode3's host is down")
+    assert warning.startswith("masternode3's host cannot be read")
     assert "it may be rebooting" in warning
 
 

@@ -9,6 +9,7 @@ from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed, ad
 from etcdtui.model.advice.surviving_data import DataPosition
 from etcdtui.model.cluster.probe import ContainerInfo, HostInspection, MemberProbeResult
 from etcdtui.procedures.restore import survey_data
+from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (
     NOW,
     make_down_endpoint,
@@ -33,10 +34,17 @@ def test_member_with_a_damaged_log_is_neither_started_nor_restored_from(
 ):
     def probe_member(member_id, on_progress):
         exited = ContainerInfo(
-            "c", "exited", signatures=find_signatures([logs[member_id - 0xA2]], running=False)
+            "c",
+            "exited",
+            exit_code=0 if logs[member_id - 0xA2] == STOP else 1,
+            signatures=find_signatures([logs[member_id - 0xA2]], running=False),
         )
         return MemberProbeResult(
-            own_host=HostInspection("", runtime_responded=True, containers=(exited,)), duration=1
+            own_host=HostInspection(
+                "", f"masternode{member_id - 0xA0}", runtime_responded=True, containers=(exited,)
+            ),
+            duration=1,
+            host_evidence=SOUND_HOST_EVIDENCE,
         )
 
     def read_position(runner, sudo, directory):

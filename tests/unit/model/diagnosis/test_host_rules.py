@@ -1,0 +1,276 @@
+"""Faults of a member's host are named, and irreversible advice waits until they are ruled out."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdtui.etcd.log_signatures import find_signatures
+from etcdtui.model.advice.quorum_recovery import Prospect, assess_quorum_outlook
+from etcdtui.model.advice.surviving_data import Survivor
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.host_evidence import DataMounts, HostEvidence, HostMessage, PodContainer
+from etcdtui.model.cluster.probe import (
+    ConnectionAttempt,
+    ContainerInfo,
+    DataDirectoryInfo,
+    HealthResponse,
+    HostInspection,
+    MemberProbeResult,
+    Port,
+)
+from etcdtui.model.diagnosis.host_evidence_text import format_observations
+from etcdtui.model.diagnosis.report import Cause, Confidence, RecommendedAction, diagnose_member
+from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.procedures.replace.verdict import judge_removal
+from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
+from tests.support.clusters.views import (
+    NODE_NAMES,
+    NOW,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_leaderless_endpoint,
+    make_view_with_endpoints,
+)
+from tests.support.faulty_cluster import FakeFaultyCluster, FaultScenario
+
+NODE3_DOWN = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
+DATA = DataDirectoryInfo("/var/lib/etcd", True, 92 << 20, 5)
+NO_DATA = DataDirectoryInfo("/var/lib/etcd")
+WIPED_LINE = "dataDir has been destroyed and must be removed from the cluster"
+CORRUPT_LINE = "walpb: crc mismatch"
+UNMOUNTED = DataMounts("/var", "xfs", missing_path="/var/lib/etcd", missing_source="/etc/fstab lists it")
+FAILED_INIT = PodContainer("setup", "exited", True, 4, 1, created=NOW - 5, last_lines=("wrong address",))
+RUNNING = ContainerInfo("bb", "running", 4, started=NOW - 8)
+
+
+def make_exited(code: int, *lines: str, **changes) -> ContainerInfo:
+    signatures = find_signatures(lines, running=False)
+    exited = ContainerInfo(
+        "aa", "exited", 3, code, NOW - 40, NOW - 20, last_lines=lines, signatures=signatures
+    )
+    return replace(exited, **changes)
+
+
+def make_probe(*containers, fault=Fault.REFUSED, evidence=None, **host_changes) -> MemberProbeResult:
+    """Return a probe of masternode3. ``evidence`` holds changes to the evidence of a sound host."""
+    attempt = ConnectionAttempt("", Port.CLIENT, "192.168.50.12:2379", True, health=HealthResponse(200))
+    if fault is not None:
+        attempt = replace(attempt, connected=False, health=None, problem=Problem(fault, "it failed"))
+    host = HostInspection("masternode3", "masternode3", 0.0, True, "/m", True, containers, "active", DATA)
+    return MemberProbeResult(
+        NOW,
+        tuple(replace(attempt, host=name) for name in NODE_NAMES),
+        replace(host, **host_changes),
+        duration=1.0,
+        host_evidence=replace(SOUND_HOST_EVIDENCE, **(evidence or {})),
+    )
+
+
+WIPED = make_exited(1, WIPED_LINE)
+EDITED = {"is_manifest_edited": True, "manifest_age": 60.0}
+REVERSIBLE_FAULTS = {
+    "not mounted": (make_probe(WIPED, data=NO_DATA, evidence={"mounts": UNMOUNTED}), Cause.NOT_MOUNTED),
+    "old data below the mount point": (
+        make_probe(
+            make_exited(2, "tocommit(900) is out of range [lastIndex(70)]"), evidence={"mounts": UNMOUNTED}
+        ),
+        Cause.NOT_MOUNTED,
+    ),
+    "hidden by a mount": (
+        make_probe(WIPED, data=NO_DATA, evidence={"mounts": DataMounts("/d", "tmpfs", undeclared_path="/d")}),
+        Cause.NOT_MOUNTED,
+    ),
+    "data moved": (make_probe(WIPED, data=NO_DATA, evidence={"moved_data": "/d/old"}), Cause.DATA_WIPED),
+    "other volume": (make_probe(WIPED), Cause.MISCONFIGURED),
+    "read-only": (
+        make_probe(make_exited(1), evidence={"mounts": DataMounts("/var", read_only_path="/var")}),
+        Cause.WRITE_DENIED,
+    ),
+    "immutable": (
+        make_probe(make_exited(2, "failed to open database: open /d/db: operation not permitted")),
+        Cause.WRITE_DENIED,
+    ),
+    "file limit": (
+        make_probe(make_exited(2, "failed to open database: open /d/db: too many open files")),
+        Cause.RESOURCE_LIMIT,
+    ),
+    "unknown error of the database": (
+        make_probe(make_exited(2, "failed to open database: no locks available")),
+        Cause.CRASH_LOOP,
+    ),
+    "no name": (make_probe(hostname="localhost.localdomain", kubelet="inactive"), Cause.WRONG_HOSTNAME),
+    "other name": (make_probe(hostname="dhcp-17"), Cause.WRONG_HOSTNAME),
+    "other address": (
+        make_probe(RUNNING, fault=Fault.UNREACHABLE, evidence={"addresses": ("192.168.50.99",)}),
+        Cause.ADDRESS_MISSING,
+    ),
+    "pod for another address": (
+        make_probe(
+            make_exited(
+                1,
+                "not found in member list but dataDir exists, check operator logs",
+                peer_url="https://192.168.50.99:2380",
+            )
+        ),
+        Cause.ADDRESS_MISSING,
+    ),
+    "packets dropped": (make_probe(replace(RUNNING, started=NOW - 900), fault=Fault.SILENT), Cause.NETWORK),
+    "init container": (make_probe(evidence={"containers": (FAILED_INIT,)}), Cause.POD_BLOCKED),
+    "no image": (
+        make_probe(evidence={"containers": (PodContainer("etcd", "waiting", reason="ErrImagePull"),)}),
+        Cause.POD_BLOCKED,
+    ),
+    "memory limit": (make_probe(make_exited(137, reason="OOMKilled")), Cause.OUT_OF_MEMORY),
+    "host memory": (
+        make_probe(
+            make_exited(137), evidence={"kernel_messages": (HostMessage("Killed process 7 (etcd)", 20),)}
+        ),
+        Cause.OUT_OF_MEMORY,
+    ),
+    "earlier memory kill": (
+        make_probe(
+            make_exited(137), evidence={"kernel_messages": (HostMessage("Killed process 7 (etcd)", 900),)}
+        ),
+        Cause.UNKNOWN,
+    ),
+    "runtime": (make_probe(runtime_responded=False, runtime_error="no socket"), Cause.RUNTIME_DOWN),
+    "kubelet crashes": (make_probe(make_exited(0), kubelet="restarting"), Cause.KUBELET_FAILING),
+    "bad flag": (make_probe(make_exited(2, "flag provided but not defined: -x")), Cause.MISCONFIGURED),
+    "edited, no container": (make_probe(evidence=EDITED), Cause.MISCONFIGURED),
+    "edited, unreadable data": (
+        make_probe(make_exited(2, CORRUPT_LINE), evidence=EDITED),
+        Cause.DATA_DAMAGED,
+    ),
+    "no container": (make_probe(), Cause.UNKNOWN),
+}
+
+
+@pytest.mark.parametrize("fault", REVERSIBLE_FAULTS)
+def test_reversible_fault_leads_neither_to_a_replacement_nor_to_a_kubelet_restart(fault):
+    probe, cause = REVERSIBLE_FAULTS[fault]
+    report = diagnose_member(NODE3_DOWN, 0xA3, probe)
+    assert report.cause is cause
+    assert report.advice in (RecommendedAction.REPAIR, RecommendedAction.LEAVE) and not report.is_repairable
+    if "cause unknown" in report.summary:
+        assert report.confidence is Confidence.UNSURE
+
+
+@pytest.mark.parametrize(
+    "probe",
+    [make_probe(WIPED, data=NO_DATA), make_probe(make_exited(2, CORRUPT_LINE))],
+    ids=["wiped", "damaged"],
+)
+def test_lost_data_on_a_sound_host_leads_to_the_replacement_and_lists_what_was_ruled_out(probe):
+    report = diagnose_member(NODE3_DOWN, 0xA3, probe)
+    assert (report.advice, report.confidence) == (RecommendedAction.REPLACE, Confidence.CERTAIN)
+    assert set(report.ruled_out) == set(ReversibleCause) and report.log_entries
+
+
+def test_unchecked_mount_holds_back_the_replacement_of_missing_data_but_not_of_corrupt_data():
+    unchecked = {"mounts": None}
+    wiped = diagnose_member(NODE3_DOWN, 0xA3, make_probe(WIPED, data=NO_DATA, evidence=unchecked))
+    assert (wiped.advice, wiped.confidence) == (RecommendedAction.REPAIR, Confidence.UNSURE)
+    assert "findmnt -T /var/lib/etcd" in wiped.command and ReversibleCause.MOUNT not in wiped.ruled_out
+    corrupt = diagnose_member(NODE3_DOWN, 0xA3, make_probe(make_exited(2, CORRUPT_LINE), evidence=unchecked))
+    assert corrupt.advice is RecommendedAction.REPLACE
+
+
+def test_member_can_still_be_replaced_deliberately_with_a_warning():
+    view = FakeFaultyCluster(FaultScenario(node3_fault="wiped")).view()
+    judgement = judge_removal(view, 0xA3, probe=REVERSIBLE_FAULTS["not mounted"][0])
+    assert judgement.allowed and "not mounted" in judgement.warning
+
+
+@given(
+    st.sampled_from(
+        [WIPED_LINE, "member 1 has already been bootstrapped", "permanently removed from the cluster"]
+    ),
+    st.sampled_from([None, UNMOUNTED, DataMounts("/var"), DataMounts("/var", units_checked=False)]),
+    st.sampled_from([None, ("192.168.50.12",), ("192.168.50.99",)]),
+    st.sampled_from(["", "masternode3", "localhost"]),
+    st.booleans(),
+)
+def test_replacement_of_a_member_without_data_is_advised_only_if_every_required_check_passed(
+    line, mounts, addresses, hostname, runtime_responded
+):
+    probe = make_probe(
+        make_exited(1, line),
+        data=NO_DATA,
+        hostname=hostname,
+        runtime_responded=runtime_responded,
+        evidence={"mounts": mounts, "addresses": addresses},
+    )
+    report = diagnose_member(replace(NODE3_DOWN, api=make_api_reading(nodes=())), 0xA3, probe)
+    is_sound = (mounts, addresses, hostname) == (DataMounts("/var"), ("192.168.50.12",), "masternode3")
+    assert (report.advice is RecommendedAction.REPLACE) == (is_sound and runtime_responded)
+
+
+@pytest.mark.parametrize(
+    ("mounts", "prospect"),
+    [
+        (UNMOUNTED, Prospect.DATA_UNCERTAIN),
+        (None, Prospect.DATA_UNCERTAIN),
+        (DataMounts("/var"), Prospect.LOST),
+    ],
+    ids=["not mounted", "not checked", "mounted"],
+)
+@pytest.mark.parametrize("kubelet_runs", [True, False])
+def test_empty_data_directories_mean_a_lost_quorum_only_if_their_disks_are_mounted(
+    mounts, prospect, kubelet_runs
+):
+    containers, kubelet = ((WIPED,), "active") if kubelet_runs else ((), "inactive")
+    probes = {
+        0xA0 + n: make_probe(
+            *containers, kubelet=kubelet, hostname=f"masternode{n}", data=NO_DATA, evidence={"mounts": mounts}
+        )
+        for n in (2, 3)
+    }
+    view = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+    view = replace(view, probes=probes)
+    survivors = [Survivor(name, name, has_no_data=True) for name in NODE_NAMES[1:]]
+    assert assess_quorum_outlook(view, assess_cluster_health(view), survivors).prospect is prospect
+
+
+@pytest.mark.parametrize(
+    ("containers", "host_changes", "cause"),
+    [
+        ((RUNNING, make_exited(137, reason="OOMKilled")), {}, Cause.OUT_OF_MEMORY),
+        ((RUNNING, make_exited(137)), {}, Cause.CRASH_LOOP),
+        ((replace(RUNNING, started=NOW - 600), make_exited(137, reason="OOMKilled")), {}, Cause.HEALTHY),
+        ((replace(RUNNING, attempt=1), make_exited(137)), {}, Cause.HEALTHY),
+        ((), {"runtime_responded": False, "runtime_error": "no socket"}, Cause.RUNTIME_DOWN),
+        ((RUNNING,), {"kubelet": "restarting"}, Cause.KUBELET_FAILING),
+    ],
+)
+def test_responding_member_is_not_healthy_between_two_crashes_or_on_a_broken_host(
+    containers, host_changes, cause
+):
+    probe = make_probe(*containers, fault=None, **host_changes)
+    assert diagnose_member(make_healthy_view(), 0xA3, probe).cause is cause
+
+
+def test_init_container_of_an_earlier_pod_is_not_blamed():
+    containers = (FAILED_INIT, PodContainer("etcd", "exited", exit_code=1, created=NOW - 2))
+    probe = make_probe(make_exited(1), evidence={"containers": containers})
+    assert diagnose_member(NODE3_DOWN, 0xA3, probe).cause is Cause.CRASH_LOOP
+
+
+def test_deleted_node_whose_machine_refuses_connections_is_not_gone():
+    nodes = tuple(node for node in NODE3_DOWN.api.value.nodes if node.name != "masternode3")
+    probe = replace(make_probe(), own_host=None, own_host_problem=Problem(Fault.REFUSED, "no SSH"))
+    report = diagnose_member(replace(NODE3_DOWN, api=make_api_reading(nodes=nodes)), 0xA3, probe)
+    assert report.advice is not RecommendedAction.REPLACE and report.confidence is Confidence.UNSURE
+
+
+def test_topics_that_could_not_be_checked_are_listed_as_such():
+    probe = replace(make_probe(), host_evidence=HostEvidence(failed_units=("crio.service",)))
+    rows = dict(format_observations(diagnose_member(NODE3_DOWN, 0xA3, probe).host_observations))
+    assert rows["failed units"] == "crio.service"
+    assert "kernel" in rows["not checked"] and "kernel" not in rows

@@ -1,0 +1,153 @@
+"""The script that collects evidence from a failing host, run by a real shell with stub programs."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdtui.model.cluster.host_evidence import HostEvidence
+from etcdtui.openshift.host.failure_output import parse_host_evidence
+from etcdtui.openshift.host.probe_scripts import build_failure_script
+from etcdtui.openshift.paths import Layout
+from etcdtui.openshift.pod_containers import list_pod_containers
+from tests.support.waiting import WAIT_TIMEOUT
+
+needs_linux = pytest.mark.skipif(sys.platform != "linux", reason="the script reads /proc")
+
+
+def write_file(path: Path, text: str) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+
+
+def collect_evidence(root: Path, seconds: int = 30, **stubs: str) -> HostEvidence:
+    """Run the script below ``root``. A program without a stub fails."""
+    for name in ("crictl", "systemctl", "journalctl", "ip"):
+        write_file(root / "bin" / name, f"#!/bin/sh\n{stubs.get(name, 'exit 1')}\n")
+        (root / "bin" / name).chmod(0o755)
+    layout = Layout(root=str(root), sudo=())
+    environment = {"PATH": f"{root}/bin:{os.environ['PATH']}"}
+    result = subprocess.run(
+        build_failure_script(layout, seconds), capture_output=True, timeout=WAIT_TIMEOUT, env=environment
+    )
+    return parse_host_evidence(result.stdout, "m", layout)
+
+
+@needs_linux
+def test_queries_that_hang_are_recorded_as_not_checked(tmp_path):
+    hang = "exec sleep 600"
+    evidence = collect_evidence(tmp_path, 1, crictl=hang, systemctl=hang, journalctl=hang, ip=hang)
+    assert evidence.runtime_timed_out and not (evidence.mounts and evidence.mounts.units_checked)
+    assert evidence.containers is evidence.failed_units is evidence.addresses is None
+    assert evidence.kernel_messages is evidence.kubelet_errors is evidence.is_manifest_edited is None
+
+
+@needs_linux
+def test_newest_containers_of_the_etcd_pod_are_read_and_other_pods_are_ignored(tmp_path):
+    rows = [("a1", "setup", "etcd-m"), ("a2", "setup", "etcd-m"), ("a3", "guard", "etcd-guard-m")]
+    listed = [
+        {"id": id_, "labels": {"io.kubernetes.container.name": name, "io.kubernetes.pod.name": pod}}
+        for id_, name, pod in [*rows, ("a4", "installer", "installer-7-m")]
+    ]
+    write_file(tmp_path / "ps", json.dumps({"containers": listed}, indent=2))
+    status = {"state": "CONTAINER_EXITED", "exitCode": 3, "message": 'no "such", file'}
+    write_file(tmp_path / "inspect", json.dumps({"status": status}, indent=2))
+    crictl = f'case $1 in logs) printf "from $4";; *) cat {tmp_path}/$1;; esac'
+    (container,) = collect_evidence(tmp_path, crictl=crictl).containers
+    assert (container.name, container.is_init, container.exit_code) == ("setup", True, 3)
+    assert (container.last_lines, container.message) == (("from a1",), 'no "such", file')
+
+
+@needs_linux
+def test_only_recent_errors_are_taken_from_the_journal(tmp_path):
+    now = int(time.time())
+    lines = [
+        f"{now - 9000}.1 m kernel: old I/O error",
+        f"{now}.1 m kernel: link is up",
+        f"{now}.1 m kernel: Out of memory: Killed process 7 (etcd)",
+        f"{now}.1 m kubelet[9]: E0101 00:00:00.1 9 file.go:1] cannot parse etcd-pod.yaml",
+    ]
+    write_file(tmp_path / "journal", "\n".join(lines))
+    evidence = collect_evidence(tmp_path, journalctl=f"cat {tmp_path}/journal")
+    assert [message.text for message in evidence.kernel_messages] == [
+        "Out of memory: Killed process 7 (etcd)"
+    ]
+    assert [message.text for message in evidence.kubelet_errors] == ["cannot parse etcd-pod.yaml"]
+
+
+@needs_linux
+@pytest.mark.parametrize(("options", "is_missing"), [("defaults", True), ("noauto", False)])
+def test_filesystem_in_fstab_above_the_data_directory_is_expected_to_be_mounted(
+    tmp_path, options, is_missing
+):
+    write_file(tmp_path / "etc/fstab", f"/dev/x /var/lib xfs {options} 0 0\n/dev/y /srv xfs defaults 0 0\n")
+    mounts = collect_evidence(tmp_path.resolve(), systemctl="echo LoadState=not-found").mounts
+    assert mounts.missing_path == (f"{tmp_path.resolve()}/var/lib" if is_missing else "")
+
+
+@needs_linux
+@pytest.mark.parametrize(("text", "is_edited"), [("seven", False), ("changed", True)])
+def test_manifest_counts_as_edited_if_it_equals_no_revision(tmp_path, text, is_edited):
+    write_file(tmp_path / "etc/kubernetes/manifests/etcd-pod.yaml", text)
+    for number, copy in ((7, "seven"), (8, "eight")):
+        write_file(tmp_path / f"etc/kubernetes/static-pod-resources/etcd-pod-{number}/etcd-pod.yaml", copy)
+    assert collect_evidence(tmp_path).is_manifest_edited is is_edited
+
+
+@needs_linux
+@pytest.mark.parametrize(
+    ("directory", "is_moved"),
+    [("etcd/member.old", True), ("etcd.old/member", True), ("etcd/member", False),
+     ("etcd-backup/member", False), ("etcd/member-replaced-x", False)],
+)  # fmt: skip
+def test_database_counts_as_moved_unless_it_is_in_place_or_superseded(tmp_path, directory, is_moved):
+    write_file(tmp_path / "var/lib" / directory / "snap/db", "data")
+    assert bool(collect_evidence(tmp_path).moved_data) is is_moved
+
+
+@pytest.mark.parametrize(
+    ("mounted", "read_only", "undeclared"),
+    [
+        (["/ overlay ro ro", "/var xfs rw rw"], "", ""),
+        (["/ xfs rw rw", "/var xfs rw ro"], "/var", ""),
+        (["/var xfs ro ro", "/var xfs rw rw", "/var/lib/etcd tmpfs rw rw"], "", "/var/lib/etcd"),
+    ],
+)
+def test_only_the_mount_that_holds_the_data_is_judged(mounted, read_only, undeclared):
+    lines = ["etcdtui failure", "data-path /var/lib/etcd", *(f"mounted {line}" for line in mounted)]
+    mounts = parse_host_evidence("\n".join([*lines, "mounted-status 0"]).encode(), "m", Layout()).mounts
+    assert (mounts.read_only_path, mounts.undeclared_path) == (read_only, undeclared)
+
+
+KEYWORDS = ["date", "uptime", "memory", "units", "addresses", "kernel", "container", "inspect:0", "mounted"]
+
+
+@given(st.lists(st.tuples(st.sampled_from([*KEYWORDS, "database", "mount-point"]), st.text(max_size=30))))
+def test_any_output_is_parsed_without_control_characters(lines):
+    statuses = [f"{keyword}-status 0" for keyword in (*KEYWORDS, "containers")]
+    output = "\n".join(["etcdtui failure", *statuses, *(f"{keyword} {text}" for keyword, text in lines)])
+    evidence = parse_host_evidence(output.encode(), "m", Layout())
+    names = [*evidence.failed_units, *(container.name for container in evidence.containers)]
+    assert not any(character < " " for name in names for character in name)
+
+
+def test_container_in_back_off_has_the_exit_of_its_last_run():
+    status = {
+        "name": "setup",
+        "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+        "lastState": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}},
+    }
+    waiting = {"name": "etcd", "state": {"waiting": {"reason": "PodInitializing"}}}
+    init, etcd = list_pod_containers(
+        {"status": {"initContainerStatuses": [status], "containerStatuses": [waiting]}}
+    )
+    assert init.is_init and init.has_failed and init.reason == "OOMKilled"
+    assert not etcd.has_failed and etcd.reason == "PodInitializing"
