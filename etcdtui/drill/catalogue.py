@@ -271,7 +271,7 @@ DRILLS: tuple[Drill, ...] = (
         solution="Two of three members were lost for good, so no member could be removed or added. "
         "Press R to "
         "restore the cluster on masternode1. Then delete both old Nodes and rebuild the hosts (lab actions: "
-        "delete-node, build-node).",
+        "delete-node, build-node). When all members vote, turn the quorum guard on with :guard.",
         mistakes={
             Mistake.DATA_LOST: "a restore rolls the cluster back to the backup, so choose the newest one",
             Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,

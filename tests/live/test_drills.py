@@ -27,6 +27,7 @@ from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserA
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
+from etcdtui.procedures.replace.guard_reminder import GuardRequest, find_external_reminders
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.service import Operations
@@ -228,9 +229,13 @@ def solve_by_restore_and_new_nodes(player: DrillPlayer) -> None:
 
     def joined() -> bool:
         player.session.run_manual_action("approve-csrs")
-        return not player.session.read_state(compare_keys=False).list_unmet_goals_except_keys(3)
+        return player.session.read_state(compare_keys=False).healthy_voters == 3
 
     poll_until(joined, player.session.read_state)
+    # The restore leaves the guard off until the missing hosts are rebuilt.
+    player.wait_until_healthy(3)
+    (reminder,) = poll_until(lambda: find_external_reminders(player.cluster.view()))
+    assert player.run_procedure(player.operations.plan(GuardRequest(reminder))).ending is Ending.DONE
 
 
 SOLUTIONS: dict[str, Callable[[DrillPlayer], None]] = {

@@ -13,7 +13,7 @@ from etcdtui.model.diagnosis.causes import (
     RecommendedAction,
 )
 from etcdtui.model.diagnosis.evidence import Evidence
-from etcdtui.model.diagnosis.reversible_causes import check_configuration
+from etcdtui.model.diagnosis.reversible_causes import CheckOutcome, check_configuration, check_mount
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.text import format_count, format_duration
 
@@ -49,7 +49,7 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
     container, log_entry = evidence.container, evidence.fatal_signature
     if container is None or log_entry is None or evidence.row.is_current:
         return None
-    if container.exit_code in _SIGNAL_EXIT_CODES and container.reason == "OOMKilled":
+    if container.reason == "OOMKilled":
         return None  # it did not exit because of that message
     exit_note = f"exit code {container.exit_code}, " if container.exit_code is not None else ""
     exit_reason = f"{exit_note}{format_count(container.attempt, 'restart')}"
@@ -66,6 +66,9 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
         # etcd also reports an intact but outdated log, such as one below a mount point, as out of range.
         shows_corruption=cause is Cause.DATA_DAMAGED and "tocommit" not in log_entry.line,
     )
+    if evidence.kubelet_problem:
+        outdated = f"its kubelet {evidence.kubelet_problem}, so etcd has not been started since"
+        diagnosis = replace(diagnosis, reasons=(*diagnosis.reasons, outdated), confidence=Confidence.LIKELY)
     if cause is Cause.DATA_WIPED:
         return _compare_with_data_directory(evidence, diagnosis, subject, log_entry)
     return diagnosis
@@ -86,6 +89,8 @@ def _compare_with_data_directory(
             step="Find out who moved it. If it is this member's latest data, move it back",
             may_need_replacement=True,
         )
+    if check_mount(evidence).outcome is not CheckOutcome.RULED_OUT:
+        diagnosis = replace(diagnosis, summary=f"{subject}: it cannot find its data")
     if data is None or not evidence.has_data:
         return diagnosis
     # The start-up program found no directory at all, so the container does not see what the host has.

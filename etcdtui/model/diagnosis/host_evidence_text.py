@@ -113,7 +113,7 @@ def _describe_mounts(evidence: Evidence) -> Iterator[str]:
 def _describe_address(evidence: Evidence) -> Iterator[str]:
     check = check_address(evidence)
     if check.outcome is not CheckOutcome.NOT_CHECKED:
-        yield check.finding or f"{evidence.row.member.address} is on the host"
+        yield check.finding or "the host has the member's address"
 
 
 def _describe_manifest(evidence: Evidence) -> Iterator[str]:

@@ -22,7 +22,19 @@ from etcdtui.text import format_count, format_duration
 RECENT_RESTART_SECONDS = 300.0  # For this long after etcd was killed, it does not count as healthy.
 # An init container normally finishes within seconds, but one of them may wait a minute for the ports.
 _INIT_CONTAINER_TIMEOUT = 120.0
-_NORMAL_WAITING_REASONS = frozenset({"", "PodInitializing", "ContainerCreating", "CrashLoopBackOff"})
+# What the kubelet and the container runtime report for a container whose command never ran.
+_START_FAILURE_REASONS = frozenset(
+    {
+        "ErrImagePull",
+        "ErrImageNeverPull",
+        "ImagePullBackOff",
+        "InvalidImageName",
+        "CreateContainerError",
+        "CreateContainerConfigError",
+        "RunContainerError",
+        "StartError",
+    }
+)
 
 
 def diagnose_wrong_hostname(evidence: Evidence) -> Diagnosis | None:
@@ -126,6 +138,8 @@ def diagnose_failing_kubelet(evidence: Evidence) -> Diagnosis | None:
         return None
     if evidence.is_container_running and not evidence.row.is_healthy:
         return None  # the kubelet does not explain what is wrong with a running etcd
+    if own_host.disk is not None and own_host.disk.is_full:
+        return None  # that stops the kubelet too
     state = "keeps failing" if own_host.kubelet == "restarting" else "is masked"
     etcd_state = "etcd is still up" if evidence.is_responding else "etcd is down"
     errors = [f"the kubelet: {error.text}" for error in (evidence.host_evidence.kubelet_errors or ())[:2]]
@@ -173,8 +187,7 @@ def diagnose_blocked_pod(evidence: Evidence) -> Diagnosis | None:
         )
     for container in evidence.host_evidence.containers or ():
         is_needed = container.is_init or container.name == "etcd"
-        is_stuck = container.state == "waiting" and container.reason not in _NORMAL_WAITING_REASONS
-        if is_needed and (is_stuck or container.reason == "StartError"):
+        if is_needed and container.reason in _START_FAILURE_REASONS:
             summary = f"etcd on {evidence.name} cannot start: {container.reason}"
             return Diagnosis(Cause.POD_BLOCKED, summary, (describe_container(container),), Confidence.CERTAIN)
     return None

@@ -20,6 +20,7 @@ from etcdtui.errors import (
     NotFound,
     RequestTimedOut,
     TimedOut,
+    Unreachable,
 )
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.openshift import etcd_pod
@@ -274,6 +275,9 @@ class HostTransport:
             return RequestTimedOut(
                 f"The API timed out starting a command on {self.host}. {ssh_error.message}", ssh_error.hint
             )
+        if not prefer_ssh and isinstance(ssh_error, TimedOut) and type(api_error) is Unreachable:
+            # The API server failed by itself, so only SSH says anything about the host.
+            return Unreachable(f"{ssh_error.message} {api_error.message}", ssh_error.hint)
         timeout_error = TimedOut(f"{self.host} is not responding over SSH or through the API.")
         return (ssh_error if prefer_ssh else api_error) or timeout_error
 

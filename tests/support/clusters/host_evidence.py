@@ -10,7 +10,8 @@ SOUND_HOST_EVIDENCE = HostEvidence(
     kubelet_errors=(),
     uptime=9 * 86400.0,
     mounts=DataMounts("/var", "xfs"),
-    addresses=("127.0.0.1", *(f"192.168.50.{number}" for number in range(10, 15))),  # of any test member
+    # Those of all members in the tests of the model and of the dashboard.
+    addresses=(*(f"192.168.50.{n}" for n in range(10, 15)), *(f"10.0.0.{n}" for n in range(1, 6))),
     manifest_age=9 * 86400.0,
     is_manifest_edited=False,
 )

@@ -293,6 +293,12 @@ def test_api_timeout_is_reported_with_the_ssh_error_when_ssh_never_worked():
     assert transport.access_method is AccessMethod.API
 
 
+def test_ssh_timeout_is_reported_first_when_the_api_server_fails_by_itself():
+    transport = make_transport(FakeRunner(TimedOut("No SSH.")), FakeRunner(Unreachable("Status 500.")))
+    with pytest.raises(Unreachable, match=r"No SSH\. Status 500"):
+        transport.ping(WAIT_TIMEOUT)
+
+
 def test_debug_pod_reaches_a_host_that_has_neither_ssh_nor_an_etcd_pod():
     api = FakeRunner()
     api.is_pod_missing = True

@@ -1493,3 +1493,16 @@ def test_renewal_is_not_advised_when_the_signer_has_expired():
         Problem(Fault.TLS, "expired"), certificate=VALID_CERTIFICATE, verify_code=10, connected=True
     )
     assert diagnose_node3(view, make_probe(attempts, make_inspection(RUNNING))).cause is Cause.TLS
+
+
+def test_host_that_no_other_host_reaches_is_down_even_if_only_the_api_reported_an_error():
+    """Without quorum the API fails by itself, and SSH has never worked for a host that was already off."""
+    error = Problem(Fault.UNREACHABLE, "The API failed")
+    third = make_host_view(3, access_method=AccessMethod.API, link=Reading().with_problem(error, NOW))
+    view = make_view_with_node3(
+        make_down_endpoint(3, Fault.SILENT),
+        hosts=(make_host_view(1), make_host_view(2), third),
+        api=Reading(problem=error),
+    )
+    probe = make_probe(make_attempts(CONNECT_TIMEOUT, NODE_NAMES[:1]), own_host_problem=error)
+    assert diagnose_node3(view, probe).cause is Cause.NODE_DOWN

@@ -142,6 +142,10 @@ REVERSIBLE_FAULTS = {
     ),
     "runtime": (make_probe(runtime_responded=False, runtime_error="no socket"), Cause.RUNTIME_DOWN),
     "kubelet crashes": (make_probe(make_exited(0), kubelet="restarting"), Cause.KUBELET_FAILING),
+    "kubelet crashes after an earlier fault": (
+        make_probe(WIPED, data=NO_DATA, kubelet="restarting"),
+        Cause.KUBELET_FAILING,
+    ),
     "bad flag": (make_probe(make_exited(2, "flag provided but not defined: -x")), Cause.MISCONFIGURED),
     "edited, no container": (make_probe(evidence=EDITED), Cause.MISCONFIGURED),
     "edited, unreadable data": (
@@ -254,6 +258,12 @@ def test_responding_member_is_not_healthy_between_two_crashes_or_on_a_broken_hos
 ):
     probe = make_probe(*containers, fault=None, **host_changes)
     assert diagnose_member(make_healthy_view(), 0xA3, probe).cause is cause
+
+
+def test_back_off_in_the_api_does_not_hide_the_cause_in_the_log():
+    waiting = PodContainer("etcd", "waiting", exit_code=2, reason="Error")
+    probe = make_probe(make_exited(2, CORRUPT_LINE), evidence={"containers": (waiting,)})
+    assert diagnose_member(NODE3_DOWN, 0xA3, probe).cause is Cause.DATA_DAMAGED
 
 
 def test_init_container_of_an_earlier_pod_is_not_blamed():

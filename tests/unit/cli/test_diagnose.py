@@ -1,0 +1,70 @@
+"""The diagnose command prints what it knows at its deadline, and shows the evidence from a failing host."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import threading
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.cli import diagnose
+from etcdtui.model.cluster.measurements.profile import Profile
+from tests.support.clusters.views import NOW
+from tests.support.faulty_cluster import FakeFaultyCluster, FaultScenario
+from tests.support.waiting import HANG_SECONDS, assert_does_not_hang
+
+
+class FakeDiagnosedCluster(FakeFaultyCluster):
+    """If it is overloaded, neither its profile nor the inspection of a host ever finishes."""
+
+    def __init__(self, scenario: FaultScenario, *, is_overloaded: bool = False) -> None:
+        super().__init__(scenario)
+        self.is_overloaded, self.closed = is_overloaded, threading.Event()
+
+    def start(self) -> None: ...
+
+    def close(self) -> None:
+        self.closed.set()
+
+    def wait(self, condition, timeout):
+        return self.current_view
+
+    def collect_profile(self) -> None:
+        if self.is_overloaded:
+            self.closed.wait(HANG_SECONDS)
+        self.current_view = replace(self.current_view, profile=Profile(NOW, ()))
+
+    def probe_member(self, member_id, on_progress):
+        probe = super().probe_member(member_id, on_progress)
+        if self.is_overloaded:
+            on_progress(replace(probe, own_host=None, pending=("its own host",), duration=None))
+            self.closed.wait(HANG_SECONDS)
+        return probe
+
+
+@pytest.fixture
+def run_diagnose(monkeypatch, capsys):
+    def run(cluster, *, as_json):
+        monkeypatch.setattr(diagnose, "load_cluster_config", lambda options: None)
+        monkeypatch.setattr(diagnose, "make_cluster", lambda config: cluster)
+        options = argparse.Namespace(node="masternode3", audit=False, json=as_json)
+        with assert_does_not_hang():
+            return diagnose._run_diagnose_command(options), capsys.readouterr().out
+
+    return run
+
+
+def test_member_is_not_called_healthy_while_checks_are_outstanding_at_the_deadline(run_diagnose, monkeypatch):
+    monkeypatch.setattr(diagnose, "DIAGNOSE_TIMEOUT", 2.0)
+    code, output = run_diagnose(FakeDiagnosedCluster(FaultScenario(), is_overloaded=True), as_json=True)
+    (diagnosis,) = json.loads(output)["diagnoses"]
+    assert (code, diagnosis["certainty"]) == (3, "unsure") and "healthy" not in diagnosis["summary"]
+    assert diagnosis["unfinished"] == ["its own host", "the load of the hosts"]
+
+
+def test_advice_to_replace_comes_with_what_was_ruled_out_and_the_evidence(run_diagnose):
+    code, output = run_diagnose(FakeDiagnosedCluster(FaultScenario(node3_fault="wal")), as_json=False)
+    assert code == 1 and "Replace the member" in output and "ruled out: mount" in output
+    assert "failed units  none" in output and "not checked   containers" in output
