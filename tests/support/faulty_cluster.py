@@ -9,6 +9,7 @@ from etcdtui.errors import NotFound, Unreachable
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.advice.surviving_data import DataPosition
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.host_evidence import DataMounts, HostEvidence
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,
@@ -74,6 +75,7 @@ class MemberFault:
     recoverable: bool | None = True
     verify_code: int = 0  # openssl's verify code for its certificate
     machine: MachineInfo | None = None
+    host_evidence: HostEvidence = SOUND_HOST_EVIDENCE
 
     @property
     def is_voting(self) -> bool:
@@ -142,6 +144,10 @@ MEMBER_FAULTS = {
     "off": MemberFault(Cause.NODE_DOWN, Fault.SILENT, None, None),
     "machine gone": MemberFault(
         Cause.MACHINE_GONE, Fault.SILENT, None, False, machine=MachineInfo("m", "Failed")
+    ),
+    "not mounted": replace(
+        make_crash_fault(Cause.NOT_MOUNTED, "member a3 has already been bootstrapped", None),
+        host_evidence=replace(SOUND_HOST_EVIDENCE, mounts=DataMounts("/", missing_path="/var/lib/etcd")),
     ),
 }
 ALARMS = {
@@ -294,7 +300,7 @@ class FakeFaultyCluster(FakeContext):
             None if inspection else NO_ANSWER,
             duration=0.5,
             machine=member_fault.machine,
-            host_evidence=SOUND_HOST_EVIDENCE if inspection else None,
+            host_evidence=member_fault.host_evidence if inspection else None,
         )
 
     def get_api_client(self) -> Any:
@@ -305,7 +311,7 @@ class FakeFaultyCluster(FakeContext):
         member_fault = self.scenario.faults[int(runner.host[-1])]
         if member_fault.inspection is None:
             raise Unreachable(f"{runner.host} does not answer.")
-        if member_fault.cause is Cause.DATA_WIPED:
+        if member_fault.cause in (Cause.DATA_WIPED, Cause.NOT_MOUNTED):
             raise NotFound("There is no database.")
         return DatabaseOnDisk(DataPosition(1000, 900, 7, (0xA1, 0xA2, 0xA3)), MIB, NOW - 600)
 

@@ -122,13 +122,10 @@ def _assess_voter(
     if survivor is not None and survivor.unreadable:
         return Prospect.DATA_UNCERTAIN
     # The data may only seem to be missing or foreign, because its disk is not mounted.
-    if diagnosis is not None and (
-        diagnosis.may_need_replacement
-        or diagnosis.cause is Cause.NOT_MOUNTED
-        or (
-            survivor is not None and survivor.has_no_data and ReversibleCause.MOUNT not in diagnosis.ruled_out
-        )
-    ):
+    if diagnosis is not None and (diagnosis.may_need_replacement or diagnosis.cause is Cause.NOT_MOUNTED):
+        return Prospect.DATA_UNCERTAIN
+    is_mount_ruled_out = diagnosis is not None and ReversibleCause.MOUNT in diagnosis.ruled_out
+    if survivor is not None and survivor.has_no_data and not is_mount_ruled_out:
         return Prospect.DATA_UNCERTAIN
     return Prospect.LOST
 

@@ -133,6 +133,7 @@ class DataDirectoryInfo:
     defrag_written_at: float | None = None
     # When that file was created, if the filesystem records it.
     defrag_started_at: float | None = None
+    database_written_at: float | None = None  # epoch seconds
 
 
 @dataclass(frozen=True, slots=True)

@@ -381,7 +381,7 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
     lag = f"{evidence.row.lag} entries" if evidence.row.lag is not None else "an unknown number of entries"
     role = "a learner " if is_learner else ""
     summary = f"{evidence.name} is {role}catching up with the leader"
-    return Diagnosis(Cause.CATCHING_UP, summary, (f"{lag} behind the leader",), Confidence.CERTAIN)
+    return Diagnosis(Cause.CATCHING_UP, summary, (f"{lag} behind the leader",))
 
 
 def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:

@@ -93,13 +93,21 @@ def _compare_with_data_directory(
         diagnosis = replace(diagnosis, summary=f"{subject}: it cannot find its data")
     if data is None or not evidence.has_data:
         return diagnosis
-    # The start-up program found no directory at all, so the container does not see what the host has.
-    if "dataDir has been destroyed" in log_entry.line and data.wal_files:
+    # The container does not see what the host has if it found no directory, or never wrote to this one.
+    exited = evidence.last_exited_container
+    is_untouched = (
+        exited is not None
+        and exited.started is not None
+        and exited.startup is StartupPhase.FINISHED
+        and data.database_written_at is not None
+        and data.database_written_at < exited.started - 1  # the file's time is rounded down
+    )
+    if data.wal_files and (is_untouched or "dataDir has been destroyed" in log_entry.line):
         return Diagnosis(
             Cause.MISCONFIGURED,
             f"{subject}: it does not see its data",
             (f"{data.path} holds a database and a write-ahead log", *diagnosis.reasons),
-            step="Check the data volume in etcd-pod.yaml. Do not replace the member",
+            step="Check the data directory in etcd-pod.yaml. Do not replace the member",
             log_entries=diagnosis.log_entries,
         )
     # A large database with at most one WAL file was not wiped: it has lost only its write-ahead log. etcd

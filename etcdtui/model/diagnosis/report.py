@@ -10,7 +10,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.identity_key import IdentityKey
-from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
+from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult, StartupPhase
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.cause_rules import determine_cause, diagnose_clock_skew
 from etcdtui.model.diagnosis.causes import (
@@ -189,7 +189,8 @@ def is_diagnosis_final(
     row = health.find_member(member_id)
     if row is None:
         return True
-    diagnosis = determine_cause(Evidence(view, health, row, probe))
+    evidence = Evidence(view, health, row, probe)
+    diagnosis = determine_cause(evidence)
     if profiling and diagnosis.cause in _CAUSES_A_PROFILE_MAY_CHANGE:
         return False
     host_result_pending = probe.own_host is None and probe.own_host_problem is None
@@ -200,8 +201,10 @@ def is_diagnosis_final(
         and row.host.link.problem is None
     ):
         return False  # only the host can reveal a stopped kubelet or a wrong clock
-    # Results from a machine that is gone are not worth a wait.
-    is_settled = diagnosis.confidence is Confidence.CERTAIN or diagnosis.cause is Cause.MACHINE_GONE
+    # No response is to be expected from a machine that is gone, or from an etcd that has not started yet.
+    is_starting = evidence.container is not None and evidence.container.startup is not StartupPhase.FINISHED
+    cannot_respond = diagnosis.cause is Cause.MACHINE_GONE or (is_starting and not evidence.is_responding)
+    is_settled = diagnosis.confidence is Confidence.CERTAIN or cannot_respond
     return is_settled and not diagnosis.based_on_timeout
 
 

@@ -119,11 +119,13 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
             advice=RecommendedAction.WAIT,
             based_on_timeout=based_on_timeout,
         )
+    has_quorum = evidence.health.level is not HealthLevel.NO_QUORUM
     return Diagnosis(
         Cause.NODE_DOWN,
         summary,
         tuple(reasons),
         confidence,
+        "" if has_quorum else "Check its power, network and address before you consider a restore",
         based_on_timeout=based_on_timeout,
         may_need_replacement=True,
     )

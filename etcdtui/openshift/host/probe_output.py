@@ -359,6 +359,7 @@ def _parse_data_directory(sections: Mapping[str, Sequence[str]], layout: Layout)
         defrag_written_at=_parse_float(get_first_line(sections, "rewritten")),
         # stat prints 0 if the filesystem does not record when a file was created.
         defrag_started_at=_parse_float(get_first_line(sections, "born")) or None,
+        database_written_at=_parse_float(get_first_line(sections, "written")),
     )
 
 

@@ -19,6 +19,7 @@ timeout -k 1 "$limit" df -Pi "$folder" 2>/dev/null | tail -n 1 | told di
 if [ -d "$data/member" ]; then
   printf 'data\n'
   stat -c %s "$data/member/snap/db" 2>/dev/null | told database
+  stat -c %Y "$data/member/snap/db" 2>/dev/null | told written
   stat -c %Y "$data"/member/snap/db.tmp* 2>/dev/null | sort -n | tail -n 1 | told rewritten
   stat -c %W "$data"/member/snap/db.tmp* 2>/dev/null | sort -n | tail -n 1 | told born
   set -- "$data"/member/wal/*.wal

@@ -20,6 +20,7 @@ from etcdtui.model.advice.restore_advice import (
 )
 from etcdtui.model.advice.surviving_data import DataPosition, find_newest_survivor
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.probe import HostInspection, MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
@@ -28,6 +29,7 @@ from etcdtui.procedures.restore import survey, survey_data
 from etcdtui.procedures.restore.survey import survey_hosts
 from etcdtui.procedures.restore.survey_data import find_member_on_host, find_survivors
 from etcdtui.remote.etcd_data import DatabaseOnDisk
+from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.restore_candidates import make_aged_backup, make_survivor
 from tests.support.clusters.views import (
     NOW,
@@ -302,6 +304,10 @@ def test_restore_is_needed_if_either_of_two_hosts_required_for_quorum_is_lost() 
         )
     )
     view = replace(view, hosts=(make_host_view(1), make_unreachable_host(2), make_unreachable_host(3)))
+    probe = MemberProbeResult(
+        own_host=HostInspection("masternode1"), duration=1, host_evidence=SOUND_HOST_EVIDENCE
+    )
+    view = replace(view, probes={0xA1: probe})  # its disk is mounted, so its data is really gone
     advice = advise_restore(
         view, [replace(make_survivor(1), position=None, has_no_data=True)], [make_aged_backup()]
     )

@@ -89,6 +89,13 @@ REVERSIBLE_FAULTS = {
     ),
     "data moved": (make_probe(WIPED, data=NO_DATA, evidence={"moved_data": "/d/old"}), Cause.DATA_WIPED),
     "other volume": (make_probe(WIPED), Cause.MISCONFIGURED),
+    "other directory": (
+        make_probe(
+            make_exited(1, "member 1 has already been bootstrapped"),
+            data=replace(DATA, wal_files=1, database_written_at=NOW - 90),
+        ),
+        Cause.MISCONFIGURED,
+    ),
     "read-only": (
         make_probe(make_exited(1), evidence={"mounts": DataMounts("/var", read_only_path="/var")}),
         Cause.WRITE_DENIED,
