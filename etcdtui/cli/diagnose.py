@@ -6,7 +6,7 @@ import argparse
 import json
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 # Seconds. The result is due after 15, and a busy machine needs the rest to start the program and to print.
 DIAGNOSE_TIMEOUT = 13.0
 _SLOW_SOURCES_TIMEOUT = 4.0  # seconds for sources other than the members, such as a host that is off
+_STOPPED_HEAD_START_SECONDS = 3.0  # for the probes of stopped members
 _MIN_PROBE_SECONDS = 4.0  # of the total, so that a slow profile does not use it up
 _PROFILE_CHECK = "the load of the hosts"
 
@@ -76,45 +77,61 @@ def _get_seconds_left(deadline: float) -> float:
 def _wait_for_members(cluster: Cluster, deadline: float) -> ClusterView:
     """Wait for all sources, but for slow ones only until the members have been queried."""
     from etcdtui.monitoring.readiness import has_verdict
-    from etcdtui.parallel import BackgroundCall
 
     wait = partial(wait_for_sources, cluster, SOURCES_TIMEOUT, SOURCES_TIMEOUT)
-    BackgroundCall("waiting for the sources", wait, _SLOW_SOURCES_TIMEOUT).wait()
+    _start("waiting for the sources", wait).wait(_SLOW_SOURCES_TIMEOUT)
     return cluster.wait(has_verdict, _get_seconds_left(deadline - _MIN_PROBE_SECONDS / 2))
 
 
 def _collect_evidence(
     cluster: Cluster, members: Sequence[Member], deadline: float, *, audit: bool
 ) -> ClusterView:
-    """Profile the cluster and probe the members, and return the view with all that arrives in time."""
+    """Probe the members and profile the cluster, and return the view with all that arrives in time.
+
+    The work is started in the order of its importance, because the parts compete on a busy host, and because
+    the processes of a probe would show up in the profile as load.
+    """
     from etcdtui.model.cluster.measurements.slowness import may_be_running
     from etcdtui.model.cluster.member_state import build_member_rows
-    from etcdtui.monitoring.diagnoses import diagnose_members
-    from etcdtui.parallel import BackgroundCall
+    from etcdtui.monitoring.diagnoses import probe_members
+
+    probes: dict[int, MemberProbeResult] = {}
+
+    def probe(member_ids: set[int]) -> None:
+        seconds = _get_seconds_left(deadline)
+        probes.update(probe_members(cluster, member_ids, seconds, print_probe_error, keep_partial=True))
 
     def profile_and_read_audit() -> None:
         cluster.collect_profile()
         if audit:
             cluster.read_audit()
 
-    profiled = threading.Event()
+    rows = build_member_rows(cluster.view())
+    stopped_ids = {row.member.id for row in rows if not may_be_running(row)}
+    probing = _start("probing stopped members", partial(probe, stopped_ids))
+    probing.wait(min(_STOPPED_HEAD_START_SECONDS, _get_seconds_left(deadline - _MIN_PROBE_SECONDS)))
+    profiling = _start("taking a profile", profile_and_read_audit)
+    profiling.wait(_get_seconds_left(deadline - _MIN_PROBE_SECONDS))
+    if not _is_explained_by_profile(cluster.view(), stopped_ids):
+        unhealthy_ids = {row.member.id for row in build_member_rows(cluster.view()) if not row.is_healthy}
+        probe({*unhealthy_ids, *(member.id for member in members)} - stopped_ids)
+    probing.wait()  # it ends at the deadline
     # Reading the audit logs was requested explicitly, and has a timeout of its own.
-    timeout = None if audit else _get_seconds_left(deadline)
-    profiling = BackgroundCall("taking a profile", profile_and_read_audit, timeout, lambda _: profiled.set())
-    # Profile first, because the processes of the probes would show up as load. A stopped member cannot wait.
-    if all(map(may_be_running, build_member_rows(cluster.view()))):
-        profiled.wait(_get_seconds_left(deadline - _MIN_PROBE_SECONDS))
-    probes: Mapping[int, MemberProbeResult] = {}
-    if not _is_explained_by_profile(cluster.view()):
-        member_ids = [member.id for member in members]
-        seconds = _get_seconds_left(deadline)
-        probes = diagnose_members(cluster, seconds, member_ids, print_probe_error, keep_partial=True).probes
-    profiling.wait()
+    profiling.wait(None if audit else _get_seconds_left(deadline))
     return replace(cluster.view(), probes=probes)
 
 
-def _is_explained_by_profile(view: ClusterView) -> bool:
-    """Return whether the profile explains every symptom. A slow cluster is slow to answer probes."""
+def _start(activity: str, work: Callable[[], None]) -> threading.Event:
+    """Start the work in the background, and return an event that is set when it has ended."""
+    from etcdtui.parallel import BackgroundCall
+
+    finished = threading.Event()
+    BackgroundCall(activity, work, on_finished=lambda outcome: finished.set())
+    return finished
+
+
+def _is_explained_by_profile(view: ClusterView, probed_ids: set[int]) -> bool:
+    """Return whether the profile explains every other symptom. A slow cluster is slow to answer probes."""
     from etcdtui.model.cluster.member_state import build_member_rows
     from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
     from etcdtui.model.diagnosis.causes import Confidence
@@ -125,13 +142,14 @@ def _is_explained_by_profile(view: ClusterView) -> bool:
         if bottleneck.confidence is not Confidence.UNSURE
     }
     return bool(explained_ids) and all(
-        row.is_healthy or row.member.id in explained_ids for row in build_member_rows(view)
+        row.is_healthy or row.member.id in explained_ids | probed_ids for row in build_member_rows(view)
     )
 
 
 def _print_diagnoses(view: ClusterView, members: Sequence[Member], *, as_json: bool) -> int:
     """Print the diagnosis of each member, and return the exit code."""
     from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.diagnosis.causes import SLOW_CAUSES
     from etcdtui.model.diagnosis.report import Cause, diagnose_member
 
     # A member that was not probed is diagnosed with an empty probe result.
@@ -144,6 +162,7 @@ def _print_diagnoses(view: ClusterView, members: Sequence[Member], *, as_json: b
         key=lambda diagnosis: (
             not diagnosis.has_problem,
             diagnosis.cause is Cause.WAITING_FOR_MEMBER,
+            diagnosis.cause in SLOW_CAUSES,
             diagnosis.name,
         )
     )

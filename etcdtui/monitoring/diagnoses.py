@@ -41,12 +41,26 @@ def diagnose_members(
     timeout: float = PROBE_WAIT_TIMEOUT,
     extra_ids: Iterable[int] = (),
     on_error: Callable[[EtcdTuiError], None] = lambda error: None,
-    *,
-    keep_partial: bool = False,
 ) -> ClusterView:
     """Probe the unhealthy members and ``extra_ids`` in parallel, and return the view with the results.
 
     A probe that fails or takes longer than ``timeout`` is left out. ``on_error`` receives each failure.
+    """
+    member_ids = {*_find_unhealthy_members(cluster.view()), *extra_ids}
+    probes = probe_members(cluster, member_ids, timeout, on_error)
+    return replace(cluster.view(), probes=probes)
+
+
+def probe_members(
+    cluster: ProbeProvider,
+    member_ids: Iterable[int],
+    timeout: float,
+    on_error: Callable[[EtcdTuiError], None],
+    *,
+    keep_partial: bool = False,
+) -> dict[int, MemberProbeResult]:
+    """Probe the members in parallel.
+
     With ``keep_partial``, a probe that takes too long is ended with the results that it has.
     """
     partial_results: dict[int, MemberProbeResult] = {}
@@ -54,7 +68,6 @@ def diagnose_members(
     def run_probe(member_id: int) -> MemberProbeResult:
         return cluster.probe_member(member_id, partial(partial_results.__setitem__, member_id))
 
-    member_ids = {*_find_unhealthy_members(cluster.view()), *extra_ids}
     probes: dict[int, MemberProbeResult] = {}
     for member_id, outcome in call_for_each("probing a member", run_probe, member_ids, timeout).items():
         if isinstance(outcome, Value):
@@ -65,7 +78,7 @@ def diagnose_members(
             from etcdtui.monitoring.member_probe import complete_probe  # keeps startup fast
 
             probes[member_id] = complete_probe(partial_results[member_id], timeout)
-    return replace(cluster.view(), probes=probes)
+    return probes
 
 
 def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:

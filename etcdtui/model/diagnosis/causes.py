@@ -199,12 +199,12 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.KUBELET_STOPPED: Remedy(RecommendedAction.REPAIR, "Start the kubelet", START_KUBELET_COMMAND),
     Cause.KUBELET_FAILING: Remedy(
         RecommendedAction.REPAIR,
-        "Find out why the kubelet cannot run. Do not replace the member",
+        "Keep the member. Find out why its kubelet cannot run",
         "systemctl status kubelet",
     ),
     Cause.RUNTIME_DOWN: Remedy(
         RecommendedAction.REPAIR,
-        "Get the container runtime running. Do not replace the member",
+        "Keep the member. Find out why its container runtime fails",
         "systemctl status crio",
     ),
     Cause.POD_BLOCKED: Remedy(
@@ -212,12 +212,12 @@ REMEDIES: dict[Cause, Remedy] = {
     ),
     Cause.NOT_MOUNTED: Remedy(
         RecommendedAction.REPAIR,
-        "Mount the disk, then let etcd restart. Do not replace the member",
+        "Keep the member. Find out why the disk is not mounted, and mount it",
         "systemctl status {mount}",
     ),
     Cause.WRONG_HOSTNAME: Remedy(
         RecommendedAction.REPAIR,
-        "Set its host name, then restart the kubelet. Do not replace the member",
+        "Keep the member. Set its host name, then restart the kubelet",
         "sudo hostnamectl set-hostname {name}",
     ),
     Cause.RESOURCE_LIMIT: Remedy(

@@ -87,7 +87,7 @@ def diagnose_unusable_filesystem(evidence: Evidence) -> Diagnosis | None:
     if finding := check_mount(evidence).finding:
         if not mounts.missing_path:
             summary = f"a mount may be hiding {evidence.name}'s etcd data"
-            step = "Check what is mounted on its data directory. Do not replace the member"
+            step = "Keep the member. Check what is mounted on its data directory"
             return Diagnosis(Cause.NOT_MOUNTED, summary, (finding,), step=step, command="findmnt -R {disk}")
         # With data below the mount point, the disk may have been retired on purpose.
         confidence = Confidence.CERTAIN if evidence.has_data is False else Confidence.LIKELY

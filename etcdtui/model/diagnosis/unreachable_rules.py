@@ -317,7 +317,7 @@ def _diagnose_stuck_start(
     if stuck_before:
         summary = f"etcd on {evidence.name} cannot open its database: locked, or the disk is slow"
         return Diagnosis(Cause.DATABASE_LOCKED, summary, reasons)
-    return Diagnosis(Cause.HUNG, f"etcd on {evidence.name} is stuck starting up", reasons)
+    return Diagnosis(Cause.HUNG, f"etcd on {evidence.name} is stuck starting up", reasons, Confidence.CERTAIN)
 
 
 def _was_previous_container_stuck(evidence: Evidence) -> bool:

@@ -1062,7 +1062,7 @@ def test_hung_startup_calls_for_a_restart_and_means_a_locked_database_if_it_recu
     stuck = diagnose_node3(NODE3_DOWN, make_probe(make_attempts(TLS_TIMEOUT, connected=True), busy))
     assert (stuck.cause, stuck.confidence, stuck.advice) == (
         Cause.HUNG,
-        Confidence.LIKELY,
+        Confidence.CERTAIN,
         RecommendedAction.RESTART,
     )
     assert "is stuck starting up" in stuck.one_line_text and "crictl stop" in stuck.command
