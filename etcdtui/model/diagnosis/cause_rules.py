@@ -400,7 +400,8 @@ def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
             if evidence.is_accessed_via_api
             else "; its host is unreachable"
         )
-    is_fully_checked = bool(successful) and own_host is not None and not clock_unknown
+    was_host_checked = own_host is not None and own_host.runtime_responded and not clock_unknown
+    is_fully_checked = bool(successful) and was_host_checked
     return Diagnosis(
         Cause.HEALTHY,
         f"{evidence.name} is healthy{caveat}",

@@ -194,10 +194,11 @@ def _diagnose_unexplained_stop(evidence: Evidence, symptom: str, reasons: tuple[
     if own_host is not None and own_host.has_host_access and not own_host.kubelet:
         # The kubelet's state is unknown, so starting it may help.
         return Diagnosis(Cause.PROCESS_EXITED, symptom, reasons)
+    kubelet_state = own_host.kubelet if own_host is not None and own_host.kubelet else "active"
     return Diagnosis(
         Cause.UNKNOWN,
         f"{symptom}: cause unknown",
-        (*reasons, "its kubelet is running, and should start etcd by itself"),
+        (*reasons, f"its kubelet is {kubelet_state}, and should start etcd by itself"),
         Confidence.UNSURE,
         "If etcd does not come back, read the kubelet's log",
         "sudo journalctl -u kubelet -n 100",

@@ -466,6 +466,7 @@ def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
         f"{evidence.name} could not be checked from any host",
         reasons,
         Confidence.UNSURE,
+        "Diagnose it again: the hosts may only be too busy to respond" if evidence.probe.unfinished else "",
         based_on_timeout=True,
     )
 
