@@ -248,7 +248,7 @@ REMEDIES: dict[Cause, Remedy] = {
     ),
     Cause.OUT_OF_MEMORY: Remedy(
         RecommendedAction.REPAIR,
-        "Free up memory, or raise its limit. Do not replace the member",
+        "Keep the member. Free up memory, or raise its limit",
         "ps -eo rss,comm --sort=-rss | head",
     ),
     Cause.DIVERGED: Remedy(
