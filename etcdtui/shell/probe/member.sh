@@ -19,18 +19,22 @@ timeout -k 1 "$limit" df -Pi "$folder" 2>/dev/null | tail -n 1 | told di
 if [ -d "$data/member" ]; then
   printf 'data\n'
   stat -c %s "$data/member/snap/db" 2>/dev/null | told database
+  stat -c %Y "$data/member/snap/db" 2>/dev/null | told written
   stat -c %Y "$data"/member/snap/db.tmp* 2>/dev/null | sort -n | tail -n 1 | told rewritten
   stat -c %W "$data"/member/snap/db.tmp* 2>/dev/null | sort -n | tail -n 1 | told born
   set -- "$data"/member/wal/*.wal
   if [ -e "$1" ]; then printf 'wal %s\n' $#; else printf 'wal 0\n'; fi
 fi
 if have systemctl; then
-  timeout -k 1 "$limit" systemctl show -p LoadState -p ActiveState kubelet.service 2>/dev/null | told unit
+  timeout -k 1 "$limit" systemctl show -p LoadState -p ActiveState -p SubState kubelet.service 2>/dev/null |
+    told unit
 fi
 if have crictl; then
   ids=$(timeout -k 1 "$limit" crictl ps -a -q --label io.kubernetes.pod.namespace=openshift-etcd \
-    --label io.kubernetes.container.name=etcd 2>/dev/null)
-  printf 'runtime %s\n' $?
+    --label io.kubernetes.container.name=etcd 2>&1)
+  status=$?
+  printf 'runtime %s\n' $status
+  [ $status = 0 ] || printf '%s\n' "$ids" | tail -n 1 | cut -c 1-600 | told runtime-error
   for id in $(printf '%s\n' "$ids" | grep -E '^[0-9a-f]{6,64}$' | head -n 2); do
     printf 'container %s\n' "$id"
     # The container's status comes first, with the smallest indentation.
