@@ -41,6 +41,7 @@ EXIT_BROKEN_PIPE = 141  # the reader closed the pipe, as head does; shells repor
 COMMANDS: Mapping[str, tuple[str, str]] = {
     "status": ("status", "show the cluster's health, members and findings"),
     "diagnose": ("diagnose", "find out why a member is down or slow"),
+    "logs": ("logs.command", "show the members' logs, or a summary of their warnings"),
     "doctor": ("doctor", "check that backup, repair and restore would work"),
     "backup": ("backup.backups", "take and verify a backup, and copy it off the cluster"),
     "backups": ("backup.backups", "list the backups in every location"),

@@ -13,7 +13,7 @@ class ReadKey(Enum):
     """Dashboard keys and commands that change nothing, each with its command line equivalent."""
 
     DIAGNOSE = "enter", "diagnose"
-    LOGS = "l", ":logs"
+    LOGS = "l", "logs"
     JOURNAL = "J", "journal"
     MAINTENANCE = "m", "maintenance NODE"
     BACKUPS = ":backups", "backups"

@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.database_usage import SpaceUsage
     from etcdtui.model.cluster.probe import MemberProbeResult
     from etcdtui.monitoring.listed_keys import ListedKeys
+    from etcdtui.monitoring.logs.collector import LogReader
     from etcdtui.remote.kubernetes.api_client import ApiClient
 
 HEALTH_CHECK_TIMEOUT = 30.0  # seconds
@@ -214,6 +215,12 @@ class Cluster:
         from etcdtui.monitoring.profiler import read_audit
 
         self._state.set_audit(read_audit(self, self._clock))
+
+    def make_log_reader(self) -> LogReader:
+        """Return a reader for the hosts' logs. Nothing is read until it is started."""
+        from etcdtui.monitoring.logs.cluster_logs import ClusterLogReader
+
+        return ClusterLogReader(self)
 
     def command_log(self) -> Sequence[CommandRecord]:
         return self._log.records()

@@ -76,13 +76,15 @@ class Operations(RestoreOperations):
     def save_incident(self, incident: Incident) -> Path:
         """Save an incident report as Markdown in the state directory, and return its path.
 
-        Raises EtcdTuiError.
+        It first reads the members' logs, which takes a few seconds. Raises EtcdTuiError.
         """
+        from etcdtui.monitoring.logs.overview import read_log_overview
         from etcdtui.procedures.journal import report_files
         from etcdtui.procedures.reports.incident import format_markdown
 
         cluster = self._cluster.name
-        text = format_markdown(incident, self._journal.list_runs(cluster))
+        logs = read_log_overview(self._cluster.make_log_reader(), incident.log_span_seconds)
+        text = format_markdown(incident, self._journal.list_runs(cluster), logs)
         return report_files.save_report(self._state / "incidents", cluster, text, incident.view.now)
 
     def run(self, procedure: Procedure, emit: Callable[[Event], None]) -> RunHandle:

@@ -3,27 +3,24 @@
 from __future__ import annotations
 
 import gc
-import os
 import sys
 import time
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, ClassVar
 
-from textual import events, on
+from textual import on
 from textual.await_complete import AwaitComplete
 from textual.driver import Driver
 from textual.screen import ModalScreen, Screen
-from textual.widgets import Input
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.health import ClusterHealth, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
-from etcdtui.text import sanitize_lines
 from etcdtui.ui.actions import AppActions, CommandProvider
 from etcdtui.ui.background import CallFinished, close_with_timeout
-from etcdtui.ui.base import BaseScreen
+from etcdtui.ui.base import GIL_SWITCH_INTERVAL
 from etcdtui.ui.dashboard.header import is_connecting
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts, add_host_key_steps, find_host_key
@@ -42,18 +39,12 @@ from etcdtui.ui.messages import (
 from etcdtui.ui.ports import ClusterPort, ContextsPort, FindingsCollector, ProcedurePort
 from etcdtui.ui.procedure.controller import ProcedureController
 from etcdtui.ui.procedure.guard_prompt import QuorumGuardPrompts
-from etcdtui.ui.rendering import styled_text
-from etcdtui.ui.rendering.ascii import choose_terminal_driver
 from etcdtui.ui.screen_state import ScreenState, ShowsState
-from etcdtui.ui.theme import DEFAULT_THEME
-from etcdtui.ui.widgets.key_debounce import DebouncedDialog
-from etcdtui.ui.widgets.type_ahead import TypeAhead
 
 UPDATE_DELAY_SECONDS = 0.08  # members respond one after another, so wait for further changes
 MIN_UPDATE_INTERVAL = 0.25  # minimum seconds between two updates of the screen
 CLOSE_TIMEOUT = 0.8  # seconds to wait for connections to close on exit
 GC_FREEZE_DELAY_SECONDS = 8.0  # by then, all required modules are loaded
-GIL_SWITCH_INTERVAL = 0.0005  # the longest that a busy thread may delay a key press, in seconds
 
 
 def _collect_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
@@ -81,21 +72,13 @@ class EtcdTui(AppActions):
         tick: float = 1.0,
         driver_class: type[Driver] | None = None,
     ) -> None:
-        colour = "NO_COLOR" not in os.environ
-        # Textual renders NO_COLOR as shades of grey unless it uses the terminal's own colours.
-        super().__init__(
-            driver_class=driver_class or choose_terminal_driver(), ansi_color=None if colour else True
-        )
+        super().__init__(driver_class)
         self.cluster = cluster
         self.procedures = procedures
         self.collect_findings = findings
         self.clock = clock
         self.contexts = contexts
-        self.register_theme(DEFAULT_THEME)
-        if not os.environ.get("TEXTUAL_THEME"):
-            self.theme = DEFAULT_THEME.name
-        self.stylesheet.set_variables(self.get_css_variables())
-        self.palette = self._make_palette()
+        self.palette = self.make_palette(cluster.colour)
         self.dashboard = DashboardScreen(cluster.colour)
         self.controller = ProcedureController(self, self.dashboard)
         self.host_key_prompts = HostKeyPrompts(self)
@@ -106,7 +89,6 @@ class EtcdTui(AppActions):
         self._update_scheduled = False
         self._change_posted = False
         self._paused_since: float | None = None
-        self._type_ahead = TypeAhead()
 
     def get_default_screen(self) -> Screen[None]:
         return self.dashboard
@@ -219,44 +201,13 @@ class EtcdTui(AppActions):
         self._update_visible_screens()
         return closing
 
-    def _make_palette(self) -> styled_text.Palette:
-        return styled_text.make_palette(
-            self.theme_variables, badge=self.cluster.colour, colour=not self.no_color
-        )
-
     def _repaint_all(self) -> None:
         self.get_css_variables()  # as a side effect, updates theme_variables for the palette
-        self.palette = self._make_palette()
+        self.palette = self.make_palette(self.cluster.colour)
         for screen in self.screen_stack:
             screen.refresh()
             for widget in screen.walk_children():
                 widget.refresh()
-
-    async def on_event(self, event: events.Event) -> None:
-        """Drop keys that reach a newly opened dialog, record the target of others, and clean pasted text.
-
-        The dropped keys were meant for the previous screen.
-        """
-        if isinstance(event, events.Key | events.Paste) and not event.is_forwarded:
-            if (
-                self.screen_stack
-                and isinstance(self.screen, DebouncedDialog)
-                and self.screen.should_drop_key()
-            ):
-                return
-            if isinstance(event, events.Key):
-                self._type_ahead.record_target(event, self.focused)
-            else:  # fields have one line, and control characters would reach the terminal
-                event.text = next((line for line in sanitize_lines(event.text) if line.strip()), "")
-        await super().on_event(event)
-
-    def on_key(self, event: events.Key) -> None:
-        """Forward a key that was typed ahead to its input field, or explain why the key is disabled."""
-        field = self.focused if isinstance(self.focused, Input) else getattr(self.screen, "field", None)
-        if self._type_ahead.forward_to_field(event, field):
-            event.prevent_default()  # Textual's own handler would search for a binding
-        elif isinstance(self.screen, BaseScreen):
-            self.screen.explain_disabled_key(event)
 
     # messages of panes and screens
 

@@ -38,8 +38,8 @@ COMMANDS = (
         example_argument="masternode3", acts_on_member=True,
     ),
     AppCommand(
-        "logs", "logs", "Show this member's last log lines", "l", example_argument="masternode3",
-        acts_on_member=True,
+        "logs", "logs", "Show this member's log; :logs shows all members' logs", "l",
+        example_argument="masternode3", acts_on_member=True,
     ),
     AppCommand(
         "details", "details", "Show all details of this member", "d", example_argument="masternode3",

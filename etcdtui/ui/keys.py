@@ -31,6 +31,8 @@ KEY_NAMES = {
     "escape": "esc",
     "left": "←",
     "right": "→",
+    "left_square_bracket": "[",
+    "right_square_bracket": "]",
 }
 
 
@@ -96,10 +98,62 @@ MEMBER = [
     Binding("r", "reload", "Refresh", show=False, tooltip="Check this member again from every host"),
     Binding("F", "fix", "Fix…", show=True, tooltip="Repair it in place; shows the plan first"),
     Binding("X", "replace", "Replace…", show=True, tooltip="Replace it; shows the plan first"),
-    Binding("l", "show('log')", "Log", show=True, tooltip="Show the last lines of its etcd log"),
+    Binding("l", "app.logs", "Log", show=True, tooltip="Show its log, at the lines the diagnosis relies on"),
     Binding("d", "show('details')", "Details", show=True, tooltip="Show all details of this member"),
     Binding("a", "audit", "Accounts", show=False, tooltip="Show the busiest accounts in the audit logs"),
 ]
+
+_SELECT_MEMBER_TOOLTIP = "Show only that member, or all members again"
+LOGS = [
+    _make_binding("enter", "open_entry", "Entry", "Show the whole entry", show=True, key_display="⏎"),
+    _make_binding(
+        "slash",
+        "search",
+        "Search",
+        "Show only lines with these words; !word hides",
+        show=True,
+        key_display="/",
+    ),
+    _make_binding(
+        "e", "go_to_error(1)", "Error", "Go to the next error, or warning if there is none", show=True
+    ),
+    _make_binding("E", "go_to_error(-1)", "Previous error", "Go to the previous one"),
+    _make_binding("w", "cycle_level", "Level", "Show warnings, errors, or also monitoring noise", show=True),
+    _make_binding("s", "summary", "Summary", "Summarize the warnings of each member", show=True),
+    _make_binding("f", "toggle_following", "Follow", "Follow new lines, or pause", show=True),
+    _make_binding("1", "select_member(1)", "Member", _SELECT_MEMBER_TOOLTIP, show=True, key_display="1-9"),
+    *(_make_binding(key, f"select_member({key})", "Member", _SELECT_MEMBER_TOOLTIP) for key in "23456789"),
+    _make_binding("0", "select_member(0)", "All", "Show all members"),
+    _make_binding(
+        "p", "toggle_source('previous')", "Previous", "Show the previous container's log", show=True
+    ),
+    _make_binding("K", "toggle_source('kubelet')", "Kubelet", "Show the kubelet's journal", show=True),
+    _make_binding("C", "toggle_source('crio')", "CRI-O", "Show CRI-O's journal", show=True),
+    _make_binding("t", "cycle_span", "Time", "Change the time range, from 10 minutes to all", show=True),
+    _make_binding("z", "toggle_folding", "Fold", "Unfold repeated messages, or fold them again", show=True),
+    _make_binding(
+        "right_square_bracket",
+        "go_to_mark(1)",
+        "Mark",
+        "Go to the next mark: ◆ election, ↑ start, ↓ stop, ○ defragmentation, ● procedure, × missing lines, "
+        "▸ evidence",
+        show=True,
+        key_display="]",
+    ),
+    _make_binding("left_square_bracket", "go_to_mark(-1)", "Previous mark", "Go to the previous mark"),
+    _make_binding("r", "reload", "Refresh", "Read the logs again"),
+    _make_binding("y", "copy", "Copy", "Copy the line as it was logged"),
+    _make_binding(
+        "escape,q", "step_back", "Back", "Clear the search, or go back", show=True, key_display="esc"
+    ),
+]
+MEMBER_IN_LOGS = [
+    _make_binding("l", "app.back", "Back", "Go back"),
+    _make_binding("F", "fix", "Fix…", "Repair the shown member; shows the plan first"),
+    _make_binding("X", "replace", "Replace…", "Replace the shown member; shows the plan first"),
+    _make_binding("d", "details", "Details", "Show all details of the shown member"),
+]
+CLOSE_LOG_SUMMARY = _make_binding("escape,q,s", "app.back", "Back", "Go back", show=True, key_display="esc")
 
 PROCEED = Binding(
     "enter", "proceed", "Start", show=True, key_display="⏎", tooltip="Start, or confirm the step"

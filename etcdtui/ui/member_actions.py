@@ -10,7 +10,7 @@ from textual import on
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.health import MemberHealth
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.text import sanitize
 from etcdtui.ui import requests
@@ -72,8 +72,29 @@ class MemberActions(BaseApp):
     def action_diagnose(self, member_name: str = "") -> None:
         self._open_member(member_name, "diagnosis")
 
-    def action_logs(self, member_name: str = "") -> None:
-        self._open_member(member_name, "log")
+    def action_logs(self, member_name: str | None = None) -> None:
+        """Open the log view. The key passes None for the current member, and :logs passes "" for all."""
+        from etcdtui.ui.logs.cluster_screen import ClusterLogScreen
+        from etcdtui.ui.members.screen import MemberScreen
+
+        screen, host_name = self.screen, ""
+        cited_lines: tuple[LogSignature, ...] = ()
+        if member_name != "":
+            row = self._resolve_member(member_name or "")
+            if row is None:
+                return
+            host = self.cluster.view().find_member_host(row.member)
+            if host is None:
+                message = f"The host of {row.member.label} is not known, so its log cannot be read."
+                self.show_error(NotAllowed(message, "Run :logs to see what the other members logged."))
+                return
+            host_name = host.name
+            if isinstance(screen, MemberScreen) and screen.member_id == row.member.id:
+                cited_lines = screen.cited_log_lines
+        if isinstance(screen, ClusterLogScreen):
+            screen.set_filter(replace(screen.filter, host=host_name))
+        else:
+            self.push_screen(ClusterLogScreen(self, host_name, cited_lines))
 
     def action_details(self, member_name: str = "") -> None:
         self._open_member(member_name, "details")
@@ -131,8 +152,6 @@ class MemberActions(BaseApp):
 
     def _record_failed_probe(self, member_id: int, error: EtcdTuiError) -> None:
         """Record an empty result, so that the verdict uses only what the view shows."""
-        from etcdtui.model.cluster.probe import MemberProbeResult
-
         self._record_probe(member_id, MemberProbeResult(duration=0.0))
 
     def action_marks(self) -> None:

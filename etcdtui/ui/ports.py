@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.key_hashes import HashComparison
     from etcdtui.model.cluster.probe import MemberProbeResult
     from etcdtui.monitoring.command_log import CommandRecord
+    from etcdtui.monitoring.logs.collector import LogReader
     from etcdtui.procedures.backup.local_backups import LiveKeys
     from etcdtui.procedures.engine.procedure import KubernetesApi
     from etcdtui.procedures.interruptions import UnclearRun
@@ -107,6 +108,9 @@ class ClusterPort(Protocol):
 
     def read_audit(self) -> None:
         """Read the tails of the audit logs and add them to the view. Blocks."""
+
+    def make_log_reader(self) -> LogReader:
+        """Return a reader for the hosts' logs. Nothing is read until it is started."""
 
     def command_log(self) -> Sequence[CommandRecord]:
         """Return the recent commands, oldest first."""

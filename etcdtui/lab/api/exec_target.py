@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Callable, Mapping, Sequence
 from http import HTTPStatus
 from pathlib import Path
 
 from etcdtui.lab.api.objects import LabObjects
+from etcdtui.lab.files.crictl import LogTimes, format_log_lines, parse_time
 from etcdtui.lab.hosts import debug_pods
 from etcdtui.lab.hosts.containers import ContainerCommand, prepare_container_command
 from etcdtui.lab.hosts.fleet import LabHost, PowerState
@@ -61,7 +63,8 @@ def read_container_log(lab: LabObjects, path: str, query: Mapping[str, str]) -> 
     _require_reachable_kubelet(host)
     name = query.get("container", "")
     state = next((state for state in host.kubelet.list_containers("etcd") if state.name == name), None)
-    if state is not None and query.get("previous") == "true":
+    # While a container waits for its restart, its last run is the previous one.
+    if state is not None and query.get("previous") == "true" and not state.waiting:
         state = host.kubelet.get_previous_container(state)
     if state is None:
         raise make_bad_request_error(f'previous terminated container "{name}" in pod "{pod}" not found')
@@ -69,10 +72,20 @@ def read_container_log(lab: LabObjects, path: str, query: Mapping[str, str]) -> 
         lines = Path(state.log).read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
     except OSError:
         return ""
+    timed_lines = list(map(LogTimes(state.started_at).add_time, lines))
     if query.get("tailLines"):
-        tail_count = int(query["tailLines"])
-        lines = lines[-tail_count:]
-    return "".join(lines)
+        timed_lines = timed_lines[-int(query["tailLines"]) :]
+    return format_log_lines(timed_lines, _parse_log_start(query), query.get("timestamps") == "true")
+
+
+def _parse_log_start(query: Mapping[str, str]) -> float:
+    """Return the time from which a log is requested, in epoch seconds. Raises LabApiError."""
+    try:
+        if "sinceSeconds" in query:
+            return time.time() - int(query["sinceSeconds"])
+        return parse_time(query["sinceTime"]) if "sinceTime" in query else 0.0
+    except ValueError as error:
+        raise make_bad_request_error(str(error)) from error
 
 
 def _find_etcd_pod_host(lab: LabObjects, pod: str) -> LabHost | None:

@@ -12,7 +12,7 @@ import time
 # This script starts for every query, and importing the types would double its run time.
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable, Sequence
     from typing import Any
 
     ContainerRecord = dict[str, Any]
@@ -175,14 +175,7 @@ def run_container_command(
     subcommand: str, containers: list[ContainerRecord], rest: list[str], system_path: str, image: str
 ) -> int:
     """Run exec, logs or inspect on one container."""
-    rest = list(rest)
-    tail = None
-    while rest and rest[0].startswith("-"):
-        option = rest.pop(0)
-        if option in ("--tail", "--timeout") and rest:
-            tail = rest.pop(0)
-        elif option.startswith("--tail="):
-            tail = option.removeprefix("--tail=")
+    options, rest = split_options(rest)
     if not rest:
         return report_fatal("ID cannot be empty")
     container_id, *args = rest
@@ -198,8 +191,83 @@ def run_container_command(
     if subcommand == "logs":
         if not os.path.exists(container["log"]):
             return 0
-        os.execvp("tail", ["tail", "-n", tail or "+1", container["log"]])  # "+1" prints the whole file
+        if options.keys() <= {"--tail"}:
+            # "+1" prints the whole file
+            os.execvp("tail", ["tail", "-n", options.get("--tail", "+1"), container["log"]])
+        return run_logs(container, options, LogTimes(container["started_at"]).add_time)
     return run_exec(container, args, system_path, image)
+
+
+def split_options(args: Sequence[str]) -> tuple[dict[str, str], list[str]]:
+    """Return the leading options with their values, and the remaining arguments."""
+    options, rest = {}, list(args)
+    while rest and rest[0].startswith("-"):
+        name, equals_sign, value = rest.pop(0).partition("=")
+        if not equals_sign and name in ("--tail", "--timeout", "--since") and rest:
+            value = rest.pop(0)
+        options[{"-f": "--follow", "-t": "--timestamps"}.get(name, name)] = value
+    return options, rest
+
+
+class LogTimes:
+    """Supplies the times that a real runtime records, because the lab's logs hold only what etcd printed.
+
+    A line gets its own time if it has one, and otherwise that of the line before it.
+    """
+
+    def __init__(self, started_at: str) -> None:
+        self._last_time = parse_time(started_at) if started_at else 0.0
+
+    def add_time(self, line: str) -> tuple[float, str]:
+        if match := re.match(r'\{"level":"\w+","ts":"([^"]+)"', line):
+            self._last_time = max(self._last_time, parse_time(match[1]))
+        return self._last_time, line
+
+
+def parse_time(text: str) -> float:
+    from datetime import datetime
+
+    return datetime.fromisoformat(text).timestamp()
+
+
+def format_log_lines(lines: Iterable[tuple[float, str]], since: float, with_times: bool) -> str:
+    """Join the lines from ``since`` on, optionally each with its time as the kubelet writes it."""
+    parts = []
+    for at, line in lines:
+        if at >= since and with_times:
+            seconds, microseconds = divmod(round(at * 1e6), 1_000_000)
+            parts.append(
+                f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime(seconds))}.{microseconds:06d}000Z "
+            )
+        if at >= since:
+            parts.append(line)
+    return "".join(parts)
+
+
+def run_logs(
+    container: ContainerRecord, options: dict[str, str], add_time: Callable[[str], tuple[float, str]]
+) -> int:
+    """Print a log, and with --follow its new lines until the container exits. --tail precedes --since."""
+    since_text = options.get("--since", "")
+    if re.fullmatch(r"\d+s", since_text):
+        since = time.time() - int(since_text[:-1])
+    else:
+        since = parse_time(since_text) if since_text else 0.0
+    tail = int(options.get("--tail", -1))
+    unfinished_line = b""
+    with open(container["log"], "rb") as file:
+        while True:
+            is_followed = "--follow" in options and container["state"] == "running"
+            is_followed = is_followed and os.path.exists(f"/proc/{container['pid']}")
+            *complete_lines, unfinished_line = (unfinished_line + file.read()).split(b"\n")
+            lines = [add_time(line.decode(errors="replace") + "\n") for line in complete_lines]
+            if tail >= 0:
+                lines, tail = lines[max(0, len(lines) - tail) :], -1
+            sys.stdout.buffer.write(format_log_lines(lines, since, "--timestamps" in options).encode())
+            sys.stdout.flush()
+            if not is_followed:
+                return 0
+            time.sleep(0.1)
 
 
 def run_inspect(container: ContainerRecord) -> int:

@@ -1,7 +1,7 @@
 """Write an incident report in Markdown, with secrets removed. This module does no I/O.
 
-The report shows the current state, when findings appeared and cleared, the metrics over time, the procedures
-that ran, and commands with their results.
+The report shows the current state, when findings appeared and cleared, a summary of etcd's logs, the metrics
+over time, the procedures that ran, and commands with their results.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from etcdtui import __version__
+from etcdtui.etcd.logs.entry_text import describe_entry
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.history import GraphMetric, find_peaks
 from etcdtui.model.cluster.measurements.metric_display import (
@@ -25,6 +26,8 @@ from etcdtui.model.cluster.measurements.metric_display import (
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.findings.headline import choose_status_label
+from etcdtui.model.logs.formatting import format_took
+from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import redact_secrets
 from etcdtui.procedures.reports.incident_chart import FindingEvent, draw_chart
@@ -33,6 +36,7 @@ from etcdtui.text import format_count, format_duration, format_number, format_si
 
 if TYPE_CHECKING:
     from etcdtui.monitoring.command_log import CommandRecord
+    from etcdtui.monitoring.logs.session import LogSnapshot
 
 MAX_TIMELINE_EVENTS = 1000
 LOOKBACK_SECONDS = 24 * 3600.0  # procedures that were active this recently are included
@@ -40,6 +44,7 @@ MAX_REPORTED_RUNS = 20  # the newest ones
 # The time that one row of metrics covers. The first period that fits in MAX_METRIC_ROWS rows is used.
 METRIC_PERIODS_SECONDS = (10, 30, 60, 120)
 MAX_METRIC_ROWS = 30
+MAX_LOG_MARKS = 60  # elections, restarts and defragmentations; the newest ones
 MAX_TEXT_CHARS = 300  # of a cell or a sentence
 
 
@@ -89,8 +94,13 @@ class Incident:
     since: float
     dropped_count: int = 0
 
+    @property
+    def log_span_seconds(self) -> float:
+        """How far back the logs are read: to an hour before monitoring started, within a limit."""
+        return min(self.view.now - self.since + DEFAULT_SPAN_SECONDS, LOOKBACK_SECONDS)
 
-def format_markdown(incident: Incident, runs: Iterable[RunRecord]) -> str:
+
+def format_markdown(incident: Incident, runs: Iterable[RunRecord], logs: LogSnapshot | None = None) -> str:
     """Return the complete report. ``runs`` are those in the journal, newest first."""
     view = incident.view
     recent = [run for run in runs if view.now - run.updated_at <= LOOKBACK_SECONDS][:MAX_REPORTED_RUNS]
@@ -102,6 +112,7 @@ def format_markdown(incident: Incident, runs: Iterable[RunRecord]) -> str:
         "",
         *_format_current_state(incident),
         *_format_timeline(incident, recent),
+        *(_format_logs(logs, incident.log_span_seconds) if logs is not None else ()),
         *_format_metrics(incident),
         *_format_procedures(recent, view.now),
         *_format_commands(incident.commands),
@@ -165,6 +176,41 @@ def _format_timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[
     if not incident.events:
         yield "No findings."
     yield ""
+
+
+def _format_logs(logs: LogSnapshot, span_seconds: float) -> Iterator[str]:
+    """Yield the section with the logs' warnings, their marks, and what could not be read."""
+    yield from ("## etcd's logs", "")
+    yield from (f"{logs.total_count:,} lines were read from the last {format_duration(span_seconds)}.", "")
+    if logs.notices:
+        yield from (
+            f"- **{notice.kind}**: {_escape_markdown(notice.message, 1000)}" for notice in logs.notices
+        )
+        yield ""
+    if logs.summary:
+        yield from ("| Member | Warning | Count | First | Last | Worst | Meaning |", "|---" * 7 + "|")
+        for row in logs.summary:
+            cells = (
+                row.host,
+                row.category.title,
+                format_number(row.count),
+                _format_time(row.first_at),
+                _format_time(row.last_at),
+                format_took(row.worst.took) or "–",
+                row.category.meaning,
+            )
+            yield f"| {' | '.join(map(_escape_markdown, cells))} |"
+        yield ""
+    elif logs.total_count:
+        yield from ("They contain no warnings or errors.", "")
+    marks = logs.rows.marks[-MAX_LOG_MARKS:]
+    if len(marks) < len(logs.rows.marks):
+        yield from (f"These are the last {len(marks)} of {len(logs.rows.marks):,} events.", "")
+    for mark in marks:
+        message = describe_entry(mark, logs.names_by_id).message
+        yield f"- {_format_time(mark.at)}  {_escape_markdown(f'{mark.host}: {message}')}"
+    if marks:
+        yield ""
 
 
 def _format_metrics(incident: Incident) -> Iterator[str]:

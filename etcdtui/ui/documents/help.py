@@ -49,6 +49,15 @@ def list_active_keys(screen: Screen[Any]) -> HelpRows:
     return [(" ".join(key_names), description) for description, key_names in keys_by_tooltip.items()]
 
 
+def render_key_section(title: str, rows: HelpRows) -> list[Paragraph]:
+    paragraphs = [Paragraph(((title, Role.STRONG),))]
+    for key, description in rows:
+        key_text = fit_to_width(key.replace("1 2 3 4 5 6 7 8 9", "1 to 9"), 16)
+        line = (("  ", Role.PLAIN), (key_text, Role.KEY), (description, Role.PLAIN))
+        paragraphs.append(Paragraph(line, indent=18))
+    return [*paragraphs, Paragraph(())]
+
+
 def render_help(page_keys: HelpRows = (), *, read_only: bool = False) -> list[Paragraph]:
     """Render the keys by section, then the commands and the symbols.
 
@@ -61,11 +70,7 @@ def render_help(page_keys: HelpRows = (), *, read_only: bool = False) -> list[Pa
         return [(keys.format_keys(binding), binding.tooltip or binding.description) for binding in allowed]
 
     def add_section(title: str, rows: HelpRows) -> None:
-        paragraphs.append(Paragraph(((title, Role.STRONG),)))
-        for key, description in rows:
-            line = (("  ", Role.PLAIN), (fit_to_width(key, 16), Role.KEY), (description, Role.PLAIN))
-            paragraphs.append(Paragraph(line, indent=18))
-        paragraphs.append(Paragraph(()))
+        paragraphs.extend(render_key_section(title, rows))
 
     if page_keys:
         add_section("On this page", page_keys)

@@ -63,6 +63,7 @@ class JournalActions(BaseApp):
             timeline.dropped_count,
         )
         self._exporting = True
+        self.notify("Reading the members' logs for the report…", timeout=2, markup=False)
         run_in_background(
             self,
             lambda: _read_back_report(procedures.save_incident(incident)),

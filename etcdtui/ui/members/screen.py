@@ -1,4 +1,4 @@
-"""Screen for one member. It shows the diagnosis as results arrive, and the log and details on request."""
+"""Screen for one member. It shows the diagnosis as results arrive, and the details on request."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from textual.screen import ModalScreen
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.advice.next_step import choose_next_step
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
 from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member
 from etcdtui.text import format_duration
 from etcdtui.ui import keys, requests
@@ -21,7 +21,7 @@ from etcdtui.ui.background import CallFinished, run_in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
 from etcdtui.ui.finding_text import render_related_alert
 from etcdtui.ui.members.details import make_member_document
-from etcdtui.ui.members.diagnosis_text import render_audit_accounts, render_diagnosis, render_log
+from etcdtui.ui.members.diagnosis_text import render_audit_accounts, render_diagnosis
 from etcdtui.ui.messages import ReplaceRequested
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
@@ -36,7 +36,6 @@ class MemberTab(Enum):
     """What the member screen is showing."""
 
     DIAGNOSIS = "diagnosis"
-    LOG = "log"
     DETAILS = "details"
     ACCOUNTS = "accounts"
 
@@ -90,6 +89,11 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
     def is_probing(self) -> bool:
         return self._probe_finished_at is None
 
+    @property
+    def cited_log_lines(self) -> tuple[LogSignature, ...]:
+        """The log lines that the shown diagnosis relies on."""
+        return self._get_diagnosis(self._state).log_entries
+
     def action_reload(self) -> None:
         if not self.is_probing:
             self._start_probe()
@@ -120,9 +124,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
     def switch_to_tab(self, tab: MemberTab) -> None:
         self.tab = tab
         self._update_page()
-        # The newest log lines are at the end.
-        scroll = self.body.scroll_end if self.tab is MemberTab.LOG else self.body.scroll_home
-        self.call_after_refresh(scroll, animate=False)
+        self.call_after_refresh(self.body.scroll_home, animate=False)
 
     def action_copy(self) -> None:
         """Copy the command of the next step if there is one, else the whole text."""
@@ -225,10 +227,6 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         diagnosis = self._get_diagnosis(state)
         title = details.title if details is not None else ((diagnosis.name, Role.STRONG),)
         match self.tab:
-            case MemberTab.LOG:
-                row = state.health.find_member(self.member_id)
-                pod = row.pod.name if row is not None and row.pod is not None else f"etcd-{diagnosis.name}"
-                paragraphs = render_log(self._probe, pod)
             case MemberTab.ACCOUNTS:
                 paragraphs = render_audit_accounts(state.view.audit, state.view.now)
             case MemberTab.DETAILS if details is not None:

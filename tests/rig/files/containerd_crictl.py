@@ -38,7 +38,15 @@ def read_containers():
         }
 
 
+def split_log_line(line):
+    at, _stream, _tag, text = line.split(" ", 3)
+    return crictl.parse_time(at), text
+
+
 def print_log(container, args):
+    options, _ = crictl.split_options(args)
+    if "--timestamps" in options:
+        return crictl.run_logs(container, options, split_log_line)
     with open(container["log"], errors="replace") as file:
         lines = [line.split(" ", 3)[-1] for line in file]
     sys.stdout.writelines(lines[-int(args[1]) :] if args[0] == "--tail" else lines)

@@ -1,0 +1,230 @@
+"""Prints log lines and their summary, as text or JSON. Notices go to standard error, except in JSON."""
+
+from __future__ import annotations
+
+import json
+import sys
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from typing import Any
+
+from etcdtui.cli.session import EXIT_FAILED, EXIT_OK, EXIT_PARTIAL
+from etcdtui.errors import EtcdTuiError
+from etcdtui.etcd.logs.entry_text import describe_entry
+from etcdtui.model.logs.entries import LogEntry, LogLevel
+from etcdtui.model.logs.formatting import format_log_time, format_repetitions, format_took, is_same_day
+from etcdtui.model.logs.request import LogNotice, LogRequest, NoticeKind
+from etcdtui.model.logs.rows import LogFilter, LogRow
+from etcdtui.model.logs.summary import SummaryRow
+from etcdtui.monitoring.logs.collector import LogCollector, LogReader
+from etcdtui.monitoring.logs.session import MARKS_INTERVAL, LogSnapshot, MarkLister, SnapshotBuilder
+from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
+from etcdtui.text import sanitize
+
+PRINT_INTERVAL = 0.3  # seconds for which followed lines are collected, so that they can be merged by time
+FOLLOW_LOAD_TIMEOUT = 10.0  # seconds after which a slow host no longer holds up the others
+_OWN_LABEL = "etcdtui"  # in place of a host, for the marks of procedures
+
+
+@contextmanager
+def _collect(reader: LogReader, request: LogRequest) -> Iterator[LogCollector]:
+    collector = LogCollector(request)
+    collector.start(reader)
+    try:
+        collector.loaded.wait(FOLLOW_LOAD_TIMEOUT if request.follow else None)
+        yield collector
+    finally:
+        collector.stop()
+
+
+def print_logs(
+    reader: LogReader, request: LogRequest, log_filter: LogFilter, list_marks: MarkLister, *, as_json: bool
+) -> int:
+    """Print the existing lines, and return the exit code."""
+    with _collect(reader, request) as collector:
+        snapshot = SnapshotBuilder(collector).build(log_filter, _read_marks(list_marks, collector))
+    _print_rows(snapshot.rows.rows, collector, as_json=as_json)
+    _print_notices(snapshot.notices, as_json=as_json)
+    exit_code = _choose_exit_code(snapshot)
+    if not snapshot.rows.rows and exit_code == EXIT_OK and not as_json:
+        print_wrapped("etcdtui: There are no lines for this range and level.", sys.stderr)
+    return exit_code
+
+
+def print_new_lines(
+    reader: LogReader, request: LogRequest, log_filter: LogFilter, list_marks: MarkLister, *, as_json: bool
+) -> int:
+    """Print the existing lines and then each new one, until the user interrupts it. Nothing is folded."""
+    known_notices: Sequence[LogNotice] = ()
+    known_marks: set[tuple[float, str]] = set()
+    start_time: float | None = None
+    marks_due_at = 0.0
+    with _collect(reader, request) as collector:
+        while True:
+            has_ended = collector.ended.is_set()  # Only an error ends a reader that follows.
+            with collector.lock:
+                entries = collector.store.take_entries()
+            if start_time is None and entries:
+                start_time = entries[0].at
+            if start_time is not None and time.monotonic() >= marks_due_at:
+                marks_due_at = time.monotonic() + MARKS_INTERVAL
+                marks = [mark for mark in _read_marks(list_marks, collector) if mark.at >= start_time]
+                entries += [mark for mark in marks if (mark.at, mark.text) not in known_marks]
+                known_marks.update((mark.at, mark.text) for mark in marks)
+            selected = sorted(log_filter.select(entries, {}), key=lambda entry: entry.at)
+            _print_rows((LogRow(entry.at, [entry], entry) for entry in selected), collector, as_json=as_json)
+            notices = collector.list_notices()
+            _print_notices([notice for notice in notices if notice not in known_notices], as_json=as_json)
+            known_notices = notices
+            if has_ended:
+                return EXIT_FAILED
+            collector.ended.wait(PRINT_INTERVAL)
+
+
+def print_summary(reader: LogReader, request: LogRequest, *, as_json: bool) -> int:
+    """Print each member's kinds of warning, and return the exit code."""
+    with _collect(reader, request) as collector:
+        snapshot = SnapshotBuilder(collector).build(LogFilter())
+    if as_json:
+        document = {
+            "source": request.source,
+            "members": snapshot.hosts,
+            "lines": snapshot.total_count,
+            "first": _format_utc(snapshot.start_time) if snapshot.total_count else None,
+            "last": _format_utc(snapshot.end_time) if snapshot.total_count else None,
+            "warnings": [_summary_row_to_json(row) for row in snapshot.summary],
+            "notices": [_notice_to_json(notice) for notice in snapshot.notices],
+        }
+        print(json.dumps(document, indent=2))
+    else:
+        for line in _format_summary(snapshot):
+            print(wrap_for_terminal(line))
+        _print_notices(snapshot.notices, as_json=False)
+    return _choose_exit_code(snapshot)
+
+
+def _read_marks(list_marks: MarkLister, collector: LogCollector) -> Sequence[LogEntry]:
+    try:
+        return list_marks()
+    except EtcdTuiError as error:
+        collector.set_notice(NoticeKind.NOTE, "", f"Procedures are not marked. {error}")
+        return ()
+
+
+def _choose_exit_code(snapshot: LogSnapshot) -> int:
+    failed_hosts = {notice.host for notice in snapshot.notices if notice.kind is NoticeKind.UNREADABLE}
+    if not failed_hosts:
+        return EXIT_OK
+    has_read_log = snapshot.total_count or ("" not in failed_hosts and set(snapshot.hosts) - failed_hosts)
+    return EXIT_PARTIAL if has_read_log else EXIT_FAILED
+
+
+def _print_rows(rows: Iterable[LogRow], collector: LogCollector, *, as_json: bool) -> None:
+    host_width = max(map(len, (*collector.hosts, _OWN_LABEL)))
+    for row in rows:
+        if as_json:
+            print(json.dumps(_entry_to_json(row.shown)))
+            continue
+        # Each line of a stack trace matters, and here there is no key to unfold it.
+        is_stack = row.shown.kind.is_block and row.shown.kind.level > LogLevel.INFO
+        for printed_row in [LogRow(entry.at, [entry], entry) for entry in row.entries] if is_stack else [row]:
+            print(_format_row(printed_row, host_width, collector.names_by_id))
+    sys.stdout.flush()
+
+
+def _format_row(row: LogRow, host_width: int, names_by_id: Mapping[str, str]) -> str:
+    entry = row.shown
+    text = describe_entry(entry, names_by_id)
+    time_text = format_log_time(row.at, date=True, milliseconds=True)
+    parts = (
+        time_text if entry.has_own_time else " " * len(time_text),
+        f"{sanitize(entry.host, 100) or _OWN_LABEL:<{host_width}}",
+        "-----" if entry.kind.event else f"{entry.kind.level.name:<5}",
+        text.message,
+        "" if entry.took is None else f"took={format_took(entry.took)}",
+        text.details,
+        f"({repetitions})" if (repetitions := format_repetitions(row)) else "",
+    )
+    return "  ".join(filter(None, parts))
+
+
+def _format_summary(snapshot: LogSnapshot) -> Iterator[str]:
+    if not snapshot.total_count:
+        yield "No lines were read."
+        return
+    first, last = (format_log_time(at, date=True) for at in (snapshot.start_time, snapshot.end_time))
+    yield f"{snapshot.total_count:,} lines from {first} to {last}"
+    if not snapshot.summary:
+        yield "They contain no warnings or errors."
+        return
+    table = [("FIRST", "LAST", "MEMBER", "COUNT", "WORST", "WARNING")]
+    shows_date = not is_same_day(min(row.first_at for row in snapshot.summary), snapshot.end_time)
+    table += [
+        (
+            format_log_time(row.first_at, date=shows_date),
+            format_log_time(row.last_at, date=shows_date),
+            sanitize(row.host, 100),
+            f"{row.count:,}",
+            format_took(row.worst.took) or "-",
+            row.category.title + (" (harmless)" if row.category.is_harmless else ""),
+        )
+        for row in snapshot.summary
+    ]
+    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+    yield ""
+    for cells in table:
+        aligned = (f"{cell:{side}{width}}" for cell, side, width in zip(cells, "<<<>><", widths, strict=True))
+        yield "  ".join(aligned).rstrip()
+    yield ""
+    for category in dict.fromkeys(row.category for row in snapshot.summary):
+        yield f"- {category.title}: {category.meaning}"
+
+
+def _print_notices(notices: Iterable[LogNotice], *, as_json: bool) -> None:
+    for notice in notices:
+        if as_json:
+            print(json.dumps({"type": "notice", **_notice_to_json(notice)}), flush=True)
+        else:
+            print_wrapped(f"etcdtui: {sanitize(notice.message, 4000)}", sys.stderr)
+
+
+def _format_utc(at: float) -> str:
+    return datetime.fromtimestamp(at, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
+def _entry_to_json(entry: LogEntry) -> dict[str, Any]:
+    text = describe_entry(entry, {})
+    category = entry.kind.category
+    return {
+        "type": "line",
+        "time": _format_utc(entry.at) if entry.has_own_time else None,
+        "member": entry.host or None,
+        "level": entry.kind.level.name.lower(),
+        "message": text.logged_message,
+        "took_seconds": None if entry.took is None else round(entry.took, 9),
+        "key": text.key or None,
+        "mark": entry.kind.event or None,
+        "kind": category.code if category else None,
+        "text": entry.text,
+    }
+
+
+def _summary_row_to_json(row: SummaryRow) -> dict[str, Any]:
+    return {
+        "member": row.host,
+        "kind": row.category.code,
+        "title": row.category.title,
+        "meaning": row.category.meaning,
+        "harmless": row.category.is_harmless,
+        "level": row.level.name.lower(),
+        "count": row.count,
+        "first": _format_utc(row.first_at),
+        "last": _format_utc(row.last_at),
+        "worst": _entry_to_json(row.worst),
+    }
+
+
+def _notice_to_json(notice: LogNotice) -> dict[str, Any]:
+    return {"kind": notice.kind, "member": notice.host or None, "message": notice.message}

@@ -1,0 +1,1 @@
+"""Parsers for the logs of etcd and of the services that run it."""

@@ -1,0 +1,206 @@
+"""What the messages in the logs mean: their category in the summary, and the event that they announce."""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+
+from etcdtui.etcd.log_signatures import find_signatures
+from etcdtui.model.logs.clock_skew import CLOCK_DRIFT_CODE
+from etcdtui.model.logs.entries import LogEvent, LogLevel, MessageKind, WarningCategory
+from etcdtui.model.logs.summary import UNKNOWN_CATEGORY_CODE
+from etcdtui.text import sanitize
+
+MAX_CLASSIFIED_CHARS = 400
+_MAX_TITLE_CHARS = 70
+_CACHE_SIZE = 8192
+_MIN_FATAL_WEIGHT, _MIN_HARMFUL_WEIGHT = 80, 40  # of a log signature
+
+# IDs, addresses, counts and durations. A digit at the end of a word, as in x509 or v3, belongs to the word.
+_VARIABLE_PATTERN = re.compile(r"\b(?:[0-9a-f]{12,}\b|\d[\w.µ]*)")
+# etcd logs these for each query through its HTTP gateway, and for each check of its port.
+_NOISE_PATTERN = re.compile(r'ignoring common name|rejected connection.*(?:: EOF$|error "EOF")')
+_EVENT_PATTERNS = (
+    (LogEvent.ELECTION, re.compile(r"raft\.node: \S+ (?:elected|changed|lost) leader")),
+    (
+        LogEvent.START,
+        re.compile(r"^starting an etcd server|^etcdmain: etcd Version|^Started .*(?:Kubelet|CRI-O)"),
+    ),
+    (
+        LogEvent.STOP,
+        re.compile(r"received signal; shutting down|signal, shutting down|^Stopped .*(?:Kubelet|CRI-O)"),
+    ),
+    (
+        LogEvent.DEFRAGMENTATION,
+        re.compile(r"^defragmenting$|^finished defragmenting directory|^defragmented$"),
+    ),
+)
+# Text without a level, such as that of the start-up script, and systemd's messages about a unit.
+_FAILURE_PATTERN = re.compile(r"^(?:error|failed|fatal)\b|: Failed with result|: Main process exited", re.I)
+
+
+def _make_category(
+    code: str, title: str, pattern: str, meaning: str, *, is_harmless: bool = False
+) -> tuple[re.Pattern[str], WarningCategory]:
+    return re.compile(pattern, re.IGNORECASE), WarningCategory(code, title, meaning, is_harmless)
+
+
+# The first match counts.
+_CATEGORIES = (
+    _make_category(
+        "slow-fsync",
+        "slow disk flush",
+        r"slow fdatasync|sync duration of",
+        "Flushing the write-ahead log took over a second, so the disk is slow or the process was paused.",
+    ),
+    _make_category(
+        "database-full",
+        "database at its quota",
+        r"database space exceeded|alarm:NOSPACE|exceeded backend quota",
+        "The database reached its quota, so etcd rejects writes until the alarm is cleared.",
+    ),
+    _make_category(
+        "slow-request",
+        "slow request",
+        r"apply request took too long|took too long \(.*\) to execute|^request stats",
+        "A request took longer than expected, because it was large or the disk, CPU or a peer was slow.",
+    ),
+    _make_category(
+        "late-heartbeat",
+        "late heartbeat",
+        r"failed to send out heartbeat on time|server is likely overloaded",
+        "The leader was held up by its disk or CPU, which causes an election if it lasts.",
+    ),
+    _make_category(
+        "slow-read-index",
+        "read waited for the leader",
+        r"ReadIndex response took too long|waiting for read index response|out-of-date read index"
+        r"|failed to get read index",
+        "The leader did not confirm a read in time, because it was missing, overloaded or cut off.",
+    ),
+    _make_category(
+        "no-leader",
+        "no leader",
+        r"is starting a new election at term|lost leader|no leader|quorum is not active",
+        "The member had no leader, which is normal for a moment after a restart or a handover.",
+    ),
+    _make_category(
+        "send-buffer-full",
+        "messages to a peer dropped",
+        r"(?:sending|receiving) buffer is full",
+        "A peer did not take messages fast enough, because it or the network to it was slow or down.",
+    ),
+    _make_category(
+        CLOCK_DRIFT_CODE,
+        "clock drift",
+        r"high clock drift|clock difference against peer",
+        "A peer's clock seemed to differ by over a second, which a very slow link can also cause.",
+    ),
+    _make_category(
+        "cluster-id-mismatch",
+        "cluster ID mismatch",
+        r"cluster ID mismatch",
+        "A peer belongs to another cluster, as after a restore of only some members.",
+    ),
+    _make_category(
+        "data-mismatch",
+        "data differs between members",
+        r"found data inconsistency|found hash mismatch|found different hash|alarm:CORRUPT",
+        "The members hold different data at the same revision.",
+    ),
+    _make_category(
+        "removed-peer",
+        "removed member connecting",
+        r"remote peer because it was removed",
+        "A member that was removed is still running and trying to connect.",
+    ),
+    _make_category(
+        "unknown-peer",
+        "unknown member connecting",
+        r"failed to find remote peer in cluster",
+        "A peer connected that this member does not know, which is normal for a moment while one joins.",
+    ),
+    _make_category(
+        "tls",
+        "TLS failure",
+        r"x509: |tls: ",
+        "A TLS handshake failed, and the line gives the reason, such as an expired certificate.",
+    ),
+    _make_category(
+        "peer-unreachable",
+        "peer unreachable",
+        r"prober detected unhealthy|lost (?:the )?TCP streaming connection|peer (?:\S+ )?became inactive"
+        r"|failed to reach the peer|^failed to get version|health check for peer",
+        "The connection to another member failed, because that member was down or the network was.",
+    ),
+    _make_category(
+        "unsafe-membership-change",
+        "membership change refused",
+        r"rejecting member (?:add|remove|promote)",
+        "etcd refused to change the membership, because too few members were healthy.",
+    ),
+    _make_category(
+        "grpc-connection",
+        "gRPC connection failed",
+        r"grpc: addrConn|grpc: Server\.|failed to (?:send|receive) .*gRPC stream",
+        "A gRPC connection broke or could not be opened, which is common while a client or member restarts.",
+    ),
+    _make_category(
+        "startup-notice",
+        "start-up notice",
+        r"unrecognized environment variable|simple token is not cryptographically|check file permission"
+        r"|running http and grpc server on single port|is deprecated",
+        "etcd logs this about its configuration at every start.",
+        is_harmless=True,
+    ),
+    _make_category(
+        "peer-stream",
+        "peer stream opened or closed",
+        r"(?:established|stopped|closed) (?:an? |the )?(?:existing )?TCP streaming connection",
+        "Some versions of etcd log routine changes of their peer connections as warnings.",
+        is_harmless=True,
+    ),
+)
+_CRASH_MEANING = "The process stopped with this error."
+_UNKNOWN_MEANING = "etcdtui has no explanation for this message."
+
+
+@lru_cache(maxsize=_CACHE_SIZE)
+def classify_message(level: LogLevel | None, message: str) -> MessageKind:
+    """Return the kind of a message, which includes its error. ``level`` is None for text without one."""
+    return _classify_template(level, _VARIABLE_PATTERN.sub("0", message))
+
+
+@lru_cache(maxsize=_CACHE_SIZE)
+def _classify_template(level: LogLevel | None, template: str) -> MessageKind:
+    if _NOISE_PATTERN.search(template):
+        return MessageKind(LogLevel.NOISE, template)
+    if level is None:
+        level = _infer_level(template)
+    event = next((event for event, pattern in _EVENT_PATTERNS if pattern.search(template)), LogEvent.NONE)
+    category = _choose_category(level, template)
+    return MessageKind(level, template, category, event, category is not None and not category.is_harmless)
+
+
+def _infer_level(template: str) -> LogLevel:
+    signatures = find_signatures([template], running=False)
+    weight = signatures[0].weight if signatures else 0
+    if weight >= _MIN_FATAL_WEIGHT or _FAILURE_PATTERN.search(template):
+        return LogLevel.ERROR
+    return LogLevel.WARN if weight >= _MIN_HARMFUL_WEIGHT else LogLevel.INFO
+
+
+def _choose_category(level: LogLevel, template: str) -> WarningCategory | None:
+    if level < LogLevel.WARN and "lost leader" not in template and "a new election" not in template:
+        return None  # Raft logs the loss of a leader as mere information.
+    title = sanitize(template.partition(": ")[0] if level < LogLevel.FATAL else template, _MAX_TITLE_CHARS)
+    if level is LogLevel.FATAL:
+        return WarningCategory("crash", _mask_numbers(title), _CRASH_MEANING)
+    for pattern, category in _CATEGORIES:
+        if pattern.search(template):
+            return category
+    return WarningCategory(UNKNOWN_CATEGORY_CODE, _mask_numbers(title), _UNKNOWN_MEANING)
+
+
+def _mask_numbers(template: str) -> str:
+    return _VARIABLE_PATTERN.sub("#", template)

@@ -1,0 +1,112 @@
+"""Splits a line into time, level and message, for each format that etcd, the kubelet and CRI-O write."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+
+from etcdtui.model.logs.entries import LogLevel
+
+ISO_TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)"
+MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
+MAX_EPOCH_SECONDS = 4e9  # Later times are corrupt, and some could not be formatted.
+_DAY_SECONDS = 86400
+
+LEVELS_BY_NAME = {
+    **dict.fromkeys(("debug", "trace", "d", "t"), LogLevel.DEBUG),
+    **dict.fromkeys(("info", "notice", "i", "n"), LogLevel.INFO),
+    **dict.fromkeys(("warn", "warning", "w"), LogLevel.WARN),
+    **dict.fromkeys(("error", "dpanic", "e"), LogLevel.ERROR),
+    **dict.fromkeys(("fatal", "panic", "critical", "f", "c"), LogLevel.FATAL),
+}
+_SLASHED_TIME = r"(?P<time>\d{4}/\d\d/\d\d \d\d:\d\d:\d\d(?:\.\d+)?)"
+_HEADER_PATTERNS = tuple(
+    re.compile(pattern)
+    for pattern in (
+        r"(?P<level>[IWEF])(?P<month>\d\d)(?P<day>\d\d) (?P<clock>[\d:.]{8,}) +\d+ [^ \]]+\] ",  # klog
+        r"(?P<time>\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+) (?P<level>[TDINWEC]) \| ",  # etcd up to 3.4
+        rf"(?:raft)?{_SLASHED_TIME} (?P<level>DEBUG|INFO|WARN|WARNING|ERROR|FATAL|PANIC): ",  # raft, gRPC
+        rf"(?P<level>INFO|WARNING|ERROR|FATAL): {_SLASHED_TIME} ",  # older gRPC
+        rf"{_SLASHED_TIME} ",  # Go's standard logger
+        rf"(?P<time>{ISO_TIME})\t(?P<level>[a-zA-Z]+)\t(?:\S+\.go:\d+\t)?",  # zap's console format
+        r'time="(?P<time>[^"]+)" level=(?P<level>\w+) msg=',  # CRI-O
+    )
+)
+_QUOTED_PATTERN = re.compile(r'"([^"\\]*(?:\\.[^"\\]*)*)"(.*)', re.DOTALL)
+_TRUNCATED_FIELD_PATTERN = re.compile(r'"([\w-]+)": ?"([^"\\]*(?:\\.[^"\\]*)*)')
+_DURATION_PART_PATTERN = re.compile(r"(\d{1,12}(?:\.\d+)?)(ns|[µμu]s|ms|s|m|h)")
+_SECONDS_BY_UNIT = {"ns": 1e-9, "µs": 1e-6, "μs": 1e-6, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
+
+
+@dataclass(frozen=True, slots=True)
+class SplitLine:
+    """The parts of a line. ``at`` and ``level`` are None if it has none. Nothing is sanitized."""
+
+    message: str
+    at: float | None = None
+    level: LogLevel | None = None
+    fields: Mapping[str, object] = field(default_factory=dict)
+
+
+def split_line(text: str, reference_time: float) -> SplitLine:
+    """Split a line without its runtime or journal prefix. A time without a year gets ``reference_time``'s."""
+    if text.startswith("{") and (split := _split_json(text)) is not None:
+        return split
+    match = next(filter(None, (pattern.match(text) for pattern in _HEADER_PATTERNS)), None)
+    if match is None:
+        return SplitLine(text)
+    parts = match.groupdict()
+    if "month" in parts:
+        at = parse_time_without_year(int(parts["month"]), int(parts["day"]), parts["clock"], reference_time)
+    else:
+        at = parse_log_time(parts["time"].replace("/", "-").removesuffix(" UTC"))
+    message = text[match.end() :]
+    if quoted := _QUOTED_PATTERN.match(message):  # structured klog and CRI-O put fields after the message
+        unescaped = quoted[1].replace('\\"', '"')
+        message = f"{unescaped}:{quoted[2]}" if quoted[2] else unescaped
+    return SplitLine(message, at, LEVELS_BY_NAME.get(parts.get("level", "").lower()))
+
+
+def _split_json(text: str) -> SplitLine | None:
+    try:
+        fields = json.loads(text)
+    except (ValueError, RecursionError):
+        fields = dict(_TRUNCATED_FIELD_PATTERN.findall(text))
+    message = fields.pop("msg", None)
+    if not isinstance(message, str):
+        return None
+    level = LEVELS_BY_NAME.get(str(fields.pop("level", "")).lower())
+    return SplitLine(message, parse_log_time(str(fields.pop("ts", ""))), level, fields)
+
+
+def parse_log_time(text: str) -> float | None:
+    """Parse an ISO 8601 time, which is UTC unless it has a zone, or epoch seconds. Return None if invalid."""
+    try:
+        if text[4:5] == "-":
+            moment = datetime.fromisoformat(text)
+            at = (moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp()
+        else:
+            at = float(text)
+    except (ValueError, OverflowError):
+        return None
+    return at if 0 <= at < MAX_EPOCH_SECONDS else None
+
+
+def parse_time_without_year(month: int, day: int, clock: str, reference_time: float) -> float | None:
+    """Return the latest such UTC time that is at most a day after ``reference_time``, or None if invalid."""
+    latest = reference_time + _DAY_SECONDS
+    latest_year = datetime.fromtimestamp(latest, UTC).year
+    for year in (latest_year, latest_year - 1):
+        at = parse_log_time(f"{year}-{month:02d}-{day:02d}T{clock}")
+        if at is not None and at <= latest:
+            return at
+    return None
+
+
+def parse_go_duration(text: str) -> float | None:
+    """Parse a duration such as 133.05ms or 1m2.5s into seconds. Return None if it is not one."""
+    parts = _DURATION_PART_PATTERN.findall(text)
+    return sum(float(number) * _SECONDS_BY_UNIT[unit] for number, unit in parts) if parts else None

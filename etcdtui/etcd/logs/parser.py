@@ -1,0 +1,170 @@
+"""Turns the lines of one log into entries. No line is invalid: one in an unknown format stays text.
+
+Only what sorting, folding and counting need is parsed here. ``entry_text`` parses the rest for visible rows.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import lru_cache
+
+from etcdtui.etcd.logs.categories import MAX_CLASSIFIED_CHARS, classify_message
+from etcdtui.etcd.logs.line_formats import (
+    ISO_TIME,
+    LEVELS_BY_NAME,
+    MONTHS,
+    parse_go_duration,
+    parse_log_time,
+    parse_time_without_year,
+    split_line,
+)
+from etcdtui.model.logs.entries import LogEntry, LogLevel, MessageKind
+
+MAX_LINE_CHARS = 16_384  # Longer lines are cut.
+
+# The time that the kubelet or crictl adds. In the runtime's own files, P marks a line that continues.
+_PREFIX_PATTERN = re.compile(rf"(?:\[pod/[^ \]]+\] )?({ISO_TIME})(?: std(?:out|err) ([FP]))?(?: |$)")
+# Older kubelets also add the time to each further piece of a line.
+_INNER_TIME_PATTERN = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(?:Z|[+-]\d\d:\d\d) ")
+_JSON_STRING = r'([^"\\]*(?:\\.[^"\\]*)*)"'
+_ZAP_PATTERN = re.compile(
+    r'\{"level":"(\w+)","ts":"?([^",]+)"?,(?:"logger":"[^"]*",)?(?:"caller":"[^"]*",)?'
+    rf'"msg":"(?:trace\[\d+\] )?{_JSON_STRING}'
+)
+_ERROR_PATTERN = re.compile(rf'"error":"{_JSON_STRING}')
+_PEER_PATTERN = re.compile(r'"(?:remote-peer-id(?:-from)?|peer-id|remote-member-id)":"(\w+)"')
+_DURATION_FIELDS = ("took", "duration", "time spent", "exceeded-duration")
+_DURATION_PATTERN = re.compile(rf',"(?:{"|".join(_DURATION_FIELDS)})":"(?:(\d{{1,9}}\.?\d*)ms|([^"]+))"')
+_TEXT_DURATION_PATTERN = re.compile(r"(?:took too long \(|sync duration of |timeout for |\(took )(\d[\w.µ]*)")
+_JOURNAL_TIME_PATTERN = re.compile(rf"({'|'.join(MONTHS)}) ([ \d]\d) (\d\d:\d\d:\d\d(?:\.\d+)?) ")
+_JOURNAL_SENDER_PATTERN = re.compile(r"([\w.-]+) [\w.@()/-]+\[\d+\]: ?")
+_JOURNAL_BANNER_PATTERN = re.compile(r"-- (?:No entries|(?:Logs|Journal) begins? at .*) --$")
+_PANIC_PREFIXES = ("panic: ", "fatal error: ", "unexpected fault address", "SIGQUIT: ", "SIGSEGV: ")
+_VARIABLE_PATTERN = re.compile(r"[A-Z][A-Za-z0-9_]*=")
+
+_STACK_KIND = MessageKind(LogLevel.FATAL, "stack trace", is_block=True)
+_ENVIRONMENT_KIND = MessageKind(LogLevel.INFO, "environment", is_block=True)
+
+
+class LogParser:
+    """Parses one log, in any number of calls.
+
+    ``reference_time`` is about when the log ends. It supplies the year for formats that have none. With
+    ``uses_journal_hosts``, a journal line belongs to the host that it names.
+    """
+
+    def __init__(self, host: str, reference_time: float, *, uses_journal_hosts: bool = False) -> None:
+        self._host = host
+        self._reference_time = reference_time
+        self._uses_journal_hosts = uses_journal_hosts
+        self._last_time: float | None = None
+        self._unfinished_line = ""
+        self._is_in_stack = False
+
+    def parse(self, lines: Iterable[str], *, is_last: bool = False) -> list[LogEntry]:
+        """Parse lines without their line feeds. ``is_last`` also returns a line that was never finished."""
+        entries: list[LogEntry] = []
+        had_time = self._last_time is not None
+        for line in lines:
+            at = None
+            if prefix := _PREFIX_PATTERN.match(line):
+                time_text, tag = prefix.groups()
+                at = parse_log_time(time_text)
+                line = line[prefix.end() :]
+                if tag == "P":
+                    self._unfinished_line = (self._unfinished_line + line)[:MAX_LINE_CHARS]
+                    continue
+                if tag:
+                    line, self._unfinished_line = self._unfinished_line + line, ""
+                elif f"{time_text[-1]} " in line:
+                    line = _INNER_TIME_PATTERN.sub("", line)
+            if entry := self._parse_line(line[:MAX_LINE_CHARS].rstrip(), at):
+                entries.append(entry)
+        if is_last and (entry := self._parse_line(self._unfinished_line, None)):
+            entries.append(entry)
+        if not had_time:
+            _backdate_leading_entries(entries)
+        return entries
+
+    def _parse_line(self, text: str, at: float | None) -> LogEntry | None:
+        """Parse zap's usual JSON without decoding it, which is several times faster."""
+        match = _ZAP_PATTERN.match(text)
+        if match is None:
+            return self._parse_other_format(text, at) if text else None
+        level_name, time_text, message = match.groups()
+        if level_name != "info" and (error := _ERROR_PATTERN.search(text, match.end())):
+            message = f"{message}: {error[1]}"
+        if "\\" in message:
+            message = message.replace('\\"', '"')
+        kind = classify_message(LEVELS_BY_NAME.get(level_name), message[:MAX_CLASSIFIED_CHARS])
+        if "peer" in message or "prober" in message or "version" in message:
+            peer = _PEER_PATTERN.search(text, match.end())
+            kind = _specify_peer(kind, peer[1]) if peer else kind
+        took = None
+        if duration := _DURATION_PATTERN.search(text, match.end()):
+            took = float(duration[1]) / 1000 if duration[1] else parse_go_duration(duration[2])
+        self._is_in_stack = False
+        return self._make_entry(parse_log_time(time_text) if at is None else at, kind, text, took)
+
+    def _parse_other_format(self, text: str, at: float | None) -> LogEntry | None:
+        if _JOURNAL_BANNER_PATTERN.match(text):
+            return None
+        sender_start = 0
+        if at is None and (match := _JOURNAL_TIME_PATTERN.match(text)):
+            month = MONTHS.index(match[1]) + 1
+            at = parse_time_without_year(month, int(match[2]), match[3], self._reference_time)
+            sender_start = match.end()
+        if at is not None and (sender := _JOURNAL_SENDER_PATTERN.match(text, sender_start)):
+            if self._uses_journal_hosts:
+                self._host = sender[1]
+            text = text[sender.end() :]
+        split = split_line(text, self._reference_time)
+        message = split.message
+        if isinstance(error := split.fields.get("error"), str) and split.level is not LogLevel.INFO:
+            message = f"{message}: {error}"
+        if split.at is not None:
+            self._is_in_stack = False
+        if self._is_in_stack:
+            kind = _STACK_KIND
+        elif text.startswith(_PANIC_PREFIXES):
+            kind = classify_message(LogLevel.FATAL, message[:MAX_CLASSIFIED_CHARS])
+            self._is_in_stack = True
+        elif split.level is None and _VARIABLE_PATTERN.match(text):
+            kind = _ENVIRONMENT_KIND
+        else:
+            kind = classify_message(split.level, message[:MAX_CLASSIFIED_CHARS])
+        duration = next((split.fields[name] for name in _DURATION_FIELDS if name in split.fields), "")
+        if match := _TEXT_DURATION_PATTERN.search(message):
+            duration = match[1]
+        return self._make_entry(split.at if at is None else at, kind, text, parse_go_duration(str(duration)))
+
+    def _make_entry(self, at: float | None, kind: MessageKind, text: str, took: float | None) -> LogEntry:
+        if at is None:
+            inherited_time = self._reference_time if self._last_time is None else self._last_time
+            return LogEntry(inherited_time, self._host, kind, text, took, has_own_time=False)
+        self._last_time = at
+        return LogEntry(at, self._host, kind, text, took)
+
+
+@lru_cache(maxsize=1024)
+def _specify_peer(kind: MessageKind, peer_id: str) -> MessageKind:
+    """Keep messages about different peers from being folded into one row, which would name only one."""
+    return replace(kind, template=f"{kind.template} {peer_id}")
+
+
+def _backdate_leading_entries(entries: list[LogEntry]) -> None:
+    """Give the lines before the first one with a time that time, so that they stay at the start."""
+    first_index = next((index for index, entry in enumerate(entries) if entry.has_own_time), 0)
+    for entry in entries[:first_index]:
+        entry.at = entries[first_index].at
+
+
+def parse_prefix_time(line: str, reference_time: float) -> float | None:
+    """Return the time that the runtime or the journal put before a line, or None if there is none."""
+    if prefix := _PREFIX_PATTERN.match(line):
+        return parse_log_time(prefix[1])
+    if match := _JOURNAL_TIME_PATTERN.match(line):
+        return parse_time_without_year(MONTHS.index(match[1]) + 1, int(match[2]), match[3], reference_time)
+    return None

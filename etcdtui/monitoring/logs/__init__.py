@@ -1,0 +1,1 @@
+"""Reads logs from a cluster or from files, and keeps a view of them current."""

@@ -1,0 +1,27 @@
+"""Splits text that arrives in blocks into lines, with bounded memory."""
+
+from __future__ import annotations
+
+import codecs
+
+from etcdtui.etcd.logs.parser import MAX_LINE_CHARS
+
+_MAX_BUFFERED_CHARS = 2 * MAX_LINE_CHARS
+
+
+class LineSplitter:
+    """Decodes blocks and returns complete lines. Invalid bytes are replaced, and very long lines are cut."""
+
+    def __init__(self, encoding: str = "utf-8") -> None:
+        self._decoder = codecs.getincrementaldecoder(encoding)("replace")
+        self._unfinished_line = ""
+
+    def feed(self, block: bytes) -> list[str]:
+        """Return the lines that this block completes. An empty block ends the text."""
+        text = self._unfinished_line + self._decoder.decode(block, final=not block)
+        text = text.removeprefix("\ufeff")  # a byte order mark
+        if "\r" in text:
+            text = text.replace("\r\n", "\n").replace("\r", "\n")
+        lines = text.split("\n")
+        self._unfinished_line = lines.pop()[:_MAX_BUFFERED_CHARS] if block else ""
+        return list(filter(None, lines))

@@ -1,0 +1,51 @@
+"""Requests that read the logs through the Kubernetes API, as oc logs and oc adm node-logs do."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Any
+from urllib.parse import quote
+
+from etcdtui.openshift.etcd_pod import NAMESPACE, format_pod_name
+from etcdtui.openshift.logs.host_commands import LogStream, LogWindow, format_whole_second
+
+_CONTAINER_NAME = "etcd"
+
+
+def format_pod_path(node: str) -> str:
+    return f"/api/v1/namespaces/{NAMESPACE}/pods/{quote(format_pod_name(node), safe='')}"
+
+
+def list_pod_streams(pod: Mapping[str, Any]) -> tuple[LogStream, ...]:
+    """Return the logs of the etcd containers that the kubelet still has, oldest first."""
+    statuses = (pod.get("status") or {}).get("containerStatuses") or []
+    status: Mapping[str, Any] = next((item for item in statuses if item.get("name") == _CONTAINER_NAME), {})
+    state = status.get("state") or {}
+    streams = []
+    if previous := (status.get("lastState") or {}).get("terminated"):
+        streams.append(LogStream(_get_container_id(previous), is_growing=False, is_previous=True))
+    if "running" in state or "terminated" in state:  # A waiting container has no log of its own yet.
+        streams.append(LogStream(_get_container_id(status), is_growing="running" in state))
+    return tuple(streams)
+
+
+def _get_container_id(status: Mapping[str, Any]) -> str:
+    return str(status.get("containerID", "")).rpartition("/")[2]
+
+
+def build_log_request(node: str, stream: LogStream, window: LogWindow) -> tuple[str, list[tuple[str, str]]]:
+    """Return the path and the query for a log. For a journal, they ignore the start of the window."""
+    max_lines = str(window.max_lines)
+    if stream.is_journal:
+        # Older and newer kubelets of OpenShift have different names for the same parameters.
+        query = [("unit", stream.name), ("query", stream.name), ("tail", max_lines), ("tailLines", max_lines)]
+        return f"/api/v1/nodes/{quote(node, safe='')}/proxy/logs/journal", query
+    query = [("container", _CONTAINER_NAME), ("timestamps", "true"), ("tailLines", max_lines)]
+    if stream.is_previous:
+        query.append(("previous", "true"))
+    if window.since is not None:
+        query.append(("sinceTime", format_whole_second(window.since)))
+    elif window.span_seconds is not None:
+        query.append(("sinceSeconds", str(math.ceil(window.span_seconds))))
+    return f"{format_pod_path(node)}/log", query

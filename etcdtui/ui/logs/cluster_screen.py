@@ -1,0 +1,71 @@
+"""The log view inside the dashboard, where the keys of the shown member also work."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from textual.binding import Binding, BindingType
+
+from etcdtui.model.cluster.probe import LogSignature
+from etcdtui.model.logs.entries import LogEntry
+from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS, LogRequest
+from etcdtui.model.logs.rows import LogFilter
+from etcdtui.monitoring.logs.session import CitedLines
+from etcdtui.procedures.reports.log_marks import list_procedure_marks
+from etcdtui.ui import keys
+from etcdtui.ui.base import BaseApp
+from etcdtui.ui.logs.screen import LogScreen
+from etcdtui.ui.messages import ReplaceRequested
+
+_CITED_MARGIN_SECONDS = 600.0  # of log before the oldest cited line
+
+
+class ClusterLogScreen(LogScreen):
+    """Follows the logs of all hosts, and shows that of ``host`` or, if it is empty, all of them."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.MEMBER_IN_LOGS, keys.COMMAND, *keys.NEXT_STEP_KEYS]
+
+    def __init__(self, app: BaseApp, host: str = "", signatures: tuple[LogSignature, ...] = ()) -> None:
+        def list_marks() -> list[LogEntry]:
+            return list_procedure_marks(app.procedures.list_runs())
+
+        now = app.cluster.view().now
+        ages = [now - signature.at + _CITED_MARGIN_SECONDS for signature in signatures if signature.at]
+        span_seconds = max((DEFAULT_SPAN_SECONDS, *ages))
+        super().__init__(
+            app.cluster.make_log_reader(),
+            LogRequest(span_seconds=span_seconds, follow=True, shows_older_lines=True),
+            LogFilter(host=host),
+            list_marks=list_marks,
+            cited_lines=CitedLines(host, signatures) if signatures else None,
+        )
+
+    @property
+    def member_id(self) -> int | None:
+        """The member whose log is shown alone. Commands without a member's name apply to it."""
+        view = self.app.cluster.view()
+        for member in view.members.value.members if view.members.value else ():
+            host = view.find_member_host(member)
+            if host is not None and host.name == self.filter.host:
+                return member.id
+        return None
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        if action in ("fix", "replace", "details") and not self.filter.host:
+            return False
+        return super().check_action(action, parameters)
+
+    def list_explained_bindings(self) -> list[Binding]:
+        return [*keys.MEMBER_IN_LOGS, *keys.NEXT_STEP_KEYS]
+
+    async def action_fix(self) -> None:
+        if self.member_id is not None:
+            await self.app.run_action("fix")
+
+    async def action_details(self) -> None:
+        if self.member_id is not None:
+            await self.app.run_action("details")
+
+    def action_replace(self) -> None:
+        if (member_id := self.member_id) is not None:
+            self.app.post_message(ReplaceRequested(member_id))

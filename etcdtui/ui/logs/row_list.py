@@ -1,0 +1,196 @@
+"""The scrolling list of the log view. Only the visible rows are parsed and rendered."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import ClassVar
+
+from textual import events
+from textual.binding import Binding, BindingType
+from textual.geometry import Size
+from textual.message import Message
+from textual.scroll_view import ScrollView
+from textual.strip import Strip
+
+from etcdtui.model.logs.entries import LogEntry
+from etcdtui.model.logs.rows import LogRow, LogRows
+from etcdtui.ui.logs.row_text import RowLayout, render_row
+from etcdtui.ui.rendering.styled_text import Line, Role, get_palette, measure_width, to_strip
+from etcdtui.ui.textual_private import refresh_scrollbars
+
+_SIDEWAYS_STEP_COLUMNS = 20
+_MAX_SIDEWAYS_COLUMNS = 1200
+_MAX_CACHED_STRIPS = 500
+_WHEEL_ROWS = 3
+
+
+class LogRowList(ScrollView, can_focus=True, inherit_bindings=False):
+    """Shows rows with a cursor. The cursor stays on its entry when the rows change, or else at the end."""
+
+    ALLOW_SELECT = False
+    DEFAULT_CSS = """
+    LogRowList { height: 1fr; overflow-x: hidden; overflow-y: scroll; scrollbar-size-vertical: 1; }
+    """
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("up,k", "step(-1)", "Up", show=False),
+        Binding("down,j", "step(1)", "Down", show=False),
+        Binding("pageup,ctrl+b", "page(-1)", "Page up", show=False),
+        Binding("pagedown,ctrl+f,space", "page(1)", "Page down", show=False),
+        Binding("home,g", "go_to_start", "Top", show=False),
+        Binding("end,G", "go_to_end", "Bottom", show=False),
+        Binding("left", "shift(-1)", "Left", show=False, tooltip="Scroll long lines sideways"),
+        Binding("right", "shift(1)", "Right", show=False, tooltip="Scroll long lines sideways"),
+    ]
+
+    class CursorMoved(Message):
+        """The cursor is on another row, or no longer stays at the end."""
+
+    class RowChosen(Message):
+        """The row under the cursor was clicked."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.rows = LogRows()
+        self.cursor = 0
+        self.stays_at_end = True
+        self.empty_text = ""
+        self._anchor: LogEntry | None = None  # the entry that the user last moved to
+        self._row_layout: RowLayout | None = None
+        self._shift_columns = 0
+        self._strips: dict[tuple[LogRow, int, bool, int, int], Strip] = {}
+
+    @property
+    def current_row(self) -> LogRow | None:
+        return self.rows.rows[self.cursor] if self.rows.rows else None
+
+    def set_rows(self, rows: LogRows, layout: RowLayout) -> None:
+        cursor_y = self.cursor - self.scroll_offset.y
+        was_visible = 0 <= cursor_y < self.size.height
+        self.rows = rows
+        if layout != self._row_layout:
+            self._row_layout = layout
+            self._strips.clear()
+        if self.virtual_size.height != len(rows.rows):
+            # Without the reactive's layout of the whole screen, which would delay keys while following.
+            self.set_reactive(ScrollView.virtual_size, Size(0, len(rows.rows)))
+            refresh_scrollbars(self)
+            self.vertical_scrollbar.window_virtual_size = len(rows.rows)
+        if self.stays_at_end or self._anchor is None:
+            self.cursor = max(0, len(rows.rows) - 1)
+            self._scroll_to_row(len(rows.rows) - self.size.height)
+        else:
+            self.cursor = rows.find_row(self._anchor)
+            if was_visible:
+                self._scroll_to_row(self.cursor - cursor_y)
+        self.refresh()
+
+    def move_to(self, index: int, *, centre: bool = False) -> None:
+        """Move the cursor to a row, and stop following."""
+        if not self.rows.rows:
+            return
+        self.cursor = max(0, min(index, len(self.rows.rows) - 1))
+        self._anchor = self.rows.rows[self.cursor].shown
+        self.stays_at_end = False
+        top, height = self.scroll_offset.y, self.size.height
+        if not top <= self.cursor < top + height:
+            nearest_top = self.cursor if self.cursor < top else self.cursor - height + 1
+            self._scroll_to_row(self.cursor - height // 2 if centre else nearest_top)
+        self.refresh()
+        self.post_message(self.CursorMoved())
+
+    def anchor_at(self, entry: LogEntry) -> None:
+        """Put the cursor on this entry when the rows next change."""
+        self._anchor, self.stays_at_end = entry, False
+
+    def move_to_next(self, direction: int, matches: Callable[[LogRow], bool]) -> bool:
+        """Move to the nearest matching row after or before the cursor. Return whether there is one."""
+        rows = self.rows.rows
+        indexes = range(self.cursor + direction, len(rows) if direction > 0 else -1, direction)
+        index = next((index for index in indexes if matches(rows[index])), None)
+        if index is not None:
+            self.move_to(index, centre=True)
+        return index is not None
+
+    def _scroll_to_row(self, top: int) -> None:
+        self.scroll_to(y=max(0, top), animate=False, immediate=True, force=True)
+
+    def action_step(self, distance: int) -> None:
+        if distance > 0 and self.cursor + distance >= len(self.rows.rows):
+            self.action_go_to_end()
+        else:
+            self.move_to(self.cursor + distance)
+
+    def action_page(self, direction: int) -> None:
+        distance = direction * max(1, self.size.height - 1)
+        self._scroll_to_row(self.scroll_offset.y + distance)
+        self.action_step(distance)
+
+    def action_go_to_start(self) -> None:
+        self.move_to(0)
+
+    def action_go_to_end(self) -> None:
+        self.move_to(len(self.rows.rows) - 1)
+        self.stays_at_end = True
+
+    def action_shift(self, direction: int) -> None:
+        columns = self._shift_columns + direction * _SIDEWAYS_STEP_COLUMNS
+        self._shift_columns = max(0, min(columns, _MAX_SIDEWAYS_COLUMNS))
+        self.refresh()
+
+    def on_click(self, event: events.Click) -> None:
+        index = self.scroll_offset.y + event.y
+        if index == self.cursor:
+            self.post_message(self.RowChosen())
+        elif index < len(self.rows.rows):
+            self.move_to(index)
+
+    def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
+        self._scroll_by_wheel(event, -_WHEEL_ROWS)
+
+    def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
+        self._scroll_by_wheel(event, _WHEEL_ROWS)
+
+    def _scroll_by_wheel(self, event: events.MouseEvent, distance: int) -> None:
+        """Move the cursor along, or the next new line would scroll back to the end."""
+        event.prevent_default()
+        event.stop()
+        self._scroll_to_row(self.scroll_offset.y + distance)
+        self.action_step(distance)
+
+    def watch_scroll_y(self, old_value: float, new_value: float) -> None:
+        super().watch_scroll_y(old_value, new_value)
+        if self.is_vertical_scrollbar_grabbed:
+            self.move_to(round(new_value))
+
+    def on_resize(self, event: events.Resize) -> None:
+        top = self.scroll_offset.y
+        if self.stays_at_end or self.cursor >= top + self.size.height:
+            self._scroll_to_row(self.cursor - self.size.height + 1)
+
+    def notify_style_update(self) -> None:
+        super().notify_style_update()
+        self._strips.clear()
+
+    def render_line(self, y: int) -> Strip:
+        index, width = self.scroll_offset.y + y, self.scrollable_content_region.width
+        if index >= len(self.rows.rows) or self._row_layout is None:
+            is_hint_line = y == 1 and not self.rows.rows
+            line: Line = ((f"  {self.empty_text}", Role.MUTED),) if is_hint_line else ()
+            return to_strip(line, width, get_palette(self), self.rich_style)
+        row = self.rows.rows[index]
+        key = (row, len(row.entries), index == self.cursor, width, self._shift_columns)
+        if key not in self._strips:
+            if len(self._strips) >= _MAX_CACHED_STRIPS:
+                self._strips.clear()
+            self._strips[key] = self._make_strip(
+                render_row(row, self._row_layout), index == self.cursor, width
+            )
+        return self._strips[key]
+
+    def _make_strip(self, line: Line, has_cursor: bool, width: int) -> Strip:
+        palette, end = get_palette(self), self._shift_columns + width
+        style = self.rich_style + palette.cursor if has_cursor else self.rich_style
+        if measure_width(line) <= end:
+            return to_strip(line, end, palette, style).crop(self._shift_columns, end)
+        visible = to_strip(line, end - 1, palette, style).crop(self._shift_columns, end - 1)
+        return Strip.join([visible, to_strip((("…", Role.MUTED),), 1, palette, style)])

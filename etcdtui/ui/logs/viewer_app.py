@@ -1,0 +1,43 @@
+"""An app that shows only the log view, so that saved logs can be read without a cluster."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from typing import Any, ClassVar
+
+from etcdtui.ui.base import GIL_SWITCH_INTERVAL, BaseApp
+from etcdtui.ui.documents.help import list_active_keys, render_key_section
+from etcdtui.ui.logs.pages import LogTextScreen
+from etcdtui.ui.logs.screen import LogScreen
+from etcdtui.ui.rendering.styled_text import Role
+
+
+class LogViewerApp(BaseApp):
+    """Opens the screen that ``make_screen`` returns, and exits when it is closed."""
+
+    CSS_PATH: ClassVar[Any] = ["../styles/app.tcss"]
+    TITLE = "etcdtui"
+    ENABLE_COMMAND_PALETTE = False
+
+    def __init__(self, make_screen: Callable[[], LogScreen]) -> None:
+        super().__init__()
+        self.palette = self.make_palette()
+        self._make_screen = make_screen
+
+    def on_mount(self) -> None:
+        sys.setswitchinterval(GIL_SWITCH_INTERVAL)
+        self.push_screen(self._make_screen())
+
+    def is_action_disabled(self, action: str) -> bool:
+        return False
+
+    async def action_back(self) -> None:
+        if isinstance(self.screen, LogScreen):
+            self.exit()
+        else:
+            self.pop_screen()
+
+    def action_help(self) -> None:
+        paragraphs = render_key_section("On this page", list_active_keys(self.screen))
+        self.push_screen(LogTextScreen((("Help", Role.STRONG), (" · etcdtui", Role.PLAIN)), paragraphs))
