@@ -23,10 +23,12 @@ from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.ui.app import EtcdTui
+from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.procedure.screen import ProcedureScreen
 from etcdtui.ui.restore.advice_page import RestoreAdviceScreen
 
 DASHBOARD_SIZE, DIAGNOSIS_SIZE, PLAN_SIZE = (130, 40), (100, 23), (100, 20)
+LOGS_SIZE = (130, 36)
 GRAPH_FILL_SECONDS = 110.0  # seconds for the graphs to fill
 WAIT_TIMEOUT = 180.0
 
@@ -93,6 +95,13 @@ async def capture_scenes(camera: Camera) -> None:
     await camera.press("1", "G", "enter")
     await pause(8)
     camera.take_screenshot("diagnosis")
+
+    await camera.pilot.resize_terminal(*LOGS_SIZE)
+    await camera.press("l", "0", "w")
+    await camera.wait_for(lambda: isinstance(app.screen, LogScreen) and not app.screen.snapshot.is_loading)
+    await pause(2)
+    camera.take_screenshot("logs")
+    await camera.press("escape")
 
     await camera.pilot.resize_terminal(*PLAN_SIZE)
     await camera.press("X")

@@ -20,7 +20,6 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.ui.actions import AppActions, CommandProvider
 from etcdtui.ui.background import CallFinished, close_with_timeout
-from etcdtui.ui.base import GIL_SWITCH_INTERVAL
 from etcdtui.ui.dashboard.header import is_connecting
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts, add_host_key_steps, find_host_key
@@ -40,6 +39,7 @@ from etcdtui.ui.ports import ClusterPort, ContextsPort, FindingsCollector, Proce
 from etcdtui.ui.procedure.controller import ProcedureController
 from etcdtui.ui.procedure.guard_prompt import QuorumGuardPrompts
 from etcdtui.ui.screen_state import ScreenState, ShowsState
+from etcdtui.ui.terminal_app import GIL_SWITCH_INTERVAL, TerminalApp
 
 UPDATE_DELAY_SECONDS = 0.08  # members respond one after another, so wait for further changes
 MIN_UPDATE_INTERVAL = 0.25  # minimum seconds between two updates of the screen
@@ -53,7 +53,7 @@ def _collect_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding
     return collect_findings(view, health)
 
 
-class EtcdTui(AppActions):
+class EtcdTui(AppActions, TerminalApp):
     """The application for one etcd cluster."""
 
     # The first screen is not pushed, so its style sheet has to be loaded here.

@@ -6,26 +6,18 @@ of the app.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
 from textual import events, getters
 from textual.binding import Binding
 from textual.command import CommandPalette
-from textual.driver import Driver
 from textual.screen import ModalScreen, Screen
 from textual.widgets import Input
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.text import sanitize_lines
 from etcdtui.ui.read_only import is_write_action, make_read_only_error
-from etcdtui.ui.rendering import styled_text
-from etcdtui.ui.rendering.ascii import choose_terminal_driver
 from etcdtui.ui.textual_private import QuietApp
-from etcdtui.ui.theme import DEFAULT_THEME
-from etcdtui.ui.widgets.key_debounce import DebouncedDialog
-from etcdtui.ui.widgets.type_ahead import TypeAhead
 
 if TYPE_CHECKING:
     from etcdtui.procedures.engine.events import UserAnswer
@@ -34,8 +26,6 @@ if TYPE_CHECKING:
     from etcdtui.ui.ports import ClusterPort, ProcedurePort
     from etcdtui.ui.procedure.run_state import DisplayedRun
     from etcdtui.ui.screen_state import ScreenState
-
-GIL_SWITCH_INTERVAL = 0.0005  # the longest that a busy thread may delay a key press, in seconds
 
 
 class RunController(Protocol):
@@ -65,47 +55,6 @@ class BaseApp(QuietApp):
     controller: RunController
     clock: Callable[[], float]
     state: ScreenState | None = None
-
-    def __init__(self, driver_class: type[Driver] | None = None) -> None:
-        colour = "NO_COLOR" not in os.environ
-        # Textual renders NO_COLOR as shades of grey unless it uses the terminal's own colours.
-        super().__init__(
-            driver_class=driver_class or choose_terminal_driver(), ansi_color=None if colour else True
-        )
-        self.register_theme(DEFAULT_THEME)
-        if not os.environ.get("TEXTUAL_THEME"):
-            self.theme = DEFAULT_THEME.name
-        self.stylesheet.set_variables(self.get_css_variables())
-        self._type_ahead = TypeAhead()
-
-    def make_palette(self, badge_colour: str = "") -> styled_text.Palette:
-        return styled_text.make_palette(self.theme_variables, badge=badge_colour, colour=not self.no_color)
-
-    async def on_event(self, event: events.Event) -> None:
-        """Drop keys that reach a newly opened dialog, record the target of others, and clean pasted text.
-
-        The dropped keys were meant for the previous screen.
-        """
-        if isinstance(event, events.Key | events.Paste) and not event.is_forwarded:
-            if (
-                self.screen_stack
-                and isinstance(self.screen, DebouncedDialog)
-                and self.screen.should_drop_key()
-            ):
-                return
-            if isinstance(event, events.Key):
-                self._type_ahead.record_target(event, self.focused)
-            else:  # fields have one line, and control characters would reach the terminal
-                event.text = next((line for line in sanitize_lines(event.text) if line.strip()), "")
-        await super().on_event(event)
-
-    def on_key(self, event: events.Key) -> None:
-        """Forward a key that was typed ahead to its input field, or explain why the key is disabled."""
-        field = self.focused if isinstance(self.focused, Input) else getattr(self.screen, "field", None)
-        if self._type_ahead.forward_to_field(event, field):
-            event.prevent_default()  # Textual's own handler would search for a binding
-        elif isinstance(self.screen, BaseScreen):
-            self.screen.explain_disabled_key(event)
 
     def read_current_state(self) -> ScreenState:
         """Return the current state of the cluster, even while the screen is paused."""

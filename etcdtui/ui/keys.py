@@ -153,6 +153,9 @@ MEMBER_IN_LOGS = [
     _make_binding("X", "replace", "Replace…", "Replace the shown member; shows the plan first"),
     _make_binding("d", "details", "Details", "Show all details of the shown member"),
 ]
+SHOW_WARNING_LINES = _make_binding(
+    "enter", "choose", "Lines", "Show the lines of this warning", show=True, key_display="⏎"
+)
 CLOSE_LOG_SUMMARY = _make_binding("escape,q,s", "app.back", "Back", "Go back", show=True, key_display="esc")
 
 PROCEED = Binding(

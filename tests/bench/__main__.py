@@ -17,6 +17,7 @@ from tests.bench import (
     graphs,
     growth,
     host_overhead,
+    logs,
     many_backups,
     refresh,
     space,
@@ -34,8 +35,21 @@ LAB_PARTS = (
     "graphs",
     "keys",
     "noticed",
+    "follow",
 )  # parts that need a running control plane
-PARTS = (*LAB_PARTS, "api", "ways", "crowd", "transfer", "shelf", "proof", "space", "extract", "growth")
+PARTS = (
+    *LAB_PARTS,
+    "api",
+    "ways",
+    "crowd",
+    "transfer",
+    "shelf",
+    "proof",
+    "space",
+    "extract",
+    "growth",
+    "logs",
+)
 
 
 def main() -> int:
@@ -74,6 +88,10 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
                     yield from steady_state.measure_keys(lab, directory, quick)
                 if "noticed" in parts:
                     yield from fault_detection.run_benchmark(lab, directory, quick)
+                if "follow" in parts:
+                    yield from logs.measure_following(lab, directory, quick)
+        if "logs" in parts:
+            yield from logs.measure_saved_logs(directory, quick)
         if "api" in parts:
             yield from api_transport.run_benchmark(directory, quick)
         if "ways" in parts:

@@ -21,6 +21,7 @@ from etcdtui.model.cluster.probe import (
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.ui.members.screen import STALE_DIAGNOSIS_SECONDS
+from tests.support.logs.sample_lines import make_line
 from tests.support.ui.driver import drive_app
 from tests.support.ui.fakes import (
     NOW,
@@ -237,11 +238,17 @@ async def test_y_copies_the_diagnosis_and_escape_closes_the_page_even_during_a_p
         assert driver.screen_name == "DashboardScreen"
 
 
-async def test_l_toggles_the_log_and_d_shows_the_details() -> None:
-    async with drive_app(cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE)) as driver:
+async def test_l_opens_the_log_on_the_cited_line_and_d_shows_the_details() -> None:
+    cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
+    cited = CRASHED.signatures[0]
+    later_lines = [make_line(NOW - 99 + number, "info", f"step {'x' * number}") for number in range(60)]
+    cluster.log_reader.lines["masternode3"] = [make_line(NOW - 100, "panic", cited.line), *later_lines]
+    async with drive_app(cluster=cluster) as driver:
+        await driver.press("enter")
+        await driver.wait_until(lambda: "→ Replace the member" in driver.text)
         await driver.press("l")
-        await driver.wait_until(lambda: "tocommit(10) is out of range" in driver.text)
-        assert driver.screen_name == "MemberScreen" and "→" not in driver.text
+        await driver.wait_until(lambda: "▸ The diagnosis relies on this line." in driver.text)
+        assert "tocommit(10) is out of range" in driver.text and "○ paused" in driver.text
         await driver.press("l")
         assert "→ Replace the member" in driver.text, "the same key leads back to the diagnosis"
         await driver.press("d")

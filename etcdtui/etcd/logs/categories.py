@@ -16,8 +16,8 @@ _MAX_TITLE_CHARS = 70
 _CACHE_SIZE = 8192
 _MIN_FATAL_WEIGHT, _MIN_HARMFUL_WEIGHT = 80, 40  # of a log signature
 
-# IDs, addresses, counts and durations. A digit at the end of a word, as in x509 or v3, belongs to the word.
-_VARIABLE_PATTERN = re.compile(r"\b(?:[0-9a-f]{12,}\b|\d[\w.µ]*)")
+# Settings, IDs, addresses, counts and durations. Digits at the end of a word, as in x509, belong to it.
+_VARIABLE_PATTERN = re.compile(r"\b(?:ETCD_\w+=\S*|[0-9a-f]{12,}\b|\d[\w.µ]*)")
 # etcd logs these for each query through its HTTP gateway, and for each check of its port.
 _NOISE_PATTERN = re.compile(r'ignoring common name|rejected connection.*(?:: EOF$|error "EOF")')
 _EVENT_PATTERNS = (
@@ -51,50 +51,50 @@ _CATEGORIES = (
         "slow-fsync",
         "slow disk flush",
         r"slow fdatasync|sync duration of",
-        "Flushing the write-ahead log took over a second, so the disk is slow or the process was paused.",
+        "A flush took over a second, so the disk was slow or the process was paused.",
     ),
     _make_category(
         "database-full",
         "database at its quota",
         r"database space exceeded|alarm:NOSPACE|exceeded backend quota",
-        "The database reached its quota, so etcd rejects writes until the alarm is cleared.",
+        "The database is full, so etcd rejects writes until the alarm is cleared.",
     ),
     _make_category(
         "slow-request",
         "slow request",
         r"apply request took too long|took too long \(.*\) to execute|^request stats",
-        "A request took longer than expected, because it was large or the disk, CPU or a peer was slow.",
+        "The request was large, or it had to wait for the disk, the CPU or a peer.",
     ),
     _make_category(
         "late-heartbeat",
         "late heartbeat",
         r"failed to send out heartbeat on time|server is likely overloaded",
-        "The leader was held up by its disk or CPU, which causes an election if it lasts.",
+        "The leader was held up by its disk or CPU, which can cause an election.",
     ),
     _make_category(
         "slow-read-index",
         "read waited for the leader",
         r"ReadIndex response took too long|waiting for read index response|out-of-date read index"
         r"|failed to get read index",
-        "The leader did not confirm a read in time, because it was missing, overloaded or cut off.",
+        "The leader was missing, overloaded or cut off, so a read had to wait.",
     ),
     _make_category(
         "no-leader",
         "no leader",
         r"is starting a new election at term|lost leader|no leader|quorum is not active",
-        "The member had no leader, which is normal for a moment after a restart or a handover.",
+        "The member had no leader, which is normal for a moment during a handover.",
     ),
     _make_category(
         "send-buffer-full",
         "messages to a peer dropped",
         r"(?:sending|receiving) buffer is full",
-        "A peer did not take messages fast enough, because it or the network to it was slow or down.",
+        "A peer or the network to it was too slow or down, so messages were dropped.",
     ),
     _make_category(
         CLOCK_DRIFT_CODE,
         "clock drift",
         r"high clock drift|clock difference against peer",
-        "A peer's clock seemed to differ by over a second, which a very slow link can also cause.",
+        "A peer's clock differed by over a second, or the link to it was very slow.",
     ),
     _make_category(
         "cluster-id-mismatch",
@@ -118,20 +118,20 @@ _CATEGORIES = (
         "unknown-peer",
         "unknown member connecting",
         r"failed to find remote peer in cluster",
-        "A peer connected that this member does not know, which is normal for a moment while one joins.",
+        "An unknown peer connected, which is normal for a moment while a member starts.",
     ),
     _make_category(
         "tls",
         "TLS failure",
         r"x509: |tls: ",
-        "A TLS handshake failed, and the line gives the reason, such as an expired certificate.",
+        "A TLS handshake failed, for example because a certificate has expired.",
     ),
     _make_category(
         "peer-unreachable",
         "peer unreachable",
         r"prober detected unhealthy|lost (?:the )?TCP streaming connection|peer (?:\S+ )?became inactive"
         r"|failed to reach the peer|^failed to get version|health check for peer",
-        "The connection to another member failed, because that member was down or the network was.",
+        "Another member could not be reached, because it or the network was down.",
     ),
     _make_category(
         "unsafe-membership-change",
@@ -143,7 +143,7 @@ _CATEGORIES = (
         "grpc-connection",
         "gRPC connection failed",
         r"grpc: addrConn|grpc: Server\.|failed to (?:send|receive) .*gRPC stream",
-        "A gRPC connection broke or could not be opened, which is common while a client or member restarts.",
+        "A gRPC connection failed, which is common while a client or member restarts.",
     ),
     _make_category(
         "startup-notice",
@@ -157,7 +157,7 @@ _CATEGORIES = (
         "peer-stream",
         "peer stream opened or closed",
         r"(?:established|stopped|closed) (?:an? |the )?(?:existing )?TCP streaming connection",
-        "Some versions of etcd log routine changes of their peer connections as warnings.",
+        "Some versions of etcd log routine changes of peer connections as warnings.",
         is_harmless=True,
     ),
 )

@@ -34,7 +34,7 @@ _ZAP_PATTERN = re.compile(
     rf'"msg":"(?:trace\[\d+\] )?{_JSON_STRING}'
 )
 _ERROR_PATTERN = re.compile(rf'"error":"{_JSON_STRING}')
-_PEER_PATTERN = re.compile(r'"(?:remote-peer-id(?:-from)?|peer-id|remote-member-id)":"(\w+)"')
+_PEER_PATTERN = re.compile(r'(?:peer-id(?:-from)?|remote-member-id)":"(\w+)"')
 _DURATION_FIELDS = ("took", "duration", "time spent", "exceeded-duration")
 _DURATION_PATTERN = re.compile(rf',"(?:{"|".join(_DURATION_FIELDS)})":"(?:(\d{{1,9}}\.?\d*)ms|([^"]+))"')
 _TEXT_DURATION_PATTERN = re.compile(r"(?:took too long \(|sync duration of |timeout for |\(took )(\d[\w.µ]*)")
@@ -99,7 +99,7 @@ class LogParser:
         if "\\" in message:
             message = message.replace('\\"', '"')
         kind = classify_message(LEVELS_BY_NAME.get(level_name), message[:MAX_CLASSIFIED_CHARS])
-        if "peer" in message or "prober" in message or "version" in message:
+        if "peer" in message or "prober" in message or "member" in message or "version" in message:
             peer = _PEER_PATTERN.search(text, match.end())
             kind = _specify_peer(kind, peer[1]) if peer else kind
         took = None

@@ -110,15 +110,21 @@ def render_histogram(snapshot: LogSnapshot, cursor_time: float | None, width: in
             bar = _BARS[max(0, min(8, eighths - eighths_below))]
             spans.append((bar * column_width, Role.BAD if error_count else Role.WARN))
         lines.append(_merge_spans(spans))
-    scale = f"max {peak:,}/{format_duration(histogram.period_seconds)}" if peak else ""
-    if histogram.period_seconds == 90:  # format_duration would round it down
-        scale = scale.replace("1 min", "90 s")
+    scale = f"max {peak:,}/{_format_period(histogram.period_seconds)}" if peak else ""
     axis = _render_axis(snapshot, histogram, cursor_time, column_width)
     lines.append(((f"{scale[: _LABEL_WIDTH - 1]:<{_LABEL_WIDTH}}", Role.MUTED), *axis))
     date = f"{format_log_time(snapshot.start_time, date=True)[:10]} {format_time_zone(snapshot.start_time)}"
     times = _format_axis_times(histogram, column_width)
     lines.append(((f"{date[: _LABEL_WIDTH - 1]:<{_LABEL_WIDTH}}{times}", Role.MUTED),))
     return lines
+
+
+def _format_period(seconds: int) -> str:
+    """Format a period exactly, as it follows a slash: min, 90 s, 5 min."""
+    for unit_seconds, unit in ((3600, "h"), (60, "min")):
+        if seconds % unit_seconds == 0:
+            return f"{seconds // unit_seconds} {unit}".removeprefix("1 ")
+    return f"{seconds} s".removeprefix("1 ")
 
 
 def _render_axis(

@@ -45,6 +45,8 @@ class LogTextScreen(TextPage):
 
 
 class SummaryTable(SortableTable[SummaryRow]):
+    BINDINGS: ClassVar[list[BindingType]] = [keys.SHOW_WARNING_LINES]
+
     def row_key(self, row: SummaryRow) -> str:
         return f"{row.host} {row.category.title}"
 

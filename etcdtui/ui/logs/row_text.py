@@ -20,7 +20,15 @@ from etcdtui.model.logs.formatting import (
 from etcdtui.model.logs.rows import LogRow
 from etcdtui.monitoring.logs.session import LogSnapshot
 from etcdtui.text import sanitize, sanitize_lines
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit_to_width, wrap_line
+from etcdtui.ui.rendering.styled_text import (
+    Line,
+    Paragraph,
+    Role,
+    Span,
+    fit_to_width,
+    to_plain_text,
+    wrap_line,
+)
 from etcdtui.ui.rendering.symbols import shorten_host_names
 
 WIDE_COLUMNS = 110  # From this width on, times have milliseconds and names may be longer.
@@ -171,7 +179,21 @@ def render_preview(row: LogRow, layout: RowLayout, width: int, height: int) -> l
     spans.append((text.details, Role.PLAIN if text.key else Role.MUTED))
     category = entry.kind.category
     meaning_lines = wrap_line(((category.meaning, Role.ADVICE),), width)[: height - 1] if category else []
-    return [*wrap_line(tuple(spans), width)[: height - len(meaning_lines)], *meaning_lines]
+    return [*_split_at_width(spans, width)[: height - len(meaning_lines)], *meaning_lines]
+
+
+def _split_at_width(spans: Sequence[Span], width: int) -> list[Line]:
+    """Fill every line. Wrapping at spaces would push a long key out of the few lines that there are."""
+    lines: list[list[Span]] = [[]]
+    for text, role in spans:
+        while text:
+            if len(text_so_far := to_plain_text(tuple(lines[-1]))) >= width:
+                lines.append([])
+                continue
+            free_chars = width - len(text_so_far)
+            lines[-1].append((text[:free_chars], role))
+            text = text[free_chars:]
+    return [tuple(line) for line in lines]
 
 
 def render_full_entry(row: LogRow, layout: RowLayout) -> list[Paragraph]:

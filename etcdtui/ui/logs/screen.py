@@ -171,6 +171,11 @@ class LogScreen(BasePage):
             return "Nothing was logged in this range. Press t to extend it."
         return "This log is empty."
 
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        if action == "toggle_following" and not self._reader.is_live:
+            return False
+        return super().check_action(action, parameters)
+
     # filters
 
     def set_filter(self, log_filter: LogFilter) -> None:

@@ -6,14 +6,14 @@ import sys
 from collections.abc import Callable
 from typing import Any, ClassVar
 
-from etcdtui.ui.base import GIL_SWITCH_INTERVAL, BaseApp
 from etcdtui.ui.documents.help import list_active_keys, render_key_section
 from etcdtui.ui.logs.pages import LogTextScreen
 from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.rendering.styled_text import Role
+from etcdtui.ui.terminal_app import GIL_SWITCH_INTERVAL, TerminalApp
 
 
-class LogViewerApp(BaseApp):
+class LogViewerApp(TerminalApp):
     """Opens the screen that ``make_screen`` returns, and exits when it is closed."""
 
     CSS_PATH: ClassVar[Any] = ["../styles/app.tcss"]

@@ -44,6 +44,7 @@ from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.survey_data import SurveyProgress, SurveyProgressCallback
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from tests.support.logs.fake_reader import FakeLogReader
 from tests.support.procedures.fakes import FakeDecision
 from tests.support.waiting import HANG_SECONDS
 
@@ -392,6 +393,7 @@ class FakeCluster:
     partial_probe: MemberProbeResult | None = None
     log: list[CommandRecord] = field(default_factory=list)
     keys: list[HostKeyUnknown] = field(default_factory=list)
+    log_reader: FakeLogReader = field(default_factory=FakeLogReader)
     calls: list[str] = field(default_factory=list)
     on_change: Callable[[], None] = lambda: None
 
@@ -427,6 +429,9 @@ class FakeCluster:
         if isinstance(self.space, EtcdTuiError):
             raise self.space
         return self.space
+
+    def make_log_reader(self) -> FakeLogReader:
+        return self.log_reader
 
     def collect_profile(self) -> None:
         pass

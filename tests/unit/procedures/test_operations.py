@@ -14,12 +14,17 @@ from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.reports.incident import Incident
 from etcdtui.procedures.service import Operations
 from tests.support.clusters.views import NOW, make_healthy_view
+from tests.support.logs.fake_reader import FakeLogReader
+from tests.support.logs.sample_lines import make_slow_read
 from tests.support.procedures.fakes import FakeContext, FakeDecision, run_procedure
 
 
 class FakeOpenedCluster(FakeContext):
     name = "prod"
     config = ClusterConfig(name)
+
+    def make_log_reader(self) -> FakeLogReader:
+        return FakeLogReader({"masternode1": [make_slow_read(NOW - 5, "1.5s")]}, failed_host="masternode2")
 
 
 def record_finished_run(directory: Path, number: int, cluster: str) -> None:
@@ -42,6 +47,8 @@ def test_run_list_and_incident_report_include_only_this_clusters_runs(tmp_path: 
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
     assert "### Look at prod" in text
     assert "Look at test" not in text
+    assert "| masternode1 | slow request | 1 |" in text and "| 1.5s |" in text
+    assert "**unreadable**: Cannot read the log of masternode2." in text
 
 
 def test_run_id_of_a_leadership_transfer_starts_with_leadership(tmp_path: Path) -> None:
