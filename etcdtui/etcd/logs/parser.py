@@ -91,7 +91,7 @@ class LogParser:
     def _parse_line(self, text: str, at: float | None) -> LogEntry | None:
         """Parse zap's usual JSON without decoding it, which is several times faster."""
         match = _ZAP_PATTERN.match(text)
-        if match is None:
+        if match is None or "\\u" in text:
             return self._parse_other_format(text, at) if text else None
         level_name, time_text, message = match.groups()
         if level_name != "info" and (error := _ERROR_PATTERN.search(text, match.end())):
