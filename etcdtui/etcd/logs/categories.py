@@ -54,6 +54,18 @@ _CATEGORIES = (
         "A flush took over a second, so the disk was slow or the process was paused.",
     ),
     _make_category(
+        "disk-full",
+        "disk full",
+        r"no space left on device",
+        "A write failed, because the file system had no free space or no free inodes.",
+    ),
+    _make_category(
+        "disk-error",
+        "disk error",
+        r"input/output error|read-only file system|structure needs cleaning",
+        "The disk or its file system failed, or was mounted read-only.",
+    ),
+    _make_category(
         "database-full",
         "database at its quota",
         r"database space exceeded|alarm:NOSPACE|exceeded backend quota",

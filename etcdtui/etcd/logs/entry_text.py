@@ -62,7 +62,8 @@ def describe_entry(entry: LogEntry, names_by_id: Mapping[str, str]) -> EntryText
 
     def make_readable(text: str) -> str:
         named = _MEMBER_ID_PATTERN.sub(lambda match: names_by_id.get(match[0], match[0]), text)
-        return sanitize(named, MAX_SHOWN_CHARS)
+        is_plain = len(named) <= MAX_SHOWN_CHARS and named.isascii() and named.isprintable()
+        return named if is_plain else sanitize(named, MAX_SHOWN_CHARS)  # which is slow for a whole screen
 
     return EntryText(make_readable(message), make_readable(details), key, split.message, fields)
 

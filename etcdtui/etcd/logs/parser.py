@@ -28,10 +28,18 @@ MAX_LINE_CHARS = 16_384  # Longer lines are cut.
 _PREFIX_PATTERN = re.compile(rf"(?:\[pod/[^ \]]+\] )?({ISO_TIME})(?: std(?:out|err) ([FP]))?(?: |$)")
 # Older kubelets also add the time to each further piece of a line.
 _INNER_TIME_PATTERN = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(?:Z|[+-]\d\d:\d\d) ")
+_COLOUR_PATTERN = re.compile(r"\x1b\[[\d;]*m")
 _JSON_STRING = r'([^"\\]*(?:\\.[^"\\]*)*)"'
 _ZAP_PATTERN = re.compile(
     r'\{"level":"(\w+)","ts":"?([^",]+)"?,(?:"logger":"[^"]*",)?(?:"caller":"[^"]*",)?'
     rf'"msg":"(?:trace\[\d+\] )?{_JSON_STRING}'
+)
+_SECOND_AND_FRACTION = r"(.{19})(\.\d{1,6})\d*+Z"
+_COMMON_LINE_PATTERN = re.compile(
+    rf'(?:{_SECOND_AND_FRACTION} (?:stderr F )?)?(\{{"level":"(?:info|warn)","ts":"{_SECOND_AND_FRACTION}",'
+    r'"caller":"[^"]*+","msg":"(?:apply request took too long","took"'
+    r'|trace\[\d++\] (\w++)","detail":"[^"]*+","duration"):"(\d{1,9}\.?\d*+)ms".*+)',
+    re.DOTALL,
 )
 _ERROR_PATTERN = re.compile(rf'"error":"{_JSON_STRING}')
 _PEER_PATTERN = re.compile(r'(?:peer-id(?:-from)?|remote-member-id)":"(\w+)"')
@@ -44,6 +52,7 @@ _JOURNAL_BANNER_PATTERN = re.compile(r"-- (?:No entries|(?:Logs|Journal) begins?
 _PANIC_PREFIXES = ("panic: ", "fatal error: ", "unexpected fault address", "SIGQUIT: ", "SIGSEGV: ")
 _VARIABLE_PATTERN = re.compile(r"[A-Z][A-Za-z0-9_]*=")
 
+_SLOW_REQUEST_KIND = classify_message(LogLevel.WARN, "apply request took too long")
 _STACK_KIND = MessageKind(LogLevel.FATAL, "stack trace", is_block=True)
 _ENVIRONMENT_KIND = MessageKind(LogLevel.INFO, "environment", is_block=True)
 
@@ -65,28 +74,55 @@ class LogParser:
 
     def parse(self, lines: Iterable[str], *, is_last: bool = False) -> list[LogEntry]:
         """Parse lines without their line feeds. ``is_last`` also returns a line that was never finished."""
-        entries: list[LogEntry] = []
         had_time = self._last_time is not None
-        for line in lines:
-            at = None
-            if prefix := _PREFIX_PATTERN.match(line):
-                time_text, tag = prefix.groups()
-                at = parse_log_time(time_text)
-                line = line[prefix.end() :]
-                if tag == "P":
-                    self._unfinished_line = (self._unfinished_line + line)[:MAX_LINE_CHARS]
-                    continue
-                if tag:
-                    line, self._unfinished_line = self._unfinished_line + line, ""
-                elif f"{time_text[-1]} " in line:
-                    line = _INNER_TIME_PATTERN.sub("", line)
-            if entry := self._parse_line(line[:MAX_LINE_CHARS].rstrip(), at):
-                entries.append(entry)
+        entries = [
+            entry
+            for line in lines
+            if (entry := self._parse_common_line(line) or self._parse_prefixed_line(line))
+        ]
         if is_last and (entry := self._parse_line(self._unfinished_line, None)):
             entries.append(entry)
         if not had_time:
             _backdate_leading_entries(entries)
         return entries
+
+    def _parse_common_line(self, line: str) -> LogEntry | None:
+        """Parse a slow request or its trace with one match, or return None for any other line.
+
+        Large logs consist mostly of these, and ``_parse_prefixed_line`` takes twice as long for them.
+        """
+        match = _COMMON_LINE_PATTERN.match(line)
+        if match is None or self._unfinished_line:
+            return None
+        second, fraction, text, own_second, own_fraction, traced_operation, milliseconds = match.groups()
+        if (second and "Z " in text) or len(text) > MAX_LINE_CHARS:
+            return None
+        if not traced_operation and '"error"' in text:
+            return None
+        start_of_second = _parse_whole_second(second or own_second)
+        if start_of_second is None:
+            return None
+        at = self._last_time = start_of_second + float(fraction or own_fraction)
+        self._is_in_stack = False
+        kind = _classify_trace(traced_operation) if traced_operation else _SLOW_REQUEST_KIND
+        return LogEntry(at, self._host, kind, text, float(milliseconds) / 1000)
+
+    def _parse_prefixed_line(self, line: str) -> LogEntry | None:
+        at = None
+        if "\x1b" in line or "\xa0" in line:  # copied from a terminal or a web page
+            line = _COLOUR_PATTERN.sub("", line).replace("\xa0", " ")
+        if prefix := _PREFIX_PATTERN.match(line):
+            time_text, tag = prefix.groups()
+            at = parse_log_time(time_text)
+            line = line[prefix.end() :]
+            if tag == "P":
+                self._unfinished_line = (self._unfinished_line + line)[:MAX_LINE_CHARS]
+                return None
+            if tag:
+                line, self._unfinished_line = self._unfinished_line + line, ""
+            elif f"{time_text[-1]} " in line:
+                line = _INNER_TIME_PATTERN.sub("", line)
+        return self._parse_line(line[:MAX_LINE_CHARS].rstrip(), at)
 
     def _parse_line(self, text: str, at: float | None) -> LogEntry | None:
         """Parse zap's usual JSON without decoding it, which is several times faster."""
@@ -146,6 +182,16 @@ class LogParser:
             return LogEntry(inherited_time, self._host, kind, text, took, has_own_time=False)
         self._last_time = at
         return LogEntry(at, self._host, kind, text, took)
+
+
+@lru_cache(maxsize=16)
+def _parse_whole_second(text: str) -> float | None:
+    return parse_log_time(f"{text}Z")
+
+
+@lru_cache(maxsize=64)
+def _classify_trace(operation: str) -> MessageKind:
+    return classify_message(LogLevel.INFO, operation[:MAX_CLASSIFIED_CHARS])
 
 
 @lru_cache(maxsize=1024)

@@ -18,7 +18,8 @@ from etcdtui.model.logs.store import LogStore
 from etcdtui.model.logs.summary import SummaryRow
 from etcdtui.monitoring.logs.collector import LogCollector, LogReader
 
-MIN_SNAPSHOT_INTERVAL = 0.2  # seconds, unless the filter changes
+MIN_SNAPSHOT_INTERVAL = 0.3  # seconds, unless the filter changes
+LOADING_SNAPSHOT_INTERVAL = 0.1
 MARKS_INTERVAL = 10.0  # seconds between two reads of the procedures' journal
 
 MarkLister = Callable[[], Sequence[LogEntry]]
@@ -173,7 +174,8 @@ class LogSession:
                     marks, marks_due_at = self._read_marks(), time.monotonic() + MARKS_INTERVAL
                 self.snapshot = self._builder.build(self._filter, marks)
                 self._on_snapshot()
-                self._filter_changed.wait(MIN_SNAPSHOT_INTERVAL)
+                is_loading = self.snapshot.is_loading
+                self._filter_changed.wait(LOADING_SNAPSHOT_INTERVAL if is_loading else MIN_SNAPSHOT_INTERVAL)
                 self._changed.wait(MARKS_INTERVAL)
         except Exception as error:
             log.exception("building the log view")

@@ -89,7 +89,7 @@ class HostLogTransport:
                 if exit_code == _TIMEOUT_EXIT_CODE:
                     raise TimedOut("The host took too long to read it.", "Choose a shorter range.")
                 if exit_code:
-                    raise EtcdTuiError(
+                    raise UnexpectedOutput(
                         f"The command failed with exit code {exit_code}: {sanitize(last_line)}"
                     )
                 yield lines

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import ClassVar
 
+from rich.cells import cell_len, set_cell_size
+from rich.style import Style
 from textual import events
 from textual.binding import Binding, BindingType
-from textual.geometry import Size
+from textual.geometry import Region, Size
 from textual.message import Message
 from textual.scroll_view import ScrollView
 from textual.strip import Strip
@@ -15,7 +17,7 @@ from textual.strip import Strip
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.rows import LogRow, LogRows
 from etcdtui.ui.logs.row_text import RowLayout, render_row
-from etcdtui.ui.rendering.styled_text import Line, Role, get_palette, measure_width, to_strip
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, get_palette, measure_width, to_strip
 from etcdtui.ui.textual_private import refresh_scrollbars
 
 _SIDEWAYS_STEP_COLUMNS = 20
@@ -57,6 +59,7 @@ class LogRowList(ScrollView, can_focus=True, inherit_bindings=False):
         self._anchor: LogEntry | None = None  # the entry that the user last moved to
         self._row_layout: RowLayout | None = None
         self._shift_columns = 0
+        self._base_style = Style()
         self._strips: dict[tuple[LogRow, int, bool, int, int], Strip] = {}
 
     @property
@@ -88,6 +91,7 @@ class LogRowList(ScrollView, can_focus=True, inherit_bindings=False):
         """Move the cursor to a row, and stop following."""
         if not self.rows.rows:
             return
+        self.refresh_line(self.cursor)
         self.cursor = max(0, min(index, len(self.rows.rows) - 1))
         self._anchor = self.rows.rows[self.cursor].shown
         self.stays_at_end = False
@@ -95,7 +99,7 @@ class LogRowList(ScrollView, can_focus=True, inherit_bindings=False):
         if not top <= self.cursor < top + height:
             nearest_top = self.cursor if self.cursor < top else self.cursor - height + 1
             self._scroll_to_row(self.cursor - height // 2 if centre else nearest_top)
-        self.refresh()
+        self.refresh_line(self.cursor)
         self.post_message(self.CursorMoved())
 
     def anchor_at(self, entry: LogEntry) -> None:
@@ -171,12 +175,16 @@ class LogRowList(ScrollView, can_focus=True, inherit_bindings=False):
         super().notify_style_update()
         self._strips.clear()
 
+    def render_lines(self, crop: Region) -> list[Strip]:
+        self._base_style = self.rich_style  # It is slow to look up for each line.
+        return super().render_lines(crop)
+
     def render_line(self, y: int) -> Strip:
         index, width = self.scroll_offset.y + y, self.scrollable_content_region.width
         if index >= len(self.rows.rows) or self._row_layout is None:
             is_hint_line = y == 1 and not self.rows.rows
             line: Line = ((f"  {self.empty_text}", Role.MUTED),) if is_hint_line else ()
-            return to_strip(line, width, get_palette(self), self.rich_style)
+            return to_strip(line, width, get_palette(self), self._base_style)
         row = self.rows.rows[index]
         key = (row, len(row.entries), index == self.cursor, width, self._shift_columns)
         if key not in self._strips:
@@ -189,8 +197,20 @@ class LogRowList(ScrollView, can_focus=True, inherit_bindings=False):
 
     def _make_strip(self, line: Line, has_cursor: bool, width: int) -> Strip:
         palette, end = get_palette(self), self._shift_columns + width
-        style = self.rich_style + palette.cursor if has_cursor else self.rich_style
-        if measure_width(line) <= end:
-            return to_strip(line, end, palette, style).crop(self._shift_columns, end)
-        visible = to_strip(line, end - 1, palette, style).crop(self._shift_columns, end - 1)
-        return Strip.join([visible, to_strip((("…", Role.MUTED),), 1, palette, style)])
+        style = self._base_style + palette.cursor if has_cursor else self._base_style
+        strip = to_strip(_truncate(line, end), end, palette, style)
+        return strip.crop(self._shift_columns, end) if self._shift_columns else strip
+
+
+def _truncate(line: Line, width: int) -> Line:
+    """Cut a line that is wider than ``width``, and end it with an ellipsis."""
+    if measure_width(line) <= width:
+        return line
+    spans: list[Span] = []
+    free_width = width - 1
+    for text, role in line:
+        if cell_len(text) >= free_width:
+            return (*spans, (set_cell_size(text, free_width), role), ("…", Role.MUTED))
+        spans.append((text, role))
+        free_width -= cell_len(text)
+    return tuple(spans)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 from collections.abc import Callable
 from typing import Any, ClassVar
@@ -11,6 +12,9 @@ from etcdtui.ui.logs.pages import LogTextScreen
 from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.rendering.styled_text import Role
 from etcdtui.ui.terminal_app import GIL_SWITCH_INTERVAL, TerminalApp
+
+# With Python's default, the garbage collector scans the entries again and again while a large log loads.
+GC_THRESHOLD_OBJECTS = 50_000
 
 
 class LogViewerApp(TerminalApp):
@@ -27,6 +31,7 @@ class LogViewerApp(TerminalApp):
 
     def on_mount(self) -> None:
         sys.setswitchinterval(GIL_SWITCH_INTERVAL)
+        gc.set_threshold(GC_THRESHOLD_OBJECTS)
         self.push_screen(self._make_screen())
 
     def is_action_disabled(self, action: str) -> bool:

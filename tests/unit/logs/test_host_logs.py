@@ -100,6 +100,17 @@ def test_both_containers_of_the_member_are_read_within_the_range(host: Simulated
         assert list_lines(collector) == old + previous
 
 
+def test_unreadable_previous_log_does_not_hide_the_current_one(host: SimulatedHost) -> None:
+    host.start_container([])
+    host.log.unlink()
+    host.log.mkdir()
+    lines = make_lines(time.time() - 5, 2)
+    host.start_container(lines)
+    with host.read(LogRequest()) as collector:
+        assert list_lines(collector) == lines
+        assert [notice.kind for notice in collector.list_notices()] == [NoticeKind.NOTE]
+
+
 def test_log_that_ended_before_the_range_is_shown_with_a_note(host: SimulatedHost) -> None:
     lines = make_lines(time.time() - 7200, 2)
     host.start_container(lines)
