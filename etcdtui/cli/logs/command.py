@@ -157,7 +157,6 @@ def _open_cluster_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader,
     """Like ``_open_saved_logs``. It does not wait for etcd, whose logs matter most when it is down."""
     from etcdtui.cli.cluster import load_cluster_config, make_cluster
     from etcdtui.config.user import get_state_directory
-    from etcdtui.monitoring.readiness import is_view_complete
     from etcdtui.procedures.reports.log_marks import list_procedure_marks
     from etcdtui.procedures.service import Operations
 
@@ -165,13 +164,25 @@ def _open_cluster_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader,
     operations = Operations(cluster, get_state_directory())
     cluster.start()
     try:
-        view = cluster.wait(is_view_complete, HOSTS_TIMEOUT)
+        view = cluster.wait(_are_hosts_known, HOSTS_TIMEOUT)
         if not view.hosts and view.api.problem is not None:
             raise EtcdTuiError(view.api.problem.message, view.api.problem.hint)
         node = _find_host_name(view, options.node) if options.node else ""
         yield cluster.make_log_reader(), node, lambda: list_procedure_marks(operations.list_runs())
     finally:
         cluster.close()
+
+
+def _are_hosts_known(view: ClusterView) -> bool:
+    """Return whether the hosts were discovered and each was reached or has failed.
+
+    Without the API, the other hosts are discovered from the member list.
+    """
+    from etcdtui.monitoring.readiness import is_view_complete
+
+    is_discovered = view.members.value is not None and len(view.hosts) >= len(view.members.value.members)
+    are_tried = all(host.link.value is not None or host.link.problem for host in view.hosts)
+    return (is_discovered and are_tried) or is_view_complete(view)
 
 
 def _find_host_name(view: ClusterView, node: str) -> str:

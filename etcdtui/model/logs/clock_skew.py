@@ -26,7 +26,8 @@ def find_measured_skew(hosts: Iterable[HostView]) -> LogNotice | None:
     (earliest, earliest_error, behind), (latest, latest_error, ahead) = clocks[0], clocks[-1]
     if latest - earliest <= MAX_UNREPORTED_SKEW_SECONDS + earliest_error + latest_error:
         return None
-    difference = format_duration(round(latest - earliest))
+    seconds = round(latest - earliest)
+    difference = f"{seconds} s" if seconds < 600 else format_duration(seconds)
     message = f"The clock of {ahead} is {difference} ahead of that of {behind}. {_CONSEQUENCE}"
     return LogNotice(NoticeKind.CLOCK_SKEW, "", message)
 

@@ -32,6 +32,7 @@ LEVEL_LABELS = {
 
 _BARS = " ▁▂▃▄▅▆▇█"
 _LABEL_WIDTH = 16  # left of the histogram
+_MAX_COLUMN_WIDTH = 4  # cells
 _NOTICE_SYMBOLS = {NoticeKind.UNREADABLE: ("✗ ", Role.BAD), NoticeKind.NOTE: ("○ ", Role.MUTED)}
 _SEPARATOR: Span = (" · ", Role.MUTED)
 
@@ -84,7 +85,7 @@ def make_histogram(snapshot: LogSnapshot, width: int) -> LogHistogram:
 
 def get_column_width(histogram: LogHistogram, width: int) -> int:
     """Return the cells for each period. A short range has few periods, which are drawn wider."""
-    return max(1, (width - _LABEL_WIDTH) // len(histogram.problem_counts))
+    return max(1, min((width - _LABEL_WIDTH) // len(histogram.problem_counts), _MAX_COLUMN_WIDTH))
 
 
 def find_time_at(histogram: LogHistogram, x: int, width: int) -> float:
@@ -160,7 +161,7 @@ def _format_axis_times(histogram: LogHistogram, column_width: int) -> str:
         label = format_log_time(at, date=True)[5 if spans_days else 11 :]
         label = label.removesuffix(":00") if step % 60 == 0 else label
         x = column * column_width
-        if (not text or x > len(text)) and x + len(label) <= column_count * column_width:
+        if (not text or x > len(text)) and (not column or x + len(label) <= column_count * column_width):
             text = f"{text:<{x}}{label}"
     return text
 

@@ -167,6 +167,9 @@ def _highlight(text: str, role: Role, words: Sequence[str]) -> list[Span]:
 def render_preview(row: LogRow, layout: RowLayout, width: int, height: int) -> list[Line]:
     """Render what a row has no space for: its whole text, and what it means."""
     entry = row.shown
+    if entry.kind.is_block and len(row.entries) > 1:
+        hint: Line = ((f"Press Enter to read all {format_repetitions(row)}.", Role.MUTED),)
+        return [*(((sanitize(line.text), Role.PLAIN),) for line in row.entries[: height - 1]), hint]
     text = describe_entry(entry, layout.names_by_id)
     spans: list[Span] = []
     if entry in layout.cited:
