@@ -117,5 +117,6 @@ def _describe_event(event: LogEvent, message: str, fields: Mapping[str, object])
 
 def find_own_member_ids(entries: Iterable[LogEntry]) -> dict[str, str]:
     """Return the host for each member ID that a member logged as its own."""
-    matches = ((_OWN_ID_PATTERN.search(entry.text), entry.host) for entry in entries)
+    # Slow requests are most of a large log, and never name the member.
+    matches = ((_OWN_ID_PATTERN.search(entry.text), entry.host) for entry in entries if entry.took is None)
     return {match[1]: host for match, host in matches if match}
