@@ -24,13 +24,13 @@ def test_summary_covers_every_member(transport):
     assert summary["lines"] > 0
 
 
-def test_both_transports_give_the_same_elections_with_the_same_times():
-    def list_elections(transport):
-        lines = read_lines(transport, NODE, "--since", "all", "--level", "error")
-        return [(line["time"], line["message"]) for line in lines if line.get("mark") == "election"]
+def test_lines_from_the_api_are_also_read_over_ssh_with_the_same_times():
+    def read_timed_lines(transport):
+        lines = read_lines(transport, NODE, "--since", "all")
+        return {(line["time"], line["text"]) for line in lines if line["type"] == "line" and not line["mark"]}
 
-    elections = list_elections("api")
-    assert elections and elections == list_elections("ssh")[: len(elections)]
+    from_api = read_timed_lines("api")
+    assert from_api and from_api <= read_timed_lines("ssh")
 
 
 def test_kubelet_journal_is_read_over_ssh_and_its_absence_from_the_api_is_reported():

@@ -26,6 +26,7 @@ TRANSFER_TIMEOUT = 90.0  # seconds for the existing lines of one log
 API_TIMEOUTS = (3.0, 30.0)  # seconds to connect, and for the response
 _RECEIVE_TIMEOUT = 0.25  # seconds, after which the reader checks whether it should stop
 _TIMEOUT_EXIT_CODE = 124
+_JOURNAL_HINT = "Use SSH to read the journals of this node."
 _LOST_LOG_PREFIX = "unable to retrieve container logs for "  # the kubelet sends this with status 200
 
 
@@ -131,8 +132,10 @@ class ApiLogTransport:
             text = self._api.get_text(path, query, API_TIMEOUTS)
         except (NotFound, UnexpectedOutput) as error:
             if stream.is_journal:
-                raise EtcdTuiError(error.message, "Use SSH to read the journals of this node.") from error
+                raise EtcdTuiError(error.message, _JOURNAL_HINT) from error
             raise
+        if stream.is_journal and text.startswith("<"):  # a list of the files in /var/log/journal
+            raise EtcdTuiError("This kubelet does not serve its journal.", _JOURNAL_HINT)
         if text.startswith(_LOST_LOG_PREFIX):
             raise NotFound("The kubelet no longer has the log of this container.")
         lines = [line for line in text.split("\n") if line]
