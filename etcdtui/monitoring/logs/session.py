@@ -18,7 +18,7 @@ from etcdtui.model.logs.store import LogStore
 from etcdtui.model.logs.summary import SummaryRow
 from etcdtui.monitoring.logs.collector import LogCollector, LogReader
 
-MIN_SNAPSHOT_INTERVAL = 0.3  # seconds, unless the filter changes
+MIN_SNAPSHOT_INTERVAL = 0.5  # seconds, unless the filter changes; a key may have to wait for a repaint
 LOADING_SNAPSHOT_INTERVAL = 0.1
 MARKS_INTERVAL = 10.0  # seconds between two reads of the procedures' journal
 

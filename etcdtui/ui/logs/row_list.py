@@ -59,6 +59,7 @@ class LogRowList(ScrollView, can_focus=True, inherit_bindings=False):
         self._anchor: LogEntry | None = None  # the entry that the user last moved to
         self._row_layout: RowLayout | None = None
         self._shift_columns = 0
+        self._requested_rows: list[tuple[LogRow, int, bool]] = []  # what ``set_rows`` last wanted to show
         self._base_style = Style()
         self._strips: dict[tuple[LogRow, int, bool, int, int], Strip] = {}
 
@@ -69,6 +70,7 @@ class LogRowList(ScrollView, can_focus=True, inherit_bindings=False):
     def set_rows(self, rows: LogRows, layout: RowLayout) -> None:
         cursor_y = self.cursor - self.scroll_offset.y
         was_visible = 0 <= cursor_y < self.size.height
+        shown_before = self._requested_rows if layout == self._row_layout else None
         self.rows = rows
         if layout != self._row_layout:
             self._row_layout = layout
@@ -85,7 +87,15 @@ class LogRowList(ScrollView, can_focus=True, inherit_bindings=False):
             self.cursor = rows.find_row(self._anchor)
             if was_visible:
                 self._scroll_to_row(self.cursor - cursor_y)
-        self.refresh()
+        self._requested_rows = self._list_visible_rows()
+        if not shown_before or shown_before != self._requested_rows:
+            self.refresh()
+
+    def _list_visible_rows(self) -> list[tuple[LogRow, int, bool]]:
+        """Return each visible row with its length, and whether it has the cursor."""
+        top = self.scroll_offset.y
+        rows = self.rows.rows[top : top + self.size.height]
+        return [(row, len(row.entries), index == self.cursor) for index, row in enumerate(rows, top)]
 
     def move_to(self, index: int, *, centre: bool = False) -> None:
         """Move the cursor to a row, and stop following."""
@@ -100,6 +110,7 @@ class LogRowList(ScrollView, can_focus=True, inherit_bindings=False):
             nearest_top = self.cursor if self.cursor < top else self.cursor - height + 1
             self._scroll_to_row(self.cursor - height // 2 if centre else nearest_top)
         self.refresh_line(self.cursor)
+        self._requested_rows = []
         self.post_message(self.CursorMoved())
 
     def anchor_at(self, entry: LogEntry) -> None:
