@@ -38,6 +38,7 @@ _SLOW_SOURCES_TIMEOUT = 4.0  # seconds for sources other than the members, such 
 _STOPPED_HEAD_START_SECONDS = 3.0  # for the probes of stopped members
 _MIN_PROBE_SECONDS = 4.0  # of the total, so that a slow profile does not use it up
 _PROFILE_CHECK = "the load of the hosts"
+_INVARIANTS_CHECK = "the checks of the whole cluster"
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -94,6 +95,7 @@ def _collect_evidence(
     from etcdtui.model.cluster.measurements.slowness import may_be_running
     from etcdtui.model.cluster.member_state import build_member_rows
     from etcdtui.monitoring.diagnoses import probe_members
+    from etcdtui.monitoring.readiness import are_invariants_checked
 
     probes: dict[int, MemberProbeResult] = {}
 
@@ -118,7 +120,7 @@ def _collect_evidence(
     probing.wait()  # it ends at the deadline
     # Reading the audit logs was requested explicitly, and has a timeout of its own.
     profiling.wait(None if audit else _get_seconds_left(deadline))
-    return replace(cluster.view(), probes=probes)
+    return replace(cluster.wait(are_invariants_checked, _get_seconds_left(deadline)), probes=probes)
 
 
 def _start(activity: str, work: Callable[[], None]) -> threading.Event:
@@ -191,19 +193,20 @@ def _choose_exit_code(diagnoses: list[DiagnosisReport]) -> int:
 def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) -> DiagnosisReport:
     """Mark a healthy diagnosis as unsure if the member's performance or its host was not checked in time."""
     from etcdtui.model.diagnosis.causes import Confidence
+    from etcdtui.monitoring.readiness import are_invariants_checked
 
-    if view.profile is None:
-        unfinished = dict.fromkeys((*diagnosis.unfinished_checks, _PROFILE_CHECK))
-        diagnosis = replace(diagnosis, unfinished_checks=tuple(unfinished))
+    cluster_checks = [_PROFILE_CHECK] if view.profile is None else []
+    if not are_invariants_checked(view):
+        cluster_checks.append(_INVARIANTS_CHECK)
+    unfinished = dict.fromkeys((*diagnosis.unfinished_checks, *cluster_checks))
+    diagnosis = replace(diagnosis, unfinished_checks=tuple(unfinished))
     if diagnosis.has_problem:
         return diagnosis
     profile = view.profile.find_member(diagnosis.member_id) if view.profile else None
     if profile is not None and profile.problem is not None:
         summary = f"{diagnosis.name} is responding, but its speed could not be measured"
         reason = profile.problem.message
-    elif view.profile is None or (
-        diagnosis.unfinished_checks and diagnosis.confidence is not Confidence.CERTAIN
-    ):
+    elif cluster_checks or (diagnosis.unfinished_checks and diagnosis.confidence is not Confidence.CERTAIN):
         summary = f"{diagnosis.name} is responding, but was not fully checked"
         reason = _describe_unfinished_checks(diagnosis)
     else:

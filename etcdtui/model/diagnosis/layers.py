@@ -256,7 +256,11 @@ def _check_raft(evidence: Evidence) -> _LayerResult:
     lag_note = "" if row.lag is None else f", {format_count(row.lag, 'entry', 'entries')} behind"
     learner_note = "a learner, " if row.member.learner else ""
     summary = f"{learner_note}{leadership}, term {status.raft_term}{lag_note}"
-    is_bad = not status.leader_id or row.state is MemberState.ISOLATED or (row.lag or 0) > MAX_LAG_ENTRIES
+    is_bad = (
+        not status.leader_id
+        or row.state in (MemberState.ISOLATED, MemberState.DIVERGED)
+        or (row.lag or 0) > MAX_LAG_ENTRIES
+    )
     return LayerStatus.BAD if is_bad else LayerStatus.OK, summary, details
 
 

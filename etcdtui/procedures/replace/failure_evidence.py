@@ -34,6 +34,7 @@ _ALIVE_STATES = frozenset(
         MemberState.HEALTHY,
         MemberState.SLOW,
         MemberState.ALARM,
+        MemberState.DIVERGED,
         MemberState.LEARNER,
         MemberState.NO_LEADER,
         MemberState.ISOLATED,

@@ -150,7 +150,8 @@ def _advise_on_live_member(row: MemberHealth, observations: Sequence[FailureEvid
     """Return the next step for a member that may still be alive."""
     if row.state is MemberState.FOREIGN and row.problem is not None:
         return row.problem.hint
-    if row.status is not None and row.is_current and "CORRUPT" in row.status.own_alarms:
+    has_corrupt_alarm = row.status is not None and row.is_current and "CORRUPT" in row.status.own_alarms
+    if has_corrupt_alarm or row.state is MemberState.DIVERGED:
         return f"Check whether its data differs from the others (:hashes). {STOP_BEFORE_REPLACING_ADVICE}"
     evidence = describe_evidence(observations)
     doubt = f"The sources disagree: {evidence}. " if evidence else ""
