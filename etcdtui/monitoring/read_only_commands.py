@@ -26,6 +26,7 @@ _READ_ONLY_SCRIPTS = (
     "probe/access",
     "probe/changes",
     "probe/endpoint",
+    "probe/failure",
     "probe/peers",
     "probe/quick",
     "probe/host",
