@@ -9,6 +9,7 @@ from etcdtui import text
 from etcdtui.model.backups.locations import Backup, LocationView
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth
+from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.report import get_diagnosis
@@ -106,6 +107,9 @@ def format_status(view: ClusterView, health: ClusterHealth, findings: tuple[Find
     label, _ = choose_status_label(health, findings)
     yield f"{text.sanitize(view.name)}: {label}" + (f", {voters}" if quorum.voters else "")
     yield f"  {text.sanitize(health.summary)}"
+    if health.level is HealthLevel.HEALTHY and health.source == "etcd":
+        unconfirmed = (check for check in health.invariants if check.state is not InvariantState.HOLDS)
+        yield from (f"  {text.sanitize(check.summary)}." for check in unconfirmed)
     api_only_hosts = [text.sanitize(host.name, 60) for host in view.hosts if _is_reached_via_api(host)]
     if api_only_hosts:
         yield f"  Reachable only through the API: {text.join_with_and(api_only_hosts)}."

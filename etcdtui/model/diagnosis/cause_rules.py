@@ -71,7 +71,8 @@ def _diagnose_other_etcd_at_address(evidence: Evidence) -> Diagnosis | None:
     if is_other_cluster and runs_on_own_host:
         cause, confidence = Cause.OTHER_CLUSTER, Confidence.CERTAIN
         summary = f"etcd on {evidence.name} belongs to another cluster"
-    step = "Stop it before clients write to it. Then replace the member"
+    # It may be a restore that was meant to replace the rest of the cluster.
+    step = "Stop it before clients write to it, unless it holds the data to keep"
     if not is_other_cluster:
         step = "Compare the member list with the hosts before you change anything"
     return Diagnosis(

@@ -258,7 +258,7 @@ REMEDIES: dict[Cause, Remedy] = {
     ),
     Cause.DIVERGED: Remedy(
         RecommendedAction.REPLACE,
-        "Compare all members ({hashes}), then replace the one that differs",
+        "Compare and snapshot all members ({hashes}), then replace the one that differs",
         case=_CRASH_LOOP,
     ),
     Cause.REMOVED: Remedy(

@@ -11,6 +11,7 @@ from etcdtui.model.cluster.invariants.checks import (
     list_removed_alarm_members,
 )
 from etcdtui.model.cluster.invariants.observations import PortState
+from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberState
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence
@@ -75,23 +76,28 @@ def diagnose_broken_invariant(evidence: Evidence) -> Diagnosis | None:
 
 
 def _diagnose_different_revisions(evidence: Evidence) -> Diagnosis | None:
+    """Advise a replacement only for a member that lacks what an agreeing majority has."""
     violation = evidence.health.find_violation(Invariant.SAME_REVISION)
-    if violation is None or evidence.row.state is MemberState.ALARM:
+    if violation is None:
         return None
-    if evidence.row.state is MemberState.DIVERGED:
-        summary = f"{evidence.name} holds different data than the other members"
-        return Diagnosis(Cause.DIVERGED, summary, _format_reasons(violation), Confidence.CERTAIN)
-    if violation.member_ids:
-        return None  # it belongs to the majority
+    member_id, reasons = evidence.row.member.id, _format_reasons(violation)
+    status = evidence.row.status
+    is_named_by_alarm = status is not None and member_id in status.corrupt_members
+    confidence = Confidence.UNSURE
+    if member_id in violation.member_ids:
+        if all(gap.ahead_id != member_id for gap in compare_revisions(evidence.view).gaps):
+            summary = f"{evidence.name} holds different data than the other members"
+            return Diagnosis(Cause.DIVERGED, summary, reasons, Confidence.CERTAIN)
+        summary, confidence = f"{evidence.name} has writes that the other members lack", Confidence.LIKELY
+    elif not violation.member_ids:
+        summary = "members hold different data, and no majority agrees"
+    elif is_named_by_alarm:  # etcd names whoever differs from the leader, even if the leader is wrong
+        summary = f"the CORRUPT alarm names {evidence.name}, but its revision agrees with the majority"
+    else:
+        return None
     hashes = evidence.view.hints.format_key(ReadKey.HASHES)
-    return Diagnosis(
-        Cause.DIVERGED,
-        "members hold different data, and no majority agrees",
-        _format_reasons(violation),
-        Confidence.UNSURE,
-        f"Compare all members ({hashes}), and save a snapshot of each. Do not remove any yet",
-        advice=RecommendedAction.LEAVE,
-    )
+    step = f"Compare all members ({hashes}), and save a snapshot of each. Do not remove any yet"
+    return Diagnosis(Cause.DIVERGED, summary, reasons, confidence, step, advice=RecommendedAction.LEAVE)
 
 
 def _diagnose_leftover_alarm(evidence: Evidence) -> Diagnosis | None:

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.text import format_count
 
 # Clients notice these problems even though every member responds.
 _CLIENT_VISIBLE_CODES = frozenset(
@@ -39,6 +41,14 @@ def format_member_count(health: ClusterHealth) -> str:
     vote.
     """
     return f"{health.quorum.healthy}/{health.quorum.voters} {'voting' if health.violations else 'healthy'}"
+
+
+def describe_missing_checks(health: ClusterHealth) -> str:
+    """Return a note such as "1 check not made" if a healthy verdict rests on fewer checks, and "" otherwise."""
+    count = sum(check.state is InvariantState.NOT_CHECKED for check in health.invariants)
+    if not count or health.level is not HealthLevel.HEALTHY or health.source != "etcd":
+        return ""
+    return f"{format_count(count, 'check')} not made"
 
 
 def _affects_cluster_status(finding: Finding) -> bool:

@@ -123,7 +123,6 @@ def check_revisions(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
             advise_on_violation(view, health, violation),
             text.join_with_and([member.label for member in minority]),
             member_id=minority[0].id if minority else None,
-            effect_of=("alarm-corrupt",),
             cause=Cause.DIVERGED,
         )
 

@@ -14,10 +14,12 @@ from etcdtui.etcd.http1 import NoGateway
 from etcdtui.model.cluster.invariants.checks import list_unlisted_urls
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, UnlistedEndpoint
 from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.etcdctl import query_with_etcdctl
 from etcdtui.monitoring.gateway_connection import open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost, QueryHostSelector
+from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.parallel import BackgroundCall
 
@@ -30,7 +32,7 @@ log = logging.getLogger(__name__)
 class UnlistedEndpointWatcher(Watcher):
     """Starts the queries that are due, without waiting for them.
 
-    ``on_member_list`` receives the member list of an etcd that responds, and whether that etcd has a leader.
+    ``on_member_list`` receives the member list of a larger cluster that has quorum, and so has a leader.
     """
 
     period = 0.5
@@ -68,8 +70,13 @@ class UnlistedEndpointWatcher(Watcher):
         endpoint = _query_endpoint(query_host, UnlistedEndpoint(url, self.state.clock()))
         self.state.update_network(partial(_add_endpoint, endpoint))
         listed = self.state.view().members.value
-        if listed and endpoint.members and endpoint.members.is_larger_cluster_than(listed):
-            self._on_member_list(endpoint.members, endpoint.has_quorum)
+        if (
+            listed
+            and endpoint.has_quorum
+            and endpoint.members
+            and endpoint.members.is_larger_cluster_than(listed)
+        ):
+            self._on_member_list(endpoint.members, True)
 
 
 def _query_endpoint(query_host: QueryHost, endpoint: UnlistedEndpoint) -> UnlistedEndpoint:
@@ -83,7 +90,7 @@ def _query_endpoint(query_host: QueryHost, endpoint: UnlistedEndpoint) -> Unlist
         reading = query_with_etcdctl(query_host, endpoint.url)
     except EtcdTuiError as error:
         log.info("no etcd responds at %s: %s", endpoint.url, error, extra={"about": endpoint.url})
-        return endpoint
+        return replace(endpoint, query_failed=make_problem(error).fault is not Fault.REFUSED)
     has_quorum = reading.duration is not None
     return replace(endpoint, status=reading.status, members=reading.members, has_quorum=has_quorum)
 

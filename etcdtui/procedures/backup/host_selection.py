@@ -17,7 +17,7 @@ from etcdtui.model.cluster.health import (
     advise_on_api_access,
     assess_cluster_health,
 )
-from etcdtui.model.cluster.invariants.checks import Invariant
+from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, DiskSpace, HostFacts
@@ -259,16 +259,19 @@ def assess_host(
 
 
 def _has_different_data(view: ClusterView, health: MemberHealth) -> bool:
-    """Return whether the member's revision contradicts the majority, or a CORRUPT alarm names it."""
-    is_named_by_alarm = health.status is not None and health.member.id in health.status.corrupt_members
-    return is_named_by_alarm or health.member.id in compare_revisions(view).minority_ids
+    """Return whether the member's revision contradicts the majority, or else a CORRUPT alarm names it."""
+    if minority_ids := compare_revisions(view).minority_ids:
+        return health.member.id in minority_ids
+    return health.status is not None and health.member.id in health.status.corrupt_members
 
 
 def list_data_warnings(view: ClusterView) -> list[str]:
-    """Return a sentence for each violated invariant that casts doubt on what a backup contains."""
+    """Return a sentence for each invariant that casts doubt on what a backup contains."""
     doubtful = (Invariant.ONE_CLUSTER, Invariant.SAME_REVISION)
     return [
-        f"{check.summary}." for check in assess_cluster_health(view).violations if check.invariant in doubtful
+        f"{check.summary}."
+        for check in assess_cluster_health(view).invariants
+        if check.invariant in doubtful and check.state in (InvariantState.VIOLATED, InvariantState.PENDING)
     ]
 
 

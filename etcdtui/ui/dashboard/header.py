@@ -8,7 +8,7 @@ from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import choose_status_label, format_member_count
+from etcdtui.model.findings.headline import choose_status_label, describe_missing_checks, format_member_count
 from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
 from etcdtui.text import format_duration, sanitize
 from etcdtui.ui.read_only import READ_ONLY_BADGE
@@ -88,6 +88,8 @@ def render_health(state: ScreenState) -> Line:
         else:
             text = describe_fault_tolerance(state.view, health.quorum)
             spans.append((text, Role.PLAIN if health.quorum.fault_tolerance else Role.WARN))
+    if missing_checks := describe_missing_checks(health):
+        spans += [(" · ", Role.MUTED), (missing_checks, Role.WARN)]
     spans.append((" · ", Role.MUTED))
     spans.append(_format_data_age(state))
     return (*spans, *render_operator_count(state))

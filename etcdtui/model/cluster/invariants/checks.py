@@ -117,6 +117,9 @@ def _check_one_cluster(view: ClusterView, rows: Sequence[MemberHealth]) -> Invar
         )
     if len(unlisted) < len(unlisted_urls):
         return InvariantCheck(invariant, InvariantState.PENDING, "Hosts without a member are being checked")
+    if unanswered := [_name_endpoint(endpoint) for endpoint in unlisted if endpoint.query_failed]:
+        summary = f"It is unknown whether another etcd runs on {join_with_and(unanswered)}"
+        return InvariantCheck(invariant, InvariantState.NOT_CHECKED, summary)
     return InvariantCheck(invariant, InvariantState.HOLDS, "Every etcd that responds belongs to this cluster")
 
 
@@ -223,7 +226,9 @@ def _check_revisions(view: ClusterView, rows: Sequence[MemberHealth]) -> Invaria
         details = _describe_gaps(comparison, rows)
         return InvariantCheck(invariant, InvariantState.VIOLATED, summary, details, comparison.minority_ids)
     if comparison.is_in_doubt:
-        return InvariantCheck(invariant, InvariantState.PENDING, "The revisions are being compared again")
+        return InvariantCheck(
+            invariant, InvariantState.PENDING, "The revisions may differ, and are being compared again"
+        )
     if len(comparison.compared_ids) < min(2, len(rows)) or not rows:
         return InvariantCheck(invariant, InvariantState.NOT_CHECKED, "The revisions were not compared")
     return InvariantCheck(invariant, InvariantState.HOLDS, "The revisions agree")

@@ -112,7 +112,7 @@ class PeerPortCheck:
 class UnlistedEndpoint:
     """The result of querying an address that a host knows, but that is not in the member list.
 
-    ``status`` is None if no etcd responded there.
+    ``status`` is None if no etcd responded there. ``query_failed`` means that one may still be running.
     """
 
     url: str
@@ -120,6 +120,7 @@ class UnlistedEndpoint:
     status: EndpointStatus | None = None
     members: MemberList | None = None
     has_quorum: bool = False
+    query_failed: bool = False
 
 
 @dataclass(frozen=True, slots=True)

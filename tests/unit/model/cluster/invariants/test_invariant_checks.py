@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.cli.status_text import format_status
+from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.node_maintenance import check_take_down_any
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.cluster.health import HealthLevel, MemberState, assess_cluster_health
@@ -17,6 +18,7 @@ from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.model.diagnosis.report import Cause, RecommendedAction, diagnose_member
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.headline import describe_missing_checks
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.readiness import are_invariants_checked
@@ -198,6 +200,24 @@ class TestDifferentData:
         assert isinstance(third, host_selection.UnsuitableHost)
         assert third.obstacle is host_selection.HostObstacle.DIFFERENT_DATA
 
+    def test_only_member_that_has_some_writes_is_not_to_be_replaced(self) -> None:
+        report = diagnose_member(make_view_with_revisions(900, 880, 880), 0xA1, EMPTY_PROBE)
+        assert (report.cause, report.advice) == (Cause.DIVERGED, RecommendedAction.LEAVE)
+
+    def test_alarm_that_names_a_member_of_the_majority_does_not_condemn_it(self) -> None:
+        endpoints = []
+        for endpoint in make_view_with_revisions(880, 900, 900).endpoints:
+            status = replace(endpoint.status.value, errors=("memberID:163 alarm:CORRUPT ",))
+            endpoints.append(replace(endpoint, status=Reading(status, NOW)))
+        view = replace(make_view_with_endpoints(*endpoints), probes={0xA3: EMPTY_PROBE})
+        health = assess_cluster_health(view)
+        assert diagnose_member(view, 0xA1, EMPTY_PROBE).advice is RecommendedAction.REPLACE
+        assert "Do not remove any yet" in choose_next_step(view, health, health.members[2]).message
+        assert FindingCode.REVISIONS_DIFFER in {finding.code for finding in collect_findings(view, health)}
+        assert isinstance(
+            host_selection.assess_host(view, view.hosts[2], Layout(), 1), host_selection.BackupCandidate
+        )
+
     def test_backup_without_a_majority_carries_a_warning(self) -> None:
         assert host_selection.list_data_warnings(make_view_with_revisions(900, 890, 880)) == [
             "The members hold different data, and no majority agrees."
@@ -243,6 +263,7 @@ class TestPeerPorts:
         view = make_healthy_view(network=NetworkSurvey(checks))
         findings = {finding.code: finding for finding in collect_findings(view, assess_cluster_health(view))}
         assert "The peer ports were not checked from masternode2." in findings[FindingCode.HEALTHY].evidence
+        assert describe_missing_checks(assess_cluster_health(view)) == "1 check not made"
 
     def test_member_that_is_cut_off_although_all_ports_are_open_is_not_told_to_open_them(self) -> None:
         checks = tuple(replace(check, started_at=NOW - 1) for check in make_open_network().peer_ports)
@@ -266,6 +287,12 @@ class TestSecondCluster:
     )
     def test_unlisted_member_of_the_same_cluster_is_no_second_cluster(self, view: ClusterView) -> None:
         assert get_state(view, Invariant.ONE_CLUSTER) is InvariantState.HOLDS
+
+    def test_unlisted_address_that_could_not_be_queried_counts_as_not_checked(self) -> None:
+        view = make_lone_member_view()
+        failed = replace(view.network.unlisted[0], status=None, members=None, query_failed=True)
+        view = replace(view, network=replace(view.network, unlisted=(failed,)))
+        assert get_state(view, Invariant.ONE_CLUSTER) is InvariantState.NOT_CHECKED
 
     def test_verdict_waits_until_the_unlisted_addresses_were_queried(self) -> None:
         view = make_lone_member_view()
