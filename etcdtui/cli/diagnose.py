@@ -63,12 +63,16 @@ def _run_diagnose_command(options: argparse.Namespace) -> int:
     cluster = make_cluster(load_cluster_config(options))
     cluster.start()
     try:
-        view = _wait_for_members(cluster, deadline)
-        members = [find_member(view, options.node)] if options.node else list_members(view)
-        view = _collect_evidence(cluster, members, deadline, audit=options.audit)
-        return _print_diagnoses(view, members, as_json=options.json)
+        _select_members(_wait_for_members(cluster, deadline), options.node)  # refuse an unknown name early
+        view = _collect_evidence(cluster, options.node, deadline, audit=options.audit)
+        return _print_diagnoses(view, _select_members(view, options.node), as_json=options.json)
     finally:
         cluster.close()
+
+
+def _select_members(view: ClusterView, node: str | None) -> Sequence[Member]:
+    """Return the members to diagnose. Their IDs change when etcd's own list replaces a provisional one."""
+    return [find_member(view, node)] if node else list_members(view)
 
 
 def _get_seconds_left(deadline: float) -> float:
@@ -77,16 +81,20 @@ def _get_seconds_left(deadline: float) -> float:
 
 def _wait_for_members(cluster: Cluster, deadline: float) -> ClusterView:
     """Wait for all sources, but for slow ones only until the members have been queried."""
+    from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
     from etcdtui.monitoring.readiness import has_verdict
 
     wait = partial(wait_for_sources, cluster, SOURCES_TIMEOUT, SOURCES_TIMEOUT)
     _start("waiting for the sources", wait).wait(_SLOW_SOURCES_TIMEOUT)
-    return cluster.wait(has_verdict, _get_seconds_left(deadline - _MIN_PROBE_SECONDS / 2))
+    cluster.wait(has_verdict, _get_seconds_left(deadline - _MIN_PROBE_SECONDS / 2))
+    # If the first query host is the faulty one, the members are about to be queried from another.
+    return cluster.wait(
+        lambda view: not view.query_host or assess_cluster_health(view).level is not HealthLevel.UNKNOWN,
+        _get_seconds_left(deadline - 1.5 * _MIN_PROBE_SECONDS),
+    )
 
 
-def _collect_evidence(
-    cluster: Cluster, members: Sequence[Member], deadline: float, *, audit: bool
-) -> ClusterView:
+def _collect_evidence(cluster: Cluster, node: str | None, deadline: float, *, audit: bool) -> ClusterView:
     """Probe the members and profile the cluster, and return the view with all that arrives in time.
 
     The work is started in the order of its importance, because the parts compete on a busy host, and because
@@ -116,7 +124,8 @@ def _collect_evidence(
     profiling.wait(_get_seconds_left(deadline - _MIN_PROBE_SECONDS))
     if not _is_explained_by_profile(cluster.view(), stopped_ids):
         unhealthy_ids = {row.member.id for row in build_member_rows(cluster.view()) if not row.is_healthy}
-        probe({*unhealthy_ids, *(member.id for member in members)} - stopped_ids)
+        selected_ids = {member.id for member in _select_members(cluster.view(), node)}
+        probe((unhealthy_ids | selected_ids) - stopped_ids)
     probing.wait()  # it ends at the deadline
     # Reading the audit logs was requested explicitly, and has a timeout of its own.
     profiling.wait(None if audit else _get_seconds_left(deadline))
@@ -215,7 +224,7 @@ def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) ->
 
 
 def _describe_unfinished_checks(diagnosis: DiagnosisReport) -> str:
-    return f"still waiting for {join_with_and(diagnosis.unfinished_checks)}"
+    return f"no result in time for {join_with_and(diagnosis.unfinished_checks)}"
 
 
 def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:

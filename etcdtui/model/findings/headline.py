@@ -44,7 +44,7 @@ def format_member_count(health: ClusterHealth) -> str:
 
 
 def describe_missing_checks(health: ClusterHealth) -> str:
-    """Return a note such as "1 check not made" if a healthy verdict rests on fewer checks, and "" otherwise."""
+    """Return a note such as "1 check not made" for a healthy verdict that rests on fewer checks."""
     count = sum(check.state is InvariantState.NOT_CHECKED for check in health.invariants)
     if not count or health.level is not HealthLevel.HEALTHY or health.source != "etcd":
         return ""

@@ -11,6 +11,7 @@ import pytest
 
 from etcdtui.cli import diagnose
 from etcdtui.model.cluster.measurements.profile import Profile
+from etcdtui.model.membership.members import MemberList
 from tests.support.clusters.views import NOW
 from tests.support.faulty_cluster import FakeFaultyCluster, FaultScenario
 from tests.support.waiting import HANG_SECONDS, assert_does_not_hang
@@ -62,6 +63,21 @@ def test_member_is_not_called_healthy_while_checks_are_outstanding_at_the_deadli
     (diagnosis,) = json.loads(output)["diagnoses"]
     assert (code, diagnosis["certainty"]) == (3, "unsure") and "healthy" not in diagnosis["summary"]
     assert diagnosis["unfinished"] == ["its own host", "the load of the hosts"]
+
+
+def test_member_is_still_found_after_the_real_member_list_replaces_a_provisional_one(run_diagnose):
+    class LateListCluster(FakeDiagnosedCluster):
+        def wait(self, condition, timeout):
+            view = self.current_view
+            if view.profile is not None:
+                return view
+            numbered = enumerate(view.members.value.members, 1)
+            placeholders = tuple(replace(member, id=number, listed=False) for number, member in numbered)
+            return replace(view, members=replace(view.members, value=MemberList(0, placeholders)))
+
+    _, output = run_diagnose(LateListCluster(FaultScenario(node3_fault="wal")), as_json=True)
+    (diagnosis,) = json.loads(output)["diagnoses"]
+    assert (diagnosis["member"], diagnosis["cause"]) == ("masternode3", "data-damaged")
 
 
 def test_advice_to_replace_comes_with_what_was_ruled_out_and_the_evidence(run_diagnose):
