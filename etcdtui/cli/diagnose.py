@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import argparse
 import json
-import threading
-import time
-from collections.abc import Callable, Iterator, Sequence
+import sys
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -26,17 +25,13 @@ from etcdtui.terminal_output import wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.probe import MemberProbeResult
     from etcdtui.model.cluster.view import ClusterView
     from etcdtui.model.diagnosis.report import DiagnosisReport
     from etcdtui.model.membership.members import Member
-    from etcdtui.monitoring import Cluster
 
-# Seconds. The result is due after 15, and a busy machine needs the rest to start the program and to print.
-DIAGNOSE_TIMEOUT = 13.0
-_SLOW_SOURCES_TIMEOUT = 4.0  # seconds for sources other than the members, such as a host that is off
-_STOPPED_HEAD_START_SECONDS = 3.0  # for the probes of stopped members
-_MIN_PROBE_SECONDS = 4.0  # of the total, so that a slow profile does not use it up
+# Seconds. A first result is due after 15, and a busy machine needs the rest to start and to print.
+FIRST_RESULT_SECONDS = 13.0
+DIAGNOSE_TIMEOUT = 35.0  # seconds; an overloaded cluster is slow to show why it is overloaded
 _PROFILE_CHECK = "the load of the hosts"
 _INVARIANTS_CHECK = "the checks of the whole cluster"
 
@@ -59,15 +54,27 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 def _run_diagnose_command(options: argparse.Namespace) -> int:
     """Diagnose the selected members, print the diagnoses with problems first, and return the exit code."""
-    deadline = time.monotonic() + DIAGNOSE_TIMEOUT
+    from etcdtui.monitoring.evidence_collection import EvidenceCollection
+
     cluster = make_cluster(load_cluster_config(options))
     cluster.start()
     try:
-        _select_members(_wait_for_members(cluster, deadline), options.node)  # refuse an unknown name early
-        view = _collect_evidence(cluster, options.node, deadline, audit=options.audit)
-        return _print_diagnoses(view, _select_members(view, options.node), as_json=options.json)
+        select_members = partial(_select_members, node=options.node)
+        wait_for_all = partial(wait_for_sources, cluster, SOURCES_TIMEOUT, SOURCES_TIMEOUT)
+        collection = EvidenceCollection(cluster, select_members, wait_for_all, print_probe_error)
+        collection.start(DIAGNOSE_TIMEOUT, audit=options.audit)
+        if not collection.wait(FIRST_RESULT_SECONDS):
+            view = collection.get_view()
+            diagnoses = _diagnose_members(view, select_members(view)) if view.members.value else []
+            if options.audit or not _is_conclusive(diagnoses):
+                _print_first_result(diagnoses)
+                collection.wait(None)
+        view = collection.get_view()
     finally:
         cluster.close()
+    diagnoses = _diagnose_members(view, select_members(view))
+    _print_diagnoses(view, diagnoses, as_json=options.json)
+    return _choose_exit_code(diagnoses)
 
 
 def _select_members(view: ClusterView, node: str | None) -> Sequence[Member]:
@@ -75,98 +82,27 @@ def _select_members(view: ClusterView, node: str | None) -> Sequence[Member]:
     return [find_member(view, node)] if node else list_members(view)
 
 
-def _get_seconds_left(deadline: float) -> float:
-    return max(0.0, deadline - time.monotonic())
-
-
-def _wait_for_members(cluster: Cluster, deadline: float) -> ClusterView:
-    """Wait for all sources, but for slow ones only until the members have been queried."""
-    from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
-    from etcdtui.monitoring.readiness import has_verdict
-
-    wait = partial(wait_for_sources, cluster, SOURCES_TIMEOUT, SOURCES_TIMEOUT)
-    _start("waiting for the sources", wait).wait(_SLOW_SOURCES_TIMEOUT)
-    cluster.wait(has_verdict, _get_seconds_left(deadline - _MIN_PROBE_SECONDS / 2))
-    # If the first query host is the faulty one, the members are about to be queried from another.
-    return cluster.wait(
-        lambda view: not view.query_host or assess_cluster_health(view).level is not HealthLevel.UNKNOWN,
-        _get_seconds_left(deadline - 1.5 * _MIN_PROBE_SECONDS),
-    )
-
-
-def _collect_evidence(cluster: Cluster, node: str | None, deadline: float, *, audit: bool) -> ClusterView:
-    """Probe the members and profile the cluster, and return the view with all that arrives in time.
-
-    The work is started in the order of its importance, because the parts compete on a busy host, and because
-    the processes of a probe would show up in the profile as load.
-    """
-    from etcdtui.model.cluster.measurements.slowness import may_be_running
-    from etcdtui.model.cluster.member_state import build_member_rows
-    from etcdtui.monitoring.diagnoses import probe_members
-    from etcdtui.monitoring.readiness import are_invariants_checked
-
-    probes: dict[int, MemberProbeResult] = {}
-
-    def probe(member_ids: set[int]) -> None:
-        seconds = _get_seconds_left(deadline)
-        probes.update(probe_members(cluster, member_ids, seconds, print_probe_error, keep_partial=True))
-
-    def profile_and_read_audit() -> None:
-        cluster.collect_profile()
-        if audit:
-            cluster.read_audit()
-
-    rows = build_member_rows(cluster.view())
-    stopped_ids = {row.member.id for row in rows if not may_be_running(row)}
-    probing = _start("probing stopped members", partial(probe, stopped_ids))
-    probing.wait(min(_STOPPED_HEAD_START_SECONDS, _get_seconds_left(deadline - _MIN_PROBE_SECONDS)))
-    profiling = _start("taking a profile", profile_and_read_audit)
-    profiling.wait(_get_seconds_left(deadline - _MIN_PROBE_SECONDS))
-    if not _is_explained_by_profile(cluster.view(), stopped_ids):
-        unhealthy_ids = {row.member.id for row in build_member_rows(cluster.view()) if not row.is_healthy}
-        selected_ids = {member.id for member in _select_members(cluster.view(), node)}
-        probe((unhealthy_ids | selected_ids) - stopped_ids)
-    probing.wait()  # it ends at the deadline
-    # Reading the audit logs was requested explicitly, and has a timeout of its own.
-    profiling.wait(None if audit else _get_seconds_left(deadline))
-    return replace(cluster.wait(are_invariants_checked, _get_seconds_left(deadline)), probes=probes)
-
-
-def _start(activity: str, work: Callable[[], None]) -> threading.Event:
-    """Start the work in the background, and return an event that is set when it has ended."""
-    from etcdtui.parallel import BackgroundCall
-
-    finished = threading.Event()
-    BackgroundCall(activity, work, on_finished=lambda outcome: finished.set())
-    return finished
-
-
-def _is_explained_by_profile(view: ClusterView, probed_ids: set[int]) -> bool:
-    """Return whether the profile explains every other symptom. A slow cluster is slow to answer probes."""
-    from etcdtui.model.cluster.member_state import build_member_rows
-    from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
+def _is_conclusive(diagnoses: Sequence[DiagnosisReport]) -> bool:
+    """Return whether a problem was found, and the cause of every problem is certain."""
     from etcdtui.model.diagnosis.causes import Confidence
 
-    explained_ids = {
-        member_id
-        for member_id, bottleneck in find_bottlenecks(view).items()
-        if bottleneck.confidence is not Confidence.UNSURE
-    }
-    return bool(explained_ids) and all(
-        row.is_healthy or row.member.id in explained_ids | probed_ids for row in build_member_rows(view)
-    )
+    problems = [diagnosis for diagnosis in diagnoses if diagnosis.has_problem]
+    return bool(problems) and all(diagnosis.confidence is Confidence.CERTAIN for diagnosis in problems)
 
 
-def _print_diagnoses(view: ClusterView, members: Sequence[Member], *, as_json: bool) -> int:
-    """Print the diagnosis of each member, and return the exit code."""
-    from etcdtui.model.cluster.probe import MemberProbeResult
+def _print_first_result(diagnoses: Sequence[DiagnosisReport]) -> None:
+    """Print what is known so far to standard error, so that standard output has only the final result."""
+    known = [f"  {diagnosis.headline} ({diagnosis.confidence})" for diagnosis in diagnoses]
+    lines = ["Some checks are slow to finish. Known so far:", *(known or ["  No member has responded."])]
+    for line in lines:
+        print(wrap_for_terminal(sanitize(line, 1000)), file=sys.stderr, flush=True)
+
+
+def _diagnose_members(view: ClusterView, members: Sequence[Member]) -> list[DiagnosisReport]:
+    """Return the diagnosis of each member, with the members that cause a problem first."""
     from etcdtui.model.diagnosis.causes import SLOW_CAUSES
     from etcdtui.model.diagnosis.report import Cause, diagnose_member
 
-    # A member that was not probed is diagnosed with an empty probe result.
-    empty_probe = MemberProbeResult(started_at=view.profile.at if view.profile else view.now, duration=0.0)
-    empty_probes = {member.id: empty_probe for member in members}
-    view = replace(view, probes={**empty_probes, **view.probes})
     diagnoses = [diagnose_member(view, member.id, view.probes[member.id]) for member in members]
     diagnoses = [_mark_unsure_if_unmeasured(view, diagnosis) for diagnosis in diagnoses]
     diagnoses.sort(
@@ -177,6 +113,10 @@ def _print_diagnoses(view: ClusterView, members: Sequence[Member], *, as_json: b
             diagnosis.name,
         )
     )
+    return diagnoses
+
+
+def _print_diagnoses(view: ClusterView, diagnoses: Sequence[DiagnosisReport], *, as_json: bool) -> None:
     if as_json:
         diagnoses_json = [_diagnosis_to_json(view, diagnosis) for diagnosis in diagnoses]
         print(json.dumps({"cluster": view.name, "diagnoses": diagnoses_json}, indent=2))
@@ -184,7 +124,6 @@ def _print_diagnoses(view: ClusterView, members: Sequence[Member], *, as_json: b
         for diagnosis in diagnoses:
             for line in _format_diagnosis(view, diagnosis):
                 print(wrap_for_terminal(sanitize(line, 1000)))
-    return _choose_exit_code(diagnoses)
 
 
 def _choose_exit_code(diagnoses: list[DiagnosisReport]) -> int:

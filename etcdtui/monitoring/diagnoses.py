@@ -47,39 +47,18 @@ def diagnose_members(
 
     A probe that fails or takes longer than ``timeout`` is left out. ``on_error`` receives each failure.
     """
-    member_ids = {*_find_unhealthy_members(cluster.view()), *extra_ids}
-    probes = probe_members(cluster, member_ids, timeout, on_error)
-    return replace(cluster.view(), probes=probes)
-
-
-def probe_members(
-    cluster: ProbeProvider,
-    member_ids: Iterable[int],
-    timeout: float,
-    on_error: Callable[[EtcdTuiError], None],
-    *,
-    keep_partial: bool = False,
-) -> dict[int, MemberProbeResult]:
-    """Probe the members in parallel.
-
-    With ``keep_partial``, a probe that takes too long is ended with the results that it has.
-    """
-    partial_results: dict[int, MemberProbeResult] = {}
 
     def run_probe(member_id: int) -> MemberProbeResult:
-        return cluster.probe_member(member_id, partial(partial_results.__setitem__, member_id))
+        return cluster.probe_member(member_id, lambda partial_result: None)
 
+    member_ids = {*_find_unhealthy_members(cluster.view()), *extra_ids}
     probes: dict[int, MemberProbeResult] = {}
     for member_id, outcome in call_for_each("probing a member", run_probe, member_ids, timeout).items():
         if isinstance(outcome, Value):
             probes[member_id] = outcome.value
         elif isinstance(outcome, Failure):
             on_error(outcome.error)
-        elif keep_partial and member_id in partial_results:
-            from etcdtui.monitoring.member_probe import complete_probe  # keeps startup fast
-
-            probes[member_id] = complete_probe(partial_results[member_id], timeout)
-    return probes
+    return replace(cluster.view(), probes=probes)
 
 
 def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:

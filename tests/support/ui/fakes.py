@@ -10,6 +10,7 @@ from pathlib import Path
 from etcdtui.errors import EtcdTuiError, HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.model.cluster.invariants.observations import MemberProgress, RaftPosition
 from etcdtui.model.cluster.key_hashes import HashComparison, compare_key_hashes
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import (
@@ -127,6 +128,7 @@ def make_healthy_view(
             make_latency_series(0.0007),
             Reading(DiskMetrics(0.0041 - n * 0.0002, 0.007, 0.002, 3, 8192 * MIB, 600.0), now - 4),
             EndpointTransport.PIPE,
+            progress=MemberProgress((RaftPosition(1, 1, 1), RaftPosition(2, 2, 2)), now - 3600),
         )
         for n, member in enumerate(members)
     )

@@ -52,17 +52,21 @@ def run_diagnose(monkeypatch, capsys):
         monkeypatch.setattr(diagnose, "make_cluster", lambda config: cluster)
         options = argparse.Namespace(node="masternode3", audit=False, json=as_json)
         with assert_does_not_hang():
-            return diagnose._run_diagnose_command(options), capsys.readouterr().out
+            code = diagnose._run_diagnose_command(options)
+        run.output = capsys.readouterr()
+        return code, run.output.out
 
     return run
 
 
 def test_member_is_not_called_healthy_while_checks_are_outstanding_at_the_deadline(run_diagnose, monkeypatch):
-    monkeypatch.setattr(diagnose, "DIAGNOSE_TIMEOUT", 2.0)
+    monkeypatch.setattr(diagnose, "FIRST_RESULT_SECONDS", 0.0)
+    monkeypatch.setattr(diagnose, "DIAGNOSE_TIMEOUT", 3.0)
     code, output = run_diagnose(FakeDiagnosedCluster(FaultScenario(), is_overloaded=True), as_json=True)
     (diagnosis,) = json.loads(output)["diagnoses"]
     assert (code, diagnosis["certainty"]) == (3, "unsure") and "healthy" not in diagnosis["summary"]
     assert diagnosis["unfinished"] == ["its own host", "the load of the hosts"]
+    assert "masternode3 is responding, but was not fully checked (unsure)" in run_diagnose.output.err
 
 
 def test_member_is_still_found_after_the_real_member_list_replaces_a_provisional_one(run_diagnose):

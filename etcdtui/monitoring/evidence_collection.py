@@ -1,0 +1,141 @@
+"""Collects the evidence for a one-off diagnosis in the background, so that it can be used at any moment."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING
+
+from etcdtui.errors import EtcdTuiError
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.measurements.slowness import may_be_running
+from etcdtui.model.cluster.member_state import build_member_rows
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
+from etcdtui.model.diagnosis.causes import Confidence
+from etcdtui.model.membership.members import Member
+from etcdtui.monitoring.member_probe import complete_probe
+from etcdtui.monitoring.readiness import INVARIANTS_WAIT_TIMEOUT, are_invariants_checked, has_verdict
+from etcdtui.parallel import BackgroundCall, Failure, Finished, call_for_each
+
+if TYPE_CHECKING:
+    from etcdtui.monitoring.cluster import Cluster
+
+SLOW_SOURCES_TIMEOUT = 4.0  # seconds for sources other than the members, such as a host that is off
+SECOND_OPINION_TIMEOUT = 5.0  # seconds for another query host, in case the first is the faulty one
+STOPPED_HEAD_START_SECONDS = 3.0  # for the probes of stopped members
+
+
+class EvidenceCollection:
+    """Probes the members that ``select_members`` returns and all unhealthy ones, and profiles the cluster.
+
+    The work is started in the order of its importance, because the parts compete on a busy host, and because
+    the processes of a probe would show up in the profile as load.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        select_members: Callable[[ClusterView], Sequence[Member]],
+        wait_for_sources: Callable[[], None],
+        on_probe_error: Callable[[EtcdTuiError], None],
+    ) -> None:
+        self._cluster = cluster
+        self._select_members = select_members
+        self._wait_for_sources = wait_for_sources
+        self._on_probe_error = on_probe_error
+        self._probes: dict[int, MemberProbeResult] = {}  # the latest result of each probe, complete or not
+        self._deadline = 0.0  # monotonic
+        self._finished = threading.Event()
+        self._error: EtcdTuiError | None = None
+
+    def start(self, timeout: float, *, audit: bool) -> None:
+        """Start collecting for at most ``timeout`` seconds. The audit logs have a timeout of their own."""
+        self._deadline = time.monotonic() + timeout
+        BackgroundCall("collecting evidence", partial(self._collect, audit), on_finished=self._finish)
+
+    def wait(self, timeout: float | None) -> bool:
+        """Return whether the collection has finished. Raises its error, such as that of an unknown member."""
+        is_finished = self._finished.wait(timeout)
+        if self._error is not None:
+            raise self._error
+        return is_finished
+
+    def get_view(self) -> ClusterView:
+        """Return the view with all evidence so far. A member that was not probed gets an empty result."""
+        view = self._cluster.view()
+        empty_probe = MemberProbeResult(
+            started_at=view.profile.at if view.profile else view.now, duration=0.0
+        )
+        probes = {row.member.id: empty_probe for row in build_member_rows(view)}
+        for member_id, probe in self._probes.copy().items():
+            probes[member_id] = (
+                probe if probe.is_complete else complete_probe(probe, view.now - probe.started_at)
+            )
+        return replace(view, probes=probes)
+
+    @property
+    def _seconds_left(self) -> float:
+        return max(0.0, self._deadline - time.monotonic())
+
+    def _finish(self, outcome: Finished[None]) -> None:
+        self._error = outcome.error if isinstance(outcome, Failure) else None
+        self._finished.set()
+
+    def _collect(self, audit: bool) -> None:
+        view = self._wait_for_members()
+        self._select_members(view)  # refuse an unknown name before any work is done
+        stopped_ids = {row.member.id for row in build_member_rows(view) if not may_be_running(row)}
+        probing = _start_work("probing stopped members", partial(self._probe_members, stopped_ids))
+        probing.wait(min(STOPPED_HEAD_START_SECONDS, self._seconds_left))
+        _start_work("taking a profile", self._cluster.collect_profile).wait(self._seconds_left / 2)
+        view = self._cluster.view()
+        if not _is_explained_by_profile(view, stopped_ids):
+            unhealthy_ids = {row.member.id for row in build_member_rows(view) if not row.is_healthy}
+            selected_ids = {member.id for member in self._select_members(view)}
+            self._probe_members((unhealthy_ids | selected_ids) - stopped_ids)
+        probing.wait()  # it ends at the deadline
+        self._cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, self._seconds_left))
+        if audit:
+            self._cluster.read_audit()
+
+    def _wait_for_members(self) -> ClusterView:
+        """Wait for all sources, but for slow ones only until the members have been queried."""
+        _start_work("waiting for the sources", self._wait_for_sources).wait(SLOW_SOURCES_TIMEOUT)
+        self._cluster.wait(has_verdict, self._seconds_left / 2)
+        return self._cluster.wait(
+            lambda view: not view.query_host or assess_cluster_health(view).level is not HealthLevel.UNKNOWN,
+            min(SECOND_OPINION_TIMEOUT, self._seconds_left / 2),
+        )
+
+    def _probe_members(self, member_ids: Collection[int]) -> None:
+        def run_probe(member_id: int) -> None:
+            record = partial(self._probes.__setitem__, member_id)
+            record(self._cluster.probe_member(member_id, record))
+
+        for outcome in call_for_each("probing a member", run_probe, member_ids, self._seconds_left).values():
+            if isinstance(outcome, Failure):
+                self._on_probe_error(outcome.error)
+
+
+def _start_work(activity: str, work: Callable[[], None]) -> threading.Event:
+    """Start the work in the background, and return an event that is set when it has ended."""
+    finished = threading.Event()
+    BackgroundCall(activity, work, on_finished=lambda outcome: finished.set())
+    return finished
+
+
+def _is_explained_by_profile(view: ClusterView, probed_ids: set[int]) -> bool:
+    """Return whether the profile explains every other symptom. A slow cluster is slow to answer probes."""
+    explained_ids = {
+        member_id
+        for member_id, bottleneck in find_bottlenecks(view).items()
+        if bottleneck.confidence is not Confidence.UNSURE
+    }
+    return bool(explained_ids) and all(
+        row.is_healthy or row.member.id in explained_ids | probed_ids for row in build_member_rows(view)
+    )
