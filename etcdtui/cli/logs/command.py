@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 import re
 import sys
 from collections.abc import Iterator
@@ -125,7 +126,7 @@ def _run_logs_command(options: argparse.Namespace) -> int:
                 raise app.failure
             return EXIT_INTERNAL_ERROR if app.return_code else 0
         if options.summary:
-            return print_summary(reader, request, as_json=options.json)
+            return print_summary(reader, request, log_filter.min_level, as_json=options.json)
         print_lines = print_new_lines if options.follow else print_logs
         return print_lines(reader, request, log_filter, list_marks, as_json=options.json)
 
@@ -146,6 +147,11 @@ def _open_saved_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader, s
     """Yield the reader, the selected node, and a function that lists the marks, of which there are none."""
     from etcdtui.monitoring.logs.saved_logs import SavedLogReader, find_saved_logs
 
+    if not options.node and len(options.paths) > 1 and not os.path.exists(options.paths[-1]):
+        raise ConfigError(
+            f"There is no file or directory {sanitize(str(options.paths[-1]), 1000)}.",
+            "Check the path. If you meant a node, put its name before --from.",
+        )
     reader = SavedLogReader(find_saved_logs(options.paths))
     if options.node:
         reader.check_node(options.node)

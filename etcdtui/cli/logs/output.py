@@ -7,6 +7,7 @@ import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -14,7 +15,13 @@ from etcdtui.cli.session import EXIT_FAILED, EXIT_OK, EXIT_PARTIAL
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd.logs.entry_text import describe_entry
 from etcdtui.model.logs.entries import LogEntry, LogLevel
-from etcdtui.model.logs.formatting import format_log_time, format_repetitions, format_took, is_same_day
+from etcdtui.model.logs.formatting import (
+    format_line_count,
+    format_log_time,
+    format_repetitions,
+    format_took,
+    is_same_day,
+)
 from etcdtui.model.logs.request import LogNotice, LogRequest, NoticeKind
 from etcdtui.model.logs.rows import LogFilter, LogRow
 from etcdtui.model.logs.summary import SummaryRow
@@ -83,10 +90,11 @@ def print_new_lines(
             collector.ended.wait(PRINT_INTERVAL)
 
 
-def print_summary(reader: LogReader, request: LogRequest, *, as_json: bool) -> int:
+def print_summary(reader: LogReader, request: LogRequest, min_level: LogLevel, *, as_json: bool) -> int:
     """Print each member's kinds of warning, and return the exit code."""
     with _collect(reader, request) as collector:
         snapshot = SnapshotBuilder(collector).build(LogFilter())
+    snapshot = replace(snapshot, summary=[row for row in snapshot.summary if row.reaches_level(min_level)])
     if as_json:
         document = {
             "source": request.source,
@@ -99,7 +107,7 @@ def print_summary(reader: LogReader, request: LogRequest, *, as_json: bool) -> i
         }
         print(json.dumps(document, indent=2))
     else:
-        for line in _format_summary(snapshot):
+        for line in _format_summary(snapshot, min_level):
             print(wrap_for_terminal(line))
         _print_notices(snapshot.notices, as_json=False)
     return _choose_exit_code(snapshot)
@@ -150,14 +158,14 @@ def _format_row(row: LogRow, host_width: int, names_by_id: Mapping[str, str]) ->
     return "  ".join(filter(None, parts))
 
 
-def _format_summary(snapshot: LogSnapshot) -> Iterator[str]:
+def _format_summary(snapshot: LogSnapshot, min_level: LogLevel) -> Iterator[str]:
     if not snapshot.total_count:
         yield "No lines were read."
         return
     first, last = (format_log_time(at, date=True) for at in (snapshot.start_time, snapshot.end_time))
-    yield f"{snapshot.total_count:,} lines from {first} to {last}"
+    yield f"{format_line_count(snapshot.total_count)} from {first} to {last}"
     if not snapshot.summary:
-        yield "They contain no warnings or errors."
+        yield "There are no errors." if min_level >= LogLevel.ERROR else "There are no warnings or errors."
         return
     table = [("FIRST", "LAST", "MEMBER", "COUNT", "WORST", "WARNING")]
     shows_date = not is_same_day(min(row.first_at for row in snapshot.summary), snapshot.end_time)

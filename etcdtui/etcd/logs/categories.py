@@ -18,8 +18,14 @@ _MIN_FATAL_WEIGHT, _MIN_HARMFUL_WEIGHT = 80, 40  # of a log signature
 
 # Settings, IDs, addresses, counts and durations. Digits at the end of a word, as in x509, belong to it.
 _VARIABLE_PATTERN = re.compile(r"\b(?:ETCD_\w+=\S*|[0-9a-f]{12,}\b|\d[\w.µ]*)")
-# etcd logs these for each query through its HTTP gateway, and for each check of its port.
-_NOISE_PATTERN = re.compile(r'ignoring common name|rejected connection.*(?:: EOF$|error "EOF")')
+_GATEWAY_NOISE = "ignoring common name"  # etcd logs this for each query through its HTTP gateway.
+_CLOSED_CONNECTION_PATTERN = re.compile(r'rejected connection.*(?:: EOF$|error "EOF")')
+_CLOSED_CONNECTION_CATEGORY = WarningCategory(
+    "closed-connection",
+    "connection closed early",
+    "Each check of the port causes one, but a burst can mean that clients give up.",
+    is_harmless=True,
+)
 _EVENT_PATTERNS = (
     (LogEvent.ELECTION, re.compile(r"raft\.node: \S+ (?:elected|changed|lost) leader")),
     (
@@ -74,8 +80,14 @@ _CATEGORIES = (
     _make_category(
         "slow-request",
         "slow request",
-        r"apply request took too long|took too long \(.*\) to execute|^request stats",
+        r"apply request took too long|took too long \(.*\) to execute",
         "The request was large, or it had to wait for the disk, the CPU or a peer.",
+    ),
+    _make_category(
+        "slow-response",
+        "slow response",
+        r"^request stats",
+        "A client waited this long, often for a request that is also counted as slow.",
     ),
     _make_category(
         "late-heartbeat",
@@ -185,8 +197,10 @@ def classify_message(level: LogLevel | None, message: str) -> MessageKind:
 
 @lru_cache(maxsize=_CACHE_SIZE)
 def _classify_template(level: LogLevel | None, template: str) -> MessageKind:
-    if _NOISE_PATTERN.search(template):
+    if _GATEWAY_NOISE in template:
         return MessageKind(LogLevel.NOISE, template)
+    if _CLOSED_CONNECTION_PATTERN.search(template):
+        return MessageKind(LogLevel.NOISE, template, _CLOSED_CONNECTION_CATEGORY)
     if level is None:
         level = _infer_level(template)
     event = next((event for event, pattern in _EVENT_PATTERNS if pattern.search(template)), LogEvent.NONE)

@@ -43,9 +43,13 @@ _COMMON_LINE_PATTERN = re.compile(
 )
 _ERROR_PATTERN = re.compile(rf'"error":"{_JSON_STRING}')
 _PEER_PATTERN = re.compile(r'(?:peer-id(?:-from)?|remote-member-id)":"(\w+)"')
-_DURATION_FIELDS = ("took", "duration", "time spent", "exceeded-duration")
+_DURATION_FIELDS = ("took", "duration", "time spent", "exceeded-duration", "clock-drift")
 _DURATION_PATTERN = re.compile(rf',"(?:{"|".join(_DURATION_FIELDS)})":"(?:(\d{{1,9}}\.?\d*)ms|([^"]+))"')
-_TEXT_DURATION_PATTERN = re.compile(r"(?:took too long \(|sync duration of |timeout for |\(took )(\d[\w.µ]*)")
+_TEXT_DURATION_PATTERN = re.compile(
+    r"(?:took too long \(|sync duration of |timeout for |\(took |is too high \[)(\d[\w.µ]*)"
+)
+_EXPECTED_DURATION_PATTERN = re.compile(r'"expected-duration": ?"([^"]+)"')
+_HEARTBEAT_INTERVAL_PATTERN = re.compile(r"exceeded the (\S+) timeout for ")
 _JOURNAL_TIME_PATTERN = re.compile(rf"({'|'.join(MONTHS)}) ([ \d]\d) (\d\d:\d\d:\d\d(?:\.\d+)?) ")
 _JOURNAL_SENDER_PATTERN = re.compile(r"([\w.-]+) [\w.@()/-]+\[\d+\]: ?")
 _JOURNAL_BANNER_PATTERN = re.compile(r"-- (?:No entries|(?:Logs|Journal) begins? at .*) --$")
@@ -177,11 +181,22 @@ class LogParser:
         return self._make_entry(split.at if at is None else at, kind, text, parse_go_duration(str(duration)))
 
     def _make_entry(self, at: float | None, kind: MessageKind, text: str, took: float | None) -> LogEntry:
+        if took is not None and "heartbeat" in kind.template:
+            took += _parse_allowed_heartbeat_pause(text)
         if at is None:
             inherited_time = self._reference_time if self._last_time is None else self._last_time
             return LogEntry(inherited_time, self._host, kind, text, took, has_own_time=False)
         self._last_time = at
         return LogEntry(at, self._host, kind, text, took)
+
+
+def _parse_allowed_heartbeat_pause(text: str) -> float:
+    """Return the seconds that a late heartbeat's line leaves out, because it reports only the excess."""
+    if match := _EXPECTED_DURATION_PATTERN.search(text):
+        return parse_go_duration(match[1]) or 0.0
+    if match := _HEARTBEAT_INTERVAL_PATTERN.search(text):  # etcd allows two intervals.
+        return 2 * (parse_go_duration(match[1]) or 0.0)
+    return 0.0
 
 
 @lru_cache(maxsize=16)
@@ -205,6 +220,12 @@ def _backdate_leading_entries(entries: list[LogEntry]) -> None:
     first_index = next((index for index, entry in enumerate(entries) if entry.has_own_time), 0)
     for entry in entries[:first_index]:
         entry.at = entries[first_index].at
+
+
+def remove_runtime_prefix(line: str) -> str:
+    """Return a line without its prefix, which differs between crictl and the runtime's own file."""
+    prefix = _PREFIX_PATTERN.match(line)
+    return line[prefix.end() :] if prefix else line
 
 
 def parse_prefix_time(line: str, reference_time: float) -> float | None:

@@ -36,6 +36,10 @@ def format_took(seconds: float | None) -> str:
     return f"{seconds / 60:.0f}min"
 
 
+def format_line_count(count: int) -> str:
+    return "1 line" if count == 1 else f"{count:,} lines"
+
+
 def format_repetitions(row: LogRow) -> str:
     """Describe a folded row, as in "×14 in 3 min". Return an empty string for a single entry."""
     count = len(row.entries)

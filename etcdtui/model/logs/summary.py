@@ -26,6 +26,12 @@ class SummaryRow:
     last_at: float
     worst: LogEntry
 
+    def reaches_level(self, min_level: LogLevel) -> bool:
+        """Return whether to list the row. A lost leader is a warning, although raft logs it as info."""
+        if self.level is LogLevel.NOISE:
+            return min_level < LogLevel.WARN
+        return max(self.level, LogLevel.WARN) >= min_level
+
 
 class WarningCounter:
     """Counts entries as they are read, so that the summary also covers lines that are no longer kept."""

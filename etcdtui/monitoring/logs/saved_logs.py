@@ -18,7 +18,14 @@ from etcdtui.model.logs.request import LogRequest, NoticeKind, is_same_node
 from etcdtui.model.logs.store import MAX_SAVED_ENTRIES, LogStore
 from etcdtui.monitoring.logs.collector import LogCollector
 from etcdtui.monitoring.logs.line_splitter import LineSplitter
-from etcdtui.openshift.logs.saved_layout import SavedLog, has_log_suffix, name_unknown_logs, recognize_log
+from etcdtui.openshift.logs.api_requests import LOST_LOG_PREFIX
+from etcdtui.openshift.logs.saved_layout import (
+    SavedLog,
+    has_log_suffix,
+    mark_previous_logs,
+    name_unknown_logs,
+    recognize_log,
+)
 from etcdtui.text import describe_exception, format_size, join_with_and, sanitize
 
 MAX_FILES = 200
@@ -46,7 +53,7 @@ def find_saved_logs(paths: Sequence[Path]) -> list[SavedLog]:
         )
     known_logs = {file: saved_log for file in files if (saved_log := recognize_log(file))}
     saved_logs = [
-        *known_logs.values(),
+        *mark_previous_logs(list(known_logs.values())),
         *name_unknown_logs([file for file in files if file not in known_logs]),
     ]
     return [replace(saved_log, host=sanitize(saved_log.host, 100)) for saved_log in saved_logs]
@@ -110,9 +117,11 @@ class SavedLogReader:
         collector.expect_hosts(saved_log.host for saved_log in selected if saved_log.host)
         reference_time = self._find_etcd_end_time() if request.source.is_journal else None
         previews = {saved_log: _read_preview(saved_log, reference_time) for saved_log in selected}
-        end_times = {saved_log: entries[-1].at if entries else 0.0 for saved_log, entries in previews.items()}
-        selected.sort(key=lambda saved_log: end_times[saved_log])
-        start_time = request.get_start_time(max(end_times.values()))
+        end_times = {saved_log: _find_end_time(entries) for saved_log, entries in previews.items()}
+        end_time = max(end_times.values())
+        start_time = request.get_start_time(end_time)
+        lost_logs = [saved_log for saved_log in selected if _is_lost(previews[saved_log])]
+        selected = sorted((item for item in selected if item not in lost_logs), key=end_times.__getitem__)
 
         def select_requested(entries: list[LogEntry]) -> list[LogEntry]:
             if start_time is not None:
@@ -122,12 +131,15 @@ class SavedLogReader:
             return entries
 
         for saved_log in selected:
-            collector.add(select_requested(previews[saved_log]))
+            if end_times[saved_log]:
+                collector.add(select_requested(previews[saved_log]))
         store = LogStore(MAX_SAVED_ENTRIES)
         failures: dict[str, list[str]] = {}
         for saved_log in selected:
+            # A file without times is placed at the end of the others, and not at the time when it was copied.
+            file_reference_time = reference_time if end_times[saved_log] else end_time
             try:
-                for entries in _parse_file(saved_log, reference_time):
+                for entries in _parse_file(saved_log, file_reference_time):
                     if collector.stopped.is_set():
                         return
                     collector.learn_member_ids(entries)
@@ -138,6 +150,16 @@ class SavedLogReader:
                     f"Cannot read {sanitize(str(saved_log.path), 1000)}: {describe_exception(error)}."
                 )
                 collector.set_notice(NoticeKind.UNREADABLE, saved_log.host, " ".join(messages))
+        for host in set(collector.hosts) - failures.keys():
+            notes = [
+                f"The kubelet no longer had the log that {sanitize(str(lost.path), 1000)} should hold."
+                for lost in lost_logs
+                if lost.host == host
+            ]
+            if host not in store.entries_by_host:
+                where = "" if start_time is None else " in this range"
+                notes.append(f"The saved {request.source.label} of {host} has no lines{where}.")
+            collector.set_notice(NoticeKind.NOTE, host, " ".join(notes))
         collector.replace_store(store)
 
     def _find_etcd_end_time(self) -> float | None:
@@ -148,6 +170,15 @@ class SavedLogReader:
                 if times and "rotated" not in saved_log.path.parts[-2:]:
                     return times[-1]
         return None
+
+
+def _find_end_time(entries: Sequence[LogEntry]) -> float:
+    """Return the last time that a line states, or 0."""
+    return next((entry.at for entry in reversed(entries) if entry.has_own_time), 0.0)
+
+
+def _is_lost(entries: Sequence[LogEntry]) -> bool:
+    return bool(entries) and all(entry.text.startswith(LOST_LOG_PREFIX) for entry in entries)
 
 
 def _matches_node(host: str, node: str) -> bool:

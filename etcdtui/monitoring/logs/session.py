@@ -42,6 +42,7 @@ class LogSnapshot:
     start_time: float = 0.0  # of those entries
     end_time: float = 0.0
     is_loading: bool = True
+    time_ranges: Mapping[str, tuple[float, float]] = field(default_factory=dict)  # first and last, by host
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,6 +103,7 @@ class SnapshotBuilder:
             start_time=min(start_time, rows.rows[0].at) if rows.rows else start_time,
             end_time=max((rows.end_time, *(entries[-1].at for entries in logs.values()))),
             is_loading=is_loading,
+            time_ranges={host: (entries[0].at, entries[-1].at) for host, entries in logs.items()},
         )
 
     def _add_marks(self, marks: Sequence[LogEntry]) -> None:

@@ -27,7 +27,6 @@ API_TIMEOUTS = (3.0, 30.0)  # seconds to connect, and for the response
 _RECEIVE_TIMEOUT = 0.25  # seconds, after which the reader checks whether it should stop
 _TIMEOUT_EXIT_CODE = 124
 _JOURNAL_HINT = "Use SSH to read the journals of this node."
-_LOST_LOG_PREFIX = "unable to retrieve container logs for "  # the kubelet sends this with status 200
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,7 +135,7 @@ class ApiLogTransport:
             raise
         if stream.is_journal and text.startswith("<"):  # a list of the files in /var/log/journal
             raise EtcdTuiError("This kubelet does not serve its journal.", _JOURNAL_HINT)
-        if text.startswith(_LOST_LOG_PREFIX):
+        if text.startswith(api_requests.LOST_LOG_PREFIX):
             raise NotFound("The kubelet no longer has the log of this container.")
         lines = [line for line in text.split("\n") if line]
         return LogExcerpt(lines, is_cut=len(lines) >= window.max_lines)

@@ -7,9 +7,11 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import quote
 
+from etcdtui.etcd.logs.line_formats import parse_log_time
 from etcdtui.openshift.etcd_pod import NAMESPACE, format_pod_name
 from etcdtui.openshift.logs.host_commands import LogStream, LogWindow, format_whole_second
 
+LOST_LOG_PREFIX = "unable to retrieve container logs for "  # the kubelet sends this with status 200
 _CONTAINER_NAME = "etcd"
 
 
@@ -24,10 +26,24 @@ def list_pod_streams(pod: Mapping[str, Any]) -> tuple[LogStream, ...]:
     state = status.get("state") or {}
     streams = []
     if previous := (status.get("lastState") or {}).get("terminated"):
-        streams.append(LogStream(_get_container_id(previous), is_growing=False, is_previous=True))
+        streams.append(
+            LogStream(
+                _get_container_id(previous),
+                is_growing=False,
+                is_previous=True,
+                started_at=_get_start_time(previous),
+            )
+        )
     if "running" in state or "terminated" in state:  # A waiting container has no log of its own yet.
-        streams.append(LogStream(_get_container_id(status), is_growing="running" in state))
+        started_at = _get_start_time(state.get("running") or state.get("terminated") or {})
+        streams.append(
+            LogStream(_get_container_id(status), is_growing="running" in state, started_at=started_at)
+        )
     return tuple(streams)
+
+
+def _get_start_time(state: Mapping[str, Any]) -> float | None:
+    return parse_log_time(str(state.get("startedAt", "")))
 
 
 def _get_container_id(status: Mapping[str, Any]) -> str:

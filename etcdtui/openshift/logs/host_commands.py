@@ -6,6 +6,7 @@ import math
 import time
 from dataclasses import dataclass
 
+from etcdtui.etcd.logs.line_formats import parse_log_time
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script
 
@@ -24,6 +25,7 @@ class LogStream:
     is_growing: bool
     is_journal: bool = False
     is_previous: bool = False  # whether the API has it as the log of the previous container
+    started_at: float | None = None  # of the container
 
     @property
     def is_file(self) -> bool:
@@ -34,12 +36,15 @@ class LogStream:
 class LogWindow:
     """The last ``max_lines`` lines after a start, which is given in one of two ways or not at all.
 
-    Both are judged by the host's clock. ``since`` is in epoch seconds.
+    Both are judged by the host's clock. ``since`` is in epoch seconds. ``resume_at`` is the time of a line
+    that must not be left out as noise. A host looks at no more than its last ``searched_lines``.
     """
 
     max_lines: int
     span_seconds: float | None = None
     since: float | None = None
+    resume_at: float | None = None
+    searched_lines: int = MAX_SEARCHED_LINES
 
 
 def format_whole_second(at: float) -> str:
@@ -54,24 +59,28 @@ def build_list_command(layout: Layout) -> tuple[str, ...]:
 
 def parse_container_list(output: str) -> tuple[LogStream, ...]:
     """Parse the output of ``build_list_command`` into the containers' logs, oldest first."""
-    rows = (line.partition(" ") for line in reversed(output.splitlines()))
-    return tuple(
-        LogStream(name, is_growing=state != "exited")
-        for state, _, name in rows
-        if state in ("running", "exited", "file")
-    )
+    streams: list[LogStream] = []
+    for line in output.splitlines():
+        state, _, details = line.partition(" ")
+        if state == "file":
+            streams.append(LogStream(details, is_growing=not streams))  # Only the newest file grows.
+        elif state in ("running", "exited"):
+            name, _, start = details.partition(" ")
+            streams.append(LogStream(name, is_growing=state == "running", started_at=parse_log_time(start)))
+    return tuple(reversed(streams))
 
 
 def build_read_command(layout: Layout, stream: LogStream, window: LogWindow) -> tuple[str, ...]:
     """Return the command that prints a log once. For a file, it ignores the start of the window."""
     if stream.is_file:
-        command = ["tail", "-n", str(MAX_SEARCHED_LINES), stream.name]
+        command = ["tail", "-n", str(window.searched_lines), stream.name]
     elif stream.is_journal:
         command = [*_build_journal_command(stream), _choose_journal_range(window)]
     else:
-        command = ["crictl", "logs", "--timestamps", "--tail", str(MAX_SEARCHED_LINES)]
+        command = ["crictl", "logs", "--timestamps", "--tail", str(window.searched_lines)]
         command += [*_list_since_options(window), stream.name]
-    limits = (str(READ_TIMEOUT), str(window.max_lines), str(MAX_READ_BYTES))
+    kept_second = "" if window.resume_at is None else f"{int(window.resume_at) % 60:02d}"
+    limits = (str(READ_TIMEOUT), str(window.max_lines), str(MAX_READ_BYTES), kept_second)
     return (*layout.sudo, "sh", "-c", load_script("logs/read"), "etcdtui-log-read", *limits, *command)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from etcdtui.model.logs.request import LogSource
@@ -12,7 +12,7 @@ from etcdtui.model.logs.request import LogSource
 _MUST_GATHER_PATTERN = re.compile(
     r"/etcd-([^/]+)/etcd/etcd/logs/(current|previous|rotated/[^/]+?)(?:\.insecure)?\.log[^/]*$"
 )
-_POD_LOGS_PATTERN = re.compile(r"/openshift-etcd_etcd-([^/_]+)_[^/]+/etcd/\d+\.log[^/]*$")
+_POD_LOGS_PATTERN = re.compile(r"/openshift-etcd_etcd-([^/_]+)_[^/]+/etcd/(\d{1,9})\.log[^/]*$")
 _JOURNAL_PATTERN = re.compile(r"/host_service_logs/masters/(kubelet|crio)_service\.log(?:\.gz)?$")
 _SUFFIX_PATTERN = re.compile(r"(?:\.(?:log(?:[.-][\d-]+)?|txt|jsonl?)(?:\.gz)?|\.gz)$", re.IGNORECASE)
 
@@ -26,8 +26,10 @@ class SavedLog:
     source: LogSource | None = None
 
     def belongs_to(self, source: LogSource) -> bool:
+        if self.source is None:
+            return True
         if source is LogSource.ETCD:
-            return self.source is None or not self.source.is_journal
+            return not self.source.is_journal
         return self.source is source
 
 
@@ -41,6 +43,24 @@ def recognize_log(path: Path) -> SavedLog | None:
     if match := _JOURNAL_PATTERN.search(text):
         return SavedLog(path, "", LogSource(match[1]))  # Its lines name their hosts.
     return None
+
+
+def mark_previous_logs(saved_logs: Sequence[SavedLog]) -> list[SavedLog]:
+    """In a copy of /var/log/pods, mark the files with a pod's second-highest number as its previous log."""
+    numbers = {
+        saved_log.path: int(match[2])
+        for saved_log in saved_logs
+        if (match := _POD_LOGS_PATTERN.search(saved_log.path.as_posix()))
+    }
+
+    def is_previous(path: Path) -> bool:
+        pod_numbers = sorted({number for other, number in numbers.items() if other.parent == path.parent})
+        return path in numbers and pod_numbers[-2:-1] == [numbers[path]]
+
+    return [
+        replace(saved_log, source=LogSource.PREVIOUS) if is_previous(saved_log.path) else saved_log
+        for saved_log in saved_logs
+    ]
 
 
 def has_log_suffix(path: Path) -> bool:

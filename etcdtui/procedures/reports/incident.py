@@ -26,7 +26,7 @@ from etcdtui.model.cluster.measurements.metric_display import (
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.findings.headline import choose_status_label
-from etcdtui.model.logs.formatting import format_took
+from etcdtui.model.logs.formatting import format_line_count, format_took
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import redact_secrets
@@ -181,7 +181,13 @@ def _format_timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[
 def _format_logs(logs: LogSnapshot, span_seconds: float) -> Iterator[str]:
     """Yield the section with the logs' warnings, their marks, and what could not be read."""
     yield from ("## etcd's logs", "")
-    yield from (f"{logs.total_count:,} lines were read from the last {format_duration(span_seconds)}.", "")
+    line_count = format_line_count(logs.total_count)
+    yield from (f"The request for the last {format_duration(span_seconds)} returned {line_count}.", "")
+    for host in logs.hosts:
+        covered = " to ".join(map(_format_time, logs.time_ranges.get(host, ())))
+        yield f"- {_escape_markdown(host)}: {covered or 'no lines'}"
+    if logs.hosts:
+        yield ""
     if logs.notices:
         yield from (
             f"- **{notice.kind}**: {_escape_markdown(notice.message, 1000)}" for notice in logs.notices

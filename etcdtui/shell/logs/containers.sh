@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Arguments: timeout, directory of the pods' logs. Prints "running ID" or "exited ID" for the member's last two
-# containers, newest first. If the runtime does not respond, it prints "file PATH" for their log files instead.
+# Arguments: timeout, directory of the pods' logs. Prints "running ID START" or "exited ID START" for the member's
+# last two containers, newest first. If the runtime does not respond, it prints "file PATH" for their log files.
 
 limit=$1 pods=$2
 list() {
@@ -9,7 +9,9 @@ list() {
 }
 if all=$(list -a) && running=$(list); then
   for id in $(printf '%s\n' "$all" | grep -E '^[0-9a-f]{6,64}$' | head -n 2); do
-    case $running in *"$id"*) echo "running $id" ;; *) echo "exited $id" ;; esac
+    start=$(timeout -k 1 2 crictl inspect "$id" 2>/dev/null </dev/null |
+      sed -n 's/^ *"startedAt": "\([^"]*\)".*/\1/p' | head -n 1)
+    case $running in *"$id"*) echo "running $id $start" ;; *) echo "exited $id $start" ;; esac
   done
   exit 0
 fi

@@ -306,7 +306,7 @@ class LogScreen(BasePage):
             replace(
                 self.filter,
                 host=row.host,
-                min_level=LogLevel.DEBUG,
+                min_level=min(LogLevel.DEBUG, row.level),
                 search="",
                 category_title=row.category.title,
             )

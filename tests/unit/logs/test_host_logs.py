@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
+import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -23,7 +25,8 @@ from etcdtui.monitoring.logs.position import OverlapFilter, ReadPosition
 from etcdtui.monitoring.logs.transports import HostLogTransport
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.local import LocalRunner
-from tests.support.logs.sample_lines import add_runtime_time, make_line, make_noise
+from etcdtui.shell import load_script
+from tests.support.logs.sample_lines import add_runtime_time, format_time, make_line, make_noise
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 
@@ -37,14 +40,20 @@ class SimulatedHost:
         self.log_directory = self.node.local_path("/var/log/pods/openshift-etcd_etcd-a_1/etcd")
         self.log_directory.mkdir(parents=True)
 
-    def start_container(self, lines: list[str], namespace: str = "openshift-etcd") -> None:
+    def start_container(
+        self, lines: list[str], namespace: str = "openshift-etcd", started_at: str = ""
+    ) -> None:
         if namespace == "openshift-etcd":
             self.containers = [{**container, "state": "exited"} for container in self.containers]
         self.log = self.log_directory / f"{len(self.containers)}.log"
         self.append(lines)
         container = {"id": f"abcdef{len(self.containers)}", "state": "running", "name": "etcd", "pod": "etcd"}
-        details = {"namespace": namespace, "log": str(self.log), "pid": os.getpid(), "started_at": ""}
+        details = {"namespace": namespace, "log": str(self.log), "pid": os.getpid(), "started_at": started_at}
+        details |= {"restarts": 0, "image": "etcd", "finished_at": "", "exit_code": 0}
         self.containers.insert(0, container | details)
+        self.save_state()
+
+    def save_state(self) -> None:
         self.node.local_path(paths.KUBELET_STATE_FILE).write_text(json.dumps({"containers": self.containers}))
 
     def append(self, lines: list[str]) -> None:
@@ -129,6 +138,49 @@ def test_following_gives_each_line_once(host: SimulatedHost) -> None:
         assert (list_lines(collector), collector.list_notices()) == (lines, ())
 
 
+def test_following_continues_after_a_rotation_and_marks_the_gap(
+    host: SimulatedHost, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(host_reader, "MAX_SILENCE_SECONDS", 0.5)
+    lines = make_lines(time.time() - 60, 3)
+    host.start_container(lines[:1])
+    with host.read(LogRequest(follow=True)) as collector:
+        host.append(lines[1:2])
+        poll_until(lambda: lines[1] in list_lines(collector))
+        new_file = host.log.with_name("new")
+        new_file.write_text(f"{lines[2]}\n")
+        new_file.replace(host.log)
+        poll_until(lambda: lines[2] in list_lines(collector))
+        assert list_lines(collector) == [*lines[:2], "lines are missing here", lines[2]]
+
+
+@pytest.mark.parametrize("is_rotated", [True, False])
+def test_log_that_begins_late_is_reported_unless_it_was_only_quiet(
+    host: SimulatedHost, is_rotated: bool
+) -> None:
+    now = time.time()
+    older_lines = [] if is_rotated else [make_noise(now - 5000)]
+    host.start_container(older_lines + make_lines(now - 300, 2), started_at=format_time(now - 9000))
+    with host.read(LogRequest(span_seconds=3600)) as collector:
+        assert [notice.kind for notice in collector.list_notices()] == [NoticeKind.TRUNCATED] * is_rotated
+
+
+def test_previous_container_is_the_newest_one_if_that_has_exited(host: SimulatedHost) -> None:
+    lines = make_lines(time.time() - 5, 2)
+    host.start_container(lines)
+    host.containers[0]["state"] = "exited"
+    host.save_state()
+    with host.read(LogRequest(LogSource.PREVIOUS)) as collector:
+        assert (list_lines(collector), collector.list_notices()) == (lines, ())
+
+
+def test_read_command_stays_in_the_process_group_that_is_killed_on_disconnect() -> None:
+    command = [sys.executable, "-c", "import os; print(os.getpgrp())"]
+    script = ["sh", "-c", load_script("logs/read"), "sh", "30", "10", "1000", ""]
+    output = subprocess.run([*script, *command], capture_output=True, check=True).stdout
+    assert int(output.split()[0]) == os.getpgrp()
+
+
 def test_flood_drops_lines_with_a_notice_and_a_mark(
     host: SimulatedHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -154,6 +206,23 @@ def test_log_files_are_read_if_the_runtime_is_down(
     host.start_container([add_runtime_time(time.time(), "stderr F hello")])
     with host.read(LogRequest(span_seconds=3600)) as collector:
         assert (list_lines(collector), collector.list_notices()) == (["hello"], ())
+
+
+def test_log_file_that_ends_in_noise_is_continued_without_a_gap(
+    host: SimulatedHost, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("LAB_SUDO")
+    now = time.time()
+
+    def make_record(age: float, text: str = "") -> str:
+        return add_runtime_time(now - age, f"stderr F {text or make_noise(now - age)}")
+
+    # After a step of the clock, only the last line itself shows where to continue.
+    host.start_container([make_record(10, "one"), make_record(95), make_record(90)])
+    with host.read(LogRequest(follow=True)) as collector:
+        host.append([make_record(85), make_record(80, "two")])
+        poll_until(lambda: "two" in list_lines(collector))
+        assert list_lines(collector) == ["one", "two"]
 
 
 def test_overlapping_reads_keep_every_line_once_even_with_equal_times() -> None:

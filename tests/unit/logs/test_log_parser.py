@@ -70,12 +70,42 @@ def test_slow_read_shows_its_duration_key_and_size(took: str, shown: str) -> Non
     assert describe_entry(entry, {}).details == "range secrets/shop/ (9,120 keys, 61M)"
 
 
-def test_lines_that_monitoring_causes_are_not_counted_but_tls_failures_are() -> None:
+def test_lines_that_monitoring_causes_are_no_problems_but_tls_failures_are() -> None:
     port_check = make_line(AT, "warn", "rejected connection on client endpoint", error="EOF")
     expired = make_line(AT, "warn", "rejected connection", error="x509: certificate has expired")
     *noise, failure = parse(make_noise(AT), port_check, expired)
-    assert {(entry.kind.level, entry.kind.category) for entry in noise} == {(LogLevel.NOISE, None)}
+    assert {(entry.kind.level, entry.kind.is_problem) for entry in noise} == {(LogLevel.NOISE, False)}
+    assert [entry.kind.category and entry.kind.category.is_harmless for entry in noise] == [None, True]
     assert failure.kind.is_problem and failure.kind.category and failure.kind.category.code == "tls"
+
+
+@pytest.mark.parametrize(
+    ("line", "code", "took"),
+    [
+        (make_line(AT, "warn", "request stats", **{"time spent": "400ms"}), "slow-response", 0.4),
+        (
+            make_line(
+                AT,
+                "warn",
+                "leader failed to send out heartbeat on time",
+                expected_duration="200ms",
+                exceeded_duration="50ms",
+            ),
+            "late-heartbeat",
+            0.25,
+        ),
+        (
+            "2026-03-04 05:06:07.25 W | failed to send out heartbeat on time "
+            "(exceeded the 100ms timeout for 50ms)",
+            "late-heartbeat",
+            0.25,
+        ),
+        (make_line(AT, "warn", "prober found high clock drift", clock_drift="3.5s"), "clock-drift", 3.5),
+    ],
+)
+def test_warning_has_its_own_category_and_its_whole_duration(line: str, code: str, took: float) -> None:
+    (entry,) = parse(line)
+    assert entry.kind.category and (entry.kind.category.code, entry.took) == (code, pytest.approx(took))
 
 
 def test_panic_counts_once_and_its_stack_ends_at_the_next_logged_line() -> None:

@@ -57,7 +57,10 @@ def test_must_gather_is_merged_by_time_and_selected_by_node_and_source(
 
     assert list_messages() == ["a previous", "a rotated", "b current", "a current"]
     assert list_messages("b") == ["b current"]
-    assert list_messages("--source", "previous") == ["a previous"]
+    assert list_messages("--source", "previous") == [
+        "a previous",
+        "The saved previous etcd log of b.example.com has no lines.",
+    ]
     (line,) = read_lines(capsys, "b.example.com", "--source", "kubelet", "--from", must_gather)
     assert (line["message"], line["time"]) == ("two", "2020-09-13T12:26:46.000000Z")
 
@@ -88,6 +91,47 @@ def test_since_counts_back_from_the_last_saved_line(
 ) -> None:
     (tmp_path / "node.log").write_text(TEXT)
     assert len(read_lines(capsys, "--since", since, "--from", tmp_path)) == count
+
+
+def test_files_without_times_do_not_move_the_range(tmp_path: Path, capsys: Capture) -> None:
+    (tmp_path / "node.log").write_text(TEXT)
+    (tmp_path / "notes.txt").write_text("call the storage team")
+    (tmp_path / "lost.log").write_text("unable to retrieve container logs for cri-o://abc")
+    lines = read_lines(capsys, "--since", "5m", "--from", tmp_path)
+    assert [(line["type"], line["member"]) for line in lines] == [
+        ("line", "node"),
+        ("line", "notes"),
+        ("notice", "lost"),
+    ]
+
+
+def test_file_of_unknown_layout_is_read_as_the_requested_source(tmp_path: Path, capsys: Capture) -> None:
+    (tmp_path / "kubelet.log").write_text("Sep 13 12:26:45.0 a kubelet[1]: one")
+    assert main(["logs", "--summary", "--source", "kubelet", "--from", str(tmp_path)]) == 0
+    assert capsys.readouterr().out.startswith("1 line from")
+
+
+def test_second_highest_number_of_a_pod_is_its_previous_log(tmp_path: Path, capsys: Capture) -> None:
+    directory = tmp_path / "openshift-etcd_etcd-a_1/etcd"
+    directory.mkdir(parents=True)
+    for number in (8, 9, 10):
+        (directory / f"{number}.log").write_text(add_runtime_time(AT + number, f"stderr F run {number}"))
+    assert [line["text"] for line in read_lines(capsys, "--source", "previous", "--from", tmp_path)] == [
+        "run 9"
+    ]
+
+
+@pytest.mark.parametrize(("level", "count"), [("info", 3), ("warn", 2), ("error", 1)])
+def test_summary_is_limited_by_the_level(level: str, count: int, tmp_path: Path, capsys: Capture) -> None:
+    lines = [make_line(AT, "error", "broken"), make_line(AT, "warn", "rejected connection", error="EOF")]
+    (tmp_path / "node.log").write_text(TEXT + "\n".join(lines))
+    assert main(["logs", "--summary", "--json", "--level", level, "--from", str(tmp_path)]) == 0
+    assert len(json.loads(capsys.readouterr().out)["warnings"]) == count
+
+
+def test_node_after_the_paths_gets_a_hint(must_gather: Path, capsys: Capture) -> None:
+    assert main(["logs", "--from", str(must_gather), "b"]) == 64
+    assert "before --from" in " ".join(capsys.readouterr().err.split())
 
 
 def test_truncated_gzip_gives_its_lines_and_an_archive_is_refused(tmp_path: Path, capsys: Capture) -> None:

@@ -16,6 +16,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.monitoring.command_log import CommandRecord
+from etcdtui.monitoring.logs.session import LogSnapshot
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.report_files import save_report
 from etcdtui.procedures.journal.writer import Journal
@@ -55,6 +56,13 @@ def make_incident(
         NOW - 60,
         timeline.dropped_count,
     )
+
+
+def test_report_states_the_times_that_each_log_covers() -> None:
+    logs = LogSnapshot(hosts=("a", "b"), total_count=2, time_ranges={"a": (60.0, 120.0)})
+    lines = format_markdown(make_incident(), [], logs=logs).splitlines()
+    assert "- a: 1970-01-01 00:01:00 +0000 to 1970-01-01 00:02:00 +0000" in lines
+    assert "- b: no lines" in lines
 
 
 def test_timeline_records_when_findings_appear_and_disappear() -> None:
