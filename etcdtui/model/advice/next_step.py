@@ -167,6 +167,8 @@ def _choose_own_step(
         or diagnosis.cause is Cause.NO_QUORUM
     ):
         return _choose_step_without_quorum(view, health, row) or fallback_step
+    if diagnosis.conditional_replacement:
+        return replace(fallback_step, message=_describe_step_before_replacement(view, diagnosis))
     if diagnosis.advice not in _REMOVAL_ADVICE:
         return fallback_step
     if row.is_current:
@@ -180,6 +182,20 @@ def _choose_own_step(
             f"Run {WriteKey.MARK.command} and {view.hints.format_key(WriteKey.REPLACE_MARKED)}.",
         )
     return NextStep(NextStepKind.REPLACE, f"{diagnosis.step}. {instruction}", member_id)
+
+
+def _describe_step_before_replacement(view: ClusterView, diagnosis: DiagnosisReport) -> str:
+    """Describe what to try first, and then when and how to replace the member."""
+    step = f"{diagnosis.step} ({diagnosis.command})" if diagnosis.command else diagnosis.step
+    if view.read_only:
+        instruction = f"see {view.hints.format_help_command('replace')}"
+    else:
+        replace_marked = view.hints.format_key(WriteKey.REPLACE_MARKED)
+        instruction = view.hints.choose_wording(
+            f"press {WriteKey.MARK.key} on its row, then run {replace_marked}.",
+            f"run {WriteKey.MARK.command} and {replace_marked}.",
+        )
+    return f"{step}. {diagnosis.conditional_replacement}: {instruction}"
 
 
 def _choose_step_without_quorum(

@@ -192,9 +192,7 @@ REMEDIES: dict[Cause, Remedy] = {
         case=_CRASH_LOOP,
     ),
     Cause.MACHINE_GONE: Remedy(RecommendedAction.REPLACE, "Replace the member", case=_MACHINE_DOWN),
-    Cause.NODE_DOWN: Remedy(
-        RecommendedAction.REPAIR, "Check its power, network and address. Replace it only if it is gone"
-    ),
+    Cause.NODE_DOWN: Remedy(RecommendedAction.REPAIR, "Check its power, network and address"),
     Cause.MANIFEST_MISSING: Remedy(
         RecommendedAction.REPAIR, "Find out who moved etcd-pod.yaml, then move it back"
     ),

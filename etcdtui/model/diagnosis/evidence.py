@@ -16,6 +16,7 @@ from etcdtui.model.cluster.probe import (
     MemberProbeResult,
     Port,
 )
+from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.replaced_machine import find_unexpected_hostname
 from etcdtui.model.membership.members import parse_url_host
@@ -134,6 +135,14 @@ class Evidence:
         """Whether the host's data directory holds a database, or None if that is unknown."""
         data = self.probe.own_host.data if self.probe.own_host else None
         return None if data is None else data.present and data.database_size is not None
+
+    @property
+    def restore_pod(self) -> RestorePod | None:
+        """The restore pod that the host runs instead of the regular etcd pod, if any."""
+        facts = self.row.host.facts.value if self.row.host else None
+        if facts is not None:  # the API may be down or outdated during a restore
+            return facts.restore_pod
+        return self.row.pod.restore_pod if self.row.pod else None
 
     @property
     def is_address_silent(self) -> bool:

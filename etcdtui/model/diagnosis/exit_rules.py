@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.guidance.hints import ReadKey
 from etcdtui.model.cluster.probe import ContainerInfo, LogSignature, StartupPhase
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_COMMAND,
@@ -181,15 +182,15 @@ def _diagnose_crash_loop(evidence: Evidence, exited: ContainerInfo) -> Diagnosis
         *_describe_exit(exited),
         *describe_connection_errors(evidence),
     )
-    return _diagnose_edited_manifest(evidence, symptom, reasons) or Diagnosis(
+    return _diagnose_changed_manifest(evidence, symptom, reasons) or Diagnosis(
         Cause.CRASH_LOOP, f"{symptom}: cause unknown", reasons, Confidence.UNSURE, may_need_replacement=True
     )
 
 
 def _diagnose_unexplained_stop(evidence: Evidence, symptom: str, reasons: tuple[str, ...]) -> Diagnosis:
     """Diagnose an etcd that is not running, although its kubelet is not known to be stopped."""
-    if edited := _diagnose_edited_manifest(evidence, symptom, reasons):
-        return edited
+    if changed := _diagnose_changed_manifest(evidence, symptom, reasons):
+        return changed
     own_host = evidence.probe.own_host
     if own_host is not None and own_host.has_host_access and not own_host.kubelet:
         # The kubelet's state is unknown, so starting it may help.
@@ -205,7 +206,22 @@ def _diagnose_unexplained_stop(evidence: Evidence, symptom: str, reasons: tuple[
     )
 
 
-def _diagnose_edited_manifest(evidence: Evidence, symptom: str, reasons: tuple[str, ...]) -> Diagnosis | None:
+def _diagnose_changed_manifest(
+    evidence: Evidence, symptom: str, reasons: tuple[str, ...]
+) -> Diagnosis | None:
+    """Diagnose a failing pod that is not the one that the operator installed."""
+    if evidence.restore_pod:
+        hints = evidence.view.hints
+        return Diagnosis(
+            Cause.MISCONFIGURED,
+            f"{symptom}; its host runs the restore pod",
+            (
+                *reasons,
+                "etcd-pod.yaml is the manifest of a restore, which may have emptied the data directory",
+            ),
+            step=f"Do not put the regular pod back. Read its log ({hints.format_key(ReadKey.LOGS)}), "
+            f"and see {hints.format_help_command('restore')}",
+        )
     finding = check_configuration(evidence).finding
     if not finding:
         return None

@@ -38,12 +38,16 @@ _START_FAILURE_REASONS = frozenset(
 
 
 def diagnose_wrong_hostname(evidence: Evidence) -> Diagnosis | None:
-    """Detect the member's own machine under another name. It still has the data, or has no name at all."""
+    """Detect the member's own machine under another name.
+
+    It still has the data, or it has the manifest and no name at all. A blank machine has neither.
+    """
     hostname = evidence.unexpected_hostname
     if not hostname or evidence.row.is_current:
         return None
     has_no_name = is_default_hostname(hostname)
-    if not has_no_name and not evidence.has_data:
+    has_manifest = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest
+    if not evidence.has_data and not (has_no_name and has_manifest):
         return None
     reasons = [f"its host is named {hostname} instead of {evidence.row.member.name}"]
     if evidence.has_data:
@@ -88,12 +92,18 @@ def diagnose_unusable_filesystem(evidence: Evidence) -> Diagnosis | None:
         if not mounts.missing_path:
             summary = f"a mount may be hiding {evidence.name}'s etcd data"
             step = "Keep the member. Check what is mounted on its data directory"
-            return Diagnosis(Cause.NOT_MOUNTED, summary, (finding,), step=step, command="findmnt -R {disk}")
+            return Diagnosis(
+                Cause.NOT_MOUNTED,
+                summary,
+                (finding,),
+                step=step,
+                command="findmnt -R {disk}",
+                may_need_replacement=True,
+            )
         # With data below the mount point, the disk may have been retired on purpose.
         confidence = Confidence.CERTAIN if evidence.has_data is False else Confidence.LIKELY
-        return Diagnosis(
-            Cause.NOT_MOUNTED, f"{evidence.name}'s etcd disk is not mounted", (finding,), confidence
-        )
+        summary = f"{evidence.name}'s etcd disk is not mounted"
+        return Diagnosis(Cause.NOT_MOUNTED, summary, (finding,), confidence, may_need_replacement=True)
     if finding := check_read_only(evidence).finding:
         return Diagnosis(
             Cause.WRITE_DENIED,

@@ -81,6 +81,7 @@ class DiagnosisReport:
     alternative_causes: tuple[Cause, ...] = ()
     log_entries: tuple[LogSignature, ...] = ()  # the log messages that the diagnosis relies on
     may_need_replacement: bool = False  # if the recommended checks find nothing that can be repaired
+    conditional_replacement: str = ""  # says when to replace it after all; empty if that is not possible
     ruled_out: tuple[ReversibleCause, ...] = ()
     host_observations: tuple[HostObservation, ...] = ()
     unfinished_checks: tuple[str, ...] = ()
@@ -253,10 +254,24 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
         alternative_causes=diagnosis.alternative_causes,
         log_entries=diagnosis.log_entries,
         may_need_replacement=diagnosis.may_need_replacement,
+        conditional_replacement=_describe_conditional_replacement(evidence, diagnosis),
         ruled_out=list_ruled_out_causes(evidence),
         host_observations=list_host_observations(evidence),
         unfinished_checks=evidence.probe.unfinished,
     )
+
+
+def _describe_conditional_replacement(evidence: Evidence, diagnosis: Diagnosis) -> str:
+    """Say when to replace a member whose repair is tried first. Return "" if it cannot be replaced."""
+    if not diagnosis.may_need_replacement or evidence.health.level is HealthLevel.NO_QUORUM:
+        return ""
+    if not evidence.view.is_name_owner(evidence.row.member):
+        return ""  # its host now belongs to another member
+    return {
+        Cause.NODE_DOWN: "Replace it only if its machine will not come back",
+        Cause.NOT_MOUNTED: "Replace it only if the disk is lost",
+        Cause.CRASH_LOOP: "Replace it only as a last resort",
+    }.get(diagnosis.cause, "If it cannot be repaired, replace it")
 
 
 def _fill_in_command(evidence: Evidence, template: str) -> str:

@@ -173,7 +173,8 @@ def check_runtime(evidence: Evidence) -> CauseCheck:
 
 def check_configuration(evidence: Evidence) -> CauseCheck:
     host = evidence.host_evidence
-    if host.is_manifest_edited is None or host.manifest_age is None:
+    # A restore pod differs from every revision, whether or not it was edited.
+    if host.is_manifest_edited is None or host.manifest_age is None or evidence.restore_pod:
         return _NOT_CHECKED
     if host.is_manifest_edited and host.manifest_age <= MAX_MANIFEST_EDIT_AGE_SECONDS:
         return _found(

@@ -9,10 +9,10 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 
 # Clients notice these problems even though every member responds.
+# Slowness is not among these. It counts once it is a member's warning, whether or not its cause is known.
 _CLIENT_VISIBLE_CODES = frozenset(
     {
         FindingCode.LEADER_CHANGES,
-        FindingCode.REQUESTS_SLOW,
         FindingCode.REQUESTS_FAIL,
         FindingCode.PROPOSALS_FAIL,
     }

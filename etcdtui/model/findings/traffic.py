@@ -191,7 +191,7 @@ def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[
             f"{row.member.label}: {calls.failed / calls.count:.0%} of {method} requests are failing.",
             f"{text.format_number(calls.failed)} of {text.format_number(calls.count)} in the last "
             f"{text.format_duration(window)}.",
-            f"Read the errors in its log ({view.hints.format_key_hint('press l on the member', ':logs')}).",
+            f"Read the errors in its log ({view.hints.format_key_hint('press l on the member', 'logs')}).",
             row.member.label,
             effect_of=("alarm-nospace", "alarm-corrupt", *_list_cause_keys(health)),
             alert=Alert.REQUESTS_FAIL,

@@ -19,15 +19,20 @@ from etcdtui.text import sanitize
 MAX_MESSAGE_AGE_SECONDS = 3600.0
 MAX_MOVED_DATA_AGE_SECONDS = 86400.0
 _MAX_KUBELET_ERRORS = 2  # about etcd, and again about anything else
-# The container runtime does not know which containers are init containers, so all others count as such.
-_REGULAR_CONTAINERS = frozenset(
-    {"etcd", "etcdctl", "etcd-metrics", "etcd-readyz", "etcd-rev", "etcd-health-monitor"}
-)
+# The container runtime does not know which containers are init containers. These are OpenShift's.
+_INIT_CONTAINERS = frozenset({"setup", "etcd-ensure-env-vars", "etcd-resources-copy"})
 _NUMBER_PATTERN = re.compile(r"-?\d{1,15}(\.\d{1,9})?\Z", re.ASCII)
 _JOURNAL_LINE_PATTERN = re.compile(r"(\d{1,12})\.\d+ \S+ [^:]+: (?:[EF]\d{4} [^\]]*\] )?(.*)", re.ASCII)
 _INSPECT_FIELD_PATTERN = re.compile(r'\s*"(\w+)": (.*?),?\s*\Z')
 # A restore, a replacement and etcd's start-up program set aside data that must never be moved back.
-_SUPERSEDED_DATA_PATTERN = re.compile(r"-backup(/|\Z)|-(replaced|removed|restore|before)|\d{6}")
+# The pattern matches what follows the path of the data directory.
+_SUPERSEDED_DATA_PATTERN = re.compile(
+    r"-backup/member"  # cluster-restore.sh
+    r"|/member-removed-archive-\d{4}-\d\d-\d\d-\d{6}"  # the start-up program
+    r"|(/member)?-replaced-\d{4}-\d\d-\d\d_\d{6}(-\d+)?(/member)?"
+    r"|(/member)?-(restore|before)-\d{8}-\d{6}(/member)?",
+    re.ASCII,
+)
 
 _Sections = Mapping[str, Sequence[str]]
 
@@ -148,7 +153,7 @@ def _parse_container(sections: _Sections, name: str) -> PodContainer:
     return PodContainer(
         name=sanitize(name, 63),
         state=sanitize(state, 20),
-        is_init=name not in _REGULAR_CONTAINERS,
+        is_init=name in _INIT_CONTAINERS,
         restarts=int(_parse_number(fields.get("attempt", "")) or 0),
         exit_code=None if exit_code is None else int(exit_code),
         reason=sanitize(fields.get("reason", ""), 60),
@@ -235,6 +240,6 @@ def _find_moved_data(sections: _Sections, layout: Layout, now: float | None) -> 
         if now is None or written_at is None or now - written_at > MAX_MOVED_DATA_AGE_SECONDS:
             continue
         suffix = directory.removeprefix(data_path)
-        if suffix != "/member" and not _SUPERSEDED_DATA_PATTERN.search(suffix):
+        if suffix != "/member" and not _SUPERSEDED_DATA_PATTERN.fullmatch(suffix):
             return sanitize(directory, 200)
     return ""

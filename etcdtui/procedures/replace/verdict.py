@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
@@ -13,7 +14,7 @@ from etcdtui.model.cluster.probe import MachineInfo, MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import RecommendedAction
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
 from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.engine.procedure import ManualCommand
@@ -123,6 +124,12 @@ def judge_removal(
         )
     if diagnosis.advice in {RecommendedAction.REPLACE, RecommendedAction.REMOVE}:
         return _allow_unless_nospace(view, verdict, only_removed=diagnosis.advice is RecommendedAction.REMOVE)
+    if diagnosis.cause is Cause.NODE_DOWN and diagnosis.conditional_replacement:
+        # Only the user can know whether the machine is lost, and there is no smaller repair to prefer.
+        judgement = _allow_unless_nospace(view, verdict, only_removed=False)
+        if judgement.status is RemovalStatus.ALLOWED:
+            return replace(judgement, message=f"{diagnosis.conditional_replacement}. {judgement.message}")
+        return judgement
     return _recommend_smaller_repair(diagnosis, verdict.member_counts)
 
 
@@ -166,7 +173,8 @@ def _recommend_smaller_repair(diagnosis: DiagnosisReport, quorum_after: str) -> 
         message = f"{diagnosis.summary}. Press {key} to {diagnosis.step[:1].lower()}{diagnosis.step[1:]}."
         warning = f"{diagnosis.summary}. {diagnosis.step}: press Esc, then {key}."
     else:
-        message = warning = f"{diagnosis.summary}. {diagnosis.step}."
+        sentences = filter(None, (diagnosis.summary, diagnosis.step, diagnosis.conditional_replacement))
+        message = warning = f"{'. '.join(sentences)}."
     return RemovalJudgement(
         RemovalStatus.DISCOURAGED,
         _format_not_recommended(message),

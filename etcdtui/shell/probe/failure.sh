@@ -36,18 +36,27 @@ services() {
     query "service-$unit" 2 systemctl show -p LoadState -p ActiveState "$unit.service"
   done
 }
-# The newest container of each name in etcd's pod. The namespace also has installers, pruners and guards.
+# The newest container of each name in etcd's pod. The namespace also has installers, pruners, guards and
+# backup jobs. The kubelet names a static pod after its node. If that is not the host's name, the pod is
+# recognized by an init container that only it has.
 containers() {
   listed=$(timeout -k 1 "$limit" crictl ps -a -o json --label io.kubernetes.pod.namespace=openshift-etcd \
     2>/dev/null)
   echo "containers-status $?"
-  printf '%s\n' "$listed" | awk -F '"' '
+  printf '%s\n' "$listed" | host=$(uname -n) awk -F '"' '
+    function short(text) { sub(/[.].*/, "", text); return tolower(text) }
     $2 == "id" { id = $4; name = pod = "" }
     $2 == "io.kubernetes.container.name" { name = $4 }
     $2 == "io.kubernetes.pod.name" { pod = $4 }
     id ~ /^[0-9a-f]+$/ && name ~ /^[a-z0-9-]+$/ && pod != "" {
-      if (pod ~ /^etcd(-|$)/ && pod !~ /^etcd-(quorum-)?guard-/ && !seen[name]++) print id, name
+      count++; ids[count] = id; names[count] = name; pods[count] = pod
+      if (named == "" && (pod == "etcd" || short(pod) == "etcd-" short(ENVIRON["host"]))) named = pod
+      if (recognized == "" && pod ~ /^etcd-/ && name == "etcd-ensure-env-vars") recognized = pod
       id = ""
+    }
+    END {
+      own = named != "" ? named : recognized
+      for (i = 1; i <= count; i++) if (pods[i] == own && !seen[names[i]]++) print ids[i], names[i]
     }' | head -n 12 | {
     while read -r id name; do
       echo "container $name"

@@ -5,7 +5,6 @@ from __future__ import annotations
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.measurements.profile import AuditSample
-from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.host_evidence_text import format_observations
 from etcdtui.model.diagnosis.report import (
     Cause,
@@ -93,24 +92,16 @@ def render_conclusion(
             (host_note, Role.MUTED),
         )
         paragraphs.append(Paragraph(command, 6))
+    if diagnosis.conditional_replacement:
+        verb, key = (
+            ("see", f":help {WriteKey.REPLACE.page}") if read_only else ("press", WriteKey.REPLACE.key)
+        )
+        condition = f"    {diagnosis.conditional_replacement}: {verb} "
+        paragraphs.append(Paragraph(((condition, Role.PLAIN), (key, Role.KEY)), 4))
     reason = f" · {sanitize(diagnosis.reasons[0], 300)}" if diagnosis.reasons else ""
     confidence = _CONFIDENCE_LABELS[diagnosis.confidence] if diagnosis.is_complete else "still checking"
     paragraphs.append(Paragraph(((f"  {confidence}{reason}", Role.MUTED),), 2))
     return paragraphs
-
-
-def render_log(probe: MemberProbeResult | None, pod: str) -> list[Paragraph]:
-    """Render the last lines of the newest etcd container's log, or explain that it could not be read."""
-    container = probe.own_host.latest_container if probe is not None and probe.own_host is not None else None
-    if container is not None and container.last_lines:
-        return [Paragraph(((sanitize(line, 1000), Role.PLAIN),), 2) for line in container.last_lines]
-    if probe is None or not probe.is_complete:
-        return [Paragraph((("Reading the log…", Role.MUTED),))]
-    oc_command = f"oc logs -n openshift-etcd {sanitize(pod, 200)} -c etcd --tail 50"
-    return [
-        Paragraph((("The log could not be read on the member's host. Read it with oc:", Role.PLAIN),)),
-        Paragraph((("$ ", Role.MUTED), (oc_command, Role.STRONG)), 2),
-    ]
 
 
 def render_audit_accounts(audit: AuditSample | None, now: float) -> list[Paragraph]:

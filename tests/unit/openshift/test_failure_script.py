@@ -30,7 +30,7 @@ def write_file(path: Path, text: str) -> None:
 
 def collect_evidence(root: Path, seconds: int = 30, **stubs: str) -> HostEvidence:
     """Run the script below ``root``. A program without a stub fails."""
-    for name in ("crictl", "systemctl", "journalctl", "ip"):
+    for name in ("crictl", "systemctl", "journalctl", "ip", "uname"):
         write_file(root / "bin" / name, f"#!/bin/sh\n{stubs.get(name, 'exit 1')}\n")
         (root / "bin" / name).chmod(0o755)
     layout = Layout(root=str(root), sudo=())
@@ -51,8 +51,17 @@ def test_queries_that_hang_are_recorded_as_not_checked(tmp_path):
 
 
 @needs_linux
-def test_newest_containers_of_the_etcd_pod_are_read_and_other_pods_are_ignored(tmp_path):
-    rows = [("a1", "setup", "etcd-m"), ("a2", "setup", "etcd-m"), ("a3", "guard", "etcd-guard-m")]
+@pytest.mark.parametrize(
+    ("pod_name", "hostname", "name", "is_init"),
+    [("etcd-m", "m", "setup", True), ("etcd-m.example.com", "m", "setup", True),
+     ("etcd", "m", "etcd", False), ("etcd-m", "localhost", "etcd-ensure-env-vars", True),
+     ("etcd-m", "m", "etcd-backup-server", False)],
+)  # fmt: skip
+def test_newest_containers_of_the_etcd_pod_are_read_and_other_pods_are_ignored(
+    tmp_path, pod_name, hostname, name, is_init
+):
+    jobs = [("b1", "backup", "etcd-backup-291"), ("b2", "setup", "etcd-backup-291")]
+    rows = [*jobs, ("a1", name, pod_name), ("a2", name, pod_name), ("a3", "guard", "etcd-guard-m")]
     listed = [
         {"id": id_, "labels": {"io.kubernetes.container.name": name, "io.kubernetes.pod.name": pod}}
         for id_, name, pod in [*rows, ("a4", "installer", "installer-7-m")]
@@ -61,8 +70,8 @@ def test_newest_containers_of_the_etcd_pod_are_read_and_other_pods_are_ignored(t
     status = {"state": "CONTAINER_EXITED", "exitCode": 3, "message": 'no "such", file'}
     write_file(tmp_path / "inspect", json.dumps({"status": status}, indent=2))
     crictl = f'case $1 in logs) printf "from $4";; *) cat {tmp_path}/$1;; esac'
-    (container,) = collect_evidence(tmp_path, crictl=crictl).containers
-    assert (container.name, container.is_init, container.exit_code) == ("setup", True, 3)
+    (container,) = collect_evidence(tmp_path, crictl=crictl, uname=f"echo {hostname}").containers
+    assert (container.name, container.is_init, container.exit_code) == (name, is_init, 3)
     assert (container.last_lines, container.message) == (("from a1",), 'no "such", file')
 
 
@@ -106,7 +115,10 @@ def test_manifest_counts_as_edited_if_it_equals_no_revision(tmp_path, text, is_e
 @pytest.mark.parametrize(
     ("directory", "is_moved"),
     [("etcd/member.old", True), ("etcd.old/member", True), ("etcd/member", False),
-     ("etcd-backup/member", False), ("etcd/member-replaced-x", False)],
+     ("etcd-backup/member", False), ("etcd/member-replaced-2026-12-27_031500", False),
+     ("etcd-replaced-2026-12-27_031500-2", False), ("etcd-before-20261227-031500/member", False),
+     ("etcd-restore-20261227-031500", False), ("etcd/member-removed-archive-2026-12-27-031500", False),
+     ("etcd/member.bak-20261227", True), ("etcd/member-backup", True), ("etcd-before-resize/member", True)],
 )  # fmt: skip
 def test_database_counts_as_moved_unless_it_is_in_place_or_superseded(tmp_path, directory, is_moved):
     write_file(tmp_path / "var/lib" / directory / "snap/db", "data")

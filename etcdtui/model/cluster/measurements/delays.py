@@ -68,6 +68,10 @@ class Episode:
     def seconds(self) -> float:
         return self.end - self.start
 
+    def overlaps(self, other: Episode) -> bool:
+        """Return whether both happened at about the same time. The members are not read at once."""
+        return max(self.start, other.start) - min(self.end, other.end) <= EPISODE_GAP_SECONDS
+
 
 def list_log_events(view: ClusterView, row: MemberHealth) -> list[LogEvent]:
     """Return the member's recent log events. They have their own times, so an old profile will do."""
@@ -103,6 +107,30 @@ def collect_delays(view: ClusterView, row: MemberHealth) -> list[Delay]:
             start = ended_at - max(requests.slowest, seconds * slow_fraction)
             delays.append(Delay(start, ended_at, requests.slowest, DelaySource.METRICS))
     return delays
+
+
+def find_path_episodes(view: ClusterView, rows: Sequence[MemberHealth]) -> list[Episode]:
+    """Return the episodes that probably arose on the network path from this machine, such as a VPN.
+
+    They hit all members at once, and only etcdtui's own reads show them.
+    """
+    episodes_by_member = [
+        [
+            episode
+            for episode in group_into_episodes(collect_delays(view, row))
+            if all(delay.source is DelaySource.READS for delay in episode.delays)
+        ]
+        for row in rows
+        if not row.member.learner  # a learner serves no quorum reads
+    ]
+    if len(episodes_by_member) < 2:
+        return []
+    return [
+        episode
+        for episodes in episodes_by_member
+        for episode in episodes
+        if all(any(map(episode.overlaps, others)) for others in episodes_by_member)
+    ]
 
 
 def convert_log_events(events: Iterable[LogEvent]) -> Iterator[Delay]:

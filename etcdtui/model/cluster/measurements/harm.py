@@ -16,6 +16,7 @@ from etcdtui.model.cluster.measurements.delays import (
     DelaySource,
     Episode,
     collect_delays,
+    find_path_episodes,
     group_into_episodes,
     list_intervals,
 )
@@ -138,10 +139,16 @@ def is_notable(episode: Episode) -> bool:
 def _assess_cached(view: IdentityKey[ClusterView]) -> Mapping[int, Harm]:
     rows = build_member_rows(view.value)
     activities = list_activities(view.value, rows)
-    return {row.member.id: _assess_member(view.value, row, activities) for row in rows}
+    path_episodes = find_path_episodes(view.value, rows)
+    return {row.member.id: _assess_member(view.value, row, activities, path_episodes) for row in rows}
 
 
-def _assess_member(view: ClusterView, row: MemberHealth, all_activities: Sequence[ActivityPeriod]) -> Harm:
+def _assess_member(
+    view: ClusterView,
+    row: MemberHealth,
+    all_activities: Sequence[ActivityPeriod],
+    path_episodes: Sequence[Episode],
+) -> Harm:
     activities = tuple(
         period for period in all_activities if period.affects_all or period.member_id == row.member.id
     )
@@ -152,7 +159,11 @@ def _assess_member(view: ClusterView, row: MemberHealth, all_activities: Sequenc
     measured_at = profile.at if profile else view.now
     is_expected = any(period.start <= measured_at <= period.end + 3 for period in expected)
     symptoms = () if is_expected else tuple(_list_steady_symptoms(view, row, member_profile))
-    level = _rate_episodes(episodes, view.now)
+    path_delays = {delay for episode in path_episodes for delay in episode.delays}
+    own_episodes = [episode for episode in episodes if not path_delays.issuperset(episode.delays)]
+    level = max(
+        _rate_episodes(own_episodes, view.now), min(_rate_episodes(episodes, view.now), HarmLevel.SLIGHT)
+    )
     age = view.now - episodes[-1].end if episodes else 0.0
     if not is_expected and profile and (pause := _find_pause(profile, row.member.id)):
         symptoms += (f"a request that needs no disk took up to {format_milliseconds(pause)} ms",)

@@ -15,6 +15,7 @@ from etcdtui.model.diagnosis.report import diagnose_member
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Severity
+from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import Timing, Traffic
 from etcdtui.model.sources.readings import Reading
 from tests.support.clusters.profiles import (
@@ -71,6 +72,27 @@ def test_level_depends_on_repetition_duration_and_age(log, level):
 def test_own_reads_alone_show_harm_but_give_no_warning(seconds):
     view = add_reads(make_healthy_view(), [20, 50, 80], seconds)
     assert (rate(view), rate(view, SECOND_ID)) == (HarmLevel.CLEAR, HarmLevel.NONE)
+
+
+@pytest.mark.parametrize("seconds", [1.5, FAILED_READ])
+@pytest.mark.parametrize("is_logged", [False, True])
+def test_slow_reads_of_all_members_at_once_are_slight_unless_etcd_confirms_them(seconds, is_logged):
+    ages = [20, 50, 80]
+    view = add_profile(make_member_profile(log=make_log(ages, 0.4))) if is_logged else make_healthy_view()
+    for number in (1, 2, 3):
+        view = add_reads(view, [age + number / 2 for age in ages], seconds, f"masternode{number}")
+    assert rate(view, SECOND_ID) is (HarmLevel.CLEAR if is_logged else HarmLevel.SLIGHT)
+    findings = collect_findings(view, assess_cluster_health(view))
+    assert any(finding.member_id for finding in findings) is is_logged
+
+
+@pytest.mark.parametrize(("seconds", "label"), [(0.4, "HEALTHY"), (1.5, "WARNING")])
+def test_harm_of_unknown_cause_changes_the_header_only_if_it_is_severe(seconds, label):
+    view = add_profile(make_member_profile(log=make_log([20, 50, 80], seconds)))
+    health = assess_cluster_health(view)
+    findings = collect_findings(view, health)
+    assert FindingCode.REQUESTS_SLOW in [finding.code for finding in findings]
+    assert choose_status_label(health, findings)[0] == label
 
 
 def test_histograms_show_harm_and_a_delay_that_is_also_logged_counts_once():

@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.etcd.log_signatures import find_signatures
+from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.quorum_recovery import Prospect, assess_quorum_outlook
 from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.health import assess_cluster_health
@@ -22,11 +23,14 @@ from etcdtui.model.cluster.probe import (
     MemberProbeResult,
     Port,
 )
+from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.diagnosis.host_evidence_text import format_observations
 from etcdtui.model.diagnosis.report import Cause, Confidence, RecommendedAction, diagnose_member
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.replace.verdict import judge_removal
+from etcdtui.ui.members.diagnosis_text import render_conclusion
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (
     NODE_NAMES,
@@ -291,3 +295,59 @@ def test_topics_that_could_not_be_checked_are_listed_as_such():
     rows = dict(format_observations(diagnose_member(NODE3_DOWN, 0xA3, probe).host_observations))
     assert rows["failed units"] == "crio.service"
     assert "kernel" in rows["not checked"] and "kernel" not in rows
+
+
+@pytest.mark.parametrize(
+    ("probe", "condition"),
+    [
+        (make_probe(WIPED, data=NO_DATA, evidence={"mounts": None}), "If it cannot be repaired, replace it"),
+        (REVERSIBLE_FAULTS["not mounted"][0], "Replace it only if the disk is lost"),
+        (REVERSIBLE_FAULTS["hidden by a mount"][0], "Replace it only if the disk is lost"),
+        (make_probe(make_exited(1)), "Replace it only as a last resort"),
+    ],
+)
+def test_advice_to_check_first_says_when_to_replace_the_member_only_if_there_is_quorum(probe, condition):
+    def advise(view):
+        view = replace(view, probes={0xA3: probe})
+        health = assess_cluster_health(view)
+        return choose_next_step(view, health, health.find_member(0xA3))
+
+    assert f". {condition}: press x on its row" in advise(replace(NODE3_DOWN, read_only=False)).message
+    assert advise(replace(NODE3_DOWN, read_only=True)).message.endswith(f"{condition}: see :help replace")
+    conclusion = render_conclusion(diagnose_member(NODE3_DOWN, 0xA3, probe), None, False)
+    assert f"{condition}: press " in str(conclusion)
+    lost = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
+    assert condition not in advise(lost).message
+
+
+def test_replacement_of_a_dead_host_is_allowed_on_a_condition_and_without_a_warning(monkeypatch):
+    monkeypatch.setattr("etcdtui.model.diagnosis.unreachable_rules.REBOOT_GRACE_SECONDS", 0.0)
+    view = FakeFaultyCluster(FaultScenario(node3_fault="wiped")).view()
+    probe = replace(
+        make_probe(fault=Fault.SILENT), own_host=None, own_host_problem=Problem(Fault.SILENT, "no SSH")
+    )
+    assert diagnose_member(view, 0xA3, probe).cause is Cause.NODE_DOWN
+    judgement = judge_removal(view, 0xA3, probe=probe)
+    assert (judgement.status, judgement.warning) == (RemovalStatus.ALLOWED, "")
+    assert judgement.message.startswith("Replace it only if its machine will not come back.")
+
+
+@pytest.mark.parametrize("kind", RestorePod)
+def test_crashing_restore_pod_is_not_taken_for_an_edit_to_undo(kind):
+    hosts = tuple(
+        replace(host, facts=replace(host.facts, value=replace(host.facts.value, restore_pod=kind)))
+        for host in NODE3_DOWN.hosts
+    )
+    report = diagnose_member(
+        replace(NODE3_DOWN, hosts=hosts), 0xA3, make_probe(make_exited(1), evidence=EDITED)
+    )
+    assert report.summary.endswith("its host runs the restore pod") and not report.is_repairable
+    assert "Do not put the regular pod back" in report.step
+
+
+@pytest.mark.parametrize("has_manifest", [True, False])
+def test_nameless_machine_without_data_is_told_to_take_the_name_only_if_it_has_the_manifest(has_manifest):
+    probe = make_probe(hostname="localhost.localdomain", data=NO_DATA, has_manifest=has_manifest)
+    report = diagnose_member(NODE3_DOWN, 0xA3, probe)
+    assert (report.cause is Cause.WRONG_HOSTNAME) is has_manifest
+    assert ("set-hostname" in report.command) is has_manifest
