@@ -28,7 +28,7 @@ _INSPECT_FIELD_PATTERN = re.compile(r'\s*"(\w+)": (.*?),?\s*\Z')
 # The pattern matches what follows the path of the data directory.
 _SUPERSEDED_DATA_PATTERN = re.compile(
     r"-backup/member"  # cluster-restore.sh
-    r"|/member-removed-archive-\d{4}-\d\d-\d\d-\d{6}"  # the start-up program
+    r"|(/|-leftover-)member-removed-archive-\d{4}-\d\d-\d\d-\d{6}"  # the start-up program
     r"|(/member)?-replaced-\d{4}-\d\d-\d\d_\d{6}(-\d+)?(/member)?"
     r"|(/member)?-(restore|before)-\d{8}-\d{6}(/member)?",
     re.ASCII,

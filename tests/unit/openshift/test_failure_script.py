@@ -118,6 +118,7 @@ def test_manifest_counts_as_edited_if_it_equals_no_revision(tmp_path, text, is_e
      ("etcd-backup/member", False), ("etcd/member-replaced-2026-12-27_031500", False),
      ("etcd-replaced-2026-12-27_031500-2", False), ("etcd-before-20261227-031500/member", False),
      ("etcd-restore-20261227-031500", False), ("etcd/member-removed-archive-2026-12-27-031500", False),
+     ("etcd-leftover-member-removed-archive-2026-12-27-031500", False),
      ("etcd/member.bak-20261227", True), ("etcd/member-backup", True), ("etcd-before-resize/member", True)],
 )  # fmt: skip
 def test_database_counts_as_moved_unless_it_is_in_place_or_superseded(tmp_path, directory, is_moved):
