@@ -135,7 +135,7 @@ def _list_members_to_fix_first(
         if is_needed_for_quorum and failed:
             return failed
         return list_blocking_nospace_members(view, health, needs_operator=False)
-    if diagnosis.advice not in _REMOVAL_ADVICE or row.is_current:
+    if not (diagnosis.advice in _REMOVAL_ADVICE or diagnosis.is_host_presumed_lost) or row.is_current:
         return []
     members = [other.member for other in health.members]
     voting_ids = [other.member.id for other in health.members if other.is_voting]
@@ -144,7 +144,7 @@ def _list_members_to_fix_first(
     learners = [other for other in others if other.member.learner]
     if learners and not row.member.learner:
         return learners
-    needs_operator = diagnosis.advice is RecommendedAction.REPLACE
+    needs_operator = diagnosis.advice is not RecommendedAction.REMOVE
     return list_blocking_nospace_members(view, health, needs_operator=needs_operator)
 
 
@@ -168,7 +168,8 @@ def _choose_own_step(
     ):
         return _choose_step_without_quorum(view, health, row) or fallback_step
     if diagnosis.conditional_replacement:
-        return replace(fallback_step, message=_describe_step_before_replacement(view, diagnosis))
+        kind = NextStepKind.REPLACE if diagnosis.is_host_presumed_lost else kind
+        return NextStep(kind, _describe_step_before_replacement(view, diagnosis), member_id)
     if diagnosis.advice not in _REMOVAL_ADVICE:
         return fallback_step
     if row.is_current:

@@ -87,6 +87,14 @@ class DiagnosisReport:
     unfinished_checks: tuple[str, ...] = ()
 
     @property
+    def is_host_presumed_lost(self) -> bool:
+        """Whether the member can be replaced without a warning, because its host stays down.
+
+        Only the user can know whether the machine is lost, and there is no smaller repair to prefer.
+        """
+        return self.cause is Cause.NODE_DOWN and bool(self.conditional_replacement)
+
+    @property
     def is_repairable(self) -> bool:
         """Whether etcdtui can plan a repair."""
         return self.next_leader_id is not None or (self.cause in REPAIRABLE_CAUSES and not self.needs_ssh)

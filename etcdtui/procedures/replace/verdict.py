@@ -14,7 +14,7 @@ from etcdtui.model.cluster.probe import MachineInfo, MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
+from etcdtui.model.diagnosis.causes import RecommendedAction
 from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.engine.procedure import ManualCommand
@@ -124,8 +124,7 @@ def judge_removal(
         )
     if diagnosis.advice in {RecommendedAction.REPLACE, RecommendedAction.REMOVE}:
         return _allow_unless_nospace(view, verdict, only_removed=diagnosis.advice is RecommendedAction.REMOVE)
-    if diagnosis.cause is Cause.NODE_DOWN and diagnosis.conditional_replacement:
-        # Only the user can know whether the machine is lost, and there is no smaller repair to prefer.
+    if diagnosis.is_host_presumed_lost:
         judgement = _allow_unless_nospace(view, verdict, only_removed=False)
         if judgement.status is RemovalStatus.ALLOWED:
             return replace(judgement, message=f"{diagnosis.conditional_replacement}. {judgement.message}")

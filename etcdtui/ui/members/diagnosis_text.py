@@ -72,7 +72,11 @@ def render_conclusion(
 ) -> list[Paragraph]:
     """Render the cause, the next step, its command on a line of its own, and the confidence."""
     plan_key = None  # the key that plans the next step, if that step is for this member
-    if next_step is not None and next_step.member_id == diagnosis.member_id:
+    if (
+        next_step is not None
+        and next_step.member_id == diagnosis.member_id
+        and not diagnosis.conditional_replacement
+    ):
         plan_key = _NEXT_STEP_KEYS.get(next_step.kind)
     symbol, role = _CAUSE_SYMBOLS.get(diagnosis.cause, ("✗", _ADVICE_ROLES[diagnosis.advice]))
     paragraphs = [Paragraph(((f"{symbol} ", role), (sanitize(diagnosis.headline, 1000), Role.STRONG)), 2)]
