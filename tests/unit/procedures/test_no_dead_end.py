@@ -237,7 +237,7 @@ def test_finding_of_a_failed_member_names_its_cause(name: str, monkeypatch: pyte
         (FaultScenario(slow_members=(1,)), 0xA2),
         (FaultScenario(slow_members=(1,), access_method=AccessMethod.API), 0xA2),
         (FaultScenario(slow_members=(1, 2)), 0xA3),
-        (FaultScenario(slow_members=(1,), node2_fault="stopped"), 0xA3),
+        (FaultScenario(slow_members=(1,), node2_fault="stopped"), None),  # a transfer needs every vote
         (FaultScenario(slow_members=(1, 2), node3_fault="stopped"), None),
         (FaultScenario(slow_members=(1, 2, 3)), None),
         (FaultScenario(slow_members=(2,)), None),
