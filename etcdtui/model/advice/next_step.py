@@ -135,7 +135,7 @@ def _list_members_to_fix_first(
         if is_needed_for_quorum and failed:
             return failed
         return list_blocking_nospace_members(view, health, needs_operator=False)
-    if diagnosis.advice not in _REMOVAL_ADVICE or row.is_current:
+    if not (diagnosis.advice in _REMOVAL_ADVICE or diagnosis.is_host_presumed_lost) or row.is_current:
         return []
     members = [other.member for other in health.members]
     voting_ids = [other.member.id for other in health.members if other.is_voting]
@@ -144,7 +144,7 @@ def _list_members_to_fix_first(
     learners = [other for other in others if other.member.learner]
     if learners and not row.member.learner:
         return learners
-    needs_operator = diagnosis.advice is RecommendedAction.REPLACE
+    needs_operator = diagnosis.advice is not RecommendedAction.REMOVE
     return list_blocking_nospace_members(view, health, needs_operator=needs_operator)
 
 
@@ -167,6 +167,9 @@ def _choose_own_step(
         or diagnosis.cause is Cause.NO_QUORUM
     ):
         return _choose_step_without_quorum(view, health, row) or fallback_step
+    if diagnosis.conditional_replacement:
+        kind = NextStepKind.REPLACE if diagnosis.is_host_presumed_lost else kind
+        return NextStep(kind, _describe_step_before_replacement(view, diagnosis), member_id)
     if diagnosis.advice not in _REMOVAL_ADVICE:
         return fallback_step
     if row.is_current:
@@ -180,6 +183,20 @@ def _choose_own_step(
             f"Run {WriteKey.MARK.command} and {view.hints.format_key(WriteKey.REPLACE_MARKED)}.",
         )
     return NextStep(NextStepKind.REPLACE, f"{diagnosis.step}. {instruction}", member_id)
+
+
+def _describe_step_before_replacement(view: ClusterView, diagnosis: DiagnosisReport) -> str:
+    """Describe what to try first, and then when and how to replace the member."""
+    step = f"{diagnosis.step} ({diagnosis.command})" if diagnosis.command else diagnosis.step
+    if view.read_only:
+        instruction = f"see {view.hints.format_help_command('replace')}"
+    else:
+        replace_marked = view.hints.format_key(WriteKey.REPLACE_MARKED)
+        instruction = view.hints.choose_wording(
+            f"press {WriteKey.MARK.key} on its row, then run {replace_marked}.",
+            f"run {WriteKey.MARK.command} and {replace_marked}.",
+        )
+    return f"{step}. {diagnosis.conditional_replacement}: {instruction}"
 
 
 def _choose_step_without_quorum(

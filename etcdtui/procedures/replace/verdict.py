@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
@@ -123,6 +124,11 @@ def judge_removal(
         )
     if diagnosis.advice in {RecommendedAction.REPLACE, RecommendedAction.REMOVE}:
         return _allow_unless_nospace(view, verdict, only_removed=diagnosis.advice is RecommendedAction.REMOVE)
+    if diagnosis.is_host_presumed_lost:
+        judgement = _allow_unless_nospace(view, verdict, only_removed=False)
+        if judgement.status is RemovalStatus.ALLOWED:
+            return replace(judgement, message=f"{diagnosis.conditional_replacement}. {judgement.message}")
+        return judgement
     return _recommend_smaller_repair(diagnosis, verdict.member_counts)
 
 
@@ -166,7 +172,8 @@ def _recommend_smaller_repair(diagnosis: DiagnosisReport, quorum_after: str) -> 
         message = f"{diagnosis.summary}. Press {key} to {diagnosis.step[:1].lower()}{diagnosis.step[1:]}."
         warning = f"{diagnosis.summary}. {diagnosis.step}: press Esc, then {key}."
     else:
-        message = warning = f"{diagnosis.summary}. {diagnosis.step}."
+        sentences = filter(None, (diagnosis.summary, diagnosis.step, diagnosis.conditional_replacement))
+        message = warning = f"{'. '.join(sentences)}."
     return RemovalJudgement(
         RemovalStatus.DISCOURAGED,
         _format_not_recommended(message),
