@@ -82,7 +82,12 @@ def _choose_step_in_order(
     diagnosis = get_diagnosis(view, row.member.id)
     if diagnosis is None:
         return _make_diagnose_step(row, view.hints)
-    if health.level is not HealthLevel.NO_QUORUM and _is_reported_corrupt(health, row):
+    is_alarm_doubted = diagnosis.cause is Cause.DIVERGED and diagnosis.advice is RecommendedAction.LEAVE
+    if (
+        health.level is not HealthLevel.NO_QUORUM
+        and _is_reported_corrupt(health, row)
+        and not is_alarm_doubted
+    ):
         message = (
             "Stop its etcd, disarm the CORRUPT alarm, then replace it. "
             f"See {view.hints.format_help_command('replace')}"
