@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from etcdtui.model.cluster.health import ClusterHealth
@@ -111,13 +111,14 @@ def _find_root_cause(finding: Finding, by_key: Mapping[str, Finding]) -> Finding
     return finding
 
 
-def _attach_effects(finding: Finding, effects: Iterable[Finding]) -> Finding:
+def _attach_effects(finding: Finding, effects: Sequence[Finding]) -> Finding:
     """Return the finding with its effects added to the evidence, and with the worst of their severities."""
     evidence_parts = [finding.evidence, *(_describe_effect(effect) for effect in effects)]
     evidence = " ".join(part for part in evidence_parts if part)
     severities = [finding.severity, *(effect.severity for effect in effects)]
     worst_severity = min(severities, key=lambda severity: _SEVERITY_RANK[severity])
-    return replace(finding, evidence=evidence, severity=worst_severity)
+    harms_clients = any(candidate.harms_clients for candidate in (finding, *effects))
+    return replace(finding, evidence=evidence, severity=worst_severity, harms_clients=harms_clients)
 
 
 def _describe_effect(effect: Finding) -> str:

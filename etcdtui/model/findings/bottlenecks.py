@@ -96,6 +96,7 @@ def check_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             effect_of=(make_failed_member_key(row.member), *cause_keys),
             cause=diagnosis.cause,
             alert=_choose_bottleneck_alert(view, row, diagnosis),
+            harms_clients=assess_harm(view)[row.member.id].is_clear,
         )
 
 
@@ -146,6 +147,7 @@ def check_unexplained_harm(view: ClusterView, health: ClusterHealth) -> Iterator
         name,
         member_id=row.member.id,
         effect_of=(*cause_keys, ELECTIONS_KEY),
+        harms_clients=True,
     )
 
 

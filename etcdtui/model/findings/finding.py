@@ -57,6 +57,7 @@ class Finding:
     cause: Cause | None = None
     action: NextStep | None = None  # ``next_step`` in structured form, if it concerns a member
     alert: Alert | None = None
+    harms_clients: bool = False  # even as mere advice, it rules out the label HEALTHY
 
 
 Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]

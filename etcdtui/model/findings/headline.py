@@ -55,4 +55,5 @@ def _affects_cluster_status(finding: Finding) -> bool:
     if finding.host_key:  # this awaits the user's decision and says nothing about etcd
         return False
     is_member_warning = finding.member_id is not None and finding.severity is Severity.WARNING
-    return is_member_warning or finding.code in _CLIENT_VISIBLE_CODES or finding.severity is Severity.CRITICAL
+    is_visible_to_clients = finding.harms_clients or finding.code in _CLIENT_VISIBLE_CODES
+    return is_member_warning or is_visible_to_clients or finding.severity is Severity.CRITICAL

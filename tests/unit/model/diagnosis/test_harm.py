@@ -86,13 +86,13 @@ def test_slow_reads_of_all_members_at_once_are_slight_unless_etcd_confirms_them(
     assert any(finding.member_id for finding in findings) is is_logged
 
 
-@pytest.mark.parametrize(("seconds", "label"), [(0.4, "HEALTHY"), (1.5, "WARNING")])
-def test_harm_of_unknown_cause_changes_the_header_only_if_it_is_severe(seconds, label):
+@pytest.mark.parametrize("seconds", [0.4, 1.5])
+def test_header_does_not_say_healthy_while_clients_are_harmed_for_an_unknown_reason(seconds):
     view = add_profile(make_member_profile(log=make_log([20, 50, 80], seconds)))
     health = assess_cluster_health(view)
     findings = collect_findings(view, health)
     assert FindingCode.REQUESTS_SLOW in [finding.code for finding in findings]
-    assert choose_status_label(health, findings)[0] == label
+    assert choose_status_label(health, findings)[0] == "WARNING"
 
 
 def test_histograms_show_harm_and_a_delay_that_is_also_logged_counts_once():
