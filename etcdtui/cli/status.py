@@ -63,7 +63,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
     """Wait for a confirmed verdict, diagnose the members, print the status, and return the health level."""
     from etcdtui.cli.status_text import format_status, status_to_json
     from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
-    from etcdtui.model.cluster.measurements.slowness import needs_profiling
+    from etcdtui.model.cluster.measurements.slowness import has_any_slow_read, needs_profiling
     from etcdtui.model.findings.all_rules import collect_findings
     from etcdtui.monitoring.diagnoses import diagnose_members
     from etcdtui.monitoring.readiness import (
@@ -99,12 +99,12 @@ def _run_status_command(options: argparse.Namespace) -> int:
             ),
             CONFIRMATION_SECONDS,
         )
-        if (
-            needs_profiling(view)
-            and assess_cluster_health(view).level is HealthLevel.HEALTHY
-            and not options.timeout
-        ):
+        looks_slow = needs_profiling(view) or has_any_slow_read(view)
+        if looks_slow and assess_cluster_health(view).level is HealthLevel.HEALTHY and not options.timeout:
             cluster.collect_profile()  # in all other cases the probes take the profile
+            # The reads that were made meanwhile show whether the slowness lasts.
+            if assess_cluster_health(profiled_view := cluster.view()).level is HealthLevel.HEALTHY:
+                view = profiled_view
         latest_view = diagnose_members(
             cluster, options.timeout or DIAGNOSIS_TIMEOUT, on_error=print_probe_error
         )

@@ -125,6 +125,16 @@ def needs_profiling(view: ClusterView, *, include_early_signs: bool = False) -> 
     return False
 
 
+def has_any_slow_read(view: ClusterView) -> bool:
+    """Return whether any quorum read was slow or late. A one-off command has too few reads for a median."""
+    return any(
+        sample is None or sample > SLOW_READ_SECONDS
+        for row in build_member_rows(view)
+        if row.is_healthy and row.endpoint is not None
+        for sample in row.endpoint.linearizable.samples
+    )
+
+
 def has_heavy_reads(metrics: DiskMetrics) -> bool:
     """Return whether the member sends a lot of data to its clients, other than a snapshot."""
     return metrics.traffic.sent >= HEAVY_READ_BYTES_PER_SECOND and not metrics.traffic.snapshot

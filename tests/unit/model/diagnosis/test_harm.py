@@ -8,7 +8,9 @@ from hypothesis import given, strategies
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.measurements.harm import HarmLevel, assess_harm
 from etcdtui.model.cluster.measurements.history import FAILED_READ
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import LogEventKind
+from etcdtui.model.cluster.measurements.slowness import has_any_slow_read
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
 from etcdtui.model.diagnosis.report import diagnose_member
@@ -93,6 +95,16 @@ def test_header_does_not_say_healthy_while_clients_are_harmed_for_an_unknown_rea
     findings = collect_findings(view, health)
     assert FindingCode.REQUESTS_SLOW in [finding.code for finding in findings]
     assert choose_status_label(health, findings)[0] == "WARNING"
+
+
+@pytest.mark.parametrize(
+    ("samples", "expected"), [((0.002, 0.003), False), ((0.3, 0.002), True), ((None,), True)]
+)
+def test_one_slow_or_late_read_is_enough_for_a_one_off_command_to_look_closer(samples, expected):
+    view = make_healthy_view()
+    first, *others = view.endpoints
+    view = replace(view, endpoints=(replace(first, linearizable=LatencySeries(samples)), *others))
+    assert has_any_slow_read(view) is expected
 
 
 def test_histograms_show_harm_and_a_delay_that_is_also_logged_counts_once():
