@@ -230,9 +230,15 @@ def _diagnose_changed_manifest(
 
 
 def _describe_exit(container: ContainerInfo) -> tuple[str, ...]:
-    exit_reason = f"exit code {container.exit_code}, {format_count(container.attempt, 'restart')}"
+    restarts = format_count(container.attempt, "restart")
+    if container.exit_code is None:
+        return (f"its container is {container.state or 'in an unknown state'}, {restarts}",)
+    exit_reason = f"exit code {container.exit_code}, {restarts}"
     if container.exit_code == 137:
-        return exit_reason, "it was killed: by a process, a failed probe, or a lack of memory"
+        return (
+            exit_reason,
+            "it received SIGKILL: from another process, after a failed probe, or for lack of memory",
+        )
     return (exit_reason,)
 
 

@@ -92,7 +92,9 @@ def diagnose_slowness(evidence: Evidence) -> Diagnosis | None:
         return bottleneck
     if is_cpu_starved(evidence.row):
         summary = f"etcd on {evidence.name} is slow even without disk I/O: CPU, memory or load"
-        confidence, alternatives = Confidence.LIKELY, _RESOURCE_SHORTAGE_CAUSES
+        # These times include the way from this machine, so only a profile can confirm them.
+        confidence = Confidence.UNSURE if evidence.view.profile is None else Confidence.LIKELY
+        alternatives = _RESOURCE_SHORTAGE_CAUSES
     else:
         summary = f"{evidence.name} is slow: its disk, too little CPU, or load from clients"
         confidence, alternatives = Confidence.UNSURE, (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, *LOAD_CAUSES)

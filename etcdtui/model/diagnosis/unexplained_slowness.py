@@ -162,7 +162,8 @@ def _list_context(member: ProfiledMember, members: Sequence[ProfiledMember]) -> 
         heavy = [shape.describe(profile.metrics) for shape in ALL_SHAPES if shape.is_heavy(profile.metrics)]
         ordinary = f"sending {traffic.calls:.0f} requests and writing {traffic.writes:.0f} keys a second"
         yield f"clients are {join_with_and(heavy) or ordinary}"
-    if member.harm.sources == [DelaySource.READS]:
+    was_measured = profile.metrics is not None and profile.problem is None
+    if was_measured and member.harm.sources == [DelaySource.READS]:
         yield "etcd itself recorded no delay, so it may be on the way from this machine to the hosts"
     if profile.problem is not None:
         yield profile.problem.message.rstrip(".")

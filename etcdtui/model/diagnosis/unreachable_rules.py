@@ -336,12 +336,12 @@ def _was_previous_container_stuck(evidence: Evidence) -> bool:
 
 
 def diagnose_partial_reachability(evidence: Evidence) -> Diagnosis | None:
-    """Detect a member that only some hosts can reach."""
+    """Detect a member that only some hosts can reach. After a TLS handshake, it is etcd that is late."""
     successful = [attempt for attempt in evidence.client_attempts if attempt.problem is None]
     failed = [
         attempt
         for attempt in evidence.client_attempts
-        if attempt.problem is not None and attempt.problem.fault in NETWORK_FAULTS
+        if attempt.problem is not None and attempt.problem.fault in NETWORK_FAULTS and not attempt.is_trusted
     ]
     if not successful or not failed:
         return None
