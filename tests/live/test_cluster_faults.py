@@ -189,9 +189,14 @@ def test_wrong_certificate_is_reported_as_a_tls_error(monitor: LabMonitor) -> No
 def test_slow_member_is_reported_and_the_cluster_stays_healthy(monitor: LabMonitor) -> None:
     slow = sorted(get_other_nodes(get_leader_name(monitor.observe())))[0]
     monitor.lab.run_action("slow", slow)
-    observed = monitor.wait_until(lambda observed: observed.member(slow).state is MemberState.SLOW)
+    # A member that has just started is expected to be slow at first, so the finding may follow the state.
+    observed = monitor.wait_until(
+        lambda observed: (
+            observed.member(slow).state is MemberState.SLOW
+            and any(f.key.startswith("slow") and slow in f.summary for f in observed.findings)
+        )
+    )
     assert observed.health.level is HealthLevel.HEALTHY and observed.health.quorum.fault_tolerance == 1
-    assert slow in observed.get_finding("slow").summary
 
 
 def test_full_disk_is_a_finding_for_its_host(monitor: LabMonitor) -> None:

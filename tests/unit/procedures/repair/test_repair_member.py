@@ -150,7 +150,7 @@ def test_repair_is_refused_for_a_healthy_member_a_crash_loop_and_in_read_only_mo
         plan_repair(
             FakeFailedMemberContext(make_inspection(containers=(replace(EXITED, exit_code=2, attempt=9),)))
         )
-    assert "cause unknown" in refusal.value.message and "replace" not in refusal.value.hint
+    assert "cause unknown" in refusal.value.message and "only as a last resort" in refusal.value.hint
     with pytest.raises(NotAllowed, match="read-only"):
         plan_repair(FakeFailedMemberContext(make_inspection(), make_healthy_view(read_only=True)))
 
