@@ -31,7 +31,9 @@ def test_diagnosis_names_the_resource_and_account_of_a_controller_that_floods_et
         )
         assert result.returncode in (0, 1, 3) and b"Traceback" not in result.stderr, result.stderr
         diagnoses = json.loads(result.stdout)["diagnoses"] if result.stdout else []
-        return next(((result.returncode, item) for item in diagnoses if item["cause"] == "write-load"), None)
+        # On a busy machine, a run may end before it has sampled the writes.
+        named = [item for item in diagnoses if item["cause"] == "write-load" and len(item["culprits"]) > 1]
+        return (result.returncode, named[0]) if named else None
 
     with Lab(keys=100) as lab:
         lab.run_action("runaway", "masternode2")
