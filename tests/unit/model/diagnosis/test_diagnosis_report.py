@@ -684,7 +684,7 @@ def test_disk_is_not_blamed_when_requests_that_need_no_disk_are_slow_too() -> No
     )
     assert (report.cause, report.confidence, get_layer_status(report, "Disk")) == (
         Cause.SLOW,
-        Confidence.LIKELY,
+        Confidence.UNSURE,  # without a profile
         LayerStatus.OK,
     )
 
