@@ -21,9 +21,8 @@ from etcdtui.model.advice.open_items import (
     is_revision_pending,
 )
 from etcdtui.model.advice.reasons import Weight, WeightedReason, make_blocker, make_ok_reason, make_warning
+from etcdtui.model.advice.recent_backup import check_recent_backup
 from etcdtui.model.advice.violations import advise_on_violation
-from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.health import (
     ClusterHealth,
     MemberHealth,
@@ -46,7 +45,6 @@ from etcdtui.model.cluster.view import (
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
 from etcdtui.text import format_count, format_duration, format_number, join_with_and, sanitize
 
-MAX_LISTING_AGE_SECONDS = 900.0  # how long the listing of an off-cluster location counts as current
 # The etcd operator's lease lasts 137 s, so a longer time without a renewal is suspicious.
 OPERATOR_SILENCE_SECONDS = 180.0
 MAX_NAMED_OPERATORS = 4  # in one message
@@ -462,67 +460,6 @@ def _check_nodes(case: _MaintenanceCase, facts: ApiFacts) -> Iterator[WeightedRe
         yield make_ok_reason("All control plane nodes and etcd pods are ready.")
 
 
-def _check_recent_backup(case: _MaintenanceCase) -> Iterator[WeightedReason]:
-    """Check that a recent verified backup of this cluster is stored off the cluster."""
-    view = case.view
-    off_cluster = [
-        backup
-        for backup in view.known_backups
-        if backup.is_off_cluster and not backup.dirty and is_from_other_cluster(view, backup) is False
-    ]
-    aged_backups: list[tuple[float, Backup]] = []
-    for backup in off_cluster:
-        age = backup.age(view.now)
-        if age is not None and _list_off_cluster_locations(view, backup):
-            aged_backups.append((age, backup))
-    unlisted = [
-        location_view.location.label
-        for location_view in view.locations
-        if not location_view.location.is_on_cluster
-        and location_view.copies.get_if_fresh(view.now, MAX_LISTING_AGE_SECONDS) is None
-    ]
-    unlisted_note = f" {join_with_and(unlisted)} cannot be listed now." if unlisted else ""
-    advice = f"Take one first ({case.view.hints.format_write_key(WriteKey.BACKUP, view.read_only)})"
-    if aged_backups:
-        backup_age, newest = min(aged_backups, key=lambda aged: aged[0])
-        description = (
-            f"{format_duration(backup_age)} old ({join_with_and(_list_off_cluster_locations(view, newest))})"
-        )
-        if backup_age <= view.max_backup_age:
-            yield make_ok_reason(f"The last verified backup off the cluster is {description}.")
-        else:
-            limit = f"the limit is {format_duration(view.max_backup_age)}"
-            yield make_blocker(
-                f"The last verified backup off the cluster is {description}, but {limit}. "
-                f"{advice}.{unlisted_note}",
-                Refusal.NO_BACKUP,
-            )
-        return
-    last_verified = find_latest_verified_backup(view)
-    note = (
-        f" The last one is only on {join_with_and(last_verified.location_labels)}." if last_verified else ""
-    )
-    if off_cluster and all(backup.age(view.now) is None for backup in off_cluster):
-        note += f" Backup {off_cluster[0].stamp} is dated in the future."
-    yield make_blocker(
-        f"No verified backup is stored off the cluster. {advice}.{note}{unlisted_note}", Refusal.NO_BACKUP
-    )
-
-
-def _list_off_cluster_locations(view: ClusterView, backup: Backup) -> list[str]:
-    """Return the off-cluster locations that hold a verified copy and were listed recently."""
-    fresh_locations = {
-        location_view.location
-        for location_view in view.locations
-        if location_view.copies.get_if_fresh(view.now, MAX_LISTING_AGE_SECONDS) is not None
-    }
-    return [
-        copy.location.label
-        for copy in backup.copies
-        if copy.is_verified and not copy.location.is_on_cluster and copy.location in fresh_locations
-    ]
-
-
 def _check_procedure_locks(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     """Check the locks on the hosts for running or interrupted procedures that change the cluster."""
     locks: dict[str, Lock] = {}
@@ -604,6 +541,6 @@ _RULES: tuple[Callable[[_MaintenanceCase], Iterator[WeightedReason]], ...] = (
     _check_restore_pods,
     _check_platform,
     _check_procedure_locks,
-    _check_recent_backup,
+    lambda case: check_recent_backup(case.view),
     _check_running_jobs,
 )
