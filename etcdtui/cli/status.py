@@ -5,7 +5,9 @@ from __future__ import annotations
 import argparse
 import json
 import sys
+import time
 from dataclasses import replace
+from functools import partial
 
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, print_probe_error
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, suggest_log_file
@@ -66,6 +68,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
     from etcdtui.model.cluster.measurements.slowness import has_any_slow_read, needs_profiling
     from etcdtui.model.findings.all_rules import collect_findings
     from etcdtui.monitoring.diagnoses import diagnose_members
+    from etcdtui.monitoring.logged_delays import has_any_member_logged_delays
     from etcdtui.monitoring.readiness import (
         CONFIRMATION_SECONDS,
         INVARIANTS_WAIT_TIMEOUT,
@@ -75,6 +78,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
         has_enough_metrics,
         is_verdict_confirmed,
     )
+    from etcdtui.parallel import BackgroundCall, Value
 
     config = load_cluster_config(options)
     timeout = options.timeout or DEFAULT_TIMEOUT
@@ -88,6 +92,12 @@ def _run_status_command(options: argparse.Namespace) -> int:
     cluster.start()
     try:
         wait_for_sources(cluster, timeout, etcd_timeout)
+        # A fault that comes and goes may be absent during these few seconds, but the logs remember it.
+        log_check = None
+        if not options.timeout:
+            log_check = BackgroundCall(
+                "reading the logs", partial(has_any_member_logged_delays, cluster, time.time)
+            )
         stores_timeout = min(STORES_GRACE_SECONDS, options.timeout or STORES_GRACE_SECONDS)
         cluster.wait(are_locations_listed, stores_timeout)
         cluster.wait(has_enough_metrics, min(METRICS_WAIT_TIMEOUT, timeout))
@@ -99,9 +109,13 @@ def _run_status_command(options: argparse.Namespace) -> int:
             ),
             CONFIRMATION_SECONDS,
         )
-        looks_slow = needs_profiling(view) or has_any_slow_read(view)
-        if looks_slow and assess_cluster_health(view).level is HealthLevel.HEALTHY and not options.timeout:
-            cluster.collect_profile()  # in all other cases the probes take the profile
+        # For an unhealthy cluster, the probes take the profile.
+        if (
+            log_check is not None
+            and assess_cluster_health(view).level is HealthLevel.HEALTHY
+            and (needs_profiling(view) or has_any_slow_read(view) or log_check.wait() == Value(True))
+        ):
+            cluster.collect_profile()
             # The reads that were made meanwhile show whether the slowness lasts.
             if assess_cluster_health(profiled_view := cluster.view()).level is HealthLevel.HEALTHY:
                 view = profiled_view

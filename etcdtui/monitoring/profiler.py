@@ -25,13 +25,10 @@ from etcdtui.etcd.metrics import (
     has_restarted,
     parse_scrape,
 )
-from etcdtui.model.cluster.measurements.delays import convert_log_events, group_into_episodes
 from etcdtui.model.cluster.measurements.harm import (
-    RECURRING_HARM_SECONDS,
     assess_harm,
     has_slow_requests,
     is_fsync_elevated,
-    is_notable,
 )
 from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS
 from etcdtui.model.cluster.measurements.load import FAST_LOOP_WRITES_PER_SECOND, is_heavy_load
@@ -49,11 +46,11 @@ from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.model.sources.problems import Problem
 from etcdtui.monitoring.gateway_connection import open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
+from etcdtui.monitoring.logged_delays import get_clock_offset, has_recent_delays, read_slow_log
 from etcdtui.monitoring.member_probe import ProbedCluster
 from etcdtui.monitoring.problems import make_problem
-from etcdtui.openshift.api_objects import PODS_PATH
-from etcdtui.openshift.etcd_pod import format_pod_name, has_exec_prefix
-from etcdtui.openshift.host import audit_log, slow_log_script
+from etcdtui.openshift.etcd_pod import has_exec_prefix
+from etcdtui.openshift.host import audit_log
 from etcdtui.openshift.host.host_load import build_load_script, parse_load
 from etcdtui.openshift.host.host_output import make_script_error
 from etcdtui.openshift.host.slow_log_script import SlowLog
@@ -66,7 +63,7 @@ SAMPLE_WINDOW_SECONDS, EXTENDED_WINDOW_SECONDS = 3.0, 6.0
 MIN_HISTORY_SECONDS = 60.0  # So does one without this much history, as in a one-off command.
 PROFILE_TIMEOUT = 8.0  # seconds; what has not been measured by then is left out
 RESPONSE_TIMEOUT = 4  # seconds
-CONTAINER_RUNTIME_TIMEOUT, LOG_READ_TIMEOUT = 2, 6  # seconds for each call
+CONTAINER_RUNTIME_TIMEOUT = 2  # seconds for each call
 PING_INTERVAL, PEER_PING_INTERVAL = 0.1, 0.2  # seconds
 WRITE_SAMPLE_SECONDS = 1.5
 AUDIT_READ_TIMEOUT = 30.0  # seconds
@@ -222,7 +219,7 @@ def _build_member_profile(
     lifetime = None
     if recording.scrapes:
         scraped_at, first_scrape = recording.scrapes[0]
-        lifetime = compute_lifetime_metrics(first_scrape, scraped_at + _get_clock_offset(recording.row))
+        lifetime = compute_lifetime_metrics(first_scrape, scraped_at + get_clock_offset(recording.row))
     return MemberProfile(
         recording.row.member.id,
         metrics,
@@ -258,11 +255,6 @@ def _explain_missing_part(outcome: Outcome[object]) -> Problem:
     if isinstance(outcome, Failure):
         return make_problem(outcome.error)
     return make_problem(TimedOut(f"No response within {PROFILE_TIMEOUT:g} s."))
-
-
-def _get_clock_offset(row: MemberHealth) -> float:
-    facts = row.host.facts.value if row.host else None
-    return (facts.clock_offset if facts else None) or 0.0
 
 
 def _open_member_pipe(query_host: QueryHost | None, row: MemberHealth, *, bulk: bool = False) -> GatewayPipe:
@@ -330,7 +322,7 @@ def _measure_host(cluster: ProbedCluster, recording: _Recording, window: _Window
     """Measure the load on the member's host, and again if the window has been extended meanwhile."""
     host = recording.row.host
     if host is None:
-        raise Unreachable(f"The host of {recording.row.member.label} is not known.")
+        raise Unreachable(f"The host of {recording.row.member.label} is unknown.")
     layout = cluster.get_read_layout(host.name)
     seconds = SAMPLE_WINDOW_SECONDS
     while seconds >= SLICE_SECONDS and len(recording.host_loads) < 2:
@@ -348,22 +340,8 @@ def _measure_host(cluster: ProbedCluster, recording: _Recording, window: _Window
 def _read_log(
     cluster: ProbedCluster, recording: _Recording, window: _Window, clock: Callable[[], float]
 ) -> None:
-    """Read the last minutes of the member's log: on its host if possible, and otherwise through the API."""
-    host = recording.row.host
-    if host is None:
-        raise Unreachable(f"The host of {recording.row.member.label} is not known.")
-    layout = cluster.get_read_layout(host.name)
-    if has_exec_prefix(layout.sudo):
-        path = f"{PODS_PATH}/{format_pod_name(host.node or host.name)}/log"
-        text = cluster.get_api_client().get_text(path, slow_log_script.POD_LOG_QUERY)
-        log = slow_log_script.parse_pod_log(text, clock(), _get_clock_offset(recording.row))
-    else:
-        script = slow_log_script.build_slow_log_script(layout, LOG_READ_TIMEOUT)
-        completed = cluster.runner(host.name).run(script, timeout=PROFILE_TIMEOUT)
-        log = slow_log_script.parse_slow_log(completed.stdout, host.name, clock())
-    recording.log = log
-    episodes = group_into_episodes(convert_log_events(log.events))
-    if any(is_notable(episode) and clock() - episode.end <= RECURRING_HARM_SECONDS for episode in episodes):
+    recording.log = read_slow_log(cluster, recording.row, clock)
+    if has_recent_delays(recording.log, clock()):
         window.extend()
 
 

@@ -10,12 +10,14 @@ from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import replace
 
+from etcdtui.model.cluster.measurements.expected_delays import MAX_EXPECTED_REPEATS, Activity
 from etcdtui.model.cluster.measurements.harm import HIGH_COMPACTION_FRACTION
+from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
 from etcdtui.model.cluster.measurements.profile import DeviceLoad, EtcdLoad, HostLoad, ProcessLoad
 from etcdtui.model.cluster.measurements.slowness import ELEVATED_FSYNC_SECONDS, is_cpu_starved
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, CulpritKind, Diagnosis
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember
-from etcdtui.text import format_milliseconds, format_size
+from etcdtui.text import format_count, format_duration, format_milliseconds, format_size
 
 # Seconds per second that all threads together wait for a CPU. A healthy etcd on a busy host waits a third of
 # this.
@@ -39,6 +41,8 @@ def list_host_causes(member: ProfiledMember) -> list[Diagnosis]:
 def _diagnose_maintenance(member: ProfiledMember) -> Diagnosis | None:
     """Detect a defragmentation or a large compaction."""
     traffic = member.profile.metrics.traffic if member.profile.metrics else None
+    if repeated := _diagnose_repeated_defragmentation(member):
+        return repeated
     if traffic is not None and traffic.defragmenting:
         reasons = ("its metrics report a defragmentation",)
         return Diagnosis(
@@ -54,6 +58,37 @@ def _diagnose_maintenance(member: ProfiledMember) -> Diagnosis | None:
         reasons = (f"the compaction locks its database {locked_fraction:.0%} of the time",)
         return Diagnosis(Cause.COMPACTING, f"etcd on {member.name} is running a large compaction", reasons)
     return None
+
+
+def _diagnose_repeated_defragmentation(member: ProfiledMember) -> Diagnosis | None:
+    """Detect defragmentations that follow each other, so that waiting for the end of one does not help."""
+    periods = [
+        period
+        for period in member.harm.activities
+        if period.activity is Activity.DEFRAGMENTATION
+        and period.member_id == member.id
+        and period.is_repeated
+    ]
+    episodes = member.harm.episodes
+    explained_count = sum(
+        any(period.covers(delay) for period in periods for delay in episode.delays) for episode in episodes
+    )
+    if 2 * explained_count <= len(episodes):
+        return None
+    window = format_duration(HISTORY_WINDOW_SECONDS)
+    reasons = (
+        f"it was defragmented more than {MAX_EXPECTED_REPEATS} times in the last {window}",
+        f"{explained_count} of its {format_count(len(episodes), 'delay')} came during a defragmentation",
+    )
+    metrics = member.profile.metrics
+    is_in_progress = metrics is not None and metrics.traffic.defragmenting
+    return Diagnosis(
+        Cause.DEFRAGMENTING,
+        f"etcd on {member.name} is being defragmented again and again",
+        reasons,
+        Confidence.CERTAIN if is_in_progress else Confidence.LIKELY,
+        "Find the job that keeps defragmenting it. Do not restart it",
+    )
 
 
 def _diagnose_memory_shortage(member: ProfiledMember) -> Diagnosis | None:

@@ -31,7 +31,7 @@ from etcdtui.model.cluster.measurements.slowness import (
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import DiskMetrics, Timing
-from etcdtui.text import format_count, format_duration, format_milliseconds, join_with_and
+from etcdtui.text import format_duration, format_milliseconds, join_with_and
 
 # An episode is notable if a request waited this long, or if requests were delayed for this long.
 NOTABLE_WAIT_SECONDS, NOTABLE_EPISODE_SECONDS = 0.25, 2.0
@@ -103,10 +103,14 @@ class Harm:
             return self.steady_symptoms
         span = format_duration(max(1.0, now - self.episodes[0].start))
         delayed = format_duration(max(1.0, sum(episode.seconds for episode in self.episodes)))
+        extent = f"for {delayed}"
+        if len(self.episodes) > 1:
+            extent = f"{len(self.episodes)} times in the last {span}, {extent} in total"
+        age = now - self.episodes[-1].end
+        recency = "until now" if age < 1 else f"last seen {format_duration(age)} ago"
         history = (
-            f"requests were delayed {format_count(len(self.episodes), 'time')} in the last {span}, "
-            f"for {delayed} in total and by up to {format_milliseconds(self.worst)} ms; "
-            f"last seen {format_duration(now - self.episodes[-1].end)} ago ({join_with_and(self.sources)})"
+            f"requests were delayed by up to {format_milliseconds(self.worst)} ms {extent}, {recency} "
+            f"({join_with_and(self.sources)})"
         )
         return (*self.steady_symptoms, history)
 

@@ -139,13 +139,21 @@ def test_operation_explains_the_delays_of_its_member_and_of_all_if_that_is_the_l
         assert [member for member in MEMBER_IDS if rate(view, member)] == harmed
 
 
-def test_operation_that_is_repeated_again_and_again_explains_nothing():
+def test_repeated_defragmentation_is_the_cause_instead_of_an_excuse():
     kinds, ages = (LogEventKind.DEFRAG_STARTED, LogEventKind.DEFRAG_FINISHED), (20, 50, 80, 110)
     log = make_log(ages, 2.0) + [event for age in ages for event in make_operation_log(*kinds, age + 2, age)]
     report = diagnose_member(
         add_profile(make_member_profile(log=log)), THIRD_ID, MemberProbeResult(NOW, duration=1)
     )
-    assert report.cause is Cause.SLOW and any("defragmentation" in reason for reason in report.reasons)
+    assert (report.cause, report.confidence) == (Cause.DEFRAGMENTING, Confidence.LIKELY)
+    assert report.step.startswith("Find the job")
+
+
+def test_repeated_defragmentation_is_not_blamed_for_delays_at_other_times():
+    kinds, ages = (LogEventKind.DEFRAG_STARTED, LogEventKind.DEFRAG_FINISHED), (200, 220, 240, 260)
+    operations = [event for age in ages for event in make_operation_log(*kinds, age + 2, age)]
+    view = add_profile(make_member_profile(log=make_log((20, 50, 80), 2.0) + operations))
+    assert diagnose_member(view, THIRD_ID, MemberProbeResult(NOW, duration=1)).cause is Cause.SLOW
 
 
 def test_outage_that_ended_with_a_start_is_not_slowness():
