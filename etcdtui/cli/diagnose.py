@@ -67,7 +67,7 @@ def _run_diagnose_command(options: argparse.Namespace) -> int:
             view = collection.get_view()
             diagnoses = _diagnose_members(view, select_members(view)) if view.members.value else []
             if options.audit or not _is_conclusive(diagnoses):
-                _print_first_result(diagnoses)
+                _print_first_result(view, diagnoses)
                 collection.wait(None)
         view = collection.get_view()
     finally:
@@ -90,9 +90,16 @@ def _is_conclusive(diagnoses: Sequence[DiagnosisReport]) -> bool:
     return bool(problems) and all(diagnosis.confidence is Confidence.CERTAIN for diagnosis in problems)
 
 
-def _print_first_result(diagnoses: Sequence[DiagnosisReport]) -> None:
+def _print_first_result(view: ClusterView, diagnoses: Sequence[DiagnosisReport]) -> None:
     """Print what is known so far to standard error, so that standard output has only the final result."""
-    known = [f"  {diagnosis.headline} ({diagnosis.confidence})" for diagnosis in diagnoses]
+    from etcdtui.model.diagnosis.causes import SLOW_CAUSES
+
+    known = []
+    for diagnosis in diagnoses:
+        known.append(f"  {diagnosis.headline} ({diagnosis.confidence})")
+        # Only for a member that still serves, because advice about a failed one needs all the evidence.
+        if diagnosis.cause in SLOW_CAUSES and diagnosis.next_leader_id is None:
+            known.append(f"    → {_describe_next_step(view, diagnosis)}")
     lines = ["Some checks are slow to finish. Known so far:", *(known or ["  No member has responded."])]
     for line in lines:
         print(wrap_for_terminal(sanitize(line, 1000)), file=sys.stderr, flush=True)

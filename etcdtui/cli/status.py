@@ -117,8 +117,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
         ):
             cluster.collect_profile()
             # The reads that were made meanwhile show whether the slowness lasts.
-            if assess_cluster_health(profiled_view := cluster.view()).level is HealthLevel.HEALTHY:
-                view = profiled_view
+            view = cluster.wait(is_verdict_confirmed, CONFIRMATION_SECONDS)
         latest_view = diagnose_members(
             cluster, options.timeout or DIAGNOSIS_TIMEOUT, on_error=print_probe_error
         )

@@ -18,7 +18,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import Confidence
 from etcdtui.model.membership.members import Member
-from etcdtui.monitoring.member_probe import complete_probe
+from etcdtui.monitoring.member_probe import complete_probe, make_unstarted_probe
 from etcdtui.monitoring.readiness import INVARIANTS_WAIT_TIMEOUT, are_invariants_checked, has_verdict
 from etcdtui.parallel import BackgroundCall, Failure, Finished, call_for_each
 
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 SLOW_SOURCES_TIMEOUT = 4.0  # seconds for sources other than the members, such as a host that is off
 SECOND_OPINION_TIMEOUT = 5.0  # seconds for another query host, in case the first is the faulty one
+SLOW_CLUSTER_PROBE_TIMEOUT = 3.0  # seconds
 STOPPED_HEAD_START_SECONDS = 3.0  # for the probes of stopped members
 
 
@@ -49,6 +50,7 @@ class EvidenceCollection:
         self._wait_for_sources = wait_for_sources
         self._on_probe_error = on_probe_error
         self._probes: dict[int, MemberProbeResult] = {}  # the latest result of each probe, complete or not
+        self._explained_ids: set[int] = set()  # these members need no probe
         self._deadline = 0.0  # monotonic
         self._finished = threading.Event()
         self._error: EtcdTuiError | None = None
@@ -66,16 +68,15 @@ class EvidenceCollection:
         return is_finished
 
     def get_view(self) -> ClusterView:
-        """Return the view with all evidence so far. A member that was not probed gets an empty result."""
+        """Return the view with all evidence so far. Checks without a result are recorded as unfinished."""
         view = self._cluster.view()
-        empty_probe = MemberProbeResult(
-            started_at=view.profile.at if view.profile else view.now, duration=0.0
-        )
-        probes = {row.member.id: empty_probe for row in build_member_rows(view)}
-        for member_id, probe in self._probes.copy().items():
-            probes[member_id] = (
-                probe if probe.is_complete else complete_probe(probe, view.now - probe.started_at)
-            )
+        profiled_at = view.profile.at if view.profile else view.now
+        probes = {row.member.id: make_unstarted_probe(profiled_at) for row in build_member_rows(view)}
+        probes.update(dict.fromkeys(self._explained_ids, MemberProbeResult(profiled_at, duration=0.0)))
+        probes.update(self._probes.copy())
+        for member_id, probe in probes.items():
+            if not probe.is_complete:
+                probes[member_id] = complete_probe(probe, view.now - probe.started_at)
         return replace(view, probes=probes)
 
     @property
@@ -94,10 +95,12 @@ class EvidenceCollection:
         probing.wait(min(STOPPED_HEAD_START_SECONDS, self._seconds_left))
         _start_work("taking a profile", self._cluster.collect_profile).wait(self._seconds_left / 2)
         view = self._cluster.view()
-        if not _is_explained_by_profile(view, stopped_ids):
-            unhealthy_ids = {row.member.id for row in build_member_rows(view) if not row.is_healthy}
-            selected_ids = {member.id for member in self._select_members(view)}
-            self._probe_members((unhealthy_ids | selected_ids) - stopped_ids)
+        # A slow cluster is slow to answer probes, so they get less time once its slowness is explained.
+        self._explained_ids = _find_explained_members(view)
+        timeout = min(SLOW_CLUSTER_PROBE_TIMEOUT, self._seconds_left) if self._explained_ids else None
+        unhealthy_ids = {row.member.id for row in build_member_rows(view) if not row.is_healthy}
+        selected_ids = {member.id for member in self._select_members(view)}
+        self._probe_members((unhealthy_ids | selected_ids) - stopped_ids - self._explained_ids, timeout)
         probing.wait()  # it ends at the deadline
         self._cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, self._seconds_left))
         if audit:
@@ -112,12 +115,13 @@ class EvidenceCollection:
             min(SECOND_OPINION_TIMEOUT, self._seconds_left / 2),
         )
 
-    def _probe_members(self, member_ids: Collection[int]) -> None:
+    def _probe_members(self, member_ids: Collection[int], timeout: float | None = None) -> None:
         def run_probe(member_id: int) -> None:
             record = partial(self._probes.__setitem__, member_id)
             record(self._cluster.probe_member(member_id, record))
 
-        for outcome in call_for_each("probing a member", run_probe, member_ids, self._seconds_left).values():
+        outcomes = call_for_each("probing a member", run_probe, member_ids, timeout or self._seconds_left)
+        for outcome in outcomes.values():
             if isinstance(outcome, Failure):
                 self._on_probe_error(outcome.error)
 
@@ -129,13 +133,11 @@ def _start_work(activity: str, work: Callable[[], None]) -> threading.Event:
     return finished
 
 
-def _is_explained_by_profile(view: ClusterView, probed_ids: set[int]) -> bool:
-    """Return whether the profile explains every other symptom. A slow cluster is slow to answer probes."""
-    explained_ids = {
+def _find_explained_members(view: ClusterView) -> set[int]:
+    """Return the IDs of the voting members whose slowness the profile explains."""
+    voting_ids = {row.member.id for row in build_member_rows(view) if row.is_voting}
+    return {
         member_id
         for member_id, bottleneck in find_bottlenecks(view).items()
-        if bottleneck.confidence is not Confidence.UNSURE
+        if member_id in voting_ids and bottleneck.confidence is not Confidence.UNSURE
     }
-    return bool(explained_ids) and all(
-        row.is_healthy or row.member.id in explained_ids | probed_ids for row in build_member_rows(view)
-    )

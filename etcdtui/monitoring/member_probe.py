@@ -386,6 +386,11 @@ def complete_probe(probe: MemberProbeResult, elapsed: float) -> MemberProbeResul
     )
 
 
+def make_unstarted_probe(started_at: float) -> MemberProbeResult:
+    """Return a probe that has no results yet, so that its member does not count as checked."""
+    return MemberProbeResult(started_at=started_at, pending=(_OWN_HOST_CHECK,))
+
+
 def _make_failed_result(check_name: str, problem: Problem) -> MemberProbeResult:
     """Return the result of a check that failed. An unreachable API or host is reported by another."""
     if check_name in (_MACHINE_CHECK, _EVIDENCE_CHECK):

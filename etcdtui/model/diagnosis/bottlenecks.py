@@ -27,7 +27,7 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.client_rules import diagnose_client_load
 from etcdtui.model.diagnosis.link_rules import diagnose_slow_link
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
-from etcdtui.model.diagnosis.resource_rules import list_host_causes
+from etcdtui.model.diagnosis.resource_rules import REMOVE_CPU_LIMIT_STEP, list_host_causes
 from etcdtui.model.diagnosis.unexplained_slowness import (
     diagnose_from_history,
     list_local_signs,
@@ -84,6 +84,8 @@ def _find_cached(view: IdentityKey[ClusterView]) -> Mapping[int, Diagnosis]:
 def _get_shared_cause(diagnoses: Mapping[int, Diagnosis], member_count: int) -> Cause | None:
     causes = {diagnosis.cause for diagnosis in diagnoses.values()}
     is_shared = len(diagnoses) == member_count > 1 and len(causes) == 1
+    if all(diagnosis.step == REMOVE_CPU_LIMIT_STEP for diagnosis in diagnoses.values()):
+        return None  # there is nothing left to look for
     return causes.pop() if is_shared and causes <= _SHARED_PARTS_BY_CAUSE.keys() else None
 
 
@@ -179,6 +181,7 @@ def _mark_indirectly_slowed(
             and diagnosis.cause in _CAUSES_EXPLAINED_BY_WRITES
             and not _is_independent_cause(diagnosis)
             and _is_delay_explained(member, writer)
+            and not _has_slowest_disk_by_far(member, members)
         ):
             summary = f"{member.name} is slowed down by the writes sent to {writer.name}"
             updated[member.id] = _make_waiting_diagnosis(
@@ -232,6 +235,17 @@ def _is_delay_explained(member: ProfiledMember, culprit: ProfiledMember) -> bool
     longest_wait = max(get_quorum_read_latency(member.row), *waits, 0.0)
     culprit_delay = max(culprit.measured_delay, culprit.harm.worst, get_quorum_read_latency(culprit.row))
     return longest_wait <= MAX_DELAY_AMPLIFICATION * culprit_delay
+
+
+def _has_slowest_disk_by_far(member: ProfiledMember, members: Sequence[ProfiledMember]) -> bool:
+    """Return whether the other members store the same writes much faster, so that those are no excuse."""
+    other_means = [
+        other.fsync_timing.mean for other in members if other is not member and other.fsync_timing.count
+    ]
+    own_mean = member.fsync_timing.mean
+    return bool(other_means) and own_mean >= max(
+        SLOW_FSYNC_SECONDS, MAX_DELAY_AMPLIFICATION * max(other_means)
+    )
 
 
 def _names_process(diagnosis: Diagnosis) -> bool:

@@ -339,7 +339,7 @@ def format_default_step(cause: Cause, hints: HintStyle) -> str:
         hashes=hints.format_key(ReadKey.HASHES),
         space=hints.format_key(ReadKey.SPACE),
         again=hints.choose_wording(" (r)", ""),
-        audit=hints.format_key_hint("a in its diagnosis", "diagnose --audit"),
+        audit=hints.format_key_hint("open its diagnosis and press a", "diagnose --audit"),
     )
 
 

@@ -32,6 +32,7 @@ from etcdtui.text import format_count, format_duration, format_number, format_si
 FLOOD_WRITES_PER_SECOND = 100.0  # of one kind in one namespace
 AUDIT_MAX_AGE_SECONDS = 600.0
 MIN_REPEATED_REQUESTS = 3  # fewer requests than this are not a pattern
+MIN_ACCOUNT_BUSY_FRACTION = 0.01  # of the time that the audit logs cover; less cannot be the load
 MIN_LOAD_SECONDS = 8.0  # for load that is reported although it delays nobody else
 MIN_SLOW_LISTS, LIST_WINDOW_SECONDS = 6, 30.0  # in that many different seconds of this window
 FIRST_RELEASE_AUDITING_EVENTS = (4, 18)
@@ -291,7 +292,10 @@ def _attribute_to_account(
         step = "Compare the accounts in the audit logs: several of them share these requests"
         return replace(diagnosis, reasons=(*diagnosis.reasons, reason), step=step)
     top_requests = matching[0]
-    step = f"Scale down or repair the client that runs as {top_requests.account}"
+    if top_requests.seconds < MIN_ACCOUNT_BUSY_FRACTION * audit.span:
+        reason = "the audit logs have too few such requests to explain it"
+        return replace(diagnosis, reasons=(*diagnosis.reasons, reason), step=_COMPARE_CLIENTS_STEP)
+    step = f"Find out why {top_requests.account} makes these requests, and scale it down if it is faulty"
     if _PLATFORM_ACCOUNT_PATTERN.match(top_requests.account):
         step = f"Find out what keeps {top_requests.account} busy, but leave it running"
     audit_reason = (

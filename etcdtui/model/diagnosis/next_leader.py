@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import MemberHealth, MemberState, assess_cluster_health
+from etcdtui.model.cluster.measurements.delays import DelaySource
+from etcdtui.model.cluster.measurements.harm import NOTABLE_WAIT_SECONDS, SLOW_RESPONSE_SECONDS
 from etcdtui.model.cluster.measurements.slowness import get_recent_metrics, has_slow_fsyncs, is_cpu_starved
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.profiled_member import list_profiled_members
+from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
 from etcdtui.model.diagnosis.unexplained_slowness import list_local_signs
 
 
@@ -26,9 +28,25 @@ def choose_next_leader(view: ClusterView, leader_id: int) -> MemberHealth | None
         if row.member.id != leader_id and row.role == "follower"
     ]
     candidates = [
-        row for row in followers if row.is_healthy and row.lag is not None and row.lag <= MAX_LAG_ENTRIES
+        row
+        for row in followers
+        if row.is_healthy
+        and row.lag is not None
+        and row.lag <= MAX_LAG_ENTRIES
+        and not list_unreachable_followers(view, row.member.id)
     ]
     return min(candidates, key=rank, default=None)
+
+
+def list_unreachable_followers(view: ClusterView, candidate_id: int) -> list[str]:
+    """Return the names of the voting followers that would be cut off from this member as their leader."""
+    members = list_profiled_members(view)
+    peer_ids = next((member.unreachable_peer_ids for member in members if member.id == candidate_id), set())
+    return [
+        member.name
+        for member in members
+        if member.id in peer_ids and member.row.is_voting and member.row.role == "follower"
+    ]
 
 
 def find_faster_leader(view: ClusterView, row: MemberHealth) -> MemberHealth | None:
@@ -42,13 +60,19 @@ def find_faster_leader(view: ClusterView, row: MemberHealth) -> MemberHealth | N
     members = list_profiled_members(view)
     diagnoses = find_bottlenecks(view)
     # With a member missing, one late vote during the transfer would leave the cluster without a leader.
-    if any(member.has_failed and member.id not in (row.member.id, *diagnoses) for member in members):
+    other_voters = [
+        member.row for member in members if member.id != row.member.id and not member.row.member.learner
+    ]
+    if not all(voter.is_voting for voter in other_voters):
         return None
     leader = next(member for member in members if member.id == row.member.id)
     diagnosis = diagnoses.get(row.member.id)
     is_cause_unknown = diagnosis is not None and diagnosis.cause is Cause.SLOW
     has_ended = not leader.harm.is_ongoing and not leader.harm.is_recurring
     if is_cause_unknown and (has_ended or not any(list_local_signs(leader))):
+        return None
+    # etcdtui's own requests also cross the network from this machine, which a transfer does not change.
+    if (diagnosis is None or is_cause_unknown) and _is_fast_on_its_own_host(leader):
         return None
     # If the follower's disk is not at least twice as fast, the same advice would immediately apply to it.
     # A disk that stalls only at times may have been fast during the profile.
@@ -57,6 +81,18 @@ def find_faster_leader(view: ClusterView, row: MemberHealth) -> MemberHealth | N
     if diagnosis is not None and diagnosis.cause is Cause.SLOW_DISK and disks_are_similar:
         return None
     return candidate
+
+
+def _is_fast_on_its_own_host(member: ProfiledMember) -> bool:
+    """Return whether the profile measured the member as fast, and etcd itself recorded no delay."""
+    response_delay = member.profile.response_delay
+    return (
+        response_delay is not None
+        and response_delay < SLOW_RESPONSE_SECONDS
+        and max(member.profile.response_delays, default=0.0) < NOTABLE_WAIT_SECONDS
+        and not member.has_slow_fsyncs
+        and set(member.harm.sources) <= {DelaySource.READS}
+    )
 
 
 def _is_member_slow(view: ClusterView, row: MemberHealth) -> bool:

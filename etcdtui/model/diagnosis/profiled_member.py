@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from etcdtui.model.cluster.invariants.checks import list_blocked_peers
 from etcdtui.model.cluster.measurements.harm import (
     ONGOING_SECONDS,
     SLOW_RESPONSE_SECONDS,
@@ -90,13 +91,20 @@ class ProfiledMember:
     @property
     def has_dead_link(self) -> bool:
         """Whether its process responds, but nothing gets through to a peer whose process responds too."""
+        return bool(self.unreachable_peer_ids)
+
+    @property
+    def unreachable_peer_ids(self) -> set[int]:
+        """The peers with which its link is dead, in the profile or in the check of the peer ports."""
         profile = get_current_profile(self.view)
         responding = {member.member_id for member in profile.members if member.metrics} if profile else set()
-        return any(
-            min(link.round_trips, default=DEAD_LINK_SECONDS) >= DEAD_LINK_SECONDS
-            and {link.source, link.target} <= responding
+        peer_ids = {
+            link.target if link.source == self.id else link.source
             for link in self.links
-        )
+            if min(link.round_trips, default=DEAD_LINK_SECONDS) >= DEAD_LINK_SECONDS
+            and {link.source, link.target} <= responding
+        }
+        return peer_ids | {peer.id for peer in list_blocked_peers(self.view, self.row)}
 
     @property
     def longest_completed_wait(self) -> float:

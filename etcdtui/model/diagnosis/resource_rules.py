@@ -29,6 +29,7 @@ IDLE_DEVICE_FRACTION, SATURATED_DEVICE_FRACTION = 0.2, 0.8  # of the time with a
 # A process is named only if it uses at least this much, and this share of what all others use.
 HEAVY_PROCESS_CORES, HEAVY_IO_BYTES_PER_SECOND, MIN_PROCESS_SHARE = 0.5, 512 << 10, 0.25
 HEAVY_PROCESS_MEMORY_FRACTION = 0.1  # of the host's memory
+REMOVE_CPU_LIMIT_STEP = "Remove etcd's CPU limit"
 
 
 def list_host_causes(member: ProfiledMember) -> list[Diagnosis]:
@@ -52,6 +53,7 @@ def _diagnose_maintenance(member: ProfiledMember) -> Diagnosis | None:
     if (
         traffic is not None
         and traffic.compacting >= HIGH_COMPACTION_FRACTION
+        and (member.harm.is_clear or member.harm.is_degraded)
         and not (member.has_slow_fsyncs or member.responds_slowly)
     ):
         locked_fraction = min(1, traffic.compacting)
@@ -131,7 +133,7 @@ def _diagnose_cpu_shortage(member: ProfiledMember) -> Diagnosis | None:
             f"{summary}: it has a CPU limit",
             (reason, *delay_reasons),
             Confidence.CERTAIN,
-            "Remove etcd's CPU limit",
+            REMOVE_CPU_LIMIT_STEP,
         )
     # Steal time delays responses, but does not explain getting none at all, as from a frozen process.
     has_responded = delay is not None or member.profile.metrics is not None

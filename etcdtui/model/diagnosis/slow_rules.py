@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.model.cluster.measurements.harm import STALL_SECONDS
+from etcdtui.model.cluster.measurements.harm import SLOW_RESPONSE_SECONDS, STALL_SECONDS
 from etcdtui.model.cluster.measurements.profile import PROFILE_REUSE_SECONDS
 from etcdtui.model.cluster.measurements.slowness import (
     get_diskless_latency,
@@ -93,18 +93,22 @@ def diagnose_slowness(evidence: Evidence) -> Diagnosis | None:
     if is_cpu_starved(evidence.row):
         summary = f"etcd on {evidence.name} is slow even without disk I/O: CPU, memory or load"
         # These times include the way from this machine, so only a profile can confirm them.
-        confidence = Confidence.UNSURE if evidence.view.profile is None else Confidence.LIKELY
+        own_delay = _get_profiled_member(evidence).profile.response_delay or 0.0
+        confidence = Confidence.LIKELY if own_delay >= SLOW_RESPONSE_SECONDS else Confidence.UNSURE
         alternatives = _RESOURCE_SHORTAGE_CAUSES
     else:
         summary = f"{evidence.name} is slow: its disk, too little CPU, or load from clients"
         confidence, alternatives = Confidence.UNSURE, (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, *LOAD_CAUSES)
-    history = bottleneck.reasons if bottleneck and bottleneck.cause is Cause.SLOW else ()
+    history: tuple[str, ...] = ()
+    step = DIAGNOSE_AGAIN_STEP
+    if bottleneck is not None and bottleneck.cause is Cause.SLOW:
+        history, step = bottleneck.reasons, bottleneck.step  # it may point to a cause that all share
     return Diagnosis(
         Cause.SLOW,
         summary,
         (*_describe_measurements(evidence), *history),
         confidence,
-        DIAGNOSE_AGAIN_STEP,
+        step,
         alternative_causes=alternatives,
         log_entries=bottleneck.log_entries if bottleneck else (),
     )

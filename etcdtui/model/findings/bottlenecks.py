@@ -121,7 +121,7 @@ def check_unexplained_harm(view: ClusterView, health: ClusterHealth) -> Iterator
     name, diagnosis = row.member.label, diagnoses[row.member.id]
     summary = capitalize_summary(diagnosis.summary, name)
     evidence = f"Evidence: {'; '.join(diagnosis.reasons)}."
-    step = view.hints.advise_diagnosis(name, "Do not remove it: it still votes.")
+    step = view.hints.advise_diagnosis(name, "Do not remove it: it still counts toward quorum.")
     if find_shared_cause(view) is Cause.SLOW:
         summary, evidence = "Clients of all members are delayed, cause unknown", f"{summary}. {evidence}"
         step = f"{diagnosis.step}."

@@ -75,7 +75,7 @@ def check_slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
                 Severity.WARNING,
                 f"{name} is slow: a local read takes {median} ms.",
                 f"That is the median; a few ms is normal.{cpu_note}",
-                view.hints.advise_diagnosis(name, "Do not remove it: it still votes."),
+                view.hints.advise_diagnosis(name, "Do not remove it: it still counts toward quorum."),
                 name,
                 member_id=row.member.id,
                 effect_of=tuple(cause_keys),
@@ -212,7 +212,7 @@ def _make_slow_disk_finding(
         summary = f"{name}: {symptom}, {metric.name} p99 {worst_p99} ms."
         evidence = f"{_describe_disk_latency(metrics)}. {window_note} Do not back up from this member."
         cause_keys = [make_failed_member_key(row.member), make_bottleneck_key(row.member)]
-        step = hints.advise_diagnosis(name, "Do not remove it: it still votes.")
+        step = hints.advise_diagnosis(name, "Do not remove it: it still counts toward quorum.")
     else:
         names = text.join_with_and([entry.member.label for entry, _ in slow_members])
         symptom = "Slow disks" if disk_is_cause else "Slow fsyncs"

@@ -14,13 +14,13 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.next_leader import choose_next_leader
+from etcdtui.model.diagnosis.next_leader import choose_next_leader, list_unreachable_followers
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import sanitize
+from etcdtui.text import join_with_and, sanitize
 
 KIND = "leadership"
 
@@ -180,6 +180,9 @@ def check_can_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
         return CheckResult(False, f"{name} is not a follower now: it cannot become leader.")
     if member_health.lag is None or member_health.lag > MAX_LAG_ENTRIES:
         return CheckResult(False, f"{name} is too far behind to become leader.")
+    if peer_names := list_unreachable_followers(view, member_id):
+        peers = join_with_and(peer_names)
+        return CheckResult(False, f"As leader, {name} could not reach {peers}. Repair that link first.")
     return CheckResult(True, f"{name} can become leader.")
 
 

@@ -9,9 +9,9 @@ from enum import StrEnum
 
 from etcdtui.model.cluster.invariants.observations import PeerPortCheck, PortState, UnlistedEndpoint
 from etcdtui.model.cluster.invariants.revisions import RevisionComparison, compare_revisions
-from etcdtui.model.cluster.member_state import MemberHealth, MemberState
+from etcdtui.model.cluster.member_state import MemberHealth, MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
-from etcdtui.model.membership.members import parse_url_host
+from etcdtui.model.membership.members import Member, parse_url_host
 from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
 STALLED_WRITE_SECONDS = (
@@ -279,6 +279,18 @@ def is_peer_port_blocked(check: PeerPortCheck, target: MemberHealth) -> bool:
     return (
         responding_since is not None and responding_since <= check.blocked_before_at and has_responded_between
     )
+
+
+def list_blocked_peers(view: ClusterView, row: MemberHealth) -> list[Member]:
+    """Return the members whose peer port this member cannot reach, or that cannot reach its own."""
+    peers = []
+    for source, target in list_peer_links(build_member_rows(view)):
+        if row.member.id not in (source.member.id, target.member.id):
+            continue
+        check = find_peer_port_check(view, source, target)
+        if check is not None and is_peer_port_blocked(check, target):
+            peers.append(target.member if source.member.id == row.member.id else source.member)
+    return list(dict.fromkeys(peers))
 
 
 def _check_peer_ports(view: ClusterView, rows: Sequence[MemberHealth]) -> InvariantCheck:

@@ -109,7 +109,7 @@ class Harm:
         age = now - self.episodes[-1].end
         recency = "until now" if age < 1 else f"last seen {format_duration(age)} ago"
         history = (
-            f"requests were delayed by up to {format_milliseconds(self.worst)} ms {extent}, {recency} "
+            f"requests were delayed {extent}, by up to {format_milliseconds(self.worst)} ms, {recency} "
             f"({join_with_and(self.sources)})"
         )
         return (*self.steady_symptoms, history)
