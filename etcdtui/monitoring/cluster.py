@@ -212,7 +212,7 @@ class Cluster:
 
     def read_audit(self) -> None:
         """Read the most recent entries of the API servers' audit logs into the view. Blocks."""
-        from etcdtui.monitoring.profiler import read_audit
+        from etcdtui.monitoring.audit_reader import read_audit
 
         self._state.set_audit(read_audit(self, self._clock))
 

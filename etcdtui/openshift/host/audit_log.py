@@ -5,9 +5,11 @@ etcd cannot tell, because its only clients are the API servers.
 
 from __future__ import annotations
 
+import json
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
+from urllib.parse import quote
 
 from etcdtui.model.cluster.measurements.profile import AccountRequests, AuditSample, ResourceScope
 from etcdtui.openshift.json_values import parse_timestamp
@@ -17,6 +19,7 @@ from etcdtui.text import sanitize
 
 AUDIT_LOG_PATH = "/var/log/kube-apiserver/audit.log"
 TAIL_BYTES = 16 << 20  # of each log: about 15,000 events
+API_TAIL_BYTES = 8 << 20  # less, because through the API all of it is transferred
 WINDOW_SECONDS = 300.0  # before the newest event
 MAX_SILENCE_SECONDS = 600.0  # An API server that records its requests writes entries all the time.
 MISSING_LOG_EXIT_CODE = 3
@@ -39,6 +42,36 @@ def build_audit_script(layout: Layout) -> tuple[str, ...]:
         layout.resolve(AUDIT_LOG_PATH),
         str(TAIL_BYTES),
     )
+
+
+def format_api_path(node: str) -> str:
+    """Return the path at which the API serves a node's audit log, as for oc adm node-logs."""
+    return f"/api/v1/nodes/{quote(node, safe='')}/proxy/logs/{AUDIT_LOG_PATH.removeprefix('/var/log/')}"
+
+
+def extract_requests(log_tail: bytes) -> bytes:
+    """Reduce the end of an audit log to what the audit script prints. Invalid lines are skipped."""
+    lines = []
+    for line in log_tail.split(b"\n"):
+        try:
+            event = json.loads(line)
+            if event["stage"] != "ResponseComplete" or event["verb"] in ("get", "watch"):
+                continue
+            target = event["objectRef"]
+            values = (
+                event["requestReceivedTimestamp"],
+                event["stageTimestamp"],
+                event["verb"],
+                target.get("resource", ""),
+                target.get("namespace", ""),
+            )
+            # Only the last field may contain spaces, and none a line break.
+            fields = ["_".join(value.split()) or "-" for value in values]
+            account = " ".join(event["user"].get("username", "")[:200].split()) or "-"
+        except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+            continue
+        lines.append(" ".join((*fields, account)) + "\n")
+    return "".join(lines).encode("utf-8", "replace")
 
 
 def parse_audit(outputs: Sequence[bytes], now: float, unread: tuple[str, ...] = ()) -> AuditSample:

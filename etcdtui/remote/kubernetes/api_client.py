@@ -181,6 +181,13 @@ class ApiClient:
         body = self._request_body("GET", ApiRequest("get", path, timeout), query)
         return body.decode("utf-8", "replace")
 
+    def get_tail(self, path: str, max_bytes: int, timeout: tuple[float, float]) -> bytes:
+        """Return the last ``max_bytes`` of a file that a kubelet serves.
+
+        Raises the errors of ``get``, including UnexpectedOutput if the server sends more than that.
+        """
+        return self._request_body("GET", ApiRequest("get", path, timeout, tail_bytes=max_bytes), ())
+
     def post_review(
         self, path: str, body: Mapping[str, Any], timeout: tuple[float, float] = READ_TIMEOUTS
     ) -> dict[str, Any]:
@@ -407,6 +414,8 @@ class ApiClient:
         headers = {"Accept": _choose_accept_header(method, request.path)}
         if content_type:
             headers["Content-Type"] = content_type
+        if request.tail_bytes:
+            headers["Range"] = f"bytes=-{request.tail_bytes}"
         try:
             prepared = api.param_serialize(
                 method,
@@ -429,7 +438,7 @@ class ApiClient:
                     body += block
                     if time.monotonic() > deadline:
                         raise self._make_incomplete_response_error(request)
-                    if len(body) > MAX_RESPONSE_BYTES:
+                    if len(body) > (request.tail_bytes or MAX_RESPONSE_BYTES):
                         raise UnexpectedOutput(
                             f"The response of the API {self.server} to {request.path} is too large."
                         )

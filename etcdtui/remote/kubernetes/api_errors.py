@@ -55,6 +55,7 @@ class ApiRequest:
     timeout: tuple[float, float]
     body: Mapping[str, Any] | None = None
     dry_run: bool = False
+    tail_bytes: int = 0  # if set, only this much of the end of a file is requested
 
     @property
     def is_write(self) -> bool:

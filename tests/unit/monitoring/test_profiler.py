@@ -70,7 +70,3 @@ def test_profile_has_what_a_part_measured_before_it_hung(log, monkeypatch):
     finally:
         released.set()
     assert [(member.metrics.window, member.host) for member in profile.members] == [(1.0, None)] * 3
-
-
-def test_bug_while_reading_an_audit_log_is_reported_as_a_read_error(log):
-    assert len(profiler.read_audit(CLUSTER, lambda: 1.0).read_errors) == 3
