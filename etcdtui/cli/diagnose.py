@@ -32,8 +32,6 @@ if TYPE_CHECKING:
 # Seconds. A first result is due after 15, and a busy machine needs the rest to start and to print.
 FIRST_RESULT_SECONDS = 13.0
 DIAGNOSE_TIMEOUT = 35.0  # seconds; an overloaded cluster is slow to show why it is overloaded
-_PROFILE_CHECK = "the load of the hosts"
-_INVARIANTS_CHECK = "the checks of the whole cluster"
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -141,11 +139,12 @@ def _choose_exit_code(diagnoses: list[DiagnosisReport]) -> int:
 def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) -> DiagnosisReport:
     """Mark a healthy diagnosis as unsure if the member's performance or its host was not checked in time."""
     from etcdtui.model.diagnosis.causes import Confidence
+    from etcdtui.model.diagnosis.check_names import INVARIANTS_CHECK, LOAD_CHECK
     from etcdtui.monitoring.readiness import are_invariants_checked
 
-    cluster_checks = [_PROFILE_CHECK] if view.profile is None else []
+    cluster_checks = [LOAD_CHECK] if view.profile is None else []
     if not are_invariants_checked(view):
-        cluster_checks.append(_INVARIANTS_CHECK)
+        cluster_checks.append(INVARIANTS_CHECK)
     unfinished = dict.fromkeys((*diagnosis.unfinished_checks, *cluster_checks))
     diagnosis = replace(diagnosis, unfinished_checks=tuple(unfinished))
     if diagnosis.has_problem:
@@ -163,7 +162,9 @@ def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) ->
 
 
 def _describe_unfinished_checks(diagnosis: DiagnosisReport) -> str:
-    return f"no result in time for {join_with_and(diagnosis.unfinished_checks)}"
+    from etcdtui.model.diagnosis.check_names import describe_checks
+
+    return f"checks that did not finish: {describe_checks(diagnosis.unfinished_checks)}"
 
 
 def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
@@ -212,7 +213,8 @@ def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator
 
     if not diagnosis.has_problem:
         if diagnosis.confidence is Confidence.UNSURE:
-            yield f"? {diagnosis.headline}: {diagnosis.reasons[0]}"
+            yield f"? {diagnosis.headline}"
+            yield f"    {diagnosis.reasons[0]}"
         else:
             yield f"● {diagnosis.headline}"
         return

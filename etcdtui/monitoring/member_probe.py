@@ -28,6 +28,7 @@ from etcdtui.model.cluster.probe import (
     Port,
 )
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.diagnosis.check_names import EVIDENCE_CHECK, LOAD_CHECK, MACHINE_CHECK, OWN_HOST_CHECK
 from etcdtui.model.diagnosis.report import is_diagnosis_final
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault, Problem
@@ -171,9 +172,9 @@ class _ProbeRun:
         return final
 
     def _is_diagnosis_final(self) -> bool:
-        if _EVIDENCE_CHECK in self._probe.pending and self._probe.own_host is not None:
+        if EVIDENCE_CHECK in self._probe.pending and self._probe.own_host is not None:
             return False  # the host responds, and its evidence may change the cause
-        profile_pending = _LOAD_CHECK in self._probe.pending
+        profile_pending = LOAD_CHECK in self._probe.pending
         return is_diagnosis_final(
             self._cluster.view(), self._member.id, self._probe, profiling=profile_pending
         )
@@ -200,13 +201,13 @@ class _ProbeRun:
                 )
         if self._own_host is not None:
             own_host = self._own_host
-            checks.append((_OWN_HOST_CHECK, lambda: self._inspect_host(own_host)))
+            checks.append((OWN_HOST_CHECK, lambda: self._inspect_host(own_host)))
             if self._has_failed:
-                checks.append((_EVIDENCE_CHECK, lambda: self._collect_evidence(own_host)))
+                checks.append((EVIDENCE_CHECK, lambda: self._collect_evidence(own_host)))
         if self._node:
-            checks.append((_MACHINE_CHECK, self._read_machine))
+            checks.append((MACHINE_CHECK, self._read_machine))
         if self._should_profile:
-            checks.append((_LOAD_CHECK, self._collect_profile))
+            checks.append((LOAD_CHECK, self._collect_profile))
         return checks
 
     def _finish_check(self, check_name: str, outcome: Finished[MemberProbeResult]) -> None:
@@ -363,17 +364,11 @@ class _ProbeRun:
         return MemberProbeResult(machine=parse_machine_of_node(items, self._node))
 
 
-_OWN_HOST_CHECK = "its own host"
-_MACHINE_CHECK = "its machine"
-_LOAD_CHECK = "the load of the hosts"
-_EVIDENCE_CHECK = "the evidence on its host"
-
-
 def complete_probe(probe: MemberProbeResult, elapsed: float) -> MemberProbeResult:
     """End a probe after ``elapsed`` seconds, and record its outstanding checks as timed out."""
     timeout_problem = Problem(Fault.SILENT, f"no response within {elapsed:.0f} s")
     # The remaining checks are named after hosts. A host counts as skipped if it delivered nothing.
-    accounted_for = {_OWN_HOST_CHECK, _MACHINE_CHECK, _LOAD_CHECK, _EVIDENCE_CHECK}
+    accounted_for = {OWN_HOST_CHECK, MACHINE_CHECK, LOAD_CHECK, EVIDENCE_CHECK}
     accounted_for.update(attempt.host for attempt in probe.attempts)
     timed_out_hosts = [(name, timeout_problem) for name in probe.pending if name not in accounted_for]
     return replace(
@@ -382,15 +377,15 @@ def complete_probe(probe: MemberProbeResult, elapsed: float) -> MemberProbeResul
         unfinished=probe.pending,
         duration=elapsed,
         skipped_hosts=(*probe.skipped_hosts, *timed_out_hosts),
-        own_host_problem=timeout_problem if _OWN_HOST_CHECK in probe.pending else probe.own_host_problem,
+        own_host_problem=timeout_problem if OWN_HOST_CHECK in probe.pending else probe.own_host_problem,
     )
 
 
 def _make_failed_result(check_name: str, problem: Problem) -> MemberProbeResult:
     """Return the result of a check that failed. An unreachable API or host is reported by another."""
-    if check_name in (_MACHINE_CHECK, _EVIDENCE_CHECK):
+    if check_name in (MACHINE_CHECK, EVIDENCE_CHECK):
         return MemberProbeResult()
-    if check_name == _OWN_HOST_CHECK:
+    if check_name == OWN_HOST_CHECK:
         return MemberProbeResult(own_host_problem=problem)
     return MemberProbeResult(skipped_hosts=((check_name, problem),))
 
@@ -414,5 +409,5 @@ def _explain_unusable_host(host: HostView) -> Problem:
         return host.link.problem
     if host.facts.problem is not None:
         return host.facts.problem
-    missing = "; ".join(host.missing_tools) or "it has no openssl, or its access to etcd is not known yet"
+    missing = "; ".join(host.missing_tools) or "it has no openssl, or its access to etcd is still unknown"
     return Problem(Fault.NO_TOOLS, missing)

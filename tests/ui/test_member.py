@@ -137,7 +137,7 @@ async def test_diagnosis_is_confirmed_only_after_the_last_probe_result() -> None
     cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE, partial_probe=PARTIAL_PROBE, hang=hang)
     async with drive_app(cluster=cluster) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "waiting for masternode2 and its own host" in driver.text)
+        await driver.wait_until(lambda: "waiting for the host inspection and" in driver.text)
         assert "confirmed" not in driver.text and "checking…" in driver.text and "checking for" in driver.text
         await driver.press("r")
         assert cluster.calls.count("probe a3") == 1, "one at a time"

@@ -48,6 +48,7 @@ class HostMessage:
 
     text: str
     age: float
+    is_routine: bool = False  # an error that any trouble with the Kubernetes API causes
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +61,7 @@ class HostEvidence:
     runtime_state: str = ""  # of that unit
     runtime_timed_out: bool = False
     kernel_messages: tuple[HostMessage, ...] | None = None  # about memory and I/O, oldest first
-    kubelet_errors: tuple[HostMessage, ...] | None = None  # oldest first; those about etcd come last
+    kubelet_errors: tuple[HostMessage, ...] | None = None  # general ones, those about etcd, a routine one
     uptime: float | None = None
     memory_available: int | None = None  # bytes
     memory_total: int | None = None

@@ -34,7 +34,7 @@ from etcdtui.model.diagnosis.reversible_causes import gate_irreversible_advice
 from etcdtui.model.diagnosis.uninspected_host_rules import diagnose_uninspected_host
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.problems import Fault
-from etcdtui.text import format_duration, join_with_and
+from etcdtui.text import format_count, format_duration, join_with_and
 
 # openssl's error codes for invalid certificates
 _CAUSE_BY_VERIFY_CODE = {
@@ -379,7 +379,9 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
     is_lagging = evidence.row.lag is not None and evidence.row.lag > MAX_LAG_ENTRIES
     if not evidence.row.is_current or not (is_learner or is_lagging):
         return None
-    lag = f"{evidence.row.lag} entries" if evidence.row.lag is not None else "an unknown number of entries"
+    lag = "an unknown number of entries"
+    if evidence.row.lag is not None:
+        lag = format_count(evidence.row.lag, "entry", "entries")
     role = "a learner " if is_learner else ""
     summary = f"{evidence.name} is {role}catching up with the leader"
     return Diagnosis(Cause.CATCHING_UP, summary, (f"{lag} behind the leader",))

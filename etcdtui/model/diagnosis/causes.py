@@ -113,7 +113,7 @@ class Cause(StrEnum):
 
     @property
     def label(self) -> str:
-        return self.replace("-", " ")
+        return self.replace("-", " ").replace("cpu", "CPU")
 
 
 @dataclass(frozen=True, slots=True)
@@ -268,7 +268,7 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.ADDRESS_MISSING: Remedy(RecommendedAction.REPAIR, "Restore the host's IP address", "ip address"),
     Cause.PORT_TAKEN: Remedy(
         RecommendedAction.REPAIR,
-        "Stop the process that is using its ports",
+        "Find the process that is using its ports, and stop or move it",
         "sudo ss -tanp '( sport = :2379 or sport = :2380 or sport = :9978 )'",
     ),
     Cause.DATABASE_LOCKED: Remedy(
@@ -277,7 +277,7 @@ REMEDIES: dict[Cause, Remedy] = {
         "sudo lslocks -o PID,COMMAND,PATH | grep {disk}",
     ),
     Cause.CERTIFICATE_FILES: Remedy(
-        RecommendedAction.REPAIR, "Restore the certificate and key to the manifest's paths"
+        RecommendedAction.REPAIR, "Put a matching certificate and key at the paths in etcd-pod.yaml"
     ),
     Cause.WRITE_DENIED: Remedy(
         RecommendedAction.REPAIR, "Check its data directory's owner, mode and mount", "sudo ls -ldZ {disk}"

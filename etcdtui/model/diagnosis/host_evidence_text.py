@@ -15,6 +15,10 @@ from etcdtui.model.diagnosis.reversible_causes import (
 )
 from etcdtui.text import format_count, format_duration, format_size, join_with_and
 
+# How long before a member's failure an error of its kubelet may be, and still be shown.
+MAX_ERROR_LEAD_SECONDS = 300.0
+MAX_ROUTINE_ERROR_LEAD_SECONDS = 60.0
+
 
 @dataclass(frozen=True, slots=True)
 class HostObservation:
@@ -40,7 +44,7 @@ def list_host_observations(evidence: Evidence) -> tuple[HostObservation, ...]:
         "containers": containers,
         "runtime": list(_describe_runtime(evidence)),
         "failed units": units,
-        "kubelet": _describe_messages(host.kubelet_errors, "no errors in the last 15 min"),
+        "kubelet": _describe_kubelet_errors(evidence),
         "kernel": _describe_messages(host.kernel_messages, "nothing on memory or I/O in the last hour"),
         "memory": list(_describe_memory(evidence)),
         "mount": list(_describe_mounts(evidence)),
@@ -78,7 +82,29 @@ def describe_container(container: PodContainer) -> str:
 def _describe_messages(messages: Sequence[HostMessage] | None, text_if_empty: str) -> list[str]:
     if messages is None:
         return []
-    return [f"{format_duration(message.age)} ago: {message.text}" for message in messages] or [text_if_empty]
+    oldest_first = sorted(messages, key=lambda message: -message.age)
+    lines = [f"{format_duration(message.age)} ago: {message.text}" for message in oldest_first]
+    return lines or [text_if_empty]
+
+
+def _describe_kubelet_errors(evidence: Evidence) -> list[str]:
+    errors = evidence.host_evidence.kubelet_errors
+    if not errors:
+        return _describe_messages(errors, "no errors in the last 15 min")
+    last_age = format_duration(min(error.age for error in errors))
+    return _describe_messages(
+        [error for error in errors if _is_near_failure(evidence, error)],
+        f"no errors near the failure; the last one was {last_age} ago",
+    )
+
+
+def _is_near_failure(evidence: Evidence, error: HostMessage) -> bool:
+    since = evidence.row.since
+    failure_age = 0.0 if since is None else max(0.0, evidence.probe.started_at - since)
+    if error.is_routine:
+        return error.age <= failure_age + MAX_ROUTINE_ERROR_LEAD_SECONDS
+    may_be_older = since is None or evidence.row.predates_monitoring
+    return may_be_older or error.age <= failure_age + MAX_ERROR_LEAD_SECONDS
 
 
 def _describe_runtime(evidence: Evidence) -> Iterator[str]:

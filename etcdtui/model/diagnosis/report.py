@@ -27,13 +27,14 @@ from etcdtui.model.diagnosis.causes import (
     capitalize_summary,
     format_default_step,
 )
+from etcdtui.model.diagnosis.check_names import describe_checks
 from etcdtui.model.diagnosis.early_warning_rules import diagnose_drifting_clock
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import HostObservation, list_host_observations
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus, check_layers
 from etcdtui.model.diagnosis.next_leader import find_faster_leader
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause, list_ruled_out_causes
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.text import sanitize
 
 __all__ = [
     "Cause",
@@ -218,7 +219,7 @@ def is_diagnosis_final(
 
 
 def _make_preliminary_diagnosis(evidence: Evidence) -> Diagnosis:
-    awaited = join_with_and(evidence.probe.pending) or "every host"
+    awaited = describe_checks(evidence.probe.pending) or "every host"
     return Diagnosis(
         Cause.STILL_PROBING,
         f"Diagnosing {evidence.name}: waiting for {awaited}",
@@ -263,7 +264,7 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
         log_entries=diagnosis.log_entries,
         may_need_replacement=diagnosis.may_need_replacement,
         conditional_replacement=_describe_conditional_replacement(evidence, diagnosis),
-        ruled_out=list_ruled_out_causes(evidence),
+        ruled_out=list_ruled_out_causes(evidence, diagnosis),
         host_observations=list_host_observations(evidence),
         unfinished_checks=evidence.probe.unfinished,
     )

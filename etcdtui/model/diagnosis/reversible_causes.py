@@ -58,6 +58,26 @@ _REQUIRED_CHECKS = (
     ReversibleCause.MEMORY,
     ReversibleCause.RUNTIME,
 )
+# Each check looks for one form of a fault. Under these diagnoses, passing it does not clear the whole topic.
+_TOPICS_BY_CAUSE = {
+    Cause.NOT_MOUNTED: (ReversibleCause.MOUNT, ReversibleCause.READ_ONLY, ReversibleCause.PERMISSIONS),
+    Cause.WRITE_DENIED: (ReversibleCause.MOUNT, ReversibleCause.READ_ONLY, ReversibleCause.PERMISSIONS),
+    Cause.FILESYSTEM_ERROR: (ReversibleCause.MOUNT, ReversibleCause.READ_ONLY),
+    Cause.WRONG_HOSTNAME: (ReversibleCause.HOSTNAME,),
+    Cause.ADDRESS_MISSING: (ReversibleCause.ADDRESS,),
+    Cause.ADDRESS_REUSED: (ReversibleCause.ADDRESS,),
+    Cause.PORT_TAKEN: (ReversibleCause.ADDRESS,),
+    Cause.OUT_OF_MEMORY: (ReversibleCause.MEMORY,),
+    Cause.SHORT_OF_MEMORY: (ReversibleCause.MEMORY,),
+    Cause.HOST_OVERLOADED: (ReversibleCause.MEMORY,),
+    Cause.RESOURCE_LIMIT: (ReversibleCause.CONFIGURATION,),
+    Cause.RUNTIME_DOWN: (ReversibleCause.RUNTIME,),
+    Cause.POD_BLOCKED: (ReversibleCause.RUNTIME, ReversibleCause.CONFIGURATION),
+    Cause.KUBELET_FAILING: (ReversibleCause.CONFIGURATION,),
+    Cause.MISCONFIGURED: (ReversibleCause.CONFIGURATION,),
+    Cause.MANIFEST_MISSING: (ReversibleCause.CONFIGURATION,),
+    Cause.CERTIFICATE_FILES: (ReversibleCause.PERMISSIONS, ReversibleCause.CONFIGURATION),
+}
 _COMMAND_BY_CHECK = {
     ReversibleCause.MOUNT: "findmnt -T {disk}; systemctl --failed; lsblk -f",
     ReversibleCause.HOSTNAME: "hostnamectl",
@@ -196,11 +216,20 @@ _CHECKS: dict[ReversibleCause, Callable[[Evidence], CauseCheck]] = {
 }
 
 
-def list_ruled_out_causes(evidence: Evidence) -> tuple[ReversibleCause, ...]:
-    """Return the reversible causes that were checked on the host of a failed member, and are absent."""
+def list_ruled_out_causes(evidence: Evidence, diagnosis: Diagnosis) -> tuple[ReversibleCause, ...]:
+    """Return the reversible causes that were checked on the host of a failed member, and are absent.
+
+    Any that is part of the diagnosis, or of an alternative to it, is left out.
+    """
     if evidence.row.is_current or not evidence.host_was_inspected:
         return ()
-    return tuple(cause for cause, check in _CHECKS.items() if check(evidence) == _RULED_OUT)
+    open_causes = (diagnosis.cause, *diagnosis.alternative_causes)
+    involved = {topic for cause in open_causes for topic in _TOPICS_BY_CAUSE.get(cause, ())}
+    if check_read_only(evidence).outcome is CheckOutcome.FOUND:
+        involved.add(ReversibleCause.MOUNT)
+    return tuple(
+        cause for cause, check in _CHECKS.items() if cause not in involved and check(evidence) == _RULED_OUT
+    )
 
 
 def gate_irreversible_advice(evidence: Evidence, diagnosis: Diagnosis) -> Diagnosis:

@@ -164,3 +164,22 @@ def test_container_in_back_off_has_the_exit_of_its_last_run():
     )
     assert init.is_init and init.has_failed and init.reason == "OOMKilled"
     assert not etcd.has_failed and etcd.reason == "PodInitializing"
+
+
+@needs_linux
+def test_routine_kubelet_errors_do_not_crowd_out_the_others(tmp_path):
+    now = int(time.time())
+    errors = [
+        "Eviction manager failed",
+        '"Failed creating a mirror pod" pod="openshift-etcd/etcd-m"',
+        '"Failed to ensure lease exists, will retry" interval="1s"',
+        '"Failed to update lease"',
+    ]
+    lines = [
+        f"{now - 9 + index}.1 m kubelet[9]: E0101 00:00:00.1 9 file.go:1] {error}"
+        for index, error in enumerate(errors)
+    ]
+    write_file(tmp_path / "journal", "\n".join(lines))
+    evidence = collect_evidence(tmp_path, journalctl=f"cat {tmp_path}/journal")
+    selected = [(error.text, error.is_routine) for error in evidence.kubelet_errors]
+    assert selected == [(errors[0], False), (errors[3], True)]

@@ -24,7 +24,8 @@ from etcdtui.model.cluster.probe import (
     Port,
 )
 from etcdtui.model.cluster.restore_pod import RestorePod
-from etcdtui.model.diagnosis.host_evidence_text import format_observations
+from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.host_evidence_text import format_observations, list_host_observations
 from etcdtui.model.diagnosis.report import Cause, Confidence, RecommendedAction, diagnose_member
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.model.sources.problems import Fault, Problem
@@ -351,3 +352,48 @@ def test_nameless_machine_without_data_is_told_to_take_the_name_only_if_it_has_t
     report = diagnose_member(NODE3_DOWN, 0xA3, probe)
     assert (report.cause is Cause.WRONG_HOSTNAME) is has_manifest
     assert ("set-hostname" in report.command) is has_manifest
+
+
+@pytest.mark.parametrize(
+    ("probe", "involved"),
+    [
+        (REVERSIBLE_FAULTS["read-only"][0], {"mount", "read-only filesystem", "permissions"}),
+        (REVERSIBLE_FAULTS["not mounted"][0], {"mount", "read-only filesystem", "permissions"}),
+        (REVERSIBLE_FAULTS["bad flag"][0], {"configuration"}),
+        (REVERSIBLE_FAULTS["pod for another address"][0], {"address"}),
+        (REVERSIBLE_FAULTS["no image"][0], {"container runtime"}),
+        (make_probe(make_exited(2, "fatal error: runtime: out of memory")), {"memory"}),
+        (make_probe(make_exited(1, "listen tcp :2380: bind: address already in use")), {"address"}),
+        (make_probe(make_exited(1, "tls: private key does not match public key")), {"configuration"}),
+    ],
+)
+def test_part_of_the_cause_is_not_listed_as_ruled_out(probe, involved):
+    ruled_out = set(diagnose_member(NODE3_DOWN, 0xA3, probe).ruled_out)
+    assert not ruled_out & involved and ReversibleCause.HOSTNAME in ruled_out
+
+
+def list_kubelet_lines(*errors: HostMessage, predates_monitoring: bool) -> tuple[str, ...]:
+    """Return the kubelet's lines for a member that has been down for 30 seconds."""
+    health = assess_cluster_health(NODE3_DOWN)
+    row = replace(health.find_member(0xA3), since=NOW - 30, predates_monitoring=predates_monitoring)
+    evidence = Evidence(NODE3_DOWN, health, row, make_probe(evidence={"kubelet_errors": errors}))
+    return next(item.lines for item in list_host_observations(evidence) if item.topic == "kubelet")
+
+
+def test_kubelet_errors_near_the_failure_are_shown_in_time_order():
+    errors = (
+        HostMessage("unrelated", 840),
+        HostMessage("back-off", 5),
+        HostMessage("old lease", 180, is_routine=True),
+        HostMessage("new lease", 50, is_routine=True),
+        HostMessage("eviction", 120),
+    )
+    near = ("2 min ago: eviction", "50 s ago: new lease", "5 s ago: back-off")
+    assert list_kubelet_lines(*errors, predates_monitoring=False) == near
+    # The failure may be older than it seems, so only routine errors are left out.
+    assert list_kubelet_lines(*errors, predates_monitoring=True) == ("14 min ago: unrelated", *near)
+
+
+def test_kubelet_with_only_old_errors_is_not_said_to_have_none():
+    lines = list_kubelet_lines(HostMessage("lease", 400, is_routine=True), predates_monitoring=False)
+    assert lines == ("no errors near the failure; the last one was 6 min ago",)

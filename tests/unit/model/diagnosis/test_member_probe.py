@@ -180,7 +180,7 @@ def test_probe_waits_for_the_slow_host_of_a_failed_member(monkeypatch: pytest.Mo
     assert (report.cause, report.advice) == (Cause.STILL_PROBING, RecommendedAction.WAIT), (
         report.one_line_text
     )
-    assert "waiting for its own host" in report.one_line_text
+    assert "waiting for the host inspection" in report.one_line_text
 
 
 def test_port_that_times_out_is_tried_again() -> None:
