@@ -103,6 +103,13 @@ def format_count(number: int, singular: str, plural: str | None = None) -> str:
     return f"{number} {plural or singular + 's'}"
 
 
+def format_large_count(number: int, singular: str, plural: str | None = None) -> str:
+    """Format a count with thousands separators, such as "18,442,107 live keys"."""
+    if number == 1:
+        return f"1 {singular}"
+    return f"{format_number(number)} {plural or singular + 's'}"
+
+
 def join_with_and(items: Sequence[str]) -> str:
     """Join items as in "a, b and c"."""
     import humanize

@@ -265,7 +265,7 @@ def _find_name_objection(request: CertificateRequest, known_names: Collection[st
         return f"it names neither {node} nor one of its addresses."
     foreign = [name for name in request.names if name not in {request.node, *known_names}]
     if foreign:
-        return f"it names {_format_names(foreign)}, not known to belong to {node}."
+        return f"it names {_format_names(foreign)}, which may not belong to {node}."
     return ""
 
 

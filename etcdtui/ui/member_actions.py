@@ -85,7 +85,7 @@ class MemberActions(BaseApp):
                 return
             host = self.cluster.view().find_member_host(row.member)
             if host is None:
-                message = f"The host of {row.member.label} is not known, so its log cannot be read."
+                message = f"The host of {row.member.label} is unknown, so its log cannot be read."
                 self.show_error(NotAllowed(message, "Run :logs to see what the other members logged."))
                 return
             host_name = host.name
@@ -125,7 +125,7 @@ class MemberActions(BaseApp):
     def action_mark(self, member_name: str = "") -> None:
         row = self._resolve_member(member_name)
         if row is not None and not row.member.listed:  # marks use the ID, which is unknown
-            self.show_error(NotAllowed("The member list is not known yet.", "Try again in a few seconds."))
+            self.show_error(NotAllowed("The member list is still unknown.", "Try again in a few seconds."))
         elif row is not None:
             self.marks.toggle(row.member.id, row.member.label)
             self.update_state()

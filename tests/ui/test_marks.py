@@ -189,7 +189,7 @@ async def test_member_cannot_be_marked_before_the_member_list_is_known() -> None
     member_list = replace(view.members.value, members=unlisted)
     async with drive_app(replace(view, members=Reading(member_list, view.now))) as driver:
         await driver.press("g", "x")
-        assert "The member list is not known yet." in driver.text
+        assert "The member list is still unknown." in driver.text
         assert driver.app.state is not None and driver.app.state.marks == ()
 
 

@@ -14,7 +14,8 @@ PACKAGE = Path(__file__).parents[2] / "etcdtui"
 RETIRED_WORDS_PATTERN = re.compile(
     r"\b(?:(?:not )?well(?! as| known)|unwell|can lose (?:…|more)|debts?|owe[ds]?|owing|anew"
     r"|whole again|set aside|lies on|proven|thin(?:ned)? out|(?<!/)masters?(?!-)|mend(?:ed|s)?|mind"
-    r"|the way back|goes on|outlives?|put into|bring off|brought off|dead|lives|ends the quorum|as of now)\b"
+    r"|the way back|goes on|outlives?|put into|bring off|brought off|dead|lives|ends the quorum|as of now"
+    r"|told to stop)\b"
     r"|(?<!quorum )(?<!:)\bguard\b",
     re.IGNORECASE,
 )

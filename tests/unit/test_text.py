@@ -94,6 +94,8 @@ def test_numbers_plurals_and_lists_are_formatted_in_english() -> None:
     assert text.format_number(18442107) == "18,442,107" and text.format_number(None) == "–"
     assert text.format_count(1, "voter") == "1 voter" and text.format_count(0, "voter") == "0 voters"
     assert text.format_count(2, "copy", "copies") == "2 copies"
+    assert text.format_large_count(1, "entry", "entries") == "1 entry"
+    assert text.format_large_count(1200, "entry", "entries") == "1,200 entries"
     assert text.join_with_and([]) == "" and text.join_with_and(["a"]) == "a"
     assert text.join_with_and(["a", "b", "c"]) == "a, b and c"
 

@@ -42,10 +42,9 @@ from etcdtui.model.backups.verification import (
     FileKind,
     SnapshotFacts,
     SnapshotVerification,
-    format_large_count,
     make_openshift_checks,
 )
-from etcdtui.text import format_count, format_number, join_with_and
+from etcdtui.text import format_count, format_large_count, format_number, join_with_and
 
 DIGEST_BYTES: Final = 32  # the SHA-256 after the database
 Progress = Callable[[int, int], None]  # bytes done, bytes in total

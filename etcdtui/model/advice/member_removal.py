@@ -242,7 +242,7 @@ def _find_general_obstacle(view: ClusterView, rows: tuple[MemberHealth, ...], no
     reference_time = view.now if now is None else max(now, view.now)
     member_list_age = view.members.age(reference_time)
     if member_list_age is None or any(not row.member.listed for row in rows):
-        return "the member list is not known yet"
+        return "the member list is still unknown"
     ages = [member_list_age]
     for row in rows:
         if row.is_voting and row.endpoint:

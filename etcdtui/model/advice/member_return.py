@@ -45,7 +45,7 @@ def check_member_recovered(view: ClusterView, member_id: int) -> CheckResult:
     if not row.is_current or not (row.is_healthy or row.state is MemberState.LEARNER):
         return CheckResult(False, f"{name} {describe_member_state(row.state)}.")
     if row.lag is None:
-        return CheckResult(False, f"{name} is responding, but its lag is not known yet.")
+        return CheckResult(False, f"{name} is responding, but its lag is still unknown.")
     if row.lag > MAX_LAG_ENTRIES:
         return CheckResult(False, f"{name} is catching up with the leader.")
     state = "healthy, but slow" if row.state is MemberState.SLOW else row.state.value

@@ -107,7 +107,7 @@ def describe_survivor(survivor: Survivor, newest: Survivor | None, now: float) -
     """Describe a host's data, and what would be lost if the cluster continued with it."""
     position = survivor.position
     if position is None:
-        error = survivor.error or "its data is not known."
+        error = survivor.error or "its data is unknown."
         return error if error.startswith(f"{survivor.name} ") else f"{survivor.name}: {error}"
     if survivor.foreign:
         return f"{survivor.name} holds the data of another cluster."

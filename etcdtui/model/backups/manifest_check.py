@@ -88,9 +88,10 @@ def _check_file(
         mismatches.append((f"{format_number(recorded.size)} bytes", format_number(verification.size)))
     mismatches += content_mismatches
     if recorded.sha256 != verification.sha256:
+        actual_digest = f"{verification.sha256[:16]}…" if verification.sha256 else "unknown"
         message = (
             f"{verification.name} is not the file that was verified earlier: its SHA-256 is "
-            f"{verification.sha256[:16] or 'not known'}…, but the manifest says {recorded.sha256[:16]}…."
+            f"{actual_digest}, but the manifest says {recorded.sha256[:16]}…."
         )
         if mismatches:
             message += f" {_describe_mismatches(mismatches, file_kind)}."

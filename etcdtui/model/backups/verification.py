@@ -11,7 +11,7 @@ from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import Member
-from etcdtui.text import format_count, format_number, join_with_and
+from etcdtui.text import format_count, format_large_count, format_number, join_with_and
 
 IDENTITY_CHECK: Final = "identity"
 """Name of the check that identifies the cluster of a backup."""
@@ -125,11 +125,11 @@ class SnapshotFacts:
     def descriptions(self) -> tuple[tuple[str, str], ...]:
         """The facts that no check covers, as pairs of title and text."""
         live = format_number(self.live_keys)
-        entries = format_number(self.entries)
+        entries = format_large_count(self.entries, "entry", "entries")
         auth_state = "on" if self.auth else "off"
         accounts = f"{format_count(self.users, 'user')}, {format_count(self.roles, 'role')}"
         descriptions = [
-            ("keys", f"{live} live (as etcdctl 3.6 and newer counts), {entries} entries (up to 3.5)"),
+            ("keys", f"{live} live (as etcdctl 3.6 and newer counts), {entries} (up to 3.5)"),
             ("raft", self._describe_raft()),
             ("history", self._describe_history()),
             ("leases", format_number(self.leases)),
@@ -265,11 +265,6 @@ def describe_failed_verification(name: str, checks: Iterable[Check]) -> str:
         return f"{name} is not verified."
     suffix = f" ({format_count(len(failed) - 1, 'further check')} failed too)" if len(failed) > 1 else ""
     return f"{name} is NOT good: {failed[0].message}{suffix}"
-
-
-def format_large_count(number: int, singular: str) -> str:
-    """Format a count with thousands separators, such as "18,442,107 live keys"."""
-    return f"{format_number(number)} {singular if number == 1 else singular + 's'}"
 
 
 def make_openshift_checks(cluster_version: ClusterVersion) -> tuple[Check, ...]:

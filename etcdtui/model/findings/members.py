@@ -152,7 +152,9 @@ def check_learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
     """Report members that do not vote yet."""
     for row in health.members:
         if row.member.learner and row.member.started:
-            lag_note = f"It is {text.format_number(row.lag)} entries behind." if row.lag is not None else ""
+            lag_note = ""
+            if row.lag is not None:
+                lag_note = f"It is {text.format_large_count(row.lag, 'entry', 'entries')} behind."
             yield Finding(
                 FindingCode.LEARNER,
                 f"learner-{row.member.hex_id}",

@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import Final
 
 from etcdtui.etcd.snapshot.contents import SnapshotReader
-from etcdtui.model.backups.verification import Check, CheckOutcome, format_large_count
+from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.openshift.objects.backup_objects import BackupKeyring
 from etcdtui.openshift.objects.encryption import CIPHERS, KeyId, split_encrypted
 from etcdtui.openshift.objects.wire import Undecodable
-from etcdtui.text import format_number
+from etcdtui.text import format_large_count, format_number
 
 CHECK_NAME: Final = "encryption"
 MAX_LISTED_KEYS: Final = 12

@@ -96,7 +96,7 @@ def require_backup_possible(view: ClusterView) -> None:
         raise NotAllowed(message, advice, code=Refusal.NO_ACCESS)
     if health.level is HealthLevel.UNKNOWN:
         raise NotAllowed(
-            f"It is not known whether {view.name} is healthy: {health.summary}",
+            f"It is unknown whether {view.name} is healthy: {health.summary}",
             "Wait until its members are shown, then try again.",
             code=Refusal.STALE_DATA,
         )

@@ -30,11 +30,10 @@ from etcdtui.model.backups.verification import (
     FileKind,
     SnapshotFacts,
     SnapshotVerification,
-    format_large_count,
 )
 from etcdtui.procedures.backup import manifests
 from etcdtui.remote.scratch_etcd import KeyRecord, ScratchEtcd, ScratchEtcdFailed
-from etcdtui.text import format_count, format_number, join_with_and, sanitize
+from etcdtui.text import format_count, format_large_count, format_number, join_with_and, sanitize
 
 # keys whose values are compared, in addition to the first, the last and the newest
 SAMPLED_KEYS = 64

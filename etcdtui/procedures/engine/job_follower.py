@@ -401,7 +401,7 @@ class JobFollower:
             state = self._retry_until_reachable(self._fetch_state, "Reading its final output")
             self._consume_output(state)
         if state.state == "running":
-            raise EtcdTuiError(f"The command on {step.host} was told to stop, but is still running.")
+            raise EtcdTuiError(f"The command on {step.host} could not be stopped and is still running.")
         return self._record_end(state.status, cancelled=state.status != 0)
 
     def _retry_until_reachable(self, call: Callable[[], JobState], awaiting: str) -> JobState:

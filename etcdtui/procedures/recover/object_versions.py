@@ -37,7 +37,7 @@ def find_object_of_same_kind(backup: Backup, key: str, progress: ReadProgress) -
     for stored in _read_backup_objects(backup, lambda name: (name.group, name.kind) == kind, progress):
         if stored.body is not None:
             return stored.body
-    raise EtcdTuiError("The backup has no readable object of this kind, so its API is not known.")
+    raise EtcdTuiError("The backup has no readable object of this kind, so its API is unknown.")
 
 
 def read_live_object(api: KubernetesApi, key: str, example: dict[str, Any]) -> dict[str, Any] | None:

@@ -245,7 +245,7 @@ def check_removed_everywhere(context: StepContext, decision: ReplaceDecision) ->
     queryable = [row for row in remaining if not row.member.learner and row.member.client_urls]
     voters = [row for row in queryable if row.member.id not in decision.ailing]
     if not voters:
-        return CheckResult(False, "The member list is not known yet.")
+        return CheckResult(False, "The member list is still unknown.")
     host, access = context.find_etcdctl(decision.host)
     etcdctl = EtcdctlClient(context.runner(host), access)
     for row in voters:

@@ -209,7 +209,7 @@ def _render_identity(view: ClusterView, manifest: Manifest) -> Iterator[Paragrap
         gap = (
             describe_revision_lag(manifest.revision, max(live_revisions))
             if live_revisions
-            else "The live revision is not known."
+            else "The live revision is unknown."
         )
         yield make_titled_row("", gap, Role.MUTED)
     # is_foreign is None if the origin is unknown, which also deserves a warning.
@@ -228,7 +228,7 @@ def _render_versions(view: ClusterView, manifest: Manifest) -> Iterator[Paragrap
         ("storage", manifest.storage_version),
     )
     versions = [f"{name} {sanitize(version, 40)}" for name, version in parts if version]
-    yield make_titled_row("Versions", " · ".join(versions) or "not known")
+    yield make_titled_row("Versions", " · ".join(versions) or "unknown")
     current_version = view.openshift.version
     if current_version and manifest.z_stream and current_version != manifest.z_stream:
         warning = f"▲ The cluster has {sanitize(current_version, 40)} now; a restore needs the same z-stream."

@@ -158,7 +158,7 @@ def _format_reading_status(reading: Reading[Any], now: float) -> Span:
             description += f"; last known {text.format_duration(reading.age(now))} ago"
         return description, Role.WARN
     if reading.read_at is None:
-        return "not known yet", Role.MUTED
+        return "still unknown", Role.MUTED
     seconds = reading.age(now) or 0.0
     age_text = "live" if seconds < 1 else f"{text.format_duration(seconds)} ago"
     return age_text, Role.MUTED

@@ -11,7 +11,13 @@ from etcdtui.model.backups.revision_bump import includes_revision_bump
 from etcdtui.procedures.restore.options import BackupOption, HostOption, RestoreOptions
 from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.restore.text import TextLine
-from etcdtui.text import format_count, format_duration, format_number, join_with_and, sanitize
+from etcdtui.text import (
+    format_count,
+    format_duration,
+    format_large_count,
+    join_with_and,
+    sanitize,
+)
 from etcdtui.ui.backups.symbols import format_backup_status, format_backup_time
 from etcdtui.ui.rendering.document_rows import TITLE_WIDTH, make_heading, render_error
 from etcdtui.ui.rendering.styled_text import (
@@ -193,7 +199,7 @@ def format_loss_cell(backup_offer: BackupOption) -> Span:
     if gap.revisions is not None and gap.revisions <= 0:
         return "nothing", Role.GOOD
     if gap.revisions is not None and not includes_revision_bump(gap.revisions):
-        return f"{format_number(gap.revisions)} revisions", Role.PLAIN
+        return format_large_count(gap.revisions, "revision"), Role.PLAIN
     backup_age = gap.describe_age()
     return (backup_age, Role.PLAIN) if backup_age else ("?", Role.MUTED)
 

@@ -128,7 +128,7 @@ def test_serving_request_for_the_nodes_own_names_is_approvable() -> None:
         (make_client_csr(request=base64.b64encode(b"nothing").decode()), "cannot be parsed"),
         (make_client_csr(request=None), "cannot be parsed"),
         (make_serving_csr(username=BOOTSTRAPPER), "requested it, not masternode4"),
-        (make_serving_csr(NODE, "10.0.0.9"), "names 10.0.0.9, not known to belong to masternode4"),
+        (make_serving_csr(NODE, "10.0.0.9"), "names 10.0.0.9, which may not belong to masternode4"),
         (make_serving_csr(NODE, "api.prod"), "names api.prod"),
         (make_serving_csr(request=make_pkcs10()), "names neither masternode4 nor one of its addresses"),
         (make_serving_csr(usages=["server auth", "client auth"]), "not only server auth"),

@@ -254,7 +254,7 @@ class TestRefusals:
         assert "has no quorum" in text and "/var/lib/etcd/member" in text
 
     def test_backup_is_refused_while_the_cluster_state_is_unknown(self) -> None:
-        assert "not known" in get_refusal(ClusterView("prod", NOW))
+        assert "unknown whether" in get_refusal(ClusterView("prod", NOW))
 
     @pytest.mark.parametrize("name", ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"])
     def test_backup_is_refused_during_a_control_plane_operator_rollout(self, name: str) -> None:
