@@ -383,7 +383,7 @@ def complete_probe(probe: MemberProbeResult, elapsed: float) -> MemberProbeResul
 
 def make_unstarted_probe(started_at: float) -> MemberProbeResult:
     """Return a probe that has no results yet, so that its member does not count as checked."""
-    return MemberProbeResult(started_at=started_at, pending=(_OWN_HOST_CHECK,))
+    return MemberProbeResult(started_at=started_at, pending=(OWN_HOST_CHECK,))
 
 
 def _make_failed_result(check_name: str, problem: Problem) -> MemberProbeResult:

@@ -33,7 +33,6 @@ from etcdtui.model.cluster.measurements.harm import (
 from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS
 from etcdtui.model.cluster.measurements.load import FAST_LOOP_WRITES_PER_SECOND, is_heavy_load
 from etcdtui.model.cluster.measurements.profile import (
-    AuditSample,
     HostLoad,
     MemberProfile,
     PeerLink,
@@ -50,11 +49,10 @@ from etcdtui.monitoring.logged_delays import get_clock_offset, has_recent_delays
 from etcdtui.monitoring.member_probe import ProbedCluster
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.openshift.etcd_pod import has_exec_prefix
-from etcdtui.openshift.host import audit_log
 from etcdtui.openshift.host.host_load import build_load_script, parse_load
 from etcdtui.openshift.host.host_output import make_script_error
 from etcdtui.openshift.host.slow_log_script import SlowLog
-from etcdtui.parallel import BackgroundCall, Failure, Outcome, Value, call_for_each
+from etcdtui.parallel import BackgroundCall, Failure, Outcome, Value
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
 SLICE_SECONDS = 1.5  # between two scrapes of the metrics
@@ -66,7 +64,6 @@ RESPONSE_TIMEOUT = 4  # seconds
 CONTAINER_RUNTIME_TIMEOUT = 2  # seconds for each call
 PING_INTERVAL, PEER_PING_INTERVAL = 0.1, 0.2  # seconds
 WRITE_SAMPLE_SECONDS = 1.5
-AUDIT_READ_TIMEOUT = 30.0  # seconds
 _PEER_PROBE_REQUEST = HttpRequest("GET", "/raft/probing")  # the same request that etcd's own probes send
 
 
@@ -161,30 +158,6 @@ def take_profile(
     links = tuple(link for recording in recordings for link in _build_links(recording))
     writes = write_sample.value if isinstance(write_sample, Value) else None
     return Profile(clock(), members, links, writes if isinstance(writes, WriteSample) else None)
-
-
-def read_audit(cluster: ProbedCluster, clock: Callable[[], float]) -> AuditSample:
-    """Read the audit logs of all hosts. Blocks for at most ``AUDIT_READ_TIMEOUT`` seconds."""
-
-    def read_host_log(host: str) -> bytes:
-        layout = cluster.get_read_layout(host)
-        if has_exec_prefix(layout.sudo):
-            raise Unreachable(
-                f"etcdtui reads the audit log of {host} only over SSH. "
-                f"Read it with: oc adm node-logs {host} --path=kube-apiserver/audit.log"
-            )
-        completed = cluster.runner(host).run(audit_log.build_audit_script(layout), timeout=AUDIT_READ_TIMEOUT)
-        if completed.status == audit_log.MISSING_LOG_EXIT_CODE:
-            raise Unreachable(f"{host} has no {audit_log.AUDIT_LOG_PATH}.")
-        if not completed.ok:
-            raise make_script_error(host, completed.status, completed.stderr_text())
-        return completed.stdout
-
-    host_names = [host.name for host in cluster.view().hosts]
-    outcomes = call_for_each("reading an audit log", read_host_log, host_names).values()
-    outputs = [outcome.value for outcome in outcomes if isinstance(outcome, Value)]
-    read_errors = tuple(outcome.error.message for outcome in outcomes if isinstance(outcome, Failure))
-    return audit_log.parse_audit(outputs, clock(), read_errors)
 
 
 def _start_recording(row: MemberHealth, query_hosts: Sequence[QueryHost]) -> _Recording:

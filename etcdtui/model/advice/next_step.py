@@ -16,6 +16,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, describe_member_state
 from etcdtui.model.cluster.quorum import check_member_removal
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import FIND_OVERLOAD_STEP
 from etcdtui.model.diagnosis.report import Cause, DiagnosisReport, RecommendedAction, get_diagnosis
 
 NEW_CERTIFICATE_ADVICE = (
@@ -223,6 +224,8 @@ def _choose_step_without_quorum(
             diagnosis.cause is Cause.NO_QUORUM or diagnosis.advice in _REMOVAL_ADVICE
         ):
             return _make_diagnose_step(other, view.hints)
+    if health.is_stalled_with_leader:
+        return NextStep(NextStepKind.MANUAL, f"{FIND_OVERLOAD_STEP}.")
     return NextStep(
         NextStepKind.MANUAL, "Enough members are running. Check port 2380 between them, both ways."
     )

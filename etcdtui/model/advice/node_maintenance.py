@@ -223,7 +223,7 @@ def _check_quorum(case: _MaintenanceCase) -> Iterator[WeightedReason]:
         if member_list.read_at:
             state = f"is {format_duration(member_list.age(case.view.now))} old"
         else:
-            state = "is not known yet"
+            state = "is still unknown"
         yield make_blocker(f"The member list {state}.", Refusal.STALE_DATA)
     remaining = case.remaining_quorum
     healthy_count = (
@@ -445,7 +445,7 @@ def _check_nodes(case: _MaintenanceCase, facts: ApiFacts) -> Iterator[WeightedRe
         if not is_pod_ready(facts, name):
             all_ready = False
             pod = facts.find_pod_on_node(name)
-            readiness = f"{pod.ready}/{pod.containers} ready" if pod else "not known"
+            readiness = f"{pod.ready}/{pod.containers} ready" if pod else "unknown"
             pod_state = f"The etcd pod on {row.member.label} is {readiness}"
             if name == target_name and pod:
                 yield make_warning(f"{pod_state} already.")

@@ -107,6 +107,22 @@ class ClusterHealth:
     def leader(self) -> MemberHealth | None:
         return next((row for row in self.members if row.role == "leader"), None)
 
+    @property
+    def is_stalled_with_leader(self) -> bool:
+        """Whether reads time out although a majority follows the leader, as in an overloaded cluster.
+
+        A leader that does not hear from a majority steps down within seconds, so this is not a partition.
+        """
+        leader = self.leader
+        if self.level is not HealthLevel.NO_QUORUM or leader is None or not leader.is_running:
+            return False
+        following_count = sum(
+            row.is_running and row.status is not None and row.status.leader_id == leader.member.id
+            for row in self.members
+            if not row.member.learner
+        )
+        return following_count >= self.quorum.needed
+
     def find_member(self, member_id: int) -> MemberHealth | None:
         return next((row for row in self.members if row.member.id == member_id), None)
 

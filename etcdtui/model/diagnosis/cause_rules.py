@@ -289,6 +289,8 @@ def _diagnose_missing_leader(evidence: Evidence) -> Diagnosis | None:
     """Diagnose a running member without a leader: the cluster has no quorum, or the member is cut off."""
     if evidence.row.state not in (MemberState.NO_LEADER, MemberState.ISOLATED):
         return None
+    if evidence.health.is_stalled_with_leader:
+        return slow_rules.describe_stalled_cluster(evidence)
     quorum = evidence.health.quorum
     has_voting_member = any(row.is_voting for row in evidence.health.members)
     if evidence.health.level is HealthLevel.NO_QUORUM or not has_voting_member:

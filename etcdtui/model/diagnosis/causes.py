@@ -332,6 +332,9 @@ REMEDIES: dict[Cause, Remedy] = {
 }
 
 
+FIND_OVERLOAD_STEP = "Look for heavy load from clients, or slow disks. Do not restart or restore etcd"
+
+
 def format_default_step(cause: Cause, hints: HintStyle) -> str:
     """Return the cause's default step, with the keys or commands filled in."""
     return REMEDIES[cause].step.format(

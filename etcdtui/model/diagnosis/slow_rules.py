@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.model.cluster.measurements.harm import SLOW_RESPONSE_SECONDS, STALL_SECONDS
+from etcdtui.model.cluster.measurements.load import ALL_SHAPES
 from etcdtui.model.cluster.measurements.profile import PROFILE_REUSE_SECONDS
 from etcdtui.model.cluster.measurements.slowness import (
     get_diskless_latency,
@@ -15,11 +16,17 @@ from etcdtui.model.cluster.measurements.slowness import (
 )
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, NO_QUORUM_STATES, MemberState
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
-from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN_STEP, Cause, Confidence, Diagnosis
+from etcdtui.model.diagnosis.causes import (
+    DIAGNOSE_AGAIN_STEP,
+    FIND_OVERLOAD_STEP,
+    Cause,
+    Confidence,
+    Diagnosis,
+)
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
 from etcdtui.model.diagnosis.unexplained_slowness import LOAD_CAUSES, summarize_log
-from etcdtui.text import format_milliseconds
+from etcdtui.text import format_milliseconds, join_with_and
 
 MIN_LOGGED_STALLS = 3  # Logged fsyncs of over a second. A process that was paused once logs only one.
 _RESOURCE_SHORTAGE_CAUSES: tuple[Cause, ...] = (Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY, *LOAD_CAUSES)
@@ -111,6 +118,26 @@ def diagnose_slowness(evidence: Evidence) -> Diagnosis | None:
         step,
         alternative_causes=alternatives,
         log_entries=bottleneck.log_entries if bottleneck else (),
+    )
+
+
+def describe_stalled_cluster(evidence: Evidence) -> Diagnosis:
+    """Describe a member whose reads time out although a majority follows a leader."""
+    member = _get_profiled_member(evidence)
+    reasons = ["a majority follows the leader, so the members reach each other"]
+    reasons += member.harm.describe(evidence.view.now)
+    reasons += _describe_measurements(evidence)
+    metrics = member.profile.metrics or get_recent_metrics(evidence.view, evidence.row)
+    if metrics and (heavy := [shape.describe(metrics) for shape in ALL_SHAPES if shape.is_heavy(metrics)]):
+        reasons.append(f"clients are {join_with_and(heavy)}")
+    return Diagnosis(
+        Cause.NO_QUORUM,
+        f"etcd on {evidence.name} is up, but its requests time out",
+        tuple(reasons),
+        Confidence.UNSURE,
+        FIND_OVERLOAD_STEP,
+        alternative_causes=(*LOAD_CAUSES, Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.SLOW_NETWORK),
+        log_entries=summarize_log(member),
     )
 
 

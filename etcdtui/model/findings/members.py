@@ -115,7 +115,7 @@ def _describe_symptom(row: MemberHealth) -> str:
         case MemberState.NO_LEADER:
             return "running, but without a leader"
         case MemberState.ISOLATED:
-            return "running, but cut off from the quorum"
+            return "running, but its quorum reads time out"
         case MemberState.FOREIGN:
             return "another etcd is responding at its address"
         case MemberState.UNSTARTED if row.member.learner:

@@ -33,11 +33,14 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     if health.level is HealthLevel.NO_QUORUM:
         action = advise_quorum_recovery(view, health)
         source_note = f" Seen from {view.query_host}." if view.query_host else ""
+        summary = "Quorum lost: etcd is rejecting writes and the API is down."
+        if health.is_stalled_with_leader:
+            summary = "Requests are timing out, although the members still follow a leader."
         yield Finding(
             FindingCode.QUORUM_LOST,
             "quorum",
             Severity.CRITICAL,
-            "Quorum lost: etcd is rejecting writes and the API is down.",
+            summary,
             f"{health.summary}{source_note}",
             action.message,
             member_id=action.member_id,

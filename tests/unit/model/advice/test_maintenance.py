@@ -191,7 +191,7 @@ class TestTakeDownCheck:
             ({"api": make_api_with_operators(nodes=make_nodes(3))}, "node masternode3 is not Ready"),
             ({"api": make_api_with_operators(nodes=make_nodes()[:2])}, "has no node masternode3"),
             ({"api": make_api_with_operators(pods=make_pods(1))}, "etcd pod on masternode1 is 3/4 ready"),
-            ({"api": make_api_with_operators(pods=())}, "etcd pod on masternode1 is not known"),
+            ({"api": make_api_with_operators(pods=())}, "etcd pod on masternode1 is unknown"),
             (
                 {"api": replace(make_api_with_operators(), problem=CONNECTION_REFUSED)},
                 "the API is not responding: connection refused",

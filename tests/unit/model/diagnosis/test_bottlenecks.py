@@ -127,8 +127,12 @@ def test_ordinary_load_has_no_bottleneck():
             Cause.SHORT_OF_MEMORY,
             ["buildah (pod ci/build-1)"],
         ),
-        (make_member_profile(traffic=Traffic(compacting=0.7)), Cause.COMPACTING, []),
-        (make_member_profile(fsync=0.2, traffic=Traffic(compacting=0.7)), Cause.SLOW_DISK, ["vda4"]),
+        (make_member_profile(requests=0.02, traffic=Traffic(compacting=0.7)), Cause.COMPACTING, []),
+        (
+            make_member_profile(fsync=0.2, requests=0.02, traffic=Traffic(compacting=0.7)),
+            Cause.SLOW_DISK,
+            ["vda4"],
+        ),
         (make_member_profile(fsync=0.2, traffic=Traffic(defragmenting=True)), Cause.DEFRAGMENTING, []),
         (make_member_profile(requests=0.05, traffic=Traffic(60 * MIB)), Cause.LARGE_READS, []),
         (
@@ -339,7 +343,7 @@ def test_leadership_move_is_not_offered_when_all_disks_are_similarly_slow():
 def test_compaction_on_all_members_gives_a_single_finding_without_an_action():
     view = add_profile(
         *(
-            make_member_profile(item, traffic=Traffic(compacting=0.7))
+            make_member_profile(item, requests=0.02, traffic=Traffic(compacting=0.7))
             for item in (LEADER_ID, SECOND_ID, THIRD_ID)
         )
     )

@@ -4,6 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.model.advice.next_step import choose_next_step
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PortState
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import AccountRequests, AuditSample, PeerLink, ResourceScope
@@ -11,6 +13,8 @@ from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
 from etcdtui.model.diagnosis.report import diagnose_member
 from etcdtui.model.membership.members import Traffic
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.member.leadership import check_can_lead
 from tests.support.clusters.profiles import (
     LEADER_ID,
@@ -79,7 +83,7 @@ def test_slow_leader_keeps_leading_while_another_member_does_not_vote(view):
 )
 def test_follower_with_a_dead_link_to_another_follower_cannot_become_leader(view):
     assert diagnose(view, LEADER_ID).next_leader_id is None
-    assert not check_can_lead(view, SECOND_ID, "masternode2").ok
+    assert not check_can_lead(view, SECOND_ID, "masternode2").allowed
 
 
 def test_one_slow_fsync_of_the_leader_does_not_explain_a_member_with_blocked_ports():
@@ -131,3 +135,21 @@ def test_cpu_limit_on_all_members_keeps_its_own_step():
 def test_compaction_that_delays_no_request_is_no_problem():
     view = add_profile(make_member_profile(traffic=Traffic(compacting=0.35)))
     assert not diagnose(view, THIRD_ID).has_problem
+
+
+def test_timeouts_of_members_that_follow_a_leader_are_not_blamed_on_the_network():
+    timed_out = Reading(None, None, Problem(Fault.NO_QUORUM_READ, "The read timed out."), NOW - 13)
+    view = make_view_with_endpoints(*[make_endpoint(n, reads=timed_out) for n in (1, 2, 3)])
+    view = replace(view, probes=dict.fromkeys(MEMBER_IDS, MemberProbeResult(NOW, duration=1)))
+    health = assess_cluster_health(view)
+    report = diagnose(view, THIRD_ID)
+    assert report.confidence is Confidence.UNSURE and Cause.WRITE_LOAD in report.alternative_causes
+    assert choose_next_step(view, health, health.find_member(THIRD_ID)).message.startswith(
+        "Look for heavy load"
+    )
+
+
+def test_members_without_a_leader_have_certainly_lost_quorum():
+    view = make_view_with_endpoints(*[make_leaderless_endpoint(n) for n in (1, 2, 3)])
+    report = diagnose(view, THIRD_ID)
+    assert (report.cause, report.confidence) == (Cause.NO_QUORUM, Confidence.CERTAIN)
