@@ -91,13 +91,17 @@ class EvidenceCollection:
         view = self._wait_for_members()
         self._select_members(view)  # refuse an unknown name before any work is done
         stopped_ids = {row.member.id for row in build_member_rows(view) if not may_be_running(row)}
-        probing = _start_work("probing stopped members", partial(self._probe_members, stopped_ids))
+        probing = _start_work(
+            "probing stopped members", partial(self._probe_members, stopped_ids, self._seconds_left)
+        )
         probing.wait(min(STOPPED_HEAD_START_SECONDS, self._seconds_left))
         _start_work("taking a profile", self._cluster.collect_profile).wait(self._seconds_left / 2)
         view = self._cluster.view()
-        # A slow cluster is slow to answer probes, so they get less time once its slowness is explained.
         self._explained_ids = _find_explained_members(view)
-        timeout = min(SLOW_CLUSTER_PROBE_TIMEOUT, self._seconds_left) if self._explained_ids else None
+        timeout = self._seconds_left
+        # A slow cluster is slow to answer probes, so they get less time if nothing else needs explaining.
+        if self._explained_ids and all(row.is_voting for row in build_member_rows(view)):
+            timeout = min(SLOW_CLUSTER_PROBE_TIMEOUT, timeout)
         unhealthy_ids = {row.member.id for row in build_member_rows(view) if not row.is_healthy}
         selected_ids = {member.id for member in self._select_members(view)}
         self._probe_members((unhealthy_ids | selected_ids) - stopped_ids - self._explained_ids, timeout)
@@ -115,12 +119,12 @@ class EvidenceCollection:
             min(SECOND_OPINION_TIMEOUT, self._seconds_left / 2),
         )
 
-    def _probe_members(self, member_ids: Collection[int], timeout: float | None = None) -> None:
+    def _probe_members(self, member_ids: Collection[int], timeout: float) -> None:
         def run_probe(member_id: int) -> None:
             record = partial(self._probes.__setitem__, member_id)
             record(self._cluster.probe_member(member_id, record))
 
-        outcomes = call_for_each("probing a member", run_probe, member_ids, timeout or self._seconds_left)
+        outcomes = call_for_each("probing a member", run_probe, member_ids, timeout)
         for outcome in outcomes.values():
             if isinstance(outcome, Failure):
                 self._on_probe_error(outcome.error)

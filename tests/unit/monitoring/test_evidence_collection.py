@@ -3,9 +3,16 @@
 from unittest.mock import Mock
 
 from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.monitoring import evidence_collection
 from etcdtui.monitoring.evidence_collection import EvidenceCollection
 from tests.support.clusters.profiles import LEADER_ID, SECOND_ID, THIRD_ID, add_profile, make_member_profile
-from tests.support.clusters.views import NOW, make_healthy_view
+from tests.support.clusters.views import (
+    NOW,
+    make_endpoint,
+    make_healthy_view,
+    make_leaderless_endpoint,
+    make_view_with_endpoints,
+)
 
 
 def make_collection(view):
@@ -25,3 +32,14 @@ def test_slow_disk_of_one_member_does_not_cancel_the_probes_of_the_others():
     assert collection.wait(60)
     assert {call.args[0] for call in cluster.probe_member.call_args_list} == {LEADER_ID, THIRD_ID}
     assert not any(probe.unfinished for probe in collection.get_view().probes.values())
+
+
+def test_failed_member_gets_the_full_time_for_its_probe_although_another_is_slow(monkeypatch):
+    call_for_each = Mock(return_value={})
+    monkeypatch.setattr(evidence_collection, "call_for_each", call_for_each)
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_leaderless_endpoint(3))
+    _, collection = make_collection(add_profile(make_member_profile(SECOND_ID, fsync=0.2), view=view))
+    collection.start(600, audit=False)
+    assert collection.wait(60)
+    (timeout,) = [call.args[3] for call in call_for_each.call_args_list if THIRD_ID in call.args[2]]
+    assert timeout > evidence_collection.SLOW_CLUSTER_PROBE_TIMEOUT
