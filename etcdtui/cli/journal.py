@@ -15,11 +15,12 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command = commands.add_parser(
         "journal",
         parents=[shared.cluster],
-        description="List the procedures that were run from this machine, or show one run in full.",
+        description="List the procedures that were run from this machine, or show the steps of one run.",
         examples=("etcdtui journal",),
         codes={0: "the journal was shown", 2: "the journal cannot be read"},
     )
-    command.add_argument("id", nargs="?", metavar="ID", help="show this run in full")
+    command.add_argument("id", nargs="?", metavar="ID", help="show the steps of this run")
+    command.add_argument("--raw", action="store_true", help="with an ID, show every check, answer and output")
     command.add_argument("--json", action="store_true", help="print JSON lines")
     command.set_defaults(run=_run_journal_command)
 
@@ -47,7 +48,7 @@ def _run_journal_command(options: argparse.Namespace) -> int:
         _claim_runs_under_former_names(options)
     wrap_column = 0
     for line in format_journal(
-        journal, options.id, cluster=vars(options).get("cluster"), as_json=options.json
+        journal, options.id, cluster=vars(options).get("cluster"), as_json=options.json, raw=options.raw
     ):
         if options.json or options.id:
             print(line)

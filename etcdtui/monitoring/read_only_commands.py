@@ -20,6 +20,7 @@ _READ_ONLY_SCRIPTS = (
     "backup/manifests",
     "backup/send",
     "backup/verify",
+    "jobs/check",
     "logs/containers",
     "logs/follow",
     "logs/read",
@@ -30,6 +31,7 @@ _READ_ONLY_SCRIPTS = (
     "probe/peers",
     "probe/quick",
     "probe/host",
+    "probe/hostname",
     "probe/member",
     "probe/audit",
     "probe/load",
@@ -51,6 +53,7 @@ _READ_ONLY_SCRIPTS = (
     "locks/take",
 )
 _READ_ONLY_PROGRAMS = frozenset({"cat", "true", "test"})
+_READ_ONLY_SUBCOMMANDS = frozenset({("systemctl", "is-active")})
 _READ_ONLY_ETCDCTL_COMMANDS = frozenset(
     {
         ("endpoint", "status"),
@@ -68,7 +71,7 @@ def is_read_only_command(argv: Sequence[str]) -> bool:
     if not command:
         return False
     program = command[0].rpartition("/")[2]
-    if program in _READ_ONLY_PROGRAMS:
+    if program in _READ_ONLY_PROGRAMS or (program, *command[1:2]) in _READ_ONLY_SUBCOMMANDS:
         return True
     if any(argument in _load_read_only_scripts() for argument in command):  # a script's text is an argument
         return True

@@ -214,7 +214,7 @@ STOP = _make_binding("x", "stop", "Stop", "Stop reading in the background", show
 
 RESTORE = [
     _make_binding(
-        "enter", "choose_backup", "Restore…", "Choose a backup to restore", show=True, key_display="⏎"
+        "enter", "choose_backup", "Choose a backup", "Choose a backup to restore", show=True, key_display="⏎"
     ),
     _make_binding(
         "c", "deleted", "Recover…", "List what was deleted since the last backup, to recover it", show=True
@@ -234,6 +234,9 @@ UNDO_RESTORE = _make_binding(
     "B", "undo_restore", "Undo…", "Undo this restore; shows the plan first", show=True
 )
 
+RAW_RECORDS = _make_binding(
+    "a", "raw_records", "Raw records", "Show every check, answer and output of the run", show=True
+)
 SHOW_ALL_COMMANDS = _make_binding("a", "all", "All", "Also show read-only commands", show=True)
 RELOAD = _make_binding("r", "reload", "Refresh", "Read it again", show=True)
 EXPORT = _make_binding("E", "app.export", "Export", "Export an incident report as Markdown", show=True)

@@ -321,6 +321,8 @@ class Step:
     skippable: bool = True  # if False, the user can only retry the step or stop
     # Only a person can answer its question, so without the dashboard the answer is no.
     needs_screen: bool = False
+    # If it is the first step and the plan shows its whole command, starting the plan answers its question.
+    confirmed_with_plan: bool = False
     phase: str = ""  # steps of one phase share a line of the plan
     estimate: float = 0.0  # usual seconds without the user's part; 0 for a very short step
     # What it has changed once it is done; None if that is not declared.

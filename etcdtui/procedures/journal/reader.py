@@ -184,10 +184,6 @@ class RunRecord:
         key = next((entry.step for entry in reversed(self.entries) if entry.step), "")
         return next((step for step in self.steps if step.key == key), None)
 
-    def get_step_number(self, key: str) -> int:
-        """Return the position of a step, counting from 1, or 0 if it is unknown."""
-        return next((number for number, step in enumerate(self.steps, 1) if step.key == key), 0)
-
     @property
     def updated_at(self) -> float:
         """The time of the last entry, in epoch seconds."""

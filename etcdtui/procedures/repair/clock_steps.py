@@ -75,7 +75,7 @@ def make_clock_steps(decision: RepairDecision) -> tuple[Step, ...]:
     if decision.stopped:
         title = f"Start chrony on {host}"
         prompt = f"Start chrony on {host}?"
-        action = "Start it"
+        action = "Start chrony"
         explanation = (
             "Without chrony, the clock drifts, typically by a second in a day or two. A clock that is far "
             "off jumps when chrony starts. etcd keeps running."
@@ -102,6 +102,7 @@ def make_clock_steps(decision: RepairDecision) -> tuple[Step, ...]:
                 action=action,
             ),
             needs_screen=True,
+            confirmed_with_plan=True,
             prechecks=(
                 member_checks.make_no_disturbance_check(decision),
                 member_checks.check_cause_unchanged(decision),

@@ -39,8 +39,9 @@ def make_kubelet_steps(decision: RepairDecision) -> tuple[Step, ...]:
         f"Start the kubelet on {decision.host}",
         "The kubelet starts etcd's container from the static pod manifest. Running containers are not "
         "affected.",
-        _make_confirm_gate(decision, f"Start the kubelet on {decision.host}?", "Start it"),
+        _make_confirm_gate(decision, f"Start the kubelet on {decision.host}?", "Start the kubelet"),
         "its kubelet was started",
+        confirmed_with_plan=True,
     )
 
 
@@ -80,6 +81,7 @@ def make_container_steps(decision: RepairDecision) -> tuple[Step, ...]:
         ),
         "etcd's container was stopped",
         member_checks.check_quorum_holds_without_member(decision),
+        confirmed_with_plan=True,
     )
 
 
@@ -158,6 +160,7 @@ def _make_command_steps(
     gate: Gate,
     change: str,
     *extra_checks: Check,
+    confirmed_with_plan: bool = False,
 ) -> tuple[Step, ...]:
     """Return the single step that runs the repair command, with ``extra_checks`` added to its prechecks."""
     step = Step(
@@ -179,5 +182,6 @@ def _make_command_steps(
         skippable=False,
         estimate=30.0,
         changes=(StepChange(change, host=decision.host),),
+        confirmed_with_plan=confirmed_with_plan,
     )
     return (step,)

@@ -31,7 +31,8 @@ from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import redact_secrets
 from etcdtui.procedures.reports.incident_chart import FindingEvent, draw_chart
-from etcdtui.procedures.reports.run_text import format_run_details
+from etcdtui.procedures.reports.run_steps import list_step_results
+from etcdtui.procedures.reports.run_text import format_raw_records, format_run_details
 from etcdtui.text import format_count, format_duration, format_number, format_size, sanitize, sanitize_lines
 
 if TYPE_CHECKING:
@@ -267,6 +268,8 @@ def _format_procedures(runs: Sequence[RunRecord], now: float) -> Iterator[str]:
         yield from (f"No procedure ran in the last {format_duration(LOOKBACK_SECONDS)}.", "")
     for run in reversed(runs):
         yield from (f"### {_escape_markdown(run.title)}", "", *_make_code_block(format_run_details(run)), "")
+        if records := format_raw_records(run, list_step_results(run)):
+            yield from ("Its raw records:", "", *_make_code_block(records), "")
 
 
 def _format_commands(commands: Sequence[CommandRecord]) -> Iterator[str]:

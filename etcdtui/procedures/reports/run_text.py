@@ -5,22 +5,33 @@ from __future__ import annotations
 import json
 import shlex
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from etcdtui.procedures.engine.history import read_step_facts
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT
+from etcdtui.procedures.journal.durations import format_elapsed
 from etcdtui.procedures.journal.former_fields import add_former_fields
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.reports.run_steps import StepResult, list_step_results
+from etcdtui.procedures.states import StepState
 from etcdtui.text import format_count, sanitize, sanitize_lines
+
+DETAIL_INDENT = " " * 10  # of the commands and the message below a step
 
 
 def format_journal(
-    journal: Journal, run_id: str | None, *, cluster: str | None = None, as_json: bool = False
+    journal: Journal,
+    run_id: str | None,
+    *,
+    cluster: str | None = None,
+    as_json: bool = False,
+    raw: bool = False,
 ) -> Iterator[str]:
     """Yield a line for each run, newest first, or the details of the run ``run_id``.
 
-    With ``as_json``, yield every entry of their records instead. Raises JournalError.
+    With ``as_json``, yield every entry of their records instead. With ``raw``, yield the entries of that run
+    as text. Raises JournalError.
     """
     if run_id:
         runs = [journal.read_run(run_id)]
@@ -38,6 +49,8 @@ def format_journal(
     for run in runs:
         if as_json:
             yield from (_format_entry_as_json(run, entry) for entry in run.entries)
+        elif run_id and raw:
+            yield from (*_format_heading(run), *format_raw_records(run, list_step_results(run)))
         elif run_id:
             yield from format_run_details(run)
         else:
@@ -56,45 +69,100 @@ def format_run_summary(run: RunRecord, cluster_width: int = 0) -> str:
 
 
 def format_run_details(run: RunRecord, *, read_only: bool = False) -> list[str]:
-    """Format a run in full: its title, who ran it, the changes that remain, and every entry.
+    """Format a run: its title, who ran it, the changes that remain, and the steps of its plan.
 
     Pass ``read_only`` for a screen that cannot undo the run.
     """
-    from etcdtui.procedures.restore import change_report
-
-    who = f"{run.who.user}@{run.who.host}, process {run.who.pid}"
-    state = describe_run_state(run)
-    reason = run.abandon_reason if state == "abandoned" else run.last_message
-    state_text = f"{state}: {sanitize(reason, 2000)}" if reason else state
-    lines = [
-        f"{sanitize(run.title)}  [{run.id}]",
-        f"  cluster {sanitize(run.cluster)}, started {_format_time(run.started_at, date=True)} by "
-        f"{sanitize(who)}, etcdtui {sanitize(run.version)}",
-        f"  {state_text}",
-    ]
-    lines += [
-        f"  {sanitize(line, 1000)}" for line in change_report.format_change_report(run, read_only=read_only)
-    ]
-    lines += [f"  {number}. {sanitize(step.title)}" for number, step in enumerate(run.steps, 1)]
-    lines += [text for entry in run.entries for text in _format_entry(run, entry)]
-    if run.unreadable_lines:
-        lines.append(f"  ({format_count(run.unreadable_lines, 'line')} of the record could not be read)")
+    lines = _format_heading(run)
+    lines += [f"  {line}" for line in (*list_interruptions(run), *format_changes(run, read_only=read_only))]
+    steps = list_step_results(run)
+    if steps:
+        lines += ["", _format_columns("STEP", "STARTED", "TOOK", "RESULT", "TITLE")]
+    is_alive = run.is_alive
+    for step in steps:
+        parts = () if step.state is StepState.PENDING else step.parts
+        lines += [line for result in (step, *parts) for line in _format_step(result, is_alive=is_alive)]
     return lines
 
 
-def _format_entry(run: RunRecord, entry: JournalEntry) -> list[str]:
+def _format_heading(run: RunRecord) -> list[str]:
+    state = describe_run_state(run)
+    reason = run.abandon_reason if state == "abandoned" else run.last_message
+    state_text = f"{state}: {sanitize(reason, 2000)}" if reason else state
+    return [f"{sanitize(run.title)}  [{run.id}]", f"  {describe_origin(run)}", f"  {state_text}"]
+
+
+def describe_origin(run: RunRecord) -> str:
+    """Describe the run's cluster, and when, by whom and with which version it was started."""
+    who = f"{run.who.user}@{run.who.host}, process {run.who.pid}"
+    return (
+        f"cluster {sanitize(run.cluster)}, started {_format_time(run.started_at, date=True)} by "
+        f"{sanitize(who)}, etcdtui {sanitize(run.version)}"
+    )
+
+
+def list_interruptions(run: RunRecord) -> list[str]:
+    """List when the run was resumed, and any other gap in its record that belongs to no step."""
+    lines = [
+        f"{_describe_resumption(entry)} at {_format_time(entry.at, date=True)}"
+        for entry in run.entries
+        if entry.kind == "resumed"
+    ]
+    lines += [
+        sanitize(entry.get_text("sentence"), 1000)
+        for entry in run.entries
+        if entry.kind in {"trouble", "lock broken"} and not entry.step
+    ]
+    if run.unreadable_lines:
+        lines.append(f"({format_count(run.unreadable_lines, 'line')} of the record could not be read)")
+    return lines
+
+
+def _describe_resumption(entry: JournalEntry) -> str:
+    return f"resumed by {sanitize(entry.get_text('user'))}@{sanitize(entry.get_text('host'))}"
+
+
+def format_changes(run: RunRecord, *, read_only: bool) -> list[str]:
+    """Format the changes that a restore left behind, and how to undo them."""
+    from etcdtui.procedures.restore import change_report
+
+    return [sanitize(line, 1000) for line in change_report.format_change_report(run, read_only=read_only)]
+
+
+def _format_columns(number: str, started: str, duration: str, result: str, title: str) -> str:
+    return f"  {number:<4}  {started:<8}  {duration:>11}  {result:<10}  {title}"
+
+
+def _format_step(step: StepResult, *, is_alive: bool) -> list[str]:
+    """Format a step's row, followed by its commands and its message."""
+    started = "" if step.started_at is None else _format_time(step.started_at)
+    duration = "" if step.started_at is None else format_elapsed(step.seconds)
+    result = step.describe_state(is_run_alive=is_alive)
+    details = [
+        *(f"on {host} $ {command}" for host, command in step.commands),
+        *(f"| {line}" for line in step.output),
+        step.summary,
+    ]
+    row = _format_columns(step.number, started, duration, result, step.title)
+    return [row, *(f"{DETAIL_INDENT}{line}" for line in details if line)]
+
+
+def format_raw_records(run: RunRecord, steps: Sequence[StepResult]) -> list[str]:
+    """Format every entry of the record, with the numbers that ``steps`` have in the plan."""
+    numbers = {result.key: result.number for step in steps for result in step.parts or (step,)}
+    return [line for entry in run.entries for line in _format_entry(entry, numbers.get(entry.step, ""))]
+
+
+def _format_entry(entry: JournalEntry, number: str) -> list[str]:
     """Format one journal entry as lines that start with its time and the number of its step."""
-    number = run.get_step_number(entry.step)
-    step_prefix = f"{number}. " if number else ""
+    step_prefix = f"{number:<4}  "
     prefix = f"  {_format_time(entry.at)}  {step_prefix}"
     facts = entry.facts
     match entry.kind:
         case "header":
             return []
         case "resumed":
-            return [
-                f"{prefix}resumed by {sanitize(entry.get_text('user'))}@{sanitize(entry.get_text('host'))}"
-            ]
+            return [f"{prefix}{_describe_resumption(entry)}"]
         case "state":
             message = entry.get_text("sentence")
             is_already_done = read_step_facts(entry).get(ALREADY_DONE_FACT) is True

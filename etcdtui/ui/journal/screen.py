@@ -1,12 +1,11 @@
-"""Screen with past runs on this cluster, newest first; enter shows one in full."""
+"""Screen with past runs on this cluster, newest first, and the steps of the selected one."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import ClassVar
 
+from rich.text import Text
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import BindingType
@@ -14,38 +13,27 @@ from textual.binding import BindingType
 from etcdtui.errors import EtcdTuiError
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.reports.run_text import describe_run_state, format_run_details
-from etcdtui.procedures.states import Ending
 from etcdtui.text import format_count, format_duration, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.background import run_in_background
-from etcdtui.ui.documents.document import Document, DocumentScreen
+from etcdtui.ui.journal.run_page import RecordedRunScreen
+from etcdtui.ui.journal.run_text import (
+    JournalRow,
+    RunReport,
+    build_run_report,
+    render_outcome,
+    render_run_overview,
+)
 from etcdtui.ui.messages import UndoRequested
 from etcdtui.ui.page import BasePage
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, plain_line, wrap_line
-from etcdtui.ui.rendering.symbols import ENDING_SYMBOLS
-from etcdtui.ui.widgets.bar import Bar
+from etcdtui.ui.rendering.styled_text import Role, Span
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.table import Column, SortableTable
+from etcdtui.ui.widgets.text_view import TextView
 
-UNFINISHED_SYMBOLS = {
-    "running": ("●", Role.ADVICE),
-    "interrupted": ("⏸", Role.WARN),
-    "abandoned": ("–", Role.MUTED),
-}
-
-
-@dataclass(frozen=True, slots=True)
-class JournalRow:
-    """A run and its status. The status is computed once, because checking for a live process is expensive."""
-
-    run: RunRecord
-    status: str
-
-    @property
-    def symbol(self) -> Span:
-        if self.status in UNFINISHED_SYMBOLS:
-            return UNFINISHED_SYMBOLS[self.status]
-        return ENDING_SYMBOLS[Ending(self.status)]
+BORDER_ROWS = 2
+MIN_TABLE_ROWS = 6
+MIN_PREVIEW_ROWS = 14
 
 
 class JournalTable(SortableTable[JournalRow]):
@@ -83,10 +71,19 @@ class JournalTable(SortableTable[JournalRow]):
 class JournalScreen(BasePage):
     """Reads the journal when opened, when resumed, and on r."""
 
+    DEFAULT_CSS = """
+    JournalScreen #run {
+        border: round $border;
+        border-title-color: $foreground;
+        padding: 0 1;
+        &:focus { border: round $primary; }
+    }
+    """
     AUTO_FOCUS = "#journal"
     BINDINGS: ClassVar[list[BindingType]] = [
-        keys.RELOAD,
+        keys.RAW_RECORDS,
         keys.UNDO_RESTORE,
+        keys.RELOAD,
         keys.EXPORT,
         keys.BACK,
         keys.COPY,
@@ -98,13 +95,15 @@ class JournalScreen(BasePage):
         super().__init__()
         self._is_reading = False
         self.table = JournalTable()
-        self.message_bar = Bar(classes="message", max_lines=6)
+        self.preview = TextView(id="run")
+        self._reports: dict[str, RunReport] = {}  # by run ID
+        self._is_building_report = False
 
     def compose_content(self) -> ComposeResult:
-        return self.table, self.message_bar
+        return self.table, self.preview
 
     def on_mount(self) -> None:
-        self.message_bar.set_line(())
+        self.preview.display = False
         self.title_bar.set_line((("Journal", Role.STRONG), (" · loading", Role.PLAIN)))
 
     def on_screen_resume(self) -> None:
@@ -130,7 +129,7 @@ class JournalScreen(BasePage):
                 and row.run.kind in ("restore", "quorum-restore")
                 and not self.app.is_action_disabled(action)
             )
-        return True
+        return action != "raw_records" or self.table.current is not None
 
     def action_undo_restore(self) -> None:
         row = self.table.current
@@ -154,35 +153,74 @@ class JournalScreen(BasePage):
             self.title_bar.set_line(
                 (("Journal", Role.STRONG), (f" · {format_count(len(rows), 'run')}", Role.PLAIN))
             )
-            self._show_selected_outcome()
+            self._show_preview()
+            self.refresh_bindings()
 
     def _handle_error(self, error: EtcdTuiError) -> None:
         self._is_reading = False
         self.app.show_error(error)
 
+    def on_resize(self) -> None:
+        self._show_preview()
+
     @on(SortableTable.Moved)
-    def _show_selected_outcome(self) -> None:
-        row = self.table.current
-        self.message_bar.set_builder(lambda width: _render_outcome(row, width) if row else [])
+    def _handle_selection_change(self) -> None:
+        self._show_preview()
+        self.preview.scroll_home(animate=False)
         self.refresh_bindings()
+
+    def _show_preview(self) -> None:
+        """Show the selected run's steps in the rows that the table does not need."""
+        row = self.table.current
+        self.preview.display = row is not None
+        if row is None or not self.is_running:
+            return
+        rows = self.app.size.height - 2  # the title and the footer
+        max_table_rows = max(MIN_TABLE_ROWS, min(rows - MIN_PREVIEW_ROWS, rows // 2))
+        table_rows = min(self.table.row_counts[1] + 1, max_table_rows)
+        self.table.styles.height = table_rows
+        self.preview.border_title = Text(sanitize(row.run.title, 200))
+        report = self._reports.get(row.run.id)
+        if report is None or report.row is not row:
+            self.preview.set_paragraphs([render_outcome(row)])
+            self._build_report(row)
+            return
+        width = self.app.size.width - self.preview.gutter.width - 1  # a scrollbar takes a column
+        self.preview.set_paragraphs(render_run_overview(report, width, rows - table_rows - BORDER_ROWS))
+
+    def _build_report(self, row: JournalRow) -> None:
+        """Build one report at a time, so that holding a key down does not start a thread for each row."""
+        if self._is_building_report:
+            return
+        self._is_building_report = True
+        read_only = self.app.cluster.read_only
+
+        def store_report(report: RunReport) -> None:
+            self._is_building_report = False
+            self._reports[row.run.id] = report
+            self._show_preview()
+
+        def show_error(error: EtcdTuiError) -> None:
+            store_report(RunReport(row, (), ()))
+            self.app.show_error(error)
+
+        run_in_background(
+            self.app,
+            lambda: build_run_report(row, read_only=read_only),
+            store_report,
+            show_error,
+            name="journal-run",
+        )
 
     @on(SortableTable.Chosen)
     def _open_selected_run(self, event: SortableTable.Chosen) -> None:
         event.stop()
         if row := self.table.current:
-            document = make_run_document(row, self._format_run(row.run))
-            self.app.push_screen(DocumentScreen(lambda _: document))
+            self.app.push_screen(RecordedRunScreen(row))
 
-
-def make_run_document(row: JournalRow, lines: Sequence[str]) -> Document:
-    """Return a document with every journal entry of a run."""
-    symbol, role = row.symbol
-    title: Line = ((f"{symbol} {row.status}  ", role), (sanitize(row.run.title, 200), Role.STRONG))
-    return Document(title, tuple(Paragraph(plain_line(line), _choose_wrap_indent(line)) for line in lines))
-
-
-def _choose_wrap_indent(line: str) -> int:
-    return len(line) - len(line.lstrip(" ")) + 2
+    def action_raw_records(self) -> None:
+        if row := self.table.current:
+            self.app.push_screen(RecordedRunScreen(row, is_raw=True))
 
 
 def _format_started_cell(row: JournalRow) -> Span:
@@ -196,10 +234,3 @@ def _format_status_cell(row: JournalRow) -> Span:
 
 def _format_duration_cell(row: JournalRow) -> Span:
     return format_duration(row.run.updated_at - row.run.started_at), Role.PLAIN
-
-
-def _render_outcome(row: JournalRow, width: int) -> list[Line]:
-    """Render the run's final message, or the reason why it was abandoned."""
-    symbol, role = row.symbol
-    message = row.run.abandon_reason if row.status == "abandoned" else row.run.last_message
-    return wrap_line(((f"{symbol} ", role), (sanitize(message, 1000) or row.status, Role.PLAIN)), width, 2)

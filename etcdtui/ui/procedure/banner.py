@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask
+from etcdtui.procedures.journal.durations import format_elapsed
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import sanitize
 from etcdtui.ui.procedure.run_state import DisplayedRun
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, wrap_line
-from etcdtui.ui.rendering.symbols import get_result_symbol
+from etcdtui.ui.procedure.timing import render_run_progress
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, measure_width, wrap_line
+from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, get_result_symbol
+from etcdtui.ui.restore.stages import STAGES_BY_KIND, RestoreStage, render_stages
 
+WAITING_SYMBOL: Span = (f"{STEP_SYMBOLS[StepState.WAITING][0]} ", Role.WARN)
 REASON_PROMPTS = {
     UserChoice.SKIP: "Why are you skipping this step?",
     UserChoice.BREAK_LOCK: "Why are you breaking this lock?",
@@ -25,12 +29,27 @@ def render_run_title(run: DisplayedRun, width: int) -> list[Line]:
     ]
 
 
+def render_run_position(run: DisplayedRun, width: int) -> list[Line]:
+    """Render the stages of a restore, and the progress of any run that has started."""
+    stages: Line = ()
+    if run.procedure.kind in STAGES_BY_KIND:
+        stages = (*render_stages(_find_stage(run), STAGES_BY_KIND[run.procedure.kind]), ("  ", Role.PLAIN))
+    progress = render_run_progress(run, width - measure_width(stages)) if run.has_started else ()
+    return [(*stages, *progress)] if stages or progress else []
+
+
+def _find_stage(run: DisplayedRun) -> RestoreStage | None:
+    if run.finished is not None and run.finished.ending is Ending.DONE:
+        return None
+    return RestoreStage.RUN if run.has_started or run.resumed else RestoreStage.PLAN
+
+
 def _format_run_state(run: DisplayedRun) -> Span:
     """Return the run's result, or its current step and what it is doing, for the title bar."""
     step = run.current_step
     if run.finished is not None:
         symbol, role = get_result_symbol(run.finished)
-        return f"{symbol} {run.finished.status_text} · {format_duration(run.elapsed)}", role
+        return f"{symbol} {run.finished.status_text} · {format_elapsed(run.elapsed)}", role
     if not run.has_started:
         return "interrupted earlier" if run.resumed else "plan · nothing has run", Role.MUTED
     if step is None:
@@ -40,7 +59,7 @@ def _format_run_state(run: DisplayedRun) -> Span:
         return f"{position}stopping", Role.WARN
     if run.list_choices():
         return f"{position}waiting for you", Role.WARN
-    return f"{position}{format_duration(run.elapsed)}", Role.ADVICE
+    return f"{position}{format_elapsed(run.elapsed)}", Role.ADVICE
 
 
 def choose_banner_kind(run: DisplayedRun) -> str:
@@ -78,7 +97,7 @@ def render_run_banner(run: DisplayedRun, width: int) -> list[Line]:
         return _wrap_message((("✗ ", Role.BAD), (text, Role.STRONG)), width)
     if gate.kind is GateKind.PHRASE:
         return _wrap_message((("✗ ", Role.BAD), (text, Role.BAD)), width)
-    return _wrap_message((("⏸ ", Role.WARN), (text, Role.STRONG)), width)
+    return _wrap_message((WAITING_SYMBOL, (text, Role.STRONG)), width)
 
 
 def _render_plan_banner(run: DisplayedRun, width: int) -> list[Line]:
@@ -86,7 +105,7 @@ def _render_plan_banner(run: DisplayedRun, width: int) -> list[Line]:
     procedure = run.procedure
     if run.resumed:
         text = "This run was interrupted. Completed steps are kept and will not be repeated."
-        return _wrap_message((("⏸ ", Role.WARN), (text, Role.STRONG)), width)
+        return _wrap_message((WAITING_SYMBOL, (text, Role.STRONG)), width)
     if not procedure.warning:
         return []
     lines = _wrap_message(

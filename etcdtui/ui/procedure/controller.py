@@ -154,6 +154,7 @@ class ProcedureController:
             run.handle = handle
             if run.cancelling:
                 handle.cancel()
+            self._pass_on_plan_confirmation()
 
         run_in_background(
             self.app,
@@ -166,7 +167,7 @@ class ProcedureController:
 
     def answer(self, answer: UserAnswer) -> None:
         if self.run is not None and self.run.handle is not None:
-            self.run.records[answer.step].record_answer(answer.choice)
+            self.run.record_answer(answer)
             if answer.choice is not UserChoice.STOP:
                 self.run.cancelling = False  # the procedure continues
             self.run.handle.answer(answer)
@@ -189,6 +190,7 @@ class ProcedureController:
             event_run, event = self._events.popleft()
             event_run.apply_event(event)
             self._auto_confirm_cancellation(event_run, event)
+        self._pass_on_plan_confirmation()
         # The dashboard shows the result only if the user has not seen it on the run's own screen.
         if run is not None and run.finished is not None and not was_finished:
             self.app.cluster.refresh()
@@ -252,6 +254,12 @@ class ProcedureController:
     def _queue_event(self, run: DisplayedRun, event: Event) -> None:
         self._events.append((run, event))
         self.app.post_message(ProcedureUpdated())
+
+    def _pass_on_plan_confirmation(self) -> None:
+        """Answer the question of the step whose command the user confirmed by starting the plan."""
+        run = self.run
+        if run is not None and run.confirmed_with_plan is not None and run.is_question_already_confirmed:
+            self.answer(UserAnswer(UserChoice.PROCEED, "", run.confirmed_with_plan.key))
 
     def _auto_confirm_cancellation(self, run: DisplayedRun, event: Event) -> None:
         """Answer the engine's question whether to stop, since the user has already confirmed that."""

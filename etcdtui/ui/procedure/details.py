@@ -10,11 +10,12 @@ from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.phases import PlanPhase
 from etcdtui.procedures.engine.procedure import HostJob, Step
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_duration, format_shell_command, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.page import TextPage
 from etcdtui.ui.procedure.commands import format_exact_command
-from etcdtui.ui.procedure.run_state import DisplayedRun
+from etcdtui.ui.procedure.run_state import FINISHED_STATES, DisplayedRun
+from etcdtui.ui.procedure.steps import choose_step_symbol
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, STEP_WARNING_SYMBOL, get_result_symbol
 from etcdtui.ui.widgets.clipboard import copy_text
@@ -51,6 +52,47 @@ def render_phase_details(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]
     for step in phase.steps:
         paragraphs += [*_render_step(run, step), Paragraph(())]
     return paragraphs[:-1]  # without the blank line after the last step
+
+
+def render_phase_preview(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]:
+    """Render a phase for the pane next to the list. While one of its steps asks, it starts at that step."""
+    steps, current = phase.steps, run.current_step
+    if current in steps and run.list_choices():
+        steps = steps[steps.index(current) :]
+    paragraphs: list[Paragraph] = []
+    for step in steps:
+        paragraphs += [*_render_step_preview(run, step), Paragraph(())]
+    if phase is run.phases[0] and run.procedure.summary and run.procedure.reasons and not run.has_started:
+        paragraphs.append(Paragraph((("Why this plan", Role.STRONG),)))
+        paragraphs += [
+            Paragraph(((f"  {sanitize(reason, 1000)}", Role.PLAIN),), 2) for reason in run.procedure.reasons
+        ]
+        return paragraphs
+    return paragraphs[:-1]
+
+
+def _render_step_preview(run: DisplayedRun, step: Step) -> list[Paragraph]:
+    """Render a step's reason, command and changes. Scripts are shown by name; the details have their text."""
+    record = run.records[step.key]
+    symbol, role = choose_step_symbol(run, step)
+    host = f"  on {sanitize(step.host, 200)}" if step.host not in step.title else ""
+    title = ((f"{symbol} ", role), (sanitize(step.title, 200), Role.STRONG), (host, Role.MUTED))
+    paragraphs = [Paragraph(title, 2), Paragraph(((f"  {sanitize(step.explanation, 2000)}", Role.PLAIN),), 2)]
+    commands = [manual.command for manual in step.manual_commands]
+    if step.argv:
+        commands.insert(0, format_shell_command(step.argv))
+    paragraphs += [
+        Paragraph((("  $ ", Role.KEY), (sanitize(command, 2000), Role.ADVICE)), 4) for command in commands
+    ]
+    if record.state in FINISHED_STATES and record.message and not record.is_prechecking:
+        paragraphs.append(_make_labelled_row("result", sanitize(record.message, 1000)))
+    elif step.gate.kind is GateKind.PHRASE:
+        paragraphs.append(_make_labelled_row("you type", sanitize(step.gate.phrase)))
+    paragraphs += [
+        _make_labelled_row("changes", sanitize(change.clause, 1000), Role.MUTED)
+        for change in step.changes or ()
+    ]
+    return [*paragraphs, *render_step_output(run, step)]
 
 
 def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdtui.procedures.engine.procedure import Gate, HostJob, LabelledLines, ManualTask, Step
+from etcdtui.procedures.engine.procedure import Gate, LabelledLines, ManualCommand, ManualTask, Step
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
-from etcdtui.text import format_duration, format_shell_command, format_size, sanitize
+from etcdtui.text import format_duration, format_shell_command, sanitize
 from etcdtui.ui.procedure.banner import REASON_PROMPTS, is_waiting_for_manual_step, render_command_lines
 from etcdtui.ui.procedure.commands import format_exact_command, render_gate_commands
-from etcdtui.ui.procedure.run_state import DisplayedRun, DisplayedStep
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, truncate_lines, wrap_line
+from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep
+from etcdtui.ui.procedure.timing import estimate_seconds_left, render_step_progress, render_step_time
+from etcdtui.ui.rendering.styled_text import Line, Role, muted_line, truncate_lines, wrap_line
 
 LABEL_WIDTH = 9  # cells
-PROGRESS_BAR_WIDTH = 30  # cells
-COMPLETED_STATES = (StepState.DONE, StepState.SKIPPED)
+PROGRESS_LINES = 3  # at least, so that the panes below do not jump with every step
 
 CHOICE_KEYS = {
     UserChoice.RETRY: ("r", "Retry the step"),
@@ -69,7 +69,7 @@ def _render_facts_for_state(run: DisplayedRun, width: int, reason_for: UserChoic
     if run.finished is not None:
         return _render_next_steps(run.finished.next_steps, width)
     if not run.has_started:
-        return _render_plan_summary(run, width)
+        return [*_render_plan_summary(run, width), *_render_confirmation(run, width)]
     if step is None:
         return [(("Starting…", Role.MUTED),)]
     if reason_for is not None:
@@ -106,14 +106,19 @@ def _render_plan_summary(run: DisplayedRun, width: int) -> list[Line]:
     ]
     phrases = [f"“{step.gate.phrase}”" for step in remaining_steps if step.gate.kind is GateKind.PHRASE]
     phrase_rows = (("You type", ", ".join(dict.fromkeys(phrases))),) if phrases else ()
+    seconds = estimate_seconds_left(run)
+    time_rows = (("Time", f"about {format_duration(seconds)}, judging by earlier runs"),) if seconds else ()
     if procedure.summary:
-        return render_labelled_facts((*procedure.summary, *phrase_rows), width)
+        confirmed_step = run.step_to_confirm_with_plan
+        gate_facts = confirmed_step.gate.facts if confirmed_step else ()
+        facts = dict.fromkeys((*procedure.summary, *gate_facts))
+        return render_labelled_facts((*facts, *time_rows, *phrase_rows), width)
     # The banner already shows the warning.
     other_reasons = [reason for reason in procedure.reasons if reason != procedure.warning][:3]
     reasons = [
         line for reason in other_reasons for line in wrap_line(((sanitize(reason, 400), Role.PLAIN),), width)
     ]
-    return [*reasons, *render_labelled_facts(phrase_rows, width)]
+    return [*reasons, *render_labelled_facts((*time_rows, *phrase_rows), width)]
 
 
 def render_labelled_facts(facts: LabelledLines, width: int) -> list[Line]:
@@ -137,6 +142,8 @@ def _render_instructions(step: Step, gate: Gate, width: int) -> list[Line]:
 
 def _render_confirmation(run: DisplayedRun, width: int) -> list[Line]:
     """Render the commands of the current gate and the phrase to type. Return nothing if there is no gate."""
+    if not run.has_started:
+        return render_plan_command(run, width)
     step, gate = run.current_step, run.gate
     if step is None or gate.kind is GateKind.NONE:
         return []
@@ -151,6 +158,14 @@ def _render_confirmation(run: DisplayedRun, width: int) -> list[Line]:
             lines.append(())
         lines.append(prompt)
     return lines
+
+
+def render_plan_command(run: DisplayedRun, width: int) -> list[Line]:
+    """Render the exact command that starting the plan confirms. Return nothing if it confirms none."""
+    step = run.step_to_confirm_with_plan
+    if step is None or format_shell_command(step.argv) != format_exact_command(step):
+        return []
+    return [(), *render_command_lines(ManualCommand(format_exact_command(step), step.host), width)]
 
 
 def _render_choices(run: DisplayedRun, step: Step, width: int) -> list[Line]:
@@ -185,54 +200,27 @@ def _render_upcoming_gate(gate: Gate, width: int) -> list[Line]:
 
 
 def _render_progress(run: DisplayedRun, step: Step, width: int) -> list[Line]:
-    """Render the running step, its progress, what it is waiting for, and its command."""
+    """Render the running step, its time and progress, what it is waiting for, and its command."""
     record = run.records[step.key]
-    title: Line = (
-        ("● ", Role.ADVICE),
-        (sanitize(step.title, 200), Role.STRONG),
-        (f"  {format_duration(run.get_step_seconds(step))}", Role.MUTED),
-    )
-    lines = wrap_line(title, width, 2)
-    # The last measurement is smaller than the final size, so it is hidden after the command's end.
-    command_finished = record.state in {StepState.VERIFYING, StepState.DONE}
-    if record.measured_bytes is not None and (record.total_bytes or not command_finished):
-        lines += wrap_line(_render_transfer_progress(step, record), width, 2)
+    title: Line = (("● ", Role.ADVICE), (f"{sanitize(step.title, 200)}  ", Role.STRONG))
+    lines = wrap_line((*title, *render_step_time(run, step)), width, 2)
+    if progress := render_step_progress(run, step):
+        lines += wrap_line((("  ", Role.PLAIN), *progress), width, 2)
     lines += _render_wait_status(record, width)
     if step.argv and record.state is StepState.RUNNING and not record.is_prechecking:
-        command = (("  $ ", Role.MUTED), (sanitize(format_shell_command(step.argv), 2000), Role.PLAIN))
-        lines += truncate_lines(wrap_line(command, width, 4), 2, width)
-    return lines
+        command = (("  $ ", Role.KEY), (sanitize(format_shell_command(step.argv), 2000), Role.PLAIN))
+        host = muted_line(f"  on {sanitize(step.host, 100)}") if step.host not in step.title else ()
+        lines += truncate_lines(wrap_line((*command, *host), width, 4), 2, width)
+    elif len(lines) < PROGRESS_LINES:
+        explanation = wrap_line(muted_line(f"  {sanitize(step.explanation, 1000)}"), width, 2)
+        lines += truncate_lines(explanation, PROGRESS_LINES - len(lines), width)
+    return [*lines, *[()] * (PROGRESS_LINES - len(lines))]
 
 
 def _render_wait_status(record: DisplayedStep, width: int) -> list[Line]:
     if not record.awaiting:
         return []
     return wrap_line((("  ", Role.PLAIN), (sanitize(record.awaiting, 4000), Role.MUTED)), width, 2)
-
-
-def _render_transfer_progress(step: Step, record: DisplayedStep) -> Line:
-    """Render the bytes transferred, the total, the rate and the time left."""
-    measured = record.measured_bytes or 0
-    expected = step.action.expected_bytes if isinstance(step.action, HostJob) else None
-    total = record.total_bytes or expected or 0
-    qualifier = "" if record.total_bytes else "about "
-    spans: list[Span] = [("  ", Role.PLAIN)]
-    if total:
-        max_share = 1.0 if record.total_bytes else 0.99  # an estimated total never shows 100 %
-        share = min(max_share, measured / total)
-        filled_cells = int(PROGRESS_BAR_WIDTH * share)
-        spans += [
-            ("█" * filled_cells, Role.ADVICE),
-            ("─" * (PROGRESS_BAR_WIDTH - filled_cells), Role.MUTED),
-            (f" {int(100 * share)} %", Role.STRONG),
-        ]
-    spans.append((f"  {format_size(measured)}", Role.STRONG))
-    spans.append((f" of {qualifier}{format_size(total)}" if total else " written", Role.MUTED))
-    if record.rate:
-        spans.append((f"  {format_size(int(record.rate))}/s", Role.PLAIN))
-    if record.seconds_left is not None:
-        spans.append((f"  {format_duration(record.seconds_left)} left", Role.PLAIN))
-    return tuple(spans)
 
 
 def get_commands_to_copy(run: DisplayedRun, steps: tuple[Step, ...]) -> str:

@@ -4,19 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged
+from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.phases import PlanPhase, group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, Procedure, Step
-from etcdtui.procedures.states import StepState, UserChoice
+from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
 from etcdtui.ui.ports import EngineHandle
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, measure_width, plain_line
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, get_result_symbol
 
+if TYPE_CHECKING:
+    from etcdtui.procedures.journal.durations import EarlierDurations
+
 MAX_OUTPUT_LINES = 1000  # for each step
+PLAN_CONFIRMATION_SECONDS = 60.0  # if the checks take longer, the step that the plan confirmed asks again
+COMPLETED_STATES = frozenset({StepState.DONE, StepState.SKIPPED})
 ACTIVE_STATES = frozenset({StepState.WAITING, StepState.RUNNING, StepState.VERIFYING})
 FINISHED_STATES = frozenset({StepState.DONE, StepState.FAILED, StepState.SKIPPED, StepState.CANCELLED})
 
@@ -34,6 +40,8 @@ class DisplayedStep:
     last_line_incomplete: bool = False
     elapsed: float = 0.0  # seconds in the current state, or in total once the step has finished
     run_seconds: float = 0.0  # time spent running, before the verification
+    working_seconds: float = 0.0  # up to its last event, including checks but not the wait for the user
+    has_run: bool = False  # its action was started
     updated_at: float = 0.0  # when ``elapsed`` was last updated, by the app's clock
     measured_bytes: int | None = None
     total_bytes: int | None = None
@@ -77,6 +85,9 @@ class DisplayedRun:
         self.finished_at: float | None = None
         self.records = {step.key: DisplayedStep() for step in procedure.steps}
         self.phases = group_into_phases(procedure.steps)
+        self.earlier: EarlierDurations | None = None  # None until the journal is read
+        self.confirmed_with_plan: Step | None = None  # the step whose command the user saw before starting
+        self._last_event_at = 0.0
 
     @property
     def has_started(self) -> bool:
@@ -124,6 +135,8 @@ class DisplayedRun:
         step = self.current_step
         if step is None or not self.is_running or step.make_gate is not None:
             return Gate()
+        if step is self.confirmed_with_plan:
+            return Gate()
         record = self.records[step.key]
         return step.gate if record.is_prechecking and record.state is StepState.PENDING else Gate()
 
@@ -141,6 +154,49 @@ class DisplayedRun:
             return self._extrapolate_elapsed(record)
         return record.elapsed
 
+    def get_working_seconds(self, step: Step) -> float:
+        """Return the step's seconds as the journal counts them: with checks, without waiting for the user."""
+        record = self.records[step.key]
+        is_working = record.state in ACTIVE_STATES or record.is_prechecking
+        if is_working and self.is_running and not self.list_choices():
+            return record.working_seconds + self.clock() - self._last_event_at
+        return record.working_seconds
+
+    def _count_working_time(self, record: DisplayedStep, event: Event) -> None:
+        """Add the time since the previous event to the step that sent this one."""
+        now = self.clock()
+        if self.is_running and record.state not in COMPLETED_STATES and not self.list_choices():
+            record.working_seconds += now - self._last_event_at
+            if isinstance(event, Progress) and record.state is StepState.RUNNING:
+                # The job of a resumed run has started before this screen did.
+                record.working_seconds = max(record.working_seconds, event.elapsed)
+        self._last_event_at = now
+
+    def record_answer(self, answer: UserAnswer) -> None:
+        self.records[answer.step].record_answer(answer.choice)
+        self.confirmed_with_plan = None
+        self._last_event_at = self.clock()
+
+    @property
+    def step_to_confirm_with_plan(self) -> Step | None:
+        """The first step, if starting the plan may also confirm it."""
+        step = self.procedure.steps[0]
+        is_plain_question = step.gate.kind is GateKind.CONFIRM and step.make_gate is None
+        is_new_plan = not (self.has_started or self.resumed or self.procedure.warning)
+        return step if step.confirmed_with_plan and is_plain_question and is_new_plan else None
+
+    @property
+    def is_question_already_confirmed(self) -> bool:
+        """Whether the open question is the very one that the user has just answered by starting the plan."""
+        step = self.confirmed_with_plan
+        return (
+            step is not None
+            and step is self.current_step
+            and self.gate == step.gate
+            and not self.cancelling
+            and self.elapsed <= PLAN_CONFIRMATION_SECONDS
+        )
+
     def _extrapolate_elapsed(self, record: DisplayedStep) -> float:
         """Return the step's elapsed seconds, including the time since they were last updated."""
         if not record.updated_at:
@@ -155,7 +211,7 @@ class DisplayedRun:
         return self.records[step.key].choices
 
     def start(self, handle: EngineHandle | None = None) -> None:
-        self.started_at = self.clock()
+        self.started_at = self._last_event_at = self.clock()
         self.handle = handle
 
     def apply_event(self, event: Event) -> None:
@@ -167,6 +223,7 @@ class DisplayedRun:
         record = self.records.get(event.step)
         if record is None:
             return
+        self._count_working_time(record, event)
         if isinstance(event, StepChanged):
             self._apply_step_change(record, event)
         elif isinstance(event, Output):
@@ -185,6 +242,7 @@ class DisplayedRun:
         self._update_step_timer(record, event.state)
         record.state = StepState.SKIPPED if event.already_done else event.state
         record.skipped_by_user = event.state is StepState.SKIPPED and not event.not_needed
+        record.has_run = record.has_run or event.state is StepState.RUNNING
         record.message = event.message
         record.choices = event.choices
         record.gate = event.gate

@@ -12,56 +12,46 @@ from textual.widgets import Input
 
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.phases import PlanPhase
+from etcdtui.procedures.engine.procedure import Step
+from etcdtui.procedures.journal.durations import EarlierDurations, find_earlier_durations
 from etcdtui.procedures.states import GateKind, UserChoice
 from etcdtui.text import sanitize
 from etcdtui.ui import keys
+from etcdtui.ui.background import run_in_background
 from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 from etcdtui.ui.page import BasePage
-from etcdtui.ui.procedure.banner import choose_banner_kind, render_run_banner, render_run_title
-from etcdtui.ui.procedure.details import StepDetailsScreen, render_step_output
+from etcdtui.ui.procedure.banner import (
+    choose_banner_kind,
+    render_run_banner,
+    render_run_position,
+    render_run_title,
+)
+from etcdtui.ui.procedure.details import StepDetailsScreen
 from etcdtui.ui.procedure.facts import (
     CHECKS_RUNNING_MESSAGE,
     get_commands_to_copy,
     render_facts,
+    render_plan_command,
     shorten_to_height,
 )
+from etcdtui.ui.procedure.members import MemberStatusBar
+from etcdtui.ui.procedure.panes import RunPanes, count_reserved_rows, count_spare_member_rows
 from etcdtui.ui.procedure.run_state import DisplayedRun
-from etcdtui.ui.procedure.steps import make_step_entries
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role
+from etcdtui.ui.procedure.step_list import StepList
+from etcdtui.ui.rendering.styled_text import Line
+from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList
 from etcdtui.ui.widgets.key_debounce import DEBOUNCE_SECONDS
-from etcdtui.ui.widgets.text_view import TextView
 
 NEW_PLAN_MESSAGE = "This plan has only just appeared. Read it, then press Enter."
 NEW_QUESTION_MESSAGE = "The checks have just finished. Read the results, then press Enter."
 CHOICES_WITH_REASON = (UserChoice.SKIP, UserChoice.BREAK_LOCK)
 MAX_BAR_ROWS = 200  # in effect unlimited: the height of the terminal decides
 MIN_BANNER_ROWS = 6  # kept for a long message, however long the facts are
-FIXED_ROWS = 3  # the footer and two steps of the list
+FOOTER_ROWS = 1
 INPUT_ROWS = 2
-OUTPUT_ROWS = 3  # its border and two lines
-
-
-class StepList(ItemList):
-    """The list of steps. Enter continues the procedure, whichever step is selected."""
-
-    BINDINGS: ClassVar[list[BindingType]] = [keys.PROCEED]
-
-    def __init__(self, screen: ProcedureScreen) -> None:
-        super().__init__(id="steps")
-        self._procedure_screen = screen
-
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return action != "proceed" or self._procedure_screen.check_action(action, parameters)
-
-    def action_proceed(self) -> None:
-        self._procedure_screen.action_proceed()
-
-    def handle_line_count_change(self) -> None:
-        """Limit the list's height to its content."""
-        self.styles.max_height = len(self._wrapped_lines)
 
 
 class ProcedureScreen(BasePage):
@@ -77,8 +67,10 @@ class ProcedureScreen(BasePage):
         self.banner = Bar(id="banner", max_lines=MAX_BAR_ROWS)
         self.facts = Bar(id="facts", max_lines=MAX_BAR_ROWS)
         self.answer_input = Input(id="typed", compact=True)
-        self.steps = StepList(self)
-        self.output = TextView(id="output", follow=True)
+        self.position = Bar(id="position", max_lines=1)
+        self.steps = StepList(lambda: bool(self.check_action("proceed", ())), self.action_proceed)
+        self.panes = RunPanes(self.steps)
+        self.members = MemberStatusBar()
         self._followed_step_key: str | None = None  # the step that the cursor last moved to
         self._reason_for: UserChoice | None = None  # the choice whose reason is being typed
         self._error_message = ""
@@ -89,13 +81,35 @@ class ProcedureScreen(BasePage):
         self._shown_at = 0.0  # time at which this plan appeared, by the run's clock
 
     def compose_content(self) -> ComposeResult:
-        return self.banner, self.facts, self.answer_input, self.steps, self.output
+        return self.position, self.banner, self.facts, self.answer_input, self.panes, self.members
 
     def on_mount(self) -> None:
         self.answer_input.display = False
         self._shown_at = self.run.clock()
+        self._read_earlier_durations()
         self.show_run()
         self.set_interval(1.0, self.show_run)
+
+    def _read_earlier_durations(self) -> None:
+        """Read from the journal how long the same steps took before. Without it, no time is expected."""
+        run, procedures = self.run, self.app.procedures
+
+        def store_durations(durations: EarlierDurations) -> None:
+            run.earlier = durations
+            self.show_run()
+
+        if run.earlier is None:
+            run_in_background(
+                self.app,
+                lambda: find_earlier_durations(procedures.list_runs(), run.procedure.kind),
+                store_durations,
+                lambda _: None,
+                name="durations",
+            )
+
+    def show_state(self, state: ScreenState) -> None:
+        if self.is_running:
+            self._show_panes()
 
     def on_resize(self) -> None:
         """Render again, because the width of the step titles depends on the terminal's."""
@@ -110,6 +124,7 @@ class ProcedureScreen(BasePage):
             self._reason_for = None
             self._error_message = ""
             self._input_target = ("", None)  # discards text typed for the previous run
+            self._read_earlier_durations()
         self.show_run()
 
     def show_run(self) -> None:
@@ -124,25 +139,27 @@ class ProcedureScreen(BasePage):
         kind = choose_banner_kind(run)
         for name in ("waiting", "bad", "done"):
             self.banner.set_class(kind == name, f"-{name}")
-        # A scrollbar takes a column of the list, and the margins of the input field take two.
-        self.steps.set_items(make_step_entries(run, self.app.size.width - 3))
+        self.position.set_builder(lambda width: render_run_position(run, width))
         if current is not None and current.key != self._followed_step_key:
             self._followed_step_key = current.key
             self._reason_for = None
             self._error_message = ""
-            self.steps.move_cursor_to(run.find_phase(current).key)
-        self._show_output()
+            self.panes.follow_step(run, current)
         self._show_input()
         self.banner.set_builder(self._render_banner)
         self.facts.set_builder(self._render_facts)
+        self._show_panes()
         self._update_footer()
 
-    def _count_free_rows(self) -> int:
-        """Return the number of rows that the banner and the facts share."""
-        used_rows = FIXED_ROWS + max(1, len(self.title_bar.lines))
+    def _count_shared_rows(self) -> int:
+        """Return the number of rows that the banner, the facts, the panes and the members share."""
+        used_rows = FOOTER_ROWS + max(1, len(self.title_bar.lines)) + len(self.position.lines)
         used_rows += INPUT_ROWS if self.answer_input.display else 0
-        used_rows += OUTPUT_ROWS if self.output.display else 0
         return self.app.size.height - used_rows
+
+    def _count_free_rows(self) -> int:
+        """Return the number of rows that the banner and the facts may take."""
+        return self._count_shared_rows() - count_reserved_rows(self.run, self.app.size.width)
 
     def _render_banner(self, width: int) -> list[Line]:
         """Render the banner, shortened if it would hide the facts, which include the keys and the command."""
@@ -160,17 +177,13 @@ class ProcedureScreen(BasePage):
             self.run, width, height, reason_for=self._reason_for, error_message=self._error_message
         )
 
-    def _show_output(self) -> None:
-        """Show the current command's output, or the changes that an unfinished run left, below the list."""
-        run = self.run
-        current = run.current_step
-        lines = [Paragraph(((sanitize(line, 1000), Role.PLAIN),), 8) for line in run.remaining_changes or ()]
-        has_next_steps = run.finished is not None and run.finished.next_steps
-        if not lines and current is not None and not run.list_choices() and not has_next_steps:
-            lines = render_step_output(run, current)
-        self.output.follow = run.is_running
-        self.output.display = bool(lines)
-        self.output.set_paragraphs(lines)
+    def _show_panes(self) -> None:
+        """Give the rows that the banner and the facts leave to the members, the steps and the output."""
+        rows = self._count_shared_rows() - len(self.banner.lines) - len(self.facts.lines)
+        size = self.app.size
+        member_rows = count_spare_member_rows(self.run, size.width, rows)
+        rows -= self.members.show_members(self.app.state, member_rows)
+        self.panes.show_run(self.run, size.width, rows)
 
     def _update_footer(self) -> None:
         """Rebuild the footer only if the keys have changed, because it is slow on a busy machine."""
@@ -240,6 +253,8 @@ class ProcedureScreen(BasePage):
                 labels["enter"] = "Resume"
             elif run.procedure.warning:
                 labels["enter"] = f"{run.procedure.action} anyway…"
+            elif (step := self._find_fully_shown_step()) is not None:
+                labels["enter"] = step.gate.action
             else:
                 labels["enter"] = run.procedure.action
         elif self._reason_for is not None:
@@ -249,6 +264,13 @@ class ProcedureScreen(BasePage):
         elif UserChoice.PROCEED in run.list_choices():
             labels["enter"] = "Continue"
         return labels
+
+    def _find_fully_shown_step(self) -> Step | None:
+        """Return the step that starting the plan confirms, provided that its whole command is on screen."""
+        width = self.app.size.width - self.facts.gutter.width
+        command_lines = render_plan_command(self.run, width)
+        is_shown = bool(command_lines) and all(line in self.facts.lines for line in command_lines)
+        return self.run.step_to_confirm_with_plan if is_shown else None
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         run = self.run
@@ -279,6 +301,7 @@ class ProcedureScreen(BasePage):
             # a question that has just appeared.
             if self.run.clock() - self._shown_at >= DEBOUNCE_SECONDS:
                 self._error_message = ""
+                self.run.confirmed_with_plan = self._find_fully_shown_step()
                 self.app.controller.start(self.run)
             else:
                 self._explain_ignored_key(NEW_PLAN_MESSAGE)
@@ -345,6 +368,10 @@ class ProcedureScreen(BasePage):
             self.show_run()
         else:
             self.app.pop_screen()
+
+    @on(ItemList.Moved)
+    def _show_selected_step(self) -> None:
+        self._show_panes()
 
     @on(ItemList.Chosen)
     def _ignore_step_click(self, event: ItemList.Chosen) -> None:

@@ -6,59 +6,104 @@ from rich.cells import cell_len
 
 from etcdtui.procedures.engine.phases import PlanPhase
 from etcdtui.procedures.engine.procedure import Gate, ManualTask, Step
+from etcdtui.procedures.journal.durations import format_elapsed
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.text import format_duration, sanitize
-from etcdtui.ui.procedure.run_state import ACTIVE_STATES, DisplayedRun
-from etcdtui.ui.rendering.styled_text import Paragraph, Role, Span, fit_to_width
+from etcdtui.ui.procedure.run_state import ACTIVE_STATES, COMPLETED_STATES, DisplayedRun
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit_to_width, measure_width
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, STEP_WARNING_SYMBOL
 from etcdtui.ui.widgets.item_list import ListEntry
 
-MAX_TITLE_WIDTH = 52  # cells
+MAX_ROW_WIDTH = 78  # cells; further right, a note would be too far from its title
 MAX_PHRASE_LENGTH = 16  # longer phrases are not shown in the list
 PREFIX_WIDTH = 7  # cells before a title: symbol and number
 NOTE_GAP = 2  # cells between a title and its note
+MIN_PART_ROWS = 3  # with fewer spare rows, no parts are shown
 
-COMPLETED_STATES = frozenset({StepState.DONE, StepState.SKIPPED})
 
-
-def make_step_entries(run: DisplayedRun, width: int) -> list[ListEntry]:
+def make_step_entries(
+    run: DisplayedRun, width: int, *, spare_rows: int = 0, selected_key: str | None = None
+) -> list[ListEntry]:
     """Return one entry for each phase: symbol, number, title, and the expected question or the result.
 
-    A title is truncated if it leaves no space for that note.
+    ``spare_rows`` are used for the steps within the phases, starting with the selected phase.
     """
-    titles = [sanitize(phase.title, 200) for phase in run.phases]
-    title_width = min(MAX_TITLE_WIDTH, max(len(title) for title in titles))
+    width = min(width, MAX_ROW_WIDTH)
+    parts_by_phase = _choose_visible_parts(run, spare_rows, selected_key)
     entries: list[ListEntry] = []
-    for number, (phase, title) in enumerate(zip(run.phases, titles, strict=True), 1):
-        row = _render_phase_row(run, phase, number, title, title_width, width - PREFIX_WIDTH)
-        entries.append(ListEntry(phase.key, (Paragraph(row, PREFIX_WIDTH),)))
+    for number, phase in enumerate(run.phases, 1):
+        rows = [_render_row(run, phase, width, number)]
+        rows += [
+            _render_row(run, PlanPhase(step.title, (step,)), width)
+            for step in parts_by_phase.get(phase.key, ())
+        ]
+        entries.append(ListEntry(phase.key, tuple(Paragraph(row, PREFIX_WIDTH) for row in rows)))
     return entries
 
 
-def _render_phase_row(
-    run: DisplayedRun, phase: PlanPhase, number: int, title: str, title_width: int, available_width: int
-) -> tuple[Span, ...]:
-    """Render a phase's symbol, number, title and note. Warnings and skipped steps change the symbol."""
+def _choose_visible_parts(
+    run: DisplayedRun, spare_rows: int, selected_key: str | None
+) -> dict[str, tuple[Step, ...]]:
+    """Return the steps to list below each phase: the selected one first, then its neighbours."""
+    selected_index = next((index for index, phase in enumerate(run.phases) if phase.key == selected_key), 0)
+    ordered_phases = (*run.phases[selected_index:], *reversed(run.phases[:selected_index]))
+    parts: dict[str, tuple[Step, ...]] = {}
+    for phase in ordered_phases:
+        steps = phase.steps
+        if len(steps) == 1:
+            continue
+        if len(steps) > spare_rows:
+            if phase is ordered_phases[0] and spare_rows >= MIN_PART_ROWS:
+                parts[phase.key] = _select_steps_around_current(run, steps, spare_rows)
+            break
+        parts[phase.key] = steps
+        spare_rows -= len(steps)
+    return parts
+
+
+def _select_steps_around_current(run: DisplayedRun, steps: tuple[Step, ...], count: int) -> tuple[Step, ...]:
+    current = run.current_step
+    current_index = next((index for index, step in enumerate(steps) if step is current), 0)
+    first_index = max(0, min(current_index - count // 2, len(steps) - count))
+    return steps[first_index : first_index + count]
+
+
+def choose_step_symbol(run: DisplayedRun, step: Step) -> Span:
+    return _describe_phase(run, PlanPhase(step.title, (step,)))[0]
+
+
+def _describe_phase(run: DisplayedRun, phase: PlanPhase) -> tuple[Span, str, bool]:
+    """Return a phase's symbol, its note, and whether it is active. Warnings and skips change the symbol."""
     state, was_not_run = _combine_step_states(run, phase)
-    symbol, role = STEP_SYMBOLS[state]
-    if not run.has_started and state is StepState.PENDING:
-        symbol = " "
-    is_active = state in ACTIVE_STATES and not was_not_run
+    symbol = STEP_SYMBOLS[state]
     note = "not run" if was_not_run else _format_phase_note(run, phase, state)
     if state is StepState.DONE and any(run.records[step.key].warning for step in phase.steps):
-        symbol, role = STEP_WARNING_SYMBOL
+        symbol = STEP_WARNING_SYMBOL
         note = f"warning  {note}".rstrip()
     skipped_count = sum(run.records[step.key].skipped_by_user for step in phase.steps)
     if state is StepState.DONE and skipped_count:
-        symbol, role = STEP_WARNING_SYMBOL
+        symbol = STEP_WARNING_SYMBOL
         note = f"{skipped_count} skipped  {note}".rstrip()
+    return symbol, note, state in ACTIVE_STATES and not was_not_run
+
+
+def _render_row(run: DisplayedRun, phase: PlanPhase, width: int, number: int | None = None) -> Line:
+    """Render a line of the plan or, without a ``number``, a step within one. A long title is truncated."""
+    symbol, note, is_active = _describe_phase(run, phase)
+    symbol_text, symbol_role = symbol
+    title_role = Role.MUTED if number is None else Role.PLAIN
+    prefix: Line = ((f"{' ' * PREFIX_WIDTH}{symbol_text} ", symbol_role),)
+    if number is not None:
+        if not run.has_started and symbol == STEP_SYMBOLS[StepState.PENDING]:
+            symbol_text = " "
+        prefix = ((f" {symbol_text} ", symbol_role), (f"{number:>2}  ", Role.MUTED))
     note = f"{' ' * NOTE_GAP}{note}" if note else ""
-    fitted_title = fit_to_width(title, min(title_width, available_width - cell_len(note)))
+    title = fit_to_width(sanitize(phase.title, 200), width - measure_width(prefix) - cell_len(note))
+    is_waiting = symbol == STEP_SYMBOLS[StepState.WAITING]
     return (
-        (f" {symbol} ", role),
-        (f"{number:>2}  ", Role.MUTED),
-        (fitted_title, Role.STRONG if is_active else Role.PLAIN),
-        (note, Role.WARN if state is StepState.WAITING else Role.MUTED),
+        *prefix,
+        (title, Role.STRONG if is_active else title_role),
+        (note, Role.WARN if is_waiting else Role.MUTED),
     )
 
 
@@ -89,8 +134,11 @@ def _format_phase_note(run: DisplayedRun, phase: PlanPhase, state: StepState) ->
     if state is StepState.SKIPPED:
         return state.value
     state_label = "" if state in {StepState.DONE, StepState.RUNNING, StepState.VERIFYING} else state.value
-    seconds = sum(run.get_step_seconds(step) for step in phase.steps)
-    duration = format_duration(seconds) if seconds >= 1 or state in ACTIVE_STATES else ""
+    if state is StepState.WAITING:
+        waiting_steps = (step for step in phase.steps if run.records[step.key].state is state)
+        return f"{state_label}  {format_duration(max(map(run.get_step_seconds, waiting_steps)))}"
+    seconds = sum(run.get_working_seconds(step) for step in phase.steps)
+    duration = format_elapsed(seconds) if seconds >= 1 or state in ACTIVE_STATES else ""
     done_count = sum(1 for step in phase.steps if run.records[step.key].state in COMPLETED_STATES)
     progress = (
         f"{done_count} of {len(phase.steps)}" if state in ACTIVE_STATES and len(phase.steps) > 1 else ""

@@ -17,8 +17,10 @@ from etcdtui.ui import keys, requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.backups.reading_page import PROGRESS_INTERVAL
 from etcdtui.ui.messages import MemberChosen
+from etcdtui.ui.rendering.styled_text import Paragraph
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
-from etcdtui.ui.restore.text import join_text_lines, render_advice, render_survey_progress
+from etcdtui.ui.restore.stages import RestoreStage
+from etcdtui.ui.restore.text import fit_advice, join_text_lines, render_advice, render_survey_progress
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.text_view import TextView
 
@@ -26,7 +28,7 @@ from etcdtui.ui.widgets.text_view import TextView
 class RestoreAdviceScreen(RestorePage):
     """Starts the survey when opened, and again on r. Results that arrive after it was closed are dropped."""
 
-    PAGE_NUMBER, QUESTION = 1, "Do you need it?"
+    STAGE, QUESTION = RestoreStage.ADVICE, "Do you need it?"
     AUTO_FOCUS = "#text"
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE, *keys.PAGE]
 
@@ -40,8 +42,11 @@ class RestoreAdviceScreen(RestorePage):
         self._show_details = False
         self.body = TextView(id="text", classes="text")
 
-    def compose_content(self) -> ComposeResult:
-        return self.body, self.message_bar
+    def compose_choices(self) -> ComposeResult:
+        yield self.body
+
+    def on_resize(self) -> None:
+        self.call_after_refresh(self._update_page)
 
     def on_mount(self) -> None:
         self.message_bar.set_line(())
@@ -148,6 +153,11 @@ class RestoreAdviceScreen(RestorePage):
         if self.is_surveying:
             self._update_page()
 
+    def _render_advice(self, offer: RestoreOptions) -> list[Paragraph]:
+        if self._show_details:
+            return render_advice(offer, has_member_data=True, max_backups=len(offer.backups))
+        return fit_advice(offer, max(1, self.body.size.width), self.body.size.height)
+
     def _update_page(self) -> None:
         """Show the advice, the error, or the progress of the survey."""
         if not self.is_running:
@@ -155,7 +165,7 @@ class RestoreAdviceScreen(RestorePage):
         self.refresh_survey_status()
         result, error = self.survey_result, self._error
         if result is not None:
-            self.body.set_paragraphs(render_advice(result.offer, details=self._show_details))
+            self.body.set_paragraphs(self._render_advice(result.offer))
             self.message_bar.set_line(())
         elif error is not None:
             self.body.set_paragraphs(())

@@ -8,7 +8,6 @@ from typing import ClassVar
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.containers import Horizontal
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.locations import BackupCopy
@@ -20,6 +19,8 @@ from etcdtui.ui.backups.symbols import format_backup_locations, format_backup_ti
 from etcdtui.ui.messages import BackupChosen, CompareRequested
 from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
+from etcdtui.ui.restore.choice import ChoiceWithDetails
+from etcdtui.ui.restore.stages import RestoreStage
 from etcdtui.ui.restore.text import format_loss_cell, format_restorability_cell, render_backup_offer
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.table import Column, SortableTable
@@ -27,7 +28,7 @@ from etcdtui.ui.widgets.text_view import TextView
 
 
 class BackupOfferTable(SortableTable[BackupOption]):
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "choose", "Host…", show=True)]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "choose", "Choose a host", show=True)]
 
     def __init__(self) -> None:
         columns: list[Column[BackupOption]] = [
@@ -66,11 +67,10 @@ class BackupOfferTable(SortableTable[BackupOption]):
 
 
 class RestoreBackupScreen(RestorePage):
-    """Lists the backups, with the cursor on the proposed one. A wide screen shows details beside the list."""
+    """Lists the backups, with the cursor on the proposed one. Its details are beside or below the list."""
 
-    PAGE_NUMBER, QUESTION = 2, "Which backup?"
+    STAGE, QUESTION = RestoreStage.BACKUP, "Which backup?"
     AUTO_FOCUS = "#offers"
-    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (140, "-wide")]  # noqa: RUF012
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE_BACKUP, *keys.PAGE]
 
     def __init__(self, result: FinishedSurvey) -> None:
@@ -78,13 +78,11 @@ class RestoreBackupScreen(RestorePage):
         self.offer = result.offer
         self._last_listings: list[tuple[BackupCopy, ...] | None] | None = None  # one for each location
         self.table = BackupOfferTable()
-        self.details_pane = TextView(id="beside")  # shown only on wide screens
+        self.details_pane = TextView(id="beside")
+        self.choice = ChoiceWithDetails(self.table, self.details_pane, lambda _: len(self.offer.backups) + 1)
 
-    def compose_content(self) -> ComposeResult:
-        with Horizontal(classes="choice"):
-            yield self.table
-            yield self.details_pane
-        yield self.message_bar
+    def compose_choices(self) -> ComposeResult:
+        yield self.choice
 
     def on_mount(self) -> None:
         self.table.set_rows(self.offer.backups)
@@ -110,6 +108,7 @@ class RestoreBackupScreen(RestorePage):
         self.offer = build_restore_options(survey, result.offer.unfinished_message)
         self.survey_result = replace(result, offer=self.offer)
         self.table.set_rows(self.offer.backups)
+        self.choice.arrange_panes()
         self._explain_selected_backup()
 
     def action_compare(self) -> None:

@@ -1,4 +1,4 @@
-"""Base class of the restore pages, which shows the title and the survey's age, and opens the plan."""
+"""Base class of the restore pages, which shows the stages and the members, and opens the plan."""
 
 from __future__ import annotations
 
@@ -6,12 +6,17 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar
 
+from textual.app import ComposeResult
+
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore.options import RestoreOptions
 from etcdtui.text import format_duration
 from etcdtui.ui.page import BasePage
+from etcdtui.ui.procedure.members import MemberStatusBar
+from etcdtui.ui.restore.stages import RestoreStage, render_stages
 from etcdtui.ui.restore.text import render_restore_title, render_wrapped_error
+from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar
 
 if TYPE_CHECKING:
@@ -20,6 +25,7 @@ if TYPE_CHECKING:
 
 
 MAX_SURVEY_AGE_SECONDS = 600.0  # no plan is made from an older survey
+MIN_PAGE_ROWS = 24  # only rows beyond these go to the table of members
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +40,7 @@ class RestorePage(BasePage):
     """One page of a restore. ``survey_result`` is None while the survey runs. Esc goes back one page."""
 
     CSS_PATH = "../styles/restore.tcss"
-    PAGE_NUMBER: ClassVar[int]
+    STAGE: ClassVar[RestoreStage]
     QUESTION: ClassVar[str]
 
     def __init__(self, survey_result: FinishedSurvey | None = None) -> None:
@@ -42,10 +48,33 @@ class RestorePage(BasePage):
         self.survey_result = survey_result
         self.last_plan: Procedure | None = None
         self.message_bar = Bar(classes="message", max_lines=7)
+        self.stage_bar = Bar(classes="title", max_lines=1)
+        self.members = MemberStatusBar()
+
+    def compose_choices(self) -> ComposeResult:
+        raise NotImplementedError
+
+    def compose_content(self) -> ComposeResult:
+        yield self.stage_bar
+        yield from self.compose_choices()
+        yield self.message_bar
+        yield self.members
 
     def on_mount(self) -> None:  # Textual also calls the subclass's own on_mount
         self.set_interval(1.0, self.refresh_survey_status)
         self.refresh_survey_status()
+        self.stage_bar.set_line(render_stages(self.STAGE))
+        self._show_members()
+
+    def on_resize(self) -> None:
+        self._show_members()
+
+    def show_state(self, state: ScreenState) -> None:
+        self._show_members()
+
+    def _show_members(self) -> None:
+        """Show the members' live state, because a host that comes back can make the restore unnecessary."""
+        self.members.show_members(self.app.state, max(1, self.app.size.height - MIN_PAGE_ROWS))
 
     @property
     def survey_age(self) -> float | None:
@@ -53,7 +82,7 @@ class RestorePage(BasePage):
         return None if self.survey_result is None else self.app.clock() - self.survey_result.finished_at
 
     def refresh_survey_status(self) -> None:
-        self.title_bar.set_line(render_restore_title(self.PAGE_NUMBER, self.QUESTION, self.survey_age))
+        self.title_bar.set_line(render_restore_title(self.QUESTION, self.survey_age))
 
     def on_screen_resume(self) -> None:
         """Close the pages once their plan has been started."""

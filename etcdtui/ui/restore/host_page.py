@@ -6,6 +6,7 @@ import time
 from pathlib import Path
 from typing import ClassVar
 
+from rich.text import Text
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
@@ -17,21 +18,24 @@ from etcdtui.text import sanitize
 from etcdtui.ui import keys, requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.backups.symbols import format_backup_time
-from etcdtui.ui.rendering.styled_text import Role, plain_line
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line, plain_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
-from etcdtui.ui.restore.text import join_text_lines, render_host_offer
+from etcdtui.ui.restore.choice import ChoiceWithDetails
+from etcdtui.ui.restore.stages import RestoreStage
+from etcdtui.ui.restore.text import join_text_lines, render_host_consequences, render_host_offer
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList, ListEntry
+from etcdtui.ui.widgets.text_view import TextView
 
 
 class HostList(ItemList):
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "choose", "Plan…", show=True)]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "choose", "Show the plan", show=True)]
 
 
 class RestoreHostScreen(RestorePage):
     """Lists the hosts, with the cursor on the proposed one."""
 
-    PAGE_NUMBER, QUESTION = 3, "On which host?"
+    STAGE, QUESTION = RestoreStage.HOST, "On which host?"
     AUTO_FOCUS = "#hosts"
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE_HOST, *keys.PAGE]
 
@@ -41,10 +45,15 @@ class RestoreHostScreen(RestorePage):
         self.hosts: dict[str, HostOption] = {
             host.name: host for host in list_host_options(survey_result.offer.survey, backup_offer.backup)
         }
-        self.host_list = HostList(id="hosts", classes="text", empty="No control plane host is known.")
+        self.host_list = HostList(id="hosts", empty="No control plane host is known.")
+        self.details_pane = TextView(id="beside")
 
-    def compose_content(self) -> ComposeResult:
-        return self.host_list, self.message_bar
+    def compose_choices(self) -> ComposeResult:
+        def count_rows(width: int) -> int:
+            gutter = self.host_list.gutter
+            return self.host_list.measure_height(width - gutter.width) + gutter.height
+
+        yield ChoiceWithDetails(self.host_list, self.details_pane, count_rows)
 
     def on_mount(self) -> None:
         self.host_list.set_items(
@@ -62,6 +71,15 @@ class RestoreHostScreen(RestorePage):
             "The others then join it."
         )
         self.message_bar.set_lines([plain_line(message)], indent=0)
+        host = self._selected_host
+        if host is None or self.survey_result is None:
+            return
+        self.details_pane.border_title = Text(f"A restore on {sanitize(host.name, 100)}")
+        if host.refusal:
+            self.details_pane.set_paragraphs([Paragraph(muted_line("This host cannot be used."))])
+        else:
+            offer = self.survey_result.offer
+            self.details_pane.set_paragraphs(render_host_consequences(offer, self.backup_offer, host.name))
 
     @on(ItemList.Chosen)
     def _choose_selected_host(self, event: ItemList.Chosen) -> None:

@@ -48,17 +48,13 @@ NEED_SYMBOLS = {
 }
 
 
-def render_restore_title(page_number: int, question: str, survey_age: float | None) -> Line:
-    """Render the title with the page number and the survey's age in seconds, which is None while it runs."""
-    spans: list[Span] = [
-        ("Restore · ", Role.STRONG),
-        (question, Role.STRONG),
-        (f"  {page_number} of 3", Role.MUTED),
-    ]
-    if survey_age is not None:
-        age_text = "just now" if survey_age < 5 else f"{format_duration(survey_age)} ago"
-        spans.append((f" · {age_text}", Role.MUTED))
-    return tuple(spans)
+def render_restore_title(question: str, survey_age: float | None) -> Line:
+    """Render the title with the survey's age in seconds, which is None while it runs."""
+    title: Span = (f"Restore · {question}", Role.STRONG)
+    if survey_age is None:
+        return (title,)
+    age_text = "just now" if survey_age < 5 else f"{format_duration(survey_age)} ago"
+    return title, (f"  hosts checked {age_text}", Role.MUTED)
 
 
 def render_wrapped_error(error: EtcdTuiError, width: int) -> list[Line]:
@@ -106,10 +102,10 @@ def _render_host_progress(name: str, progress: SurveyProgress | None) -> Paragra
     return Paragraph(((symbol, role), (label, Role.STRONG), (message, Role.PLAIN)), TITLE_WIDTH)
 
 
-def render_advice(offer: RestoreOptions, *, details: bool) -> list[Paragraph]:
+def render_advice(offer: RestoreOptions, *, has_member_data: bool, max_backups: int) -> list[Paragraph]:
     """Render whether a restore is needed, the alternatives, the facts, and the loss for each backup.
 
-    ``details`` adds the state of every member's data.
+    ``has_member_data`` adds the state of every member's data.
     """
     advice = offer.advice
     paragraphs = _render_unfinished_restore(offer.unfinished_message) if offer.unfinished_message else []
@@ -121,14 +117,22 @@ def render_advice(offer: RestoreOptions, *, details: bool) -> list[Paragraph]:
         Paragraph(((f"{label:<6}", Role.MUTED), (sanitize(fact, 1000), Role.PLAIN)), 6)
         for label, fact in advice.facts
     ]
-    paragraphs += _render_backup_losses(offer, len(offer.backups) if details else MAX_FIRST_PAGE_BACKUPS)
-    if details:
+    paragraphs += _render_backup_losses(offer, max_backups)
+    if has_member_data:
         paragraphs += make_heading("Member data, newest first")
         paragraphs += [
             Paragraph((_choose_survivor_symbol(survivor), (sanitize(message, 1000), Role.PLAIN)), 2)
             for survivor, message in zip(advice.ranked_survivors, advice.survivor_descriptions, strict=True)
         ]
     return paragraphs
+
+
+def fit_advice(offer: RestoreOptions, width: int, height: int) -> list[Paragraph]:
+    """Render the advice, with the members' data and further backups as far as they fit."""
+    paragraphs = render_advice(offer, has_member_data=True, max_backups=MAX_FIRST_PAGE_BACKUPS)
+    spare_rows = height - sum(len(wrap_line(part.line, width, part.indent)) for part in paragraphs)
+    max_backups = MAX_FIRST_PAGE_BACKUPS + max(0, spare_rows)
+    return render_advice(offer, has_member_data=spare_rows >= 0, max_backups=max_backups)
 
 
 def _render_unfinished_restore(message: str) -> list[Paragraph]:
@@ -232,6 +236,37 @@ def render_host_offer(host: HostOption) -> tuple[Paragraph, ...]:
     label: Span = ("  proposed", Role.GOOD) if host.proposed else ("", Role.PLAIN)
     checks = sanitize(" · ".join(host.checks), 1000)
     return (Paragraph((symbol, name, label), 2), Paragraph(((f"  {checks}", Role.PLAIN),), 2))
+
+
+def render_host_consequences(offer: RestoreOptions, backup_offer: BackupOption, host: str) -> list[Paragraph]:
+    """Render what a restore on ``host`` does to each host, what it loses, and the risks to accept."""
+    paragraphs: list[Paragraph] = []
+    hosts = sorted(offer.survey.view.hosts, key=lambda host_view: host_view.name != host)
+    for host_view in hosts:
+        if host_view.name == host:
+            symbol: Span = ("● ", Role.GOOD)
+            outcome = "Its data is copied aside. etcd then starts from the backup, as the only member."
+        elif host_view.link.problem is None and host_view.link.read_at is not None:
+            symbol = ("○ ", Role.MUTED)
+            outcome = "etcd is stopped and its data is moved aside. It then joins as a new member."
+        else:
+            symbol = ("▲ ", Role.WARN)
+            outcome = (
+                "It is unreachable. You confirm that it is off, and it must stay off until it is rebuilt."
+            )
+        paragraphs += [
+            Paragraph((symbol, (sanitize(host_view.name, 100), Role.STRONG)), 2),
+            Paragraph(plain_line(f"  {outcome}"), 2),
+        ]
+    paragraphs += make_heading("You lose")
+    paragraphs.append(Paragraph(plain_line(sanitize(backup_offer.gap.loss, 600))))
+    if backup_offer.risks:
+        paragraphs += make_heading("You will be asked to accept")
+        paragraphs += [
+            Paragraph((("▲ ", Role.WARN), (sanitize(risk.sentence, 1000), Role.PLAIN)), 2)
+            for risk in backup_offer.risks
+        ]
+    return paragraphs
 
 
 def join_text_lines(lines: Iterable[TextLine]) -> str:

@@ -167,7 +167,7 @@ class TestReading:
         assert run_record.is_unfinished and run_record.ending is None
         assert run_record.last_step is not None and run_record.last_step.key == "short"
         assert run_record.step_states == {"short": StepState.RUNNING}
-        assert (run_record.get_step_number("short"), run_record.updated_at) == (2, NOW + 1)
+        assert run_record.updated_at == NOW + 1
         assert run_record.who.pid == os.getpid()
 
     @pytest.mark.parametrize(

@@ -1,0 +1,153 @@
+"""The live state of the members, shown below a procedure and the pages of a restore."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from rich.cells import cell_len
+
+from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.findings.headline import choose_status_label
+from etcdtui.text import format_milliseconds, format_number, format_size, sanitize
+from etcdtui.ui.rendering.latency_bars import render_sparkline
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, measure_width
+from etcdtui.ui.rendering.symbols import (
+    LEVEL_SYMBOLS,
+    MEMBER_STATE_SYMBOLS,
+    describe_member_state,
+    shorten_host_names,
+)
+from etcdtui.ui.screen_state import ScreenState
+from etcdtui.ui.widgets.bar import Bar
+
+COLUMN_TITLES = ("NAME", "STATE", "ROLE", "HOST", "REVISION", "DB SIZE", "LAG", "READ ms")
+FIRST_NUMBER_COLUMN = 4  # this column and the later ones are aligned right
+MIN_COLUMN_WIDTHS = (4, 18, 8, 11, 8, 7, 3, 7)  # cells; so that the columns stay put while states change
+COLUMN_GAP = "  "
+MIN_SPARKLINE_WIDTH = 10  # cells
+TABLE_FRAME_ROWS = 3  # the border and the column titles
+MAX_ROWS = 20
+NO_VALUE: Span = ("–", Role.MUTED)
+
+
+class MemberStatusBar(Bar):
+    """Shows the members as a table if it is given enough rows, and otherwise on as few lines as possible."""
+
+    DEFAULT_CSS = """
+    MemberStatusBar {
+        padding: 0 1;
+        box-sizing: content-box;
+        background: $surface;
+
+        &.-table { background: $background; border: round $border; border-title-color: $foreground; }
+    }
+    """
+
+    def __init__(self) -> None:
+        super().__init__(id="member-status", max_lines=MAX_ROWS)
+
+    def show_members(self, state: ScreenState | None, max_rows: int) -> int:
+        """Show the members in at most ``max_rows`` rows, and return the number of rows used."""
+        if state is None or not state.health.members or max_rows < 1:
+            self.set_builder(lambda _: [])
+            return 0
+        table_rows = len(state.health.members) + TABLE_FRAME_ROWS
+        self.set_class(table_rows <= max_rows, "-table")
+        if table_rows > max_rows:
+            self.set_builder(lambda width: render_member_summary(state, width)[:max_rows])
+            return len(self.lines)
+        label, level = choose_status_label(state.health, state.findings)
+        title = f"Members · {LEVEL_SYMBOLS[level][0]} {label}"
+        if state.paused_seconds is not None:
+            title += " · PAUSED"
+        if title != self.border_title:
+            self.border_title = title
+        self.set_builder(lambda width: render_member_table(state, width))
+        return table_rows
+
+
+def render_member_summary(state: ScreenState, width: int) -> list[Line]:
+    """Render each member's name and state, with as many on a line as fit."""
+    lines: list[Line] = [(*state.paused_badge, (" ", Role.PLAIN)) if state.paused_badge else ()]
+    for row, name in zip(state.health.members, _list_short_names(state), strict=True):
+        symbol, role = MEMBER_STATE_SYMBOLS[row.state]
+        entry: Line = ((f"{symbol} ", role), (f"{name} ", Role.PLAIN), (row.state.value, role))
+        if not lines[-1]:
+            lines[-1] = entry
+        elif measure_width((*lines[-1], *entry)) + len(COLUMN_GAP) <= width:
+            lines[-1] = (*lines[-1], (COLUMN_GAP, Role.PLAIN), *entry)
+        else:
+            lines.append(entry)
+    return lines
+
+
+def render_member_table(state: ScreenState, width: int) -> list[Line]:
+    """Render the column titles and one row for each member. Columns that do not fit are dropped."""
+    members = state.health.members
+    rows = [
+        [(title, Role.MUTED) for title in COLUMN_TITLES],
+        *(
+            _list_cells(row, name, state.view.now)
+            for row, name in zip(members, _list_short_names(state), strict=True)
+        ),
+    ]
+    widths = [
+        max(minimum, *(cell_len(cells[column][0]) for cells in rows))
+        for column, minimum in enumerate(MIN_COLUMN_WIDTHS)
+    ]
+    widths[0] = min(widths[0], max(MIN_COLUMN_WIDTHS[0], width - widths[1] - len(COLUMN_GAP)))
+    while len(widths) > 2 and sum(widths) + len(COLUMN_GAP) * (len(widths) - 1) > width:
+        widths.pop()
+    header, *lines = [_join_cells(cells, widths) for cells in rows]
+    sparkline_width = width - measure_width(header)
+    if len(widths) == len(COLUMN_TITLES) and sparkline_width >= MIN_SPARKLINE_WIDTH:
+        lines = [
+            (*line, *_render_read_history(row, sparkline_width))
+            for line, row in zip(lines, members, strict=True)
+        ]
+    return [header, *lines]
+
+
+def _list_short_names(state: ScreenState) -> list[str]:
+    names = [sanitize(row.member.label, 200) for row in state.health.members]
+    short_names = shorten_host_names(names)
+    return [short_names[name] for name in names]
+
+
+def _list_cells(row: MemberHealth, name: str, now: float) -> list[Span]:
+    symbol, role = MEMBER_STATE_SYMBOLS[row.state]
+    status = row.status if row.is_current else None
+    read_seconds = row.endpoint.linearizable.last if row.endpoint and row.is_current else None
+    name_role = Role.STRONG if row.role == "leader" else Role.PLAIN
+    return [
+        (name, name_role),
+        (f"{symbol} {describe_member_state(row, now)}", role),
+        (row.role, name_role) if row.role else NO_VALUE,
+        _format_host_cell(row),
+        (format_number(status.revision), Role.PLAIN) if status else NO_VALUE,
+        (format_size(status.db_size), Role.PLAIN) if status else NO_VALUE,
+        NO_VALUE if row.lag is None else (str(row.lag), Role.PLAIN),
+        NO_VALUE if read_seconds is None else (format_milliseconds(read_seconds), Role.PLAIN),
+    ]
+
+
+def _format_host_cell(row: MemberHealth) -> Span:
+    if row.host is None:
+        return NO_VALUE
+    if row.host.link.problem is not None:
+        return "unreachable", Role.WARN
+    return ("reachable", Role.PLAIN) if row.host.link.read_at else NO_VALUE
+
+
+def _join_cells(cells: Sequence[Span], widths: Sequence[int]) -> Line:
+    return tuple(
+        (fit_to_width(text, width, align_right=column >= FIRST_NUMBER_COLUMN) + COLUMN_GAP, role)
+        for column, ((text, role), width) in enumerate(zip(cells, widths, strict=False))
+    )
+
+
+def _render_read_history(row: MemberHealth, width: int) -> Line:
+    if row.endpoint is None:
+        return ()
+    series = row.endpoint.linearizable
+    return render_sparkline(series, min(width, len(series.samples)))

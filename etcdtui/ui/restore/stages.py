@@ -1,0 +1,38 @@
+"""The stages of a restore, from the first page to the run, as one line that marks the current one."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import StrEnum
+
+from etcdtui.ui.rendering.styled_text import Line, Role, Span
+
+
+class RestoreStage(StrEnum):
+    ADVICE = "Advice"
+    BACKUP = "Backup"
+    HOST = "Host"
+    PLAN = "Plan"
+    RUN = "Run"
+
+
+STAGES_BY_KIND = {
+    "restore": tuple(RestoreStage),
+    "quorum-restore": (RestoreStage.ADVICE, RestoreStage.PLAN, RestoreStage.RUN),
+}
+
+
+def render_stages(current: RestoreStage | None, stages: Sequence[RestoreStage] = tuple(RestoreStage)) -> Line:
+    """Render the stages, as in "✓ Advice → ● Backup → ○ Host". Without a ``current`` one, all are done."""
+    current_index = len(stages) if current is None else stages.index(current)
+    spans: list[Span] = []
+    for index, stage in enumerate(stages):
+        if spans:
+            spans.append((" → ", Role.MUTED))
+        if index < current_index:
+            spans += [("✓ ", Role.GOOD), (stage.value, Role.PLAIN)]
+        elif index == current_index:
+            spans.append((f"● {stage.value}", Role.KEY))
+        else:
+            spans.append((f"○ {stage.value}", Role.MUTED))
+    return tuple(spans)
