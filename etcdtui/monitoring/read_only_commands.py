@@ -52,6 +52,8 @@ _READ_ONLY_SCRIPTS = (
     "locks/refresh",
     "locks/take",
 )
+# Scripts that are too short for a file, by their ``$0``. That name changes whenever their effects do.
+_READ_ONLY_SCRIPT_NAMES = frozenset({"etcdtui-list", "etcdtui-there", "look-at-file", "sha256"})
 _READ_ONLY_PROGRAMS = frozenset({"cat", "true", "test"})
 _READ_ONLY_SUBCOMMANDS = frozenset({("systemctl", "is-active")})
 _READ_ONLY_ETCDCTL_COMMANDS = frozenset(
@@ -74,6 +76,8 @@ def is_read_only_command(argv: Sequence[str]) -> bool:
     if program in _READ_ONLY_PROGRAMS or (program, *command[1:2]) in _READ_ONLY_SUBCOMMANDS:
         return True
     if any(argument in _load_read_only_scripts() for argument in command):  # a script's text is an argument
+        return True
+    if tuple(command[:2]) == ("sh", "-c") and _READ_ONLY_SCRIPT_NAMES.intersection(command[3:4]):
         return True
     if "s_client" in command:  # the permanent connection to etcd
         return True

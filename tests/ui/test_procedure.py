@@ -269,7 +269,7 @@ async def test_step_is_shown_as_not_run_when_the_user_stops_at_its_confirmation(
         await driver.press("s")
         assert get_answers(driver) == [UserAnswer(UserChoice.STOP, "", "take")]
         await driver.emit([Finished(Ending.STOPPED, "Stopped before “Take the backup”.")])
-        assert "not run" in driver.text and "●" not in driver.text
+        assert "not run" in driver.text and "●  2" not in driver.text and "● Take" not in driver.text
 
 
 async def test_failed_step_accepts_the_keys_for_retry_wait_and_stop() -> None:

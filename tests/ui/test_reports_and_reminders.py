@@ -75,6 +75,10 @@ async def test_journal_lists_procedure_runs_and_shows_their_details(runs: list[R
         assert "The script [/red] \\x1b[2J failed." in driver.text
         await driver.press("enter")
         assert_frame(driver.app, "journal-run-80x24")
+        await driver.press("a")
+        assert "raw records" in driver.text and "1     ended with exit code 1" in driver.text
+        await driver.press("a")
+        assert_frame(driver.app, "journal-run-80x24")
         await driver.press("escape", "j")
         assert "Wrong cluster." in driver.text
         await driver.press("escape")

@@ -6,11 +6,16 @@ from collections.abc import Sequence
 
 from etcdtui.procedures.engine.procedure import Gate, LabelledLines, ManualCommand, ManualTask, Step
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
-from etcdtui.text import format_duration, format_shell_command, sanitize
+from etcdtui.text import format_shell_command, sanitize
 from etcdtui.ui.procedure.banner import REASON_PROMPTS, is_waiting_for_manual_step, render_command_lines
 from etcdtui.ui.procedure.commands import format_exact_command, render_gate_commands
 from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep
-from etcdtui.ui.procedure.timing import estimate_seconds_left, render_step_progress, render_step_time
+from etcdtui.ui.procedure.timing import (
+    estimate_seconds_left,
+    format_estimate,
+    render_step_progress,
+    render_step_time,
+)
 from etcdtui.ui.rendering.styled_text import Line, Role, muted_line, truncate_lines, wrap_line
 
 LABEL_WIDTH = 9  # cells
@@ -107,7 +112,7 @@ def _render_plan_summary(run: DisplayedRun, width: int) -> list[Line]:
     phrases = [f"“{step.gate.phrase}”" for step in remaining_steps if step.gate.kind is GateKind.PHRASE]
     phrase_rows = (("You type", ", ".join(dict.fromkeys(phrases))),) if phrases else ()
     seconds = estimate_seconds_left(run)
-    time_rows = (("Time", f"about {format_duration(seconds)}, judging by earlier runs"),) if seconds else ()
+    time_rows = (("Time", f"about {format_estimate(seconds)}, judging by earlier runs"),) if seconds else ()
     if procedure.summary:
         confirmed_step = run.step_to_confirm_with_plan
         gate_facts = confirmed_step.gate.facts if confirmed_step else ()

@@ -17,7 +17,7 @@ from etcdtui.ui.rendering.styled_text import Paragraph, plain_line
 from etcdtui.ui.widgets.text_view import TextView
 
 MIN_BESIDE_WIDTH = 110  # cells; on a narrower screen the panes are stacked
-STEPS_WIDTH_SHARE = 0.48
+STEPS_WIDTH_SHARE = 0.53
 BORDER_SIZE = 2  # cells or rows, for both sides
 MIN_STEP_ROWS = 2
 MIN_OUTPUT_ROWS = 3  # its border and two lines

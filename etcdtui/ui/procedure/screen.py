@@ -139,13 +139,13 @@ class ProcedureScreen(BasePage):
         kind = choose_banner_kind(run)
         for name in ("waiting", "bad", "done"):
             self.banner.set_class(kind == name, f"-{name}")
-        self.position.set_builder(lambda width: render_run_position(run, width))
         if current is not None and current.key != self._followed_step_key:
             self._followed_step_key = current.key
             self._reason_for = None
             self._error_message = ""
             self.panes.follow_step(run, current)
         self._show_input()
+        self.position.set_builder(self._render_position)
         self.banner.set_builder(self._render_banner)
         self.facts.set_builder(self._render_facts)
         self._show_panes()
@@ -160,6 +160,15 @@ class ProcedureScreen(BasePage):
     def _count_free_rows(self) -> int:
         """Return the number of rows that the banner and the facts may take."""
         return self._count_shared_rows() - count_reserved_rows(self.run, self.app.size.width)
+
+    def _render_position(self, width: int) -> list[Line]:
+        """Render the stages and the progress, unless a long question or message needs their row."""
+        fact_lines = render_facts(
+            self.run, width, MAX_BAR_ROWS, reason_for=self._reason_for, error_message=self._error_message
+        )
+        needed_rows = len(render_run_banner(self.run, width)) + len(fact_lines)
+        has_spare_row = needed_rows < self._count_free_rows() + len(self.position.lines)
+        return render_run_position(self.run, width) if has_spare_row else []
 
     def _render_banner(self, width: int) -> list[Line]:
         """Render the banner, shortened if it would hide the facts, which include the keys and the command."""

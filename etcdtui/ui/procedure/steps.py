@@ -10,7 +10,15 @@ from etcdtui.procedures.journal.durations import format_elapsed
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.text import format_duration, sanitize
 from etcdtui.ui.procedure.run_state import ACTIVE_STATES, COMPLETED_STATES, DisplayedRun
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit_to_width, measure_width
+from etcdtui.ui.rendering.styled_text import (
+    Line,
+    Paragraph,
+    Role,
+    Span,
+    fit_to_width,
+    measure_width,
+    muted_line,
+)
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, STEP_WARNING_SYMBOL
 from etcdtui.ui.widgets.item_list import ListEntry
 
@@ -33,10 +41,10 @@ def make_step_entries(
     entries: list[ListEntry] = []
     for number, phase in enumerate(run.phases, 1):
         rows = [_render_row(run, phase, width, number)]
-        rows += [
-            _render_row(run, PlanPhase(step.title, (step,)), width)
-            for step in parts_by_phase.get(phase.key, ())
-        ]
+        parts = parts_by_phase.get(phase.key, ())
+        rows += [_render_row(run, PlanPhase(step.title, (step,)), width) for step in parts]
+        if parts and len(parts) < len(phase.steps):
+            rows.append(muted_line(f"{' ' * PREFIX_WIDTH}… {len(parts)} of {len(phase.steps)} shown"))
         entries.append(ListEntry(phase.key, tuple(Paragraph(row, PREFIX_WIDTH) for row in rows)))
     return entries
 
@@ -53,8 +61,8 @@ def _choose_visible_parts(
         if len(steps) == 1:
             continue
         if len(steps) > spare_rows:
-            if phase is ordered_phases[0] and spare_rows >= MIN_PART_ROWS:
-                parts[phase.key] = _select_steps_around_current(run, steps, spare_rows)
+            if spare_rows >= MIN_PART_ROWS:  # the last row says that steps are left out
+                parts[phase.key] = _select_steps_around_current(run, steps, spare_rows - 1)
             break
         parts[phase.key] = steps
         spare_rows -= len(steps)
@@ -62,8 +70,7 @@ def _choose_visible_parts(
 
 
 def _select_steps_around_current(run: DisplayedRun, steps: tuple[Step, ...], count: int) -> tuple[Step, ...]:
-    current = run.current_step
-    current_index = next((index for index, step in enumerate(steps) if step is current), 0)
+    current_index = sum(run.records[step.key].state in COMPLETED_STATES for step in steps)
     first_index = max(0, min(current_index - count // 2, len(steps) - count))
     return steps[first_index : first_index + count]
 
@@ -130,7 +137,8 @@ def _combine_step_states(run: DisplayedRun, phase: PlanPhase) -> tuple[StepState
 def _format_phase_note(run: DisplayedRun, phase: PlanPhase, state: StepState) -> str:
     """Return the note after a phase's title: the input that it will need, or its progress and duration."""
     if state is StepState.PENDING:
-        return describe_user_input(phase.steps)
+        confirmed_step = run.step_to_confirm_with_plan or run.confirmed_with_plan
+        return describe_user_input(tuple(step for step in phase.steps if step is not confirmed_step))
     if state is StepState.SKIPPED:
         return state.value
     state_label = "" if state in {StepState.DONE, StepState.RUNNING, StepState.VERIFYING} else state.value

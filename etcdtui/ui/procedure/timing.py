@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from math import ceil
+
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step
 from etcdtui.procedures.journal.durations import format_elapsed
 from etcdtui.procedures.states import StepState
@@ -12,6 +14,7 @@ from etcdtui.ui.rendering.styled_text import Line, Role, Span, measure_width
 STEP_BAR_WIDTH = 30  # cells
 MIN_RUN_BAR_WIDTH = 8  # cells
 MAX_ESTIMATED_SHARE = 0.99  # an estimate never shows 100 %
+OVERRUN_TOLERANCE_SECONDS = 15.0
 MIN_RATE_SECONDS = 3.0  # a rate that was measured for a shorter time is not used
 MIN_EXPECTED_SECONDS = 2.0  # a shorter step is over before its expected time can be read
 
@@ -58,7 +61,7 @@ def render_step_progress(run: DisplayedRun, step: Step) -> Line:
     bar = _render_bar(min(MAX_ESTIMATED_SHARE, elapsed / earlier_seconds), STEP_BAR_WIDTH)
     if elapsed >= earlier_seconds:
         return (*bar, ("  longer than last time", Role.MUTED))
-    return (*bar, (f"  about {format_duration(earlier_seconds - elapsed + 1)} left", Role.PLAIN))
+    return (*bar, (f"  about {format_estimate(earlier_seconds - elapsed)} left", Role.PLAIN))
 
 
 def _render_transfer_progress(step: Step, record: DisplayedStep) -> Line:
@@ -86,17 +89,22 @@ def _render_transfer_progress(step: Step, record: DisplayedStep) -> Line:
 
 
 def estimate_seconds_left(run: DisplayedRun) -> float | None:
-    """Return the time that the remaining steps took last time, or None if one of them never ran before."""
+    """Return the time that the remaining steps took last time.
+
+    Return None if one of them never ran before, or is already taking clearly longer.
+    """
     if run.earlier is None:
         return None
     remaining = [step for step in run.procedure.steps if run.records[step.key].state not in COMPLETED_STATES]
     total = run.earlier.add_up(step.key for step in remaining)
     if total is None:
         return None
-    # A step that overruns does not make the later ones shorter.
-    spent = sum(
-        min(run.get_working_seconds(step), run.earlier.add_up([step.key]) or 0.0) for step in remaining
-    )
+    spent = 0.0
+    for step in remaining:
+        seconds, expected = run.get_working_seconds(step), run.earlier.add_up([step.key]) or 0.0
+        if seconds > expected + OVERRUN_TOLERANCE_SECONDS:
+            return None
+        spent += min(seconds, expected)
     return total - spent if total - spent >= 1 else None
 
 
@@ -105,13 +113,18 @@ def render_run_progress(run: DisplayedRun, width: int) -> Line:
     steps = run.procedure.steps
     share = sum(run.records[step.key].state in COMPLETED_STATES for step in steps) / len(steps)
     seconds_left = estimate_seconds_left(run) if run.is_running else None
-    label: Line = ((f"  about {format_duration(seconds_left)} left", Role.MUTED),) if seconds_left else ()
+    label: Line = ((f"  about {format_estimate(seconds_left)} left", Role.MUTED),) if seconds_left else ()
     bar_width = width - measure_width(label)
     if bar_width < MIN_RUN_BAR_WIDTH:
         return label if bar_width >= 0 else ()
     filled_cells = int(bar_width * share)
     filled: Span = ("━" * filled_cells, Role.GOOD if share == 1 else Role.ADVICE)
     return (filled, ("─" * (bar_width - filled_cells), Role.MUTED), *label)
+
+
+def format_estimate(seconds: float) -> str:
+    """Format an expected duration, rounded to the nearest minute once it is that long."""
+    return format_duration(ceil(seconds) if seconds < 60 else round(seconds / 60) * 60)
 
 
 def _render_bar(share: float, width: int) -> Line:

@@ -6,7 +6,7 @@ from functools import partial
 from typing import ClassVar
 
 from textual.app import ComposeResult
-from textual.binding import BindingType
+from textual.binding import ActiveBinding, BindingType
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind
@@ -20,7 +20,13 @@ from etcdtui.ui.messages import MemberChosen
 from etcdtui.ui.rendering.styled_text import Paragraph
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
 from etcdtui.ui.restore.stages import RestoreStage
-from etcdtui.ui.restore.text import fit_advice, join_text_lines, render_advice, render_survey_progress
+from etcdtui.ui.restore.text import (
+    ALTERNATIVE_KEYS,
+    fit_advice,
+    join_text_lines,
+    render_advice,
+    render_survey_progress,
+)
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.text_view import TextView
 
@@ -56,6 +62,17 @@ class RestoreAdviceScreen(RestorePage):
     @property
     def is_surveying(self) -> bool:
         return self.survey_result is None and self._error is None
+
+    @property
+    def active_bindings(self) -> dict[str, ActiveBinding]:
+        """The active bindings. If a restore is not recommended, the best alternative's key comes first."""
+        bindings = super().active_bindings
+        advice = self.survey_result.offer.advice if self.survey_result is not None else None
+        if advice is None or advice.recommends_restore:
+            return bindings
+        kinds = (alternative.kind for alternative in advice.alternatives if alternative.kind is not None)
+        key = next((ALTERNATIVE_KEYS[kind] for kind in kinds), "")
+        return {key: bindings[key], **bindings} if key in bindings else bindings
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         match action:

@@ -334,4 +334,5 @@ def test_long_final_message_is_not_truncated_in_run_details(journal: Journal) ->
     record.write(NOW + 3, "finished", ending="done", sentence=long)
     record.close()
     lines = format_run_details(journal.read_run("test-1"))
-    assert lines[2] == f"  done: {long}" and lines[-1].endswith("The report is /reports/one.md.")
+    assert lines[2] == f"  done: {long}"
+    assert list(format_journal(journal, "test-1", raw=True))[-1].endswith("The report is /reports/one.md.")

@@ -341,7 +341,8 @@ def test_run_details_list_changes_before_the_steps_and_only_for_restores(tmp_pat
     run = make_run(tmp_path, *make_command_entries("aside masternode1", f"Kept as {DATA}."))
     lines = format_run_details(run)
     assert any(DATA in line and "undo: " in line for line in lines)
-    assert lines.index("  What it changed, and how to undo it:") < lines.index("  1. Check hosts and scripts")
+    first_step = next(index for index, line in enumerate(lines) if line.endswith("Check hosts and scripts"))
+    assert lines.index("  What it changed, and how to undo it:") < first_step
     assert format_change_report(replace(run, kind="backup")) == []
 
 

@@ -1,0 +1,206 @@
+"""What a running procedure shows, and the plan that confirms its only command."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.procedures.engine.events import Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step
+from etcdtui.procedures.journal.reader import JournalEntry, JournalError, RunRecord
+from etcdtui.procedures.states import GateKind, StepState, UserChoice
+from tests.support.records import make_record
+from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
+from tests.support.ui import fakes
+from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.frames import assert_frame
+
+pytestmark = pytest.mark.long
+
+SIZES = [(80, 24), (120, 36), (200, 55)]
+START_GATE = Gate(GateKind.CONFIRM, prompt="Start the kubelet on masternode3?", action="Start the kubelet")
+START_QUESTION = StepChanged(
+    "start", StepState.WAITING, START_GATE.prompt, (UserChoice.PROCEED, UserChoice.STOP), START_GATE
+)
+
+
+def make_repair_plan(*argv: str) -> Procedure:
+    step = Step(
+        "start",
+        "Start the kubelet on masternode3",
+        "The kubelet starts etcd.",
+        HostCommand(argv or ("systemctl", "start", "kubelet")),
+        "masternode3",
+        START_GATE,
+        goal=Goal(lambda _: pytest.fail("the test plays the engine"), timeout=120.0),
+        confirmed_with_plan=True,
+    )
+    return replace(fakes.make_backup_plan(), steps=(step,))
+
+
+def make_earlier_backup(**seconds_by_step: float) -> RunRecord:
+    entries = [JournalEntry("backup-0", 0.0, "header")]
+    for key, seconds in seconds_by_step.items():
+        facts = {"state": "done", "facts": {}}
+        entries.append(JournalEntry("backup-0", entries[-1].at + seconds, "state", key, facts))
+    entries.append(JournalEntry("backup-0", entries[-1].at, "finished", "", {"ending": "done"}))
+    return make_record("backup", {}, entries)
+
+
+async def open_plan(driver: AppDriver) -> None:
+    await driver.press("b")
+    await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+
+
+async def start_plan(driver: AppDriver) -> None:
+    await open_plan(driver)
+    await driver.press("enter")
+
+
+def get_answers(driver: AppDriver) -> list[UserAnswer]:
+    assert driver.procedures.handle is not None
+    return driver.procedures.handle.answers
+
+
+@pytest.mark.parametrize("size", SIZES)
+async def test_running_restore_shows_its_stage_command_output_and_members(size: tuple[int, int]) -> None:
+    plan = make_restore_plan(make_restore_survey(make_backup_copy()))
+    earlier_steps = plan.steps[: plan.steps.index(plan.get_step("restore"))]
+    procedures = fakes.FakeProcedures(plan)
+    async with drive_app(fakes.make_no_quorum_view(), size, procedures=procedures) as driver:
+        await start_plan(driver)
+        await driver.emit(
+            [
+                *(
+                    StepChanged(step.key, state)
+                    for step in earlier_steps
+                    for state in (StepState.RUNNING, StepState.DONE)
+                ),
+                StepChanged("restore", StepState.RUNNING),
+                Output("restore", "first line\nnewest line\n"),
+                Progress("restore", 14.0),
+            ]
+        )
+        for text in ("● Run", "cluster-restore.sh", "newest line", "14 s", "no leader"):
+            assert text in driver.text
+        assert " left" not in driver.text, "nothing was measured that could predict the time"
+        assert_frame(driver.app, f"restore-running-{size[0]}x{size[1]}")
+
+
+@pytest.mark.parametrize("size", SIZES)
+async def test_plan_shows_the_reason_and_command_of_the_selected_step(size: tuple[int, int]) -> None:
+    async with drive_app(size=size) as driver:
+        await open_plan(driver)
+        assert "cluster-backup.sh" not in driver.text
+        await driver.press("j")
+        assert "saves the snapshot" in driver.text and "$ sudo -n /usr/local/bin/cluster-b" in driver.text
+
+
+@pytest.mark.parametrize("size", SIZES)
+async def test_members_below_a_run_follow_the_cluster(size: tuple[int, int]) -> None:
+    async with drive_app(size=size) as driver:
+        await start_plan(driver)
+        await driver.emit(fakes.make_running_events())
+        assert "down" not in driver.text
+        await driver.show_view(fakes.make_member_down_view())
+        assert "down" in driver.text
+
+
+async def test_output_follows_its_end_until_the_user_scrolls_up() -> None:
+    async with drive_app(size=(120, 36)) as driver:
+        await start_plan(driver)
+        lines = "".join(f"line {number}.\n" for number in range(80))
+        await driver.emit([StepChanged("take", StepState.RUNNING), Output("take", lines)])
+        assert "line 79." in driver.text
+        await driver.pilot.resize_terminal(80, 24)
+        await driver.wait_until(lambda: "line 79." in driver.text)
+        await driver.press("tab", "g")
+        await driver.emit([Output("take", "line 80.\n")])
+        assert "line 0." in driver.text and "line 80." not in driver.text
+        await driver.press("G")
+        await driver.emit([Output("take", "line 81.\n")])
+        assert "line 81." in driver.text
+
+
+async def test_selecting_another_step_replaces_the_output_until_the_current_one_is_selected_again() -> None:
+    async with drive_app(size=(120, 36)) as driver:
+        await start_plan(driver)
+        await driver.emit([*fakes.make_events_until_gate(), *fakes.make_running_events()])
+        await driver.press("j")
+        assert "A backup counts only once" in driver.text and "revision-7" not in driver.text
+        await driver.press("k")
+        assert "revision-7" in driver.text
+
+
+async def test_expected_time_comes_from_an_earlier_run_and_is_withdrawn_when_exceeded() -> None:
+    procedures = fakes.FakeProcedures(journal=[make_earlier_backup(check=2, take=40, verify=3)])
+    async with drive_app(procedures=procedures) as driver:
+        await open_plan(driver)
+        await driver.wait_until(lambda: "about 45 s, judging by earlier runs" in driver.text)
+        await driver.press("enter")
+        await driver.emit(fakes.make_events_until_gate())
+        driver.time[0] += 500  # the user's time does not count
+        await driver.press("enter")
+        await driver.emit([StepChanged("take", StepState.RUNNING)])
+        driver.time[0] += 10
+        await driver.emit([Progress("take", 10.0)])
+        assert "10 s · last time 40 s" in driver.text
+        assert "about 30 s left" in driver.text and "about 33 s left" in driver.text
+        driver.time[0] += 50
+        await driver.emit([Progress("take", 60.0)])
+        assert "longer than last time" in driver.text and " left" not in driver.text
+
+
+async def test_step_without_an_earlier_run_shows_its_time_limit_even_if_the_journal_is_unreadable() -> None:
+    procedures = fakes.FakeProcedures(make_repair_plan(), journal=JournalError("It cannot be read."))
+    async with drive_app(procedures=procedures) as driver:
+        await start_plan(driver)
+        await driver.emit([StepChanged("start", StepState.VERIFYING)])
+        assert "time limit 2 min" in driver.text and " left" not in driver.text
+
+
+async def test_starting_a_plan_that_shows_its_only_command_confirms_it_once() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
+        await open_plan(driver)
+        assert "$ systemctl start kubelet" in driver.text and "⏎ Start the kubelet" in driver.text
+        await driver.press("enter")
+        await driver.emit([START_QUESTION])
+        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "", "start")]
+        await driver.emit([StepChanged("start", StepState.RUNNING), START_QUESTION])
+        assert len(get_answers(driver)) == 1 and "waiting for you" in driver.text, "a retry asks"
+
+
+@pytest.mark.parametrize(
+    "plan",
+    [
+        make_repair_plan("sh", "-c", "one\ntwo", "etcdtui-script"),
+        make_repair_plan("echo", *["a-long-argument"] * 120),
+        replace(make_repair_plan(), warning="It is not needed."),
+    ],
+    ids=["script", "longer than the screen", "not recommended"],
+)
+async def test_step_asks_if_the_plan_warns_or_does_not_show_its_whole_command(plan: Procedure) -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
+        await start_plan(driver)
+        await driver.emit([START_QUESTION])
+        assert get_answers(driver) == [] and "waiting for you" in driver.text
+
+
+async def test_step_that_the_plan_confirmed_asks_after_slow_checks() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
+        await start_plan(driver)
+        driver.time[0] += 61
+        await driver.emit([START_QUESTION])
+        assert get_answers(driver) == []
+
+
+async def test_step_that_the_plan_confirmed_asks_after_another_question() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
+        await start_plan(driver)
+        choices = (UserChoice.RETRY, UserChoice.STOP)
+        await driver.emit([StepChanged("start", StepState.FAILED, "The cluster is locked.", choices)])
+        driver.time[0] += 2
+        await driver.press("r")
+        await driver.emit([START_QUESTION])
+        assert [answer.choice for answer in get_answers(driver)] == [UserChoice.RETRY]

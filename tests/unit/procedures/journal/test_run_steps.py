@@ -1,0 +1,136 @@
+"""The journal shows a run as its plan did, and takes expected times only from comparable runs."""
+
+import random
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.procedures import registry
+from etcdtui.procedures.engine.phases import group_into_phases
+from etcdtui.procedures.journal.durations import find_earlier_durations, format_elapsed, measure_step_seconds
+from etcdtui.procedures.journal.reader import JournalEntry, PlannedStep
+from etcdtui.procedures.reports.run_steps import list_step_results
+from etcdtui.procedures.reports.run_text import format_raw_records, format_run_details
+from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
+from tests.support.records import make_record, record_plan
+from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
+
+
+def make_entry(at, kind, step="", **facts):
+    return JournalEntry("run-1", at, kind, step, facts)
+
+
+def make_state(at, step, state, sentence="", **facts):
+    return make_entry(at, "state", step, state=state, sentence=sentence, facts=facts)
+
+
+def make_run(*entries, kind="backup", ending="done"):
+    steps = (PlannedStep("take", "Take it"), PlannedStep("verify", "Verify it"))
+    end = [make_entry(1000, "finished", ending=ending)] if ending else []
+    return make_record(kind, {}, (make_entry(0, "header"), *entries, *end), steps=steps)
+
+
+@pytest.fixture(scope="module")
+def restore_plan():
+    return make_restore_plan(make_restore_survey(make_backup_copy()))
+
+
+@pytest.mark.parametrize("header", RELEASED_HEADERS, ids=lambda header: header["id"])
+def test_record_of_a_released_version_has_the_lines_of_the_plan_that_resumes_it(header, tmp_path):
+    run = read_run_from_header(header, tmp_path)
+    steps = [
+        step for step in registry.rebuild_for_resume(run).steps if step.key in {s.key for s in run.steps}
+    ]
+    results = list_step_results(run)
+    assert [[part.key for part in result.parts or (result,)] for result in results] == [
+        [step.key for step in phase.steps] for phase in group_into_phases(steps)
+    ]
+    assert [result.number for result in results] == [str(number + 1) for number in range(len(results))]
+
+
+def test_restore_is_listed_under_the_numbers_of_its_plan_and_so_are_its_raw_records(restore_plan):
+    run = record_plan(
+        restore_plan,
+        [
+            make_entry(0, "header"),
+            make_entry(2, "verdict", "restore", check="precheck", allowed=True, reason="All stopped."),
+            make_state(72, "restore", "done", "Restored."),
+        ],
+    )
+    results = list_step_results(run)
+    assert [result.title for result in results] == [
+        phase.title for phase in group_into_phases(restore_plan.steps)
+    ]
+    text = " ".join(" ".join(format_run_details(run)).split())
+    assert "1 min 12 s done Restore etcd on masternode1 Restored." in text and "precheck" not in text
+    assert "4.3 precheck: yes: All stopped." in " ".join(format_raw_records(run, results)[0].split())
+
+
+def test_step_that_a_later_version_added_on_resume_is_listed_in_its_place(restore_plan):
+    run = record_plan(restore_plan, [make_entry(0, "header"), make_state(1, "no rollout", "done")])
+    older_run = replace(run, steps=tuple(step for step in run.steps if step.key != "no rollout"))
+    assert list_step_results(older_run) == list_step_results(run)
+
+
+def test_record_whose_plan_cannot_be_rebuilt_lists_every_recorded_step():
+    results = list_step_results(make_run(make_state(3, "take", "done"), kind="unheard-of"))
+    assert [(result.number, result.describe_state(is_run_alive=False)) for result in results] == [
+        ("1", "done"),
+        ("2", "not run"),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("entries", "expected"),
+    [
+        ([make_state(1, "take", "running")], "unfinished"),
+        ([make_state(1, "take", "waiting for you")], "unfinished"),
+        ([make_state(1, "take", "running"), make_entry(2, "ended", "take", status=1)], "failed"),
+        ([make_state(1, "take", "done", found_done=True)], "skipped"),
+        ([make_state(1, "take", "done", warning="One was refused.")], "warning"),
+    ],
+)
+def test_step_of_an_interrupted_run_is_done_only_if_the_run_did_it(entries, expected):
+    first, _ = list_step_results(make_run(*entries, ending=""))
+    assert first.describe_state(is_run_alive=False) == expected
+
+
+def test_step_time_leaves_out_the_wait_for_the_user_and_an_interruption():
+    run = make_run(
+        make_state(2, "take", "waiting for you"),
+        make_entry(300, "answer", "take", choice="go"),
+        make_state(301, "take", "running"),
+        make_entry(900, "resumed"),
+        make_state(905, "take", "done"),
+    )
+    assert measure_step_seconds(run.entries) == {"take": 8}
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_step_times_are_never_negative_and_fit_into_the_run(seed):
+    generator = random.Random(seed)
+    times = [generator.uniform(0, 500) for _ in range(40)]
+    states = ("running", "waiting for you", "failed", "done", "nonsense")
+    entries = [make_state(at, generator.choice("abc"), generator.choice(states)) for at in times]
+    assert min(measure_step_seconds(entries).values()) >= 0, "even if the clock was set back"
+    assert sum(measure_step_seconds(sorted(entries, key=lambda entry: entry.at)).values()) <= 500
+
+
+def test_expected_time_comes_from_the_newest_complete_run_that_really_ran_the_step():
+    runs = [
+        make_run(make_state(1, "take", "done"), ending="failed"),
+        make_run(make_state(2, "take", "done"), kind="repair"),
+        make_run(make_entry(1, "resumed"), make_state(4, "take", "done")),
+        make_run(make_entry(1, "attempt", "take", number=2), make_state(5, "take", "done")),
+        make_run(make_state(6, "take", "done", found_done=True), make_state(8, "verify", "skipped")),
+        make_run(make_state(40, "take", "done")),
+        make_run(make_state(90, "take", "done")),
+    ]
+    earlier = find_earlier_durations(runs, "backup")
+    assert earlier.seconds == {"take": 40}
+    assert earlier.add_up(["take", "verify"]) == 42
+    assert earlier.add_up(["take", "upload"]) is None
+
+
+def test_elapsed_time_keeps_its_seconds_for_an_hour():
+    assert list(map(format_elapsed, (59.9, 60, 125, 3660))) == ["59 s", "1 min 00 s", "2 min 05 s", "1 h 1 m"]
