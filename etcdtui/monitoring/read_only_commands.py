@@ -56,6 +56,8 @@ _READ_ONLY_SCRIPTS = (
 _READ_ONLY_SCRIPT_NAMES = frozenset({"etcdtui-list", "etcdtui-there", "look-at-file", "sha256"})
 _READ_ONLY_PROGRAMS = frozenset({"cat", "true", "test"})
 _READ_ONLY_SUBCOMMANDS = frozenset({("systemctl", "is-active")})
+# The container in which etcdctl runs has the same name as the program.
+_ARGUMENTS_AFTER_CONTAINER_NAME = frozenset({"--", "sh", "env", "etcdctl"})
 _READ_ONLY_ETCDCTL_COMMANDS = frozenset(
     {
         ("endpoint", "status"),
@@ -63,6 +65,8 @@ _READ_ONLY_ETCDCTL_COMMANDS = frozenset(
         ("endpoint", "hashkv"),
         ("member", "list"),
         ("alarm", "list"),
+        ("get",),
+        ("watch",),
     }
 )
 
@@ -81,8 +85,19 @@ def is_read_only_command(argv: Sequence[str]) -> bool:
         return True
     if "s_client" in command:  # the permanent connection to etcd
         return True
-    runs_etcdctl = any(argument.rpartition("/")[2] == "etcdctl" for argument in command)
-    return runs_etcdctl and any(pair in _READ_ONLY_ETCDCTL_COMMANDS for pair in pairwise(command))
+    arguments = find_etcdctl_subcommand(command)
+    return arguments[:1] in _READ_ONLY_ETCDCTL_COMMANDS or arguments[:2] in _READ_ONLY_ETCDCTL_COMMANDS
+
+
+def find_etcdctl_subcommand(argv: Sequence[str]) -> tuple[str, ...]:
+    """Return etcdctl's arguments from its subcommand on, or nothing if the command does not run etcdctl."""
+    for index, (argument, following) in enumerate(pairwise(argv)):
+        if argument.rpartition("/")[2] == "etcdctl" and following not in _ARGUMENTS_AFTER_CONTAINER_NAME:
+            arguments = tuple(argv[index + 1 :])
+            while arguments and arguments[0].startswith("-"):
+                arguments = arguments[2:] if arguments[0] == "-w" else arguments[1:]
+            return arguments
+    return ()
 
 
 @cache

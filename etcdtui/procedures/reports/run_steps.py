@@ -60,13 +60,17 @@ def list_step_results(run: RunRecord) -> tuple[StepResult, ...]:
     """Return one result for each line of the run's plan."""
     history, seconds = build_history(run.entries), measure_step_seconds(run.entries)
     entries_by_step: dict[str, list[JournalEntry]] = {}
+    start_times: dict[str, float] = {}
+    previous_time = run.started_at
     for entry in run.entries:
         entries_by_step.setdefault(entry.step, []).append(entry)
+        start_times.setdefault(entry.step, previous_time)  # a step's first entry follows its first check
+        previous_time = entry.at
 
     def make_result(step: Step, number: str) -> StepResult:
         entries = entries_by_step.get(step.key, [])
         result = _make_step_result(step, number, history.get_step(step.key), entries)
-        return replace(result, seconds=seconds.get(step.key, 0.0))
+        return replace(result, started_at=start_times.get(step.key), seconds=seconds.get(step.key, 0.0))
 
     results: list[StepResult] = []
     for number, phase in enumerate(group_into_phases(_list_planned_steps(run)), 1):
@@ -117,9 +121,8 @@ def _make_step_result(
         number,
         sanitize(step.title, 200),
         state,
-        started_at=entries[0].at if entries else None,
         has_warning=bool(facts.get(WARNING_FACT)) or was_skipped_by_user,
-        message=sanitize(history.message.removeprefix("Skipped: "), MAX_MESSAGE_LENGTH),
+        message=sanitize(history.message, MAX_MESSAGE_LENGTH),
         commands=tuple(dict.fromkeys(_read_command(entry) for entry in entries if entry.kind == "command")),
         output=tuple(output[-MAX_OUTPUT_LINES:]),
         notes=tuple(filter(None, map(_describe_notable_entry, entries))),

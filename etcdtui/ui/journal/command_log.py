@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import shlex
 import time
+from functools import lru_cache
 from typing import ClassVar
 
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import BindingType
 
-from etcdtui.monitoring.command_log import CommandRecord
+from etcdtui.monitoring.command_log import MAX_RECORDS, CommandRecord
+from etcdtui.monitoring.read_only_commands import find_etcdctl_subcommand
 from etcdtui.text import format_count, format_duration, sanitize, sanitize_lines
 from etcdtui.ui import keys
 from etcdtui.ui.documents.document import Document, DocumentScreen
@@ -147,7 +150,19 @@ def _make_record_document(record: CommandRecord) -> Document:
 
 def _format_command_cell(record: CommandRecord) -> Span:
     repeat_note = f"{record.repeat_count} times: " if record.repeat_count > 1 else ""
-    return repeat_note + sanitize(record.title, 400), Role.PLAIN
+    return repeat_note + sanitize(_shorten_title(record.title, record.command), 400), Role.PLAIN
+
+
+@lru_cache(maxsize=MAX_RECORDS)
+def _shorten_title(title: str, command: str) -> str:
+    """Leave out what precedes etcdctl's subcommand, which would fill the row. The details have all of it."""
+    if "etcdctl" not in title:
+        return title
+    try:
+        arguments = find_etcdctl_subcommand(shlex.split(command))
+    except ValueError:  # a call of the API is not logged as a shell command
+        return title
+    return f"etcdctl … {shlex.join(arguments)}" if arguments else title
 
 
 def _format_time(timestamp: float) -> str:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import chain
 
 from etcdtui.procedures.journal.durations import format_elapsed
 from etcdtui.procedures.journal.reader import RunRecord
@@ -11,7 +13,15 @@ from etcdtui.procedures.reports.run_steps import StepResult, list_step_results
 from etcdtui.procedures.reports.run_text import describe_origin, format_changes, list_interruptions
 from etcdtui.procedures.states import Ending, StepState
 from etcdtui.text import sanitize
-from etcdtui.ui.rendering.styled_text import Paragraph, Role, Span, fit_to_width, muted_line, plain_line
+from etcdtui.ui.rendering.styled_text import (
+    Paragraph,
+    Role,
+    Span,
+    fit_to_width,
+    muted_line,
+    plain_line,
+    wrap_line,
+)
 from etcdtui.ui.rendering.symbols import ENDING_SYMBOLS, STEP_SYMBOLS, STEP_WARNING_SYMBOL
 
 UNFINISHED_SYMBOLS = {
@@ -64,17 +74,29 @@ def render_outcome(row: JournalRow) -> Paragraph:
 
 
 def render_run_overview(report: RunReport, width: int, height: int) -> list[Paragraph]:
-    """Render the run in as much detail as fits. The lines of the plan and the outcome are always included."""
-    is_alive = report.row.status == "running"
+    """Render the lines of the plan and the outcome, and then as many parts and details as fit.
+
+    Steps that did not simply succeed are expanded first.
+    """
+    table = _StepTable(width, is_alive=report.row.status == "running")
     outcome = [Paragraph(()), render_outcome(report.row)]
-    paragraphs: list[Paragraph] = []
-    for has_parts, has_details in ((True, True), (True, False), (False, False)):
-        paragraphs = _render_steps(
-            report.steps, width, is_alive, has_parts=has_parts, has_details=has_details
-        )
-        if len(paragraphs) + len(outcome) <= height:
-            break
-    return [*paragraphs, *outcome]
+    blocks = {step.key: table.render_step(step, has_parts=False, has_details=False) for step in report.steps}
+    spare_rows = height - 1 - len(blocks) - _count_rows(outcome, width)
+    ordered_steps = sorted(
+        report.steps, key=lambda step: step.state is StepState.DONE and not step.has_warning
+    )
+    for has_details in (False, True):
+        for step in ordered_steps:
+            block = table.render_step(step, has_parts=True, has_details=has_details)
+            added_rows = _count_rows(block, width) - _count_rows(blocks[step.key], width)
+            if added_rows <= spare_rows:
+                blocks[step.key] = block
+                spare_rows -= added_rows
+    return [table.render_header(), *chain.from_iterable(blocks.values()), *outcome]
+
+
+def _count_rows(paragraphs: Sequence[Paragraph], width: int) -> int:
+    return sum(len(wrap_line(paragraph.line, width, paragraph.indent)) for paragraph in paragraphs)
 
 
 def render_run_report(report: RunReport, width: int) -> list[Paragraph]:
@@ -82,11 +104,13 @@ def render_run_report(report: RunReport, width: int) -> list[Paragraph]:
     run = report.row.run
     facts = (f"{run.id}: {describe_origin(run)}", *list_interruptions(run))
     paragraphs = [render_outcome(report.row), *(Paragraph(muted_line(f"  {fact}"), 2) for fact in facts)]
-    if report.changes:
-        paragraphs += [Paragraph(()), *(render_indented_line(line) for line in report.changes)]
-    is_alive = report.row.status == "running"
-    steps = _render_steps(report.steps, width, is_alive, has_parts=True, has_details=True)
-    return [*paragraphs, Paragraph(()), *steps]
+    table = _StepTable(width, is_alive=report.row.status == "running")
+    steps = [Paragraph(()), table.render_header()]
+    for step in report.steps:
+        steps += table.render_step(step, has_parts=True, has_details=True)
+    changes = [Paragraph(()), *map(render_indented_line, report.changes)] if report.changes else []
+    # After an early end, what is left changed matters most.
+    return [*paragraphs, *steps, *changes] if run.ending is Ending.DONE else [*paragraphs, *changes, *steps]
 
 
 def render_indented_line(line: str) -> Paragraph:
@@ -94,38 +118,46 @@ def render_indented_line(line: str) -> Paragraph:
     return Paragraph(plain_line(line), len(line) - len(line.lstrip(" ")) + 2)
 
 
-def _render_steps(
-    steps: tuple[StepResult, ...], width: int, is_alive: bool, *, has_parts: bool, has_details: bool
-) -> list[Paragraph]:
-    columns_width = TITLE_OFFSET + RESULT_WIDTH + TIME_WIDTH + DURATION_WIDTH + 4
-    title_width = max(MIN_TITLE_WIDTH, min(width, MAX_ROW_WIDTH) - columns_width)
-    header = (
-        f"{'STEP':<{TITLE_OFFSET + title_width}} {'RESULT':<{RESULT_WIDTH}} "
-        f"{'STARTED':<{TIME_WIDTH}} {'TOOK':>{DURATION_WIDTH}}"
-    )
-    paragraphs = [Paragraph(muted_line(header))]
-    for step in steps:
+class _StepTable:
+    """Renders steps in columns for one width. ``is_alive`` means that the run is still going on."""
+
+    def __init__(self, width: int, *, is_alive: bool) -> None:
+        columns_width = TITLE_OFFSET + RESULT_WIDTH + TIME_WIDTH + DURATION_WIDTH + 3  # with their gaps
+        self._title_width = max(MIN_TITLE_WIDTH, min(width, MAX_ROW_WIDTH) - columns_width)
+        self._is_alive = is_alive
+
+    def render_header(self) -> Paragraph:
+        titles = (
+            f"{'STEP':<{TITLE_OFFSET + self._title_width}} {'RESULT':<{RESULT_WIDTH}} "
+            f"{'STARTED':<{TIME_WIDTH}} {'TOOK':>{DURATION_WIDTH}}"
+        )
+        return Paragraph(muted_line(titles))
+
+    def render_step(self, step: StepResult, *, has_parts: bool, has_details: bool) -> list[Paragraph]:
+        """Render a line of the plan, optionally with the steps within it and their commands and messages."""
         parts = step.parts if has_parts and step.state is not StepState.PENDING else ()
+        paragraphs: list[Paragraph] = []
         for result in (step, *parts):
-            title_role = Role.STRONG if result is step and has_parts else Role.PLAIN
-            paragraphs.append(_render_row(result, title_width, title_role, is_alive))
-            paragraphs += _render_details(result) if has_details else ()
-    return paragraphs
+            paragraphs.append(self._render_row(result, Role.STRONG if result is step else Role.PLAIN))
+            if has_details:
+                paragraphs += _render_details(result)
+        return paragraphs
 
-
-def _render_row(step: StepResult, title_width: int, title_role: Role, is_alive: bool) -> Paragraph:
-    symbol, role = _choose_symbol(step, is_alive)
-    started = "" if step.started_at is None else time.strftime("%H:%M:%S", time.localtime(step.started_at))
-    duration = "" if step.started_at is None else format_elapsed(step.seconds)
-    line = (
-        (f"{symbol} ", role),
-        (f"{step.number:<{NUMBER_WIDTH}}", Role.MUTED),
-        (fit_to_width(step.title, title_width), title_role),
-        (f" {step.describe_state(is_run_alive=is_alive):<{RESULT_WIDTH}}", role),
-        (f" {started:<{TIME_WIDTH}}", Role.MUTED),
-        (f" {duration:>{DURATION_WIDTH}}", Role.PLAIN),
-    )
-    return Paragraph(line, TITLE_OFFSET)
+    def _render_row(self, step: StepResult, title_role: Role) -> Paragraph:
+        symbol, role = _choose_symbol(step, self._is_alive)
+        started = duration = ""
+        if step.started_at is not None:
+            started = time.strftime("%H:%M:%S", time.localtime(step.started_at))
+            duration = format_elapsed(step.seconds)
+        line = (
+            (f"{symbol} ", role),
+            (f"{step.number:<{NUMBER_WIDTH}}", Role.MUTED),
+            (fit_to_width(step.title, self._title_width), title_role),
+            (f" {step.describe_state(is_run_alive=self._is_alive):<{RESULT_WIDTH}}", role),
+            (f" {started:<{TIME_WIDTH}}", Role.MUTED),
+            (f" {duration:>{DURATION_WIDTH}}", Role.PLAIN),
+        )
+        return Paragraph(line, TITLE_OFFSET)
 
 
 def _choose_symbol(step: StepResult, is_alive: bool) -> Span:

@@ -57,8 +57,13 @@ def render_phase_details(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]
 def render_phase_preview(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]:
     """Render a phase for the pane next to the list. While one of its steps asks, it starts at that step."""
     steps, current = phase.steps, run.current_step
-    if current in steps and run.list_choices():
-        steps = steps[steps.index(current) :]
+    if current is not None and current in steps and run.list_choices():
+        later_steps = steps[steps.index(current) :]
+        # A confirmation may also start steps of the next phase.
+        confirmed_steps = (
+            list_confirmed_steps(run.procedure, current) if run.gate.kind is not GateKind.NONE else ()
+        )
+        steps = (*later_steps, *(step for step in confirmed_steps if step not in later_steps))
     paragraphs: list[Paragraph] = []
     for step in steps:
         paragraphs += [*_render_step_preview(run, step), Paragraph(())]

@@ -31,3 +31,25 @@ def test_profiling_a_host_is_logged_as_read_only(argv):
 )
 def test_queries_are_logged_as_read_only_and_similar_changes_are_not(argv, expected):
     assert is_read_only_command(argv) is expected
+
+
+@pytest.mark.parametrize(
+    "prefix",
+    [
+        ("sudo", "-n", "env", "-u", "ETCDCTL_KEY", "/usr/bin/etcdctl"),
+        ("oc", "exec", "-i", "-n", "openshift-etcd", "etcd-master-0", "-c", "etcdctl", "--", "etcdctl"),
+    ],
+)
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        (("get", "/key", "--keys-only"), True),
+        (("member", "list"), True),
+        (("put", "get", "value"), False),
+        (("put", "member", "list"), False),
+        (("put", "etcdctl", "get"), False),
+        (("member", "remove", "1f"), False),
+    ],
+)
+def test_etcdctl_is_judged_by_its_subcommand_alone(prefix, arguments, expected):
+    assert is_read_only_command((*prefix, "--dial-timeout=2s", "-w", "json", *arguments)) is expected
