@@ -96,7 +96,7 @@ async def test_each_step_takes_a_single_line(size: tuple[int, int]) -> None:
         await driver.settle()
         steps = driver.app.screen.query_one(ItemList)
         assert len(steps._wrapped_lines) == len(steps.items)
-        assert "waiting for you  59 s" in driver.text
+        assert "waiting for you  59 s" in driver.text, driver.text
 
 
 async def test_member_removal_confirmation_shows_the_main_facts_and_the_short_etcdctl_command() -> None:

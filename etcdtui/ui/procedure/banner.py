@@ -6,11 +6,11 @@ from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask
 from etcdtui.procedures.journal.durations import format_elapsed
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import sanitize
+from etcdtui.ui.procedure.restore_stages import STAGES_BY_KIND, RestoreStage, render_stages
 from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.procedure.timing import render_run_progress
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, measure_width, wrap_line
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, get_result_symbol
-from etcdtui.ui.restore.stages import STAGES_BY_KIND, RestoreStage, render_stages
 
 WAITING_SYMBOL: Span = (f"{STEP_SYMBOLS[StepState.WAITING][0]} ", Role.WARN)
 REASON_PROMPTS = {

@@ -8,7 +8,7 @@ from etcdtui.procedures.engine.procedure import Gate, LabelledLines, ManualComma
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_shell_command, sanitize
 from etcdtui.ui.procedure.banner import REASON_PROMPTS, is_waiting_for_manual_step, render_command_lines
-from etcdtui.ui.procedure.commands import format_exact_command, render_gate_commands
+from etcdtui.ui.procedure.commands import MAX_COMMAND_LINES, format_exact_command, render_gate_commands
 from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep
 from etcdtui.ui.procedure.timing import (
     estimate_seconds_left,
@@ -215,7 +215,7 @@ def _render_progress(run: DisplayedRun, step: Step, width: int) -> list[Line]:
     if step.argv and record.state is StepState.RUNNING and not record.is_prechecking:
         command = (("  $ ", Role.KEY), (sanitize(format_shell_command(step.argv), 2000), Role.PLAIN))
         host = muted_line(f"  on {sanitize(step.host, 100)}") if step.host not in step.title else ()
-        lines += truncate_lines(wrap_line((*command, *host), width, 4), 2, width)
+        lines += truncate_lines(wrap_line((*command, *host), width, 4), MAX_COMMAND_LINES, width)
     elif len(lines) < PROGRESS_LINES:
         explanation = wrap_line(muted_line(f"  {sanitize(step.explanation, 1000)}"), width, 2)
         lines += truncate_lines(explanation, PROGRESS_LINES - len(lines), width)

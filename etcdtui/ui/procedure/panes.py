@@ -22,6 +22,7 @@ BORDER_SIZE = 2  # cells or rows, for both sides
 MIN_STEP_ROWS = 2
 MIN_OUTPUT_ROWS = 3  # its border and two lines
 PREFERRED_OUTPUT_ROWS = 10  # when stacked, only rows beyond these go to the table of members or to the list
+MAX_SUMMARY_ROWS = 2  # of the members, when there is no room for their table
 OUTPUT_TITLE = "Output"
 
 
@@ -33,12 +34,18 @@ def count_reserved_rows(run: DisplayedRun, width: int) -> int:
 
 
 def count_spare_member_rows(run: DisplayedRun, width: int, rows: int) -> int:
-    """Return how many of ``rows`` the members may take. They get one even if the list then has to scroll."""
+    """Return how many of ``rows`` the members may take.
+
+    During a run they get a line even if the list then has to scroll. Before it, the whole plan matters more.
+    """
     if width >= MIN_BESIDE_WIDTH:
         spare_rows = rows - max(len(run.phases) + BORDER_SIZE, PREFERRED_OUTPUT_ROWS)
     else:
         spare_rows = rows - len(run.phases) - PREFERRED_OUTPUT_ROWS
-    return max(spare_rows, min(2, rows - count_reserved_rows(run, width)))
+    kept_rows = count_reserved_rows(run, width)
+    if not run.has_started:
+        kept_rows += len(run.phases) - MIN_STEP_ROWS
+    return max(spare_rows, min(MAX_SUMMARY_ROWS, rows - kept_rows))
 
 
 def _needs_output(run: DisplayedRun) -> bool:

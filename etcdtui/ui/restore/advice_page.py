@@ -17,9 +17,9 @@ from etcdtui.ui import keys, requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.backups.reading_page import PROGRESS_INTERVAL
 from etcdtui.ui.messages import MemberChosen
+from etcdtui.ui.procedure.restore_stages import RestoreStage
 from etcdtui.ui.rendering.styled_text import Paragraph
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
-from etcdtui.ui.restore.stages import RestoreStage
 from etcdtui.ui.restore.text import (
     ALTERNATIVE_KEYS,
     fit_advice,

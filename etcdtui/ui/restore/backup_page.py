@@ -17,10 +17,10 @@ from etcdtui.ui import keys
 from etcdtui.ui.backups import backup_text
 from etcdtui.ui.backups.symbols import format_backup_locations, format_backup_time, make_backup_row_key
 from etcdtui.ui.messages import BackupChosen, CompareRequested
+from etcdtui.ui.procedure.restore_stages import RestoreStage
 from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
 from etcdtui.ui.restore.choice import ChoiceWithDetails
-from etcdtui.ui.restore.stages import RestoreStage
 from etcdtui.ui.restore.text import format_loss_cell, format_restorability_cell, render_backup_offer
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.table import Column, SortableTable

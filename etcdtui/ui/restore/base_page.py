@@ -14,7 +14,7 @@ from etcdtui.procedures.restore.options import RestoreOptions
 from etcdtui.text import format_duration
 from etcdtui.ui.page import BasePage
 from etcdtui.ui.procedure.members import MemberStatusBar
-from etcdtui.ui.restore.stages import RestoreStage, render_stages
+from etcdtui.ui.procedure.restore_stages import RestoreStage, render_stages
 from etcdtui.ui.restore.text import render_restore_title, render_wrapped_error
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar

@@ -18,10 +18,10 @@ from etcdtui.text import sanitize
 from etcdtui.ui import keys, requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.backups.symbols import format_backup_time
+from etcdtui.ui.procedure.restore_stages import RestoreStage
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line, plain_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
 from etcdtui.ui.restore.choice import ChoiceWithDetails
-from etcdtui.ui.restore.stages import RestoreStage
 from etcdtui.ui.restore.text import join_text_lines, render_host_consequences, render_host_offer
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList, ListEntry
