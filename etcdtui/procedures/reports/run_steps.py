@@ -9,8 +9,8 @@ from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.history import StepHistory, build_history
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, WARNING_FACT, Step
-from etcdtui.procedures.journal.durations import measure_step_seconds
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.reports.durations import measure_step_seconds
 from etcdtui.procedures.states import StepState, UserChoice
 from etcdtui.text import format_shell_command, sanitize, sanitize_lines
 

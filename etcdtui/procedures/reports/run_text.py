@@ -9,10 +9,10 @@ from collections.abc import Iterator, Sequence
 
 from etcdtui.procedures.engine.history import read_step_facts
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT
-from etcdtui.procedures.journal.durations import format_elapsed
 from etcdtui.procedures.journal.former_fields import add_former_fields
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.reports.run_steps import StepResult, list_step_results
 from etcdtui.procedures.states import StepState
 from etcdtui.text import format_count, sanitize, sanitize_lines

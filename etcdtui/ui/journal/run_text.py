@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import chain
 
-from etcdtui.procedures.journal.durations import format_elapsed
 from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.reports.run_steps import StepResult, list_step_results
 from etcdtui.procedures.reports.run_text import describe_origin, format_changes, list_interruptions
 from etcdtui.procedures.states import Ending, StepState

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask
-from etcdtui.procedures.journal.durations import format_elapsed
+from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import sanitize
 from etcdtui.ui.procedure.restore_stages import STAGES_BY_KIND, RestoreStage, render_stages

@@ -18,7 +18,7 @@ from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, mea
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, get_result_symbol
 
 if TYPE_CHECKING:
-    from etcdtui.procedures.journal.durations import EarlierDurations
+    from etcdtui.procedures.reports.durations import EarlierDurations
 
 MAX_OUTPUT_LINES = 1000  # for each step
 PLAN_CONFIRMATION_SECONDS = 60.0  # if the checks take longer, the step that the plan confirmed asks again

@@ -13,7 +13,7 @@ from textual.widgets import Input
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.phases import PlanPhase
 from etcdtui.procedures.engine.procedure import Step
-from etcdtui.procedures.journal.durations import EarlierDurations, find_earlier_durations
+from etcdtui.procedures.reports.durations import EarlierDurations, find_earlier_durations
 from etcdtui.procedures.states import GateKind, UserChoice
 from etcdtui.text import sanitize
 from etcdtui.ui import keys

@@ -6,7 +6,7 @@ from rich.cells import cell_len
 
 from etcdtui.procedures.engine.phases import PlanPhase
 from etcdtui.procedures.engine.procedure import Gate, ManualTask, Step
-from etcdtui.procedures.journal.durations import format_elapsed
+from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.text import format_duration, sanitize
 from etcdtui.ui.procedure.run_state import ACTIVE_STATES, COMPLETED_STATES, DisplayedRun

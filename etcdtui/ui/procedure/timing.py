@@ -5,7 +5,7 @@ from __future__ import annotations
 from math import ceil
 
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step
-from etcdtui.procedures.journal.durations import format_elapsed
+from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.states import StepState
 from etcdtui.text import format_duration, format_size
 from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep

@@ -7,8 +7,8 @@ import pytest
 
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.phases import group_into_phases
-from etcdtui.procedures.journal.durations import find_earlier_durations, format_elapsed, measure_step_seconds
 from etcdtui.procedures.journal.reader import JournalEntry, PlannedStep
+from etcdtui.procedures.reports.durations import find_earlier_durations, format_elapsed, measure_step_seconds
 from etcdtui.procedures.reports.run_steps import list_step_results
 from etcdtui.procedures.reports.run_text import format_raw_records, format_run_details
 from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
