@@ -20,6 +20,7 @@ _READ_ONLY_SCRIPTS = (
     "backup/manifests",
     "backup/send",
     "backup/verify",
+    "jobs/check",
     "logs/containers",
     "logs/follow",
     "logs/read",
@@ -30,6 +31,7 @@ _READ_ONLY_SCRIPTS = (
     "probe/peers",
     "probe/quick",
     "probe/host",
+    "probe/hostname",
     "probe/member",
     "probe/audit",
     "probe/load",
@@ -50,7 +52,12 @@ _READ_ONLY_SCRIPTS = (
     "locks/refresh",
     "locks/take",
 )
+# Scripts that are too short for a file, by their ``$0``. That name changes whenever their effects do.
+_READ_ONLY_SCRIPT_NAMES = frozenset({"etcdtui-list", "etcdtui-there", "look-at-file", "sha256"})
 _READ_ONLY_PROGRAMS = frozenset({"cat", "true", "test"})
+_READ_ONLY_SUBCOMMANDS = frozenset({("systemctl", "is-active")})
+# The container in which etcdctl runs has the same name as the program.
+_ARGUMENTS_AFTER_CONTAINER_NAME = frozenset({"--", "sh", "env", "etcdctl"})
 _READ_ONLY_ETCDCTL_COMMANDS = frozenset(
     {
         ("endpoint", "status"),
@@ -58,6 +65,8 @@ _READ_ONLY_ETCDCTL_COMMANDS = frozenset(
         ("endpoint", "hashkv"),
         ("member", "list"),
         ("alarm", "list"),
+        ("get",),
+        ("watch",),
     }
 )
 
@@ -68,14 +77,27 @@ def is_read_only_command(argv: Sequence[str]) -> bool:
     if not command:
         return False
     program = command[0].rpartition("/")[2]
-    if program in _READ_ONLY_PROGRAMS:
+    if program in _READ_ONLY_PROGRAMS or (program, *command[1:2]) in _READ_ONLY_SUBCOMMANDS:
         return True
     if any(argument in _load_read_only_scripts() for argument in command):  # a script's text is an argument
         return True
+    if tuple(command[:2]) == ("sh", "-c") and _READ_ONLY_SCRIPT_NAMES.intersection(command[3:4]):
+        return True
     if "s_client" in command:  # the permanent connection to etcd
         return True
-    runs_etcdctl = any(argument.rpartition("/")[2] == "etcdctl" for argument in command)
-    return runs_etcdctl and any(pair in _READ_ONLY_ETCDCTL_COMMANDS for pair in pairwise(command))
+    arguments = find_etcdctl_subcommand(command)
+    return arguments[:1] in _READ_ONLY_ETCDCTL_COMMANDS or arguments[:2] in _READ_ONLY_ETCDCTL_COMMANDS
+
+
+def find_etcdctl_subcommand(argv: Sequence[str]) -> tuple[str, ...]:
+    """Return etcdctl's arguments from its subcommand on, or nothing if the command does not run etcdctl."""
+    for index, (argument, following) in enumerate(pairwise(argv)):
+        if argument.rpartition("/")[2] == "etcdctl" and following not in _ARGUMENTS_AFTER_CONTAINER_NAME:
+            arguments = tuple(argv[index + 1 :])
+            while arguments and arguments[0].startswith("-"):
+                arguments = arguments[2:] if arguments[0] == "-w" else arguments[1:]
+            return arguments
+    return ()
 
 
 @cache

@@ -6,7 +6,7 @@ from functools import partial
 from typing import ClassVar
 
 from textual.app import ComposeResult
-from textual.binding import BindingType
+from textual.binding import ActiveBinding, BindingType
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind
@@ -17,8 +17,16 @@ from etcdtui.ui import keys, requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.backups.reading_page import PROGRESS_INTERVAL
 from etcdtui.ui.messages import MemberChosen
+from etcdtui.ui.procedure.restore_stages import RestoreStage
+from etcdtui.ui.rendering.styled_text import Paragraph
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
-from etcdtui.ui.restore.text import join_text_lines, render_advice, render_survey_progress
+from etcdtui.ui.restore.text import (
+    ALTERNATIVE_KEYS,
+    fit_advice,
+    join_text_lines,
+    render_advice,
+    render_survey_progress,
+)
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.text_view import TextView
 
@@ -26,7 +34,7 @@ from etcdtui.ui.widgets.text_view import TextView
 class RestoreAdviceScreen(RestorePage):
     """Starts the survey when opened, and again on r. Results that arrive after it was closed are dropped."""
 
-    PAGE_NUMBER, QUESTION = 1, "Do you need it?"
+    STAGE, QUESTION = RestoreStage.ADVICE, "Do you need it?"
     AUTO_FOCUS = "#text"
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE, *keys.PAGE]
 
@@ -40,8 +48,11 @@ class RestoreAdviceScreen(RestorePage):
         self._show_details = False
         self.body = TextView(id="text", classes="text")
 
-    def compose_content(self) -> ComposeResult:
-        return self.body, self.message_bar
+    def compose_choices(self) -> ComposeResult:
+        yield self.body
+
+    def on_resize(self) -> None:
+        self.call_after_refresh(self._update_page)
 
     def on_mount(self) -> None:
         self.message_bar.set_line(())
@@ -51,6 +62,17 @@ class RestoreAdviceScreen(RestorePage):
     @property
     def is_surveying(self) -> bool:
         return self.survey_result is None and self._error is None
+
+    @property
+    def active_bindings(self) -> dict[str, ActiveBinding]:
+        """The active bindings. If a restore is not recommended, the best alternative's key comes first."""
+        bindings = super().active_bindings
+        advice = self.survey_result.offer.advice if self.survey_result is not None else None
+        if advice is None or advice.recommends_restore:
+            return bindings
+        kinds = (alternative.kind for alternative in advice.alternatives if alternative.kind is not None)
+        key = next((ALTERNATIVE_KEYS[kind] for kind in kinds), "")
+        return {key: bindings[key], **bindings} if key in bindings else bindings
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         match action:
@@ -148,6 +170,11 @@ class RestoreAdviceScreen(RestorePage):
         if self.is_surveying:
             self._update_page()
 
+    def _render_advice(self, offer: RestoreOptions) -> list[Paragraph]:
+        if self._show_details:
+            return render_advice(offer, has_member_data=True, max_backups=len(offer.backups))
+        return fit_advice(offer, max(1, self.body.size.width), self.body.size.height)
+
     def _update_page(self) -> None:
         """Show the advice, the error, or the progress of the survey."""
         if not self.is_running:
@@ -155,7 +182,7 @@ class RestoreAdviceScreen(RestorePage):
         self.refresh_survey_status()
         result, error = self.survey_result, self._error
         if result is not None:
-            self.body.set_paragraphs(render_advice(result.offer, details=self._show_details))
+            self.body.set_paragraphs(self._render_advice(result.offer))
             self.message_bar.set_line(())
         elif error is not None:
             self.body.set_paragraphs(())

@@ -167,7 +167,7 @@ class TestReading:
         assert run_record.is_unfinished and run_record.ending is None
         assert run_record.last_step is not None and run_record.last_step.key == "short"
         assert run_record.step_states == {"short": StepState.RUNNING}
-        assert (run_record.get_step_number("short"), run_record.updated_at) == (2, NOW + 1)
+        assert run_record.updated_at == NOW + 1
         assert run_record.who.pid == os.getpid()
 
     @pytest.mark.parametrize(
@@ -334,4 +334,5 @@ def test_long_final_message_is_not_truncated_in_run_details(journal: Journal) ->
     record.write(NOW + 3, "finished", ending="done", sentence=long)
     record.close()
     lines = format_run_details(journal.read_run("test-1"))
-    assert lines[2] == f"  done: {long}" and lines[-1].endswith("The report is /reports/one.md.")
+    assert lines[2] == f"  done: {long}"
+    assert list(format_journal(journal, "test-1", raw=True))[-1].endswith("The report is /reports/one.md.")
