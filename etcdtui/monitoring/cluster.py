@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from etcdtui.etcd.snapshot.contents import SnapshotReader
     from etcdtui.model.cluster.database_usage import SpaceUsage
     from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.space.inventory import KeyInventory
     from etcdtui.monitoring.listed_keys import ListedKeys
     from etcdtui.monitoring.logs.collector import LogReader
     from etcdtui.remote.kubernetes.api_client import ApiClient
@@ -305,6 +306,14 @@ class Cluster:
         from etcdtui.monitoring.live_snapshot import measure_live_space
 
         return measure_live_space(self._selector.get_selected_host(), self.view(), progress, cancelled)
+
+    def take_inventory(
+        self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
+    ) -> KeyInventory:
+        """Measure the database and list its keys. Blocks, and raises like ``measure_space``."""
+        from etcdtui.monitoring.live_snapshot import take_live_inventory
+
+        return take_live_inventory(self._selector.get_selected_host(), self.view(), progress, cancelled)
 
     def unknown_host_keys(self) -> Sequence[HostKeyUnknown]:
         """Return the host keys that are not in any known_hosts file."""

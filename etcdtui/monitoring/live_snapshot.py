@@ -17,6 +17,7 @@ from pathlib import Path
 from etcdtui.errors import Cancelled, NotAllowed, Unreachable
 from etcdtui.etcd.gateway_api import parse_json_response
 from etcdtui.etcd.snapshot.contents import SnapshotReader
+from etcdtui.etcd.snapshot.key_inventory import take_inventory
 from etcdtui.etcd.snapshot.space_usage import measure_space
 from etcdtui.etcd.snapshot_stream import SNAPSHOT_REQUEST, decode_snapshot
 from etcdtui.guidance.current_hints import format_cli_command
@@ -24,6 +25,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import translate_os_errors
 from etcdtui.model.cluster.database_usage import SpaceUsage
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView
+from etcdtui.model.space.inventory import KeyInventory
 from etcdtui.monitoring.gateway_connection import open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.listed_keys import ListedKeys, list_keys
@@ -48,6 +50,15 @@ def measure_live_space(
     fallback_hint = f"Measure a backup instead: {format_cli_command('space BACKUP')}"
     with _open_temporary_snapshot(query_host, view, progress, cancelled, fallback_hint) as path:
         return measure_space(path, partial(progress, KEYS_PHASE), cancelled)
+
+
+def take_live_inventory(
+    query_host: QueryHost, view: ClusterView, progress: LiveReadProgress, cancelled: Callable[[], bool]
+) -> KeyInventory:
+    """Measure the running cluster and list its keys. Raises the same errors as ``measure_live_space``."""
+    fallback_hint = "Explore a backup instead: open it from :backups, then press e."
+    with _open_temporary_snapshot(query_host, view, progress, cancelled, fallback_hint) as path:
+        return take_inventory(path, partial(progress, KEYS_PHASE), cancelled)
 
 
 @contextmanager

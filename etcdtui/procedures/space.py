@@ -6,11 +6,13 @@ These functions block.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Protocol
 
 from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed
+from etcdtui.etcd.snapshot.key_inventory import take_inventory
 from etcdtui.etcd.snapshot.space_usage import measure_space
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.current_hints import get_hint_style
@@ -18,11 +20,16 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.database_growth import estimate_growth
 from etcdtui.model.advice.space_advice import advise_deletions, find_lowest_quota
 from etcdtui.model.advice.space_report import SpaceReport
+from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.database_usage import SpaceUsage, compare_groups
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.space.inventory import KeyInventory
+from etcdtui.model.space.tree import SpaceTree, build_tree
 from etcdtui.procedures.backup.local_backups import ReadProgress, find_local_copy, require_local_snapshot
+
+TREE_PHASE = "the list of keys"
 
 
 class Measurable(Protocol):
@@ -33,11 +40,31 @@ class Measurable(Protocol):
     ) -> SpaceUsage: ...
 
 
+class Explorable(Protocol):
+    def view(self) -> ClusterView: ...
+
+    def take_inventory(
+        self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
+    ) -> KeyInventory: ...
+
+
 def measure_snapshot_file(path: Path, progress: ReadProgress) -> SpaceUsage:
     """Verify a snapshot, because a damaged one gives wrong numbers, and then measure it.
 
     Raises NotAllowed, DamagedDatabase, UnreadableDatabase, Cancelled.
     """
+    _require_intact_snapshot(path, progress)
+    return measure_space(path, partial(progress.update, "the keys"), progress.is_stopped)
+
+
+def take_backup_inventory(backup: Backup, progress: ReadProgress) -> KeyInventory:
+    """Verify the local copy of a backup, and list its keys. Raises like ``measure_snapshot_file``."""
+    path = require_local_snapshot(backup)
+    _require_intact_snapshot(path, progress)
+    return take_inventory(path, partial(progress.update, f"the keys of {path.name}"), progress.is_stopped)
+
+
+def _require_intact_snapshot(path: Path, progress: ReadProgress) -> None:
     verification = verify_snapshot(
         path,
         progress=lambda done, total: progress.update(path.name, done, total),
@@ -49,15 +76,16 @@ def measure_snapshot_file(path: Path, progress: ReadProgress) -> SpaceUsage:
             "Use the snapshot of another backup.",
             code=Refusal.BAD_BACKUP,
         )
-    return measure_space(
-        path, lambda done, total: progress.update("the keys", done, total), progress.is_stopped
-    )
 
 
 def build_cluster_report(cluster: Measurable, progress: ReadProgress) -> SpaceReport:
     """Measure the running cluster and build its report. Raises like ``Cluster.measure_space``."""
     space = cluster.measure_space(progress.update, progress.is_stopped)
-    view = cluster.view()
+    return assess_space(space, cluster.view())
+
+
+def assess_space(space: SpaceUsage, view: ClusterView) -> SpaceReport:
+    """Build the report of the running cluster, with its quota and the advice on what to delete."""
     rows = assess_cluster_health(view).members
     quota = find_lowest_quota(rows)
     days_left = estimate_growth(view, space.file, quota).days_left if quota else None
@@ -68,16 +96,26 @@ def add_growth(report: SpaceReport, name: str, before: SpaceUsage) -> SpaceRepor
     return replace(report, since=name, growth=compare_groups(before, report.space))
 
 
+def list_baselines(view: ClusterView, before: Backup | None = None) -> list[Backup]:
+    """List the cluster's backups on this machine, newest first. With ``before``, only those that are older."""
+    identity = get_cluster_identity(view)
+    backups = [
+        backup
+        for backup in view.known_backups
+        if find_local_copy(backup) and not backup.is_foreign_to(identity)
+    ]
+    if before is None:
+        return backups
+    if before.is_foreign_to(identity):
+        return []
+    return [backup for backup in backups if (backup.taken_at or 0.0) < (before.taken_at or 0.0)]
+
+
 def add_growth_since_last_backup(
     report: SpaceReport, view: ClusterView, progress: ReadProgress
 ) -> SpaceReport:
     """Add a comparison with the cluster's newest backup on this machine, if possible. Raises Cancelled."""
-    own_backups = (
-        candidate
-        for candidate in view.known_backups
-        if find_local_copy(candidate) and not candidate.is_foreign_to(get_cluster_identity(view))
-    )
-    backup = next(own_backups, None)
+    backup = next(iter(list_baselines(view)), None)
     if backup is None:
         return replace(report, comparison_error="no backup is on this machine")
     try:
@@ -87,3 +125,35 @@ def add_growth_since_last_backup(
         raise
     except EtcdTuiError as error:
         return replace(report, comparison_error=error.message)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Exploration:
+    """A measured database as the explorer shows it. The growth is measured against ``baseline``."""
+
+    report: SpaceReport
+    inventory: KeyInventory
+    tree: SpaceTree
+    baseline: Backup | None = None
+
+
+def explore_cluster(cluster: Explorable, progress: ReadProgress) -> Exploration:
+    """Measure the running cluster. Raises like ``Cluster.take_inventory``."""
+    inventory = cluster.take_inventory(progress.update, progress.is_stopped)
+    progress.update(TREE_PHASE)
+    return Exploration(assess_space(inventory.space, cluster.view()), inventory, build_tree(inventory))
+
+
+def explore_backup(backup: Backup, progress: ReadProgress) -> Exploration:
+    """Measure the local copy of a backup. Raises like ``measure_snapshot_file``."""
+    inventory = take_backup_inventory(backup, progress)
+    progress.update(TREE_PHASE)
+    return Exploration(SpaceReport(backup.stamp, inventory.space), inventory, build_tree(inventory))
+
+
+def add_baseline(exploration: Exploration, baseline: Backup, progress: ReadProgress) -> Exploration:
+    """Add the growth since a backup. Raises like ``measure_snapshot_file``."""
+    earlier = take_backup_inventory(baseline, progress)
+    progress.update(TREE_PHASE)
+    report = add_growth(exploration.report, baseline.stamp, earlier.space)
+    return Exploration(report, exploration.inventory, build_tree(exploration.inventory, earlier), baseline)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import ClassVar, cast
 
+from textual import on
 from textual.command import Hit, Hits, Provider
 
 from etcdtui.errors import ConfigError
@@ -16,6 +17,7 @@ from etcdtui.ui.context_actions import ContextActions
 from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts
 from etcdtui.ui.journal.navigation import JournalActions
 from etcdtui.ui.member_actions import MemberActions
+from etcdtui.ui.messages import ExploreRequested
 from etcdtui.ui.procedure.guard_prompt import QuorumGuardPrompts
 from etcdtui.ui.read_only import make_read_only_error
 from etcdtui.ui.restore.navigation import RestoreActions
@@ -103,6 +105,22 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
     def action_refresh_now(self) -> None:
         self.cluster.refresh()
         self.notify("Refreshing all sources.", timeout=2, markup=False)
+
+    @on(ExploreRequested)
+    def _explore_backup(self, event: ExploreRequested) -> None:
+        from etcdtui.ui.space import SpaceScreen
+
+        if self.require_local_copy(event.backup, "explore"):
+            self.push_screen(SpaceScreen(event.backup))
+
+    def action_doctor(self) -> None:
+        from etcdtui.config.user import get_state_directory
+        from etcdtui.procedures.doctor.checkup import check_with_own_connections
+        from etcdtui.ui.doctor import DoctorScreen
+
+        if not isinstance(self.screen, DoctorScreen):
+            run_checks = partial(check_with_own_connections, self.cluster.config, get_state_directory())
+            self.push_screen(DoctorScreen(run_checks))
 
     def action_trust(self) -> None:
         self.host_key_prompts.prompt_again()

@@ -105,7 +105,8 @@ COMMANDS = (
     AppCommand("findings", "go_to(4)", "Show what is wrong and what to do next", "4", aliases=("f",)),
     AppCommand("graphs", "go_to(5)", "Graph latencies, requests and database size over time", "5"),
     AppCommand("find", "find", "Find an object in the backups", example_argument="deployment prod/web"),
-    AppCommand("space", "space", "Show what fills the database and what has grown"),
+    AppCommand("space", "space", "Explore what fills the database and what has grown"),
+    AppCommand("doctor", "doctor", "Check that you could back up, repair and restore right now"),
     AppCommand("hashes", "hashes", "Check that all members hold the same data", aliases=("hashkv",)),
     AppCommand("health", "health", "Run etcdctl endpoint health and show its output", "H", aliases=("h",)),
     AppCommand(

@@ -31,6 +31,8 @@ KEY_NAMES = {
     "escape": "esc",
     "left": "←",
     "right": "→",
+    "less_than_sign": "<",
+    "greater_than_sign": ">",
     "left_square_bracket": "[",
     "right_square_bracket": "]",
 }
@@ -179,11 +181,45 @@ PROCEDURE = [
 
 BACKUP = [
     _make_binding("b", "download", "Download", "Copy it to this machine; shows the plan first", show=True),
+    _make_binding("e", "explore", "Explore", "Explore what fills it, by kind and namespace", show=True),
     _make_binding("v", "verify", "Verify", "Verify the copy on this machine again", show=True),
     _make_binding("h", "rehearse", "Rehearse", "Restore it into a temporary etcd on this machine", show=True),
     _make_binding(*_COMPARE, show=True),
     _make_binding(*_FIND, show=True),
 ]
+SPACE = [
+    _make_binding("enter,right,l", "open", "Open", "Open this row", show=True, key_display="⏎"),
+    _make_binding("left,h,backspace", "up", "Up", "Go up one level", show=True, key_display="←"),
+    _make_binding(
+        "Y",
+        "copy_deletion",
+        "Copy delete",
+        "Copy the suggested command that deletes these objects",
+        show=True,
+    ),
+    _make_binding("v", "regroup", "Group", "Group by kind, by namespace, or not at all", show=True),
+    _make_binding(
+        "s,greater_than_sign", "sort_by(1)", "Sort", "Sort by the next column", show=True, key_display="s"
+    ),
+    _make_binding("less_than_sign", "sort_by(-1)", "Sort", "Sort by the previous column"),
+    _make_binding("S", "reverse_order", "Reverse", "Reverse the order"),
+    _make_binding(
+        "slash",
+        "filter",
+        "Filter",
+        "Show only names with these words; !word hides",
+        show=True,
+        key_display="/",
+    ),
+    _make_binding("y", "copy", "Copy", "Copy the command that lists this row's objects", show=True),
+    _make_binding("z", "toggle_folding", "Fold", "Unfold similar names, or fold them again", show=True),
+    _make_binding("o", "find", "Backups", "Find the backups that hold this object", show=True),
+    _make_binding("c", "choose_baseline", "Since…", "Show the growth since another backup", show=True),
+    _make_binding("a", "report", "Report", "Show the whole report as text, with what to delete", show=True),
+    _make_binding("escape", "step_back", "Back", "Clear the filter, or go up", show=True, key_display="esc"),
+    _make_binding("q", "app.back", "Close", "Close the explorer"),
+]
+RECHECK = _make_binding("r", "reload", "Check again", "Run all checks again", show=True)
 RECOVER = [
     _make_binding(
         "r", "recover", "Recover…", "Recover this or the marked objects; shows the plan first", show=True

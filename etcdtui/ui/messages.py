@@ -49,6 +49,13 @@ class CompareRequested(Message):
 
 
 @dataclass
+class ExploreRequested(Message):
+    """Explore what fills this backup."""
+
+    backup: Backup
+
+
+@dataclass
 class SearchRequested(Message):
     """Search for an object in all local backups. If ``query`` is empty, the user is prompted for one."""
 

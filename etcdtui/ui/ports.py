@@ -17,9 +17,10 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
     from pathlib import Path
 
-    from etcdtui.model.cluster.database_usage import SpaceUsage
+    from etcdtui.config.clusters import ClusterConfig
     from etcdtui.model.cluster.key_hashes import HashComparison
     from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.space.inventory import KeyInventory
     from etcdtui.monitoring.command_log import CommandRecord
     from etcdtui.monitoring.logs.collector import LogReader
     from etcdtui.procedures.backup.local_backups import LiveKeys
@@ -60,7 +61,7 @@ class ClusterPort(Protocol):
     """One cluster.
 
     Only ``run_etcdctl_health``, ``probe_member``, ``collect_profile``, ``read_audit``, ``trust``, ``close``,
-    ``measure_space``, ``get_api_client`` and iterating over keys may block.
+    ``take_inventory``, ``get_api_client`` and iterating over keys may block.
     """
 
     @property
@@ -69,6 +70,8 @@ class ClusterPort(Protocol):
     def colour(self) -> str: ...
     @property
     def read_only(self) -> bool: ...
+    @property
+    def config(self) -> ClusterConfig: ...
 
     def start(self, on_change: Callable[[], None]) -> None:
         """Start monitoring in threads; ``on_change`` is called from any of them."""
@@ -93,10 +96,10 @@ class ClusterPort(Protocol):
     def get_api_client(self) -> KubernetesApi:
         """Return a logged-in Kubernetes API client. Blocks, and raises ConfigError if none is configured."""
 
-    def measure_space(
+    def take_inventory(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
-    ) -> SpaceUsage:
-        """Measure what fills the database. Blocks."""
+    ) -> KeyInventory:
+        """Measure what fills the database, and list its keys. Blocks."""
 
     def probe_member(
         self, member_id: int, on_progress: Callable[[MemberProbeResult], None], /

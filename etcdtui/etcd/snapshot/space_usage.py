@@ -25,6 +25,9 @@ MAX_TOP_KEYS: Final = 20  # length of each list of single keys
 OTHER_KEYS_LABEL: Final = "other keys"
 _LIVE_KEYS, _LIVE_BYTES, _HISTORY_BYTES = range(3)  # positions in the counts of a prefix
 
+Entry = tuple[bytes, int, int]
+"""One revision of a key: the key, the size of the revision's name, and the size of its value."""
+
 
 def measure_space(
     path: Path,
@@ -37,12 +40,22 @@ def measure_space(
     ``progress`` receives the number of pages read and the total. Raises ``DamagedDatabase``,
     ``UnreadableDatabase`` and ``Cancelled``.
     """
-    tally = _PrefixTally()
+    return tally_snapshot(path, PrefixTally(), progress, cancelled, limit)
+
+
+def tally_snapshot(
+    path: Path,
+    tally: PrefixTally,
+    progress: Callable[[int, int], None],
+    cancelled: Callable[[], bool],
+    limit: int,
+) -> SpaceUsage:
+    """Add every entry of a snapshot to ``tally``, and return the totals."""
     with SnapshotReader(path, cancelled=cancelled) as contents:
         shard_count = contents.count_entries() // limit + 1
 
-        def read_entries() -> Iterator[tuple[bytes, int, int]]:
-            """Yield (key, size of revision, size of value) for each entry, newest first."""
+        def read_entries() -> Iterator[Entry]:
+            """Yield the entries, newest first."""
             for page in contents.iter_leaves_backwards():
                 progress(contents.page_reads, shard_count * contents.page_count)
                 yield from zip(
@@ -59,21 +72,19 @@ def measure_space(
         file_bytes,
         used_bytes,
         _group_by_kind(tally.prefixes),
-        tuple(KeySize(_decode_key(key), size) for size, key in sorted(tally.largest, reverse=True)),
-        tuple(KeySize(_decode_key(key), size, count) for count, size, key in tally.rewritten),
+        tuple(KeySize(decode_key(key), size) for size, key in sorted(tally.largest, reverse=True)),
+        tuple(KeySize(decode_key(key), size, count) for count, size, key in tally.rewritten),
     )
 
 
-def _filter_shard(
-    entries: Iterable[tuple[bytes, int, int]], shard: int, shard_count: int
-) -> Iterator[tuple[bytes, int, int]]:
+def _filter_shard(entries: Iterable[Entry], shard: int, shard_count: int) -> Iterator[Entry]:
     """Yield the entries whose key belongs to this shard."""
     for key, revision_size, size in entries:
         if hash(key) % shard_count == shard:
             yield key, revision_size, size
 
 
-class _PrefixTally:
+class PrefixTally:
     """Counts by prefix (a key up to its last slash), because parsing each key would take most of the time."""
 
     def __init__(self) -> None:
@@ -81,8 +92,8 @@ class _PrefixTally:
         self.largest: list[tuple[int, bytes]] = []  # a min-heap of (size, key)
         self.rewritten: list[tuple[int, int, bytes]] = []  # (old revisions, their bytes, key)
 
-    def add(self, entries: Iterable[tuple[bytes, int, int]]) -> None:
-        """Add all entries of some keys, newest first. An entry is (key, size of revision, size of value)."""
+    def add(self, entries: Iterable[Entry]) -> None:
+        """Add all entries of some keys, newest first."""
         prefixes, largest = self.prefixes, self.largest
         visited_hashes: set[int] = set()
         history: dict[bytes, tuple[int, int]] = {}
@@ -125,7 +136,7 @@ def _group_by_kind(prefixes: dict[bytes, list[int]]) -> tuple[KeyGroup, ...]:
     parents = {prefix for prefix, following in pairwise(sorted(prefixes)) if following.startswith(prefix)}
     groups: dict[tuple[str, str], KeyGroup] = {}
     for prefix, counts in prefixes.items():
-        group = _parse_prefix(_decode_key(prefix), *counts)
+        group = parse_prefix(decode_key(prefix), *counts)
         if prefix in parents or len(prefixes) >= MAX_PREFIXES or group.prefix.encode() != prefix:
             group = replace(group, prefix="")
         if existing := groups.get((group.kind, group.namespace)):
@@ -140,7 +151,7 @@ def _group_by_kind(prefixes: dict[bytes, list[int]]) -> tuple[KeyGroup, ...]:
     return tuple(sorted(groups.values(), key=lambda group: (-group.live - group.history, group.name)))
 
 
-def _parse_prefix(prefix: str, keys: int, live: int, history: int) -> KeyGroup:
+def parse_prefix(prefix: str, keys: int, live: int, history: int) -> KeyGroup:
     """Return a group with these counts, and the kind and namespace that the prefix stands for."""
     root, _, below = prefix.strip("/").partition("/")
     if not root or (root in KEY_ROOTS and not below):
@@ -153,5 +164,5 @@ def _parse_prefix(prefix: str, keys: int, live: int, history: int) -> KeyGroup:
     return KeyGroup(kind, namespace, keys, live, history, prefix)
 
 
-def _decode_key(key: bytes) -> str:
+def decode_key(key: bytes) -> str:
     return key.decode("utf-8", "backslashreplace")

@@ -80,11 +80,15 @@ def advise_deletions(space: SpaceUsage, rows: Sequence[MemberHealth]) -> tuple[S
     return tuple(deletions)
 
 
+def get_resource_name(kind: str) -> str:
+    """Return the name that oc knows a kind by, given its name in etcd's keys."""
+    return _OC_RESOURCE_NAMES.get(kind, kind)
+
+
 def _make_list_command(group: KeyGroup, *scope_args: str) -> str:
     if not group.kubernetes:
         return ""
-    resource = _OC_RESOURCE_NAMES.get(group.kind, group.kind)
-    return shlex.join(("oc", "get", resource, *scope_args))
+    return shlex.join(("oc", "get", get_resource_name(group.kind), *scope_args))
 
 
 def _make_cleanup_command(group: KeyGroup, *, can_use_oc: bool) -> str:

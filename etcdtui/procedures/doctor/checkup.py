@@ -2,24 +2,27 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.errors import ConfigError, InternalError, TimedOut
+from etcdtui.errors import Cancelled, ConfigError, InternalError, TimedOut
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import assess_cluster_health, is_host_outside_cluster
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import are_hosts_inspected, are_locations_listed
-from etcdtui.parallel import BackgroundCall, Failure, Timeout
+from etcdtui.parallel import BackgroundCall, Failure, Timeout, Value
 from etcdtui.procedures.doctor import hosts
 from etcdtui.procedures.doctor.api import check_api
 from etcdtui.procedures.doctor.backups import check_backups, find_backup_finding
 from etcdtui.procedures.doctor.results import (
+    Checkup,
     DoctorCode,
     DoctorResult,
     Topic,
@@ -32,6 +35,7 @@ from etcdtui.procedures.doctor.storage import check_local_directories, check_sto
 FIRST_VIEW_TIMEOUT = 30.0  # seconds to discover and read the hosts, and to list the stores
 CHECK_TIMEOUT = 25.0  # seconds for each check after that
 MANIFEST_READ_TIMEOUT = 5.0  # seconds to read the manifests on hosts
+STOP_POLL_INTERVAL = 0.1  # seconds
 _DEPENDENT_TOPICS = {
     Topic.API: (Topic.PERMISSIONS,),
     Topic.SSH: (Topic.SUDO, *hosts.ROOT_TOPICS),
@@ -68,38 +72,118 @@ class CheckTask:
         return outcome.value
 
 
+class _CheckupProgress:
+    """Collects the results of checks as they finish in their threads, and reports each new state."""
+
+    def __init__(self, store_count: int, on_progress: Callable[[Checkup], None]) -> None:
+        self._on_progress = on_progress
+        self._lock = threading.Lock()
+        self._results: list[DoctorResult] = []
+        self._unfinished = dict.fromkeys(Checkup.before_start().pending, 1) | {Topic.STORE: store_count}
+
+    def start(
+        self,
+        topic: Topic,
+        check: Callable[[], list[DoctorResult]],
+        timeout: float = CHECK_TIMEOUT,
+        subject: str = "",
+    ) -> CheckTask:
+        def check_and_report() -> list[DoctorResult]:
+            results = check()
+            self.add(topic, assign_subject(subject, results) if subject else results)
+            return results
+
+        return CheckTask(topic, check_and_report, timeout)
+
+    def add(self, topic: Topic, results: list[DoctorResult]) -> None:
+        with self._lock:
+            self._results += results
+            self._unfinished[topic] -= 1
+            pending = tuple(topic for topic, count in self._unfinished.items() if count > 0)
+            self._on_progress(Checkup(merge_results(fold_into_api_failure(self._results)), pending))
+
+
+def check_with_own_connections(
+    config: ClusterConfig,
+    state_directory: Path,
+    on_progress: Callable[[Checkup], None],
+    cancelled: Callable[[], bool],
+) -> Checkup:
+    """Run every check while the cluster is also open elsewhere in this process. Raises Cancelled.
+
+    New connections leave the open ones alone, and they test the logins, which an open connection does not.
+    """
+    cluster = Cluster(replace(config, read_only=True), state_directory)
+
+    def report_with_hosts(checkup: Checkup) -> None:
+        on_progress(replace(checkup, hosts=list_all_hosts(cluster.view())))
+
+    cluster.start()
+    try:
+        call = BackgroundCall(
+            "running the checks", partial(run_all_checks, cluster, config, state_directory, report_with_hosts)
+        )
+        while call.is_running and not cancelled():
+            time.sleep(STOP_POLL_INTERVAL)
+        if cancelled():
+            raise Cancelled("The checks were stopped.")
+        outcome = call.wait()
+        if isinstance(outcome, Failure):
+            raise outcome.error
+        assert isinstance(outcome, Value)  # the call has no deadline
+        return Checkup(outcome.value, hosts=list_all_hosts(cluster.view()))
+    finally:
+        cluster.close()
+
+
+def list_all_hosts(view: ClusterView) -> frozenset[str]:
+    """Return the names of the hosts, or none if the host of some member is unknown."""
+    return (
+        frozenset()
+        if hosts.explain_members_without_host(view)
+        else frozenset(host.name for host in view.hosts)
+    )
+
+
 def run_all_checks(
-    cluster: Cluster, config: ClusterConfig, state_directory: Path
+    cluster: Cluster,
+    config: ClusterConfig,
+    state_directory: Path,
+    on_progress: Callable[[Checkup], None] = lambda checkup: None,
 ) -> tuple[DoctorResult, ...]:
     """Run every check and return the merged results.
 
     ``cluster`` must be started, and is read-only whatever ``config`` says. ``state_directory`` is where the
-    journal is kept.
+    journal is kept. ``on_progress`` is called from any thread.
     """
-    api_task = CheckTask(
+    progress = _CheckupProgress(len(config.stores), on_progress)
+    api_task = progress.start(
         Topic.API, partial(check_api, config, cluster.get_api_client), FIRST_VIEW_TIMEOUT + CHECK_TIMEOUT
     )
     listing_deadline = time.monotonic() + FIRST_VIEW_TIMEOUT
     if config.hosts or config.kubeconfig is not None:
         cluster.wait(are_hosts_known, FIRST_VIEW_TIMEOUT)
-    hosts_task = CheckTask(
+    hosts_task = progress.start(
         Topic.SSH, partial(_check_hosts, cluster, config), CHECK_TIMEOUT + MANIFEST_READ_TIMEOUT
     )
     # Even if the hosts used up the time, leave enough to read the manifests.
     listing_timeout = max(MANIFEST_READ_TIMEOUT, listing_deadline - time.monotonic())
     view = cluster.wait(are_locations_listed, listing_timeout)
-    local_task = CheckTask(
+    local_task = progress.start(
         Topic.LOCAL, partial(check_local_directories, view, config.backups.directory, state_directory)
     )
     identities = {store.name: store.identity for store in cluster.backup_locations.stores}
     store_tasks = {
-        store.name: CheckTask(Topic.STORE, partial(check_store, view, store, identities[store.name]))
+        store.name: progress.start(
+            Topic.STORE, partial(check_store, view, store, identities[store.name]), subject=store.name
+        )
         for store in config.stores
     }
     view_with_backups = cluster.wait(
         lambda later_view: find_backup_finding(later_view) is not None, MANIFEST_READ_TIMEOUT
     )
     results = check_backups(view_with_backups)
+    progress.add(Topic.BACKUP, results)
     results += [*api_task.wait(), *hosts_task.wait(), *local_task.wait()]
     for name, task in store_tasks.items():
         results += assign_subject(name, task.wait())

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
+
+from etcdtui.text import join_with_and
 
 
 class Topic(StrEnum):
@@ -72,6 +75,18 @@ _STATE_BY_CODE = {
     DoctorCode.NEEDS_WRITE: DoctorState.UNCHECKED,
     DoctorCode.NO_ANSWER: DoctorState.UNCHECKED,
 }
+STATE_SYMBOLS = {
+    DoctorState.OK: "✓",
+    DoctorState.FAILED: "✗",
+    DoctorState.UNCHECKED: "?",
+    DoctorState.UNCONFIGURED: "–",
+}
+_STATE_LABELS = {
+    DoctorState.FAILED: "failed",
+    DoctorState.UNCHECKED: "not checked",
+    DoctorState.UNCONFIGURED: "not set up",
+    DoctorState.OK: "ok",
+}
 EXIT_CHECKS_PASSED = 0
 EXIT_CHECKS_FAILED = 1
 EXIT_CHECKS_UNKNOWN = 3
@@ -97,6 +112,30 @@ class DoctorResult:
     @property
     def state(self) -> DoctorState:
         return _STATE_BY_CODE.get(self.code, DoctorState.FAILED)
+
+    def describe(self, hosts: Collection[str]) -> str:
+        """Return the message after its subjects, which are not named one by one if they are all ``hosts``."""
+        covers_all_hosts = len(hosts) > 1 and set(self.subjects) == set(hosts)
+        subject = f"All {len(hosts)} hosts" if covers_all_hosts else join_with_and(self.subjects)
+        return f"{subject}: {self.message}" if subject else self.message
+
+
+@dataclass(frozen=True, slots=True)
+class Checkup:
+    """The results so far, and the checks that are still running. ``hosts`` is empty unless all are known."""
+
+    results: tuple[DoctorResult, ...] = ()
+    pending: tuple[Topic, ...] = ()
+    hosts: frozenset[str] = frozenset()
+
+    @classmethod
+    def before_start(cls) -> Checkup:
+        return cls(pending=(Topic.API, Topic.SSH, Topic.LOCAL, Topic.STORE, Topic.BACKUP))
+
+
+def format_totals(results: Iterable[DoctorResult]) -> str:
+    counts = Counter(result.state for result in results)
+    return ", ".join(f"{counts[state]} {label}" for state, label in _STATE_LABELS.items() if counts[state])
 
 
 def assign_subject(subject: str, results: Iterable[DoctorResult]) -> list[DoctorResult]:

@@ -45,6 +45,18 @@ class BackupActions(BaseApp):
         """Plan the download of the backup with this stamp from a store."""
         self.controller.plan(lambda: requests.make_fetch_request(stamp, store))
 
+    def require_local_copy(self, backup: Backup, verb: str) -> bool:
+        """Return whether the backup is on this machine. If not, say that ``verb`` needs a download first."""
+        from etcdtui.procedures.backup.local_backups import find_local_copy
+
+        if find_local_copy(backup) is not None:
+            return True
+        message = f"Cannot {verb} the backup {format_backup_time(backup)}: it is not on this machine."
+        source = choose_download_source(self.cluster.view(), backup, from_hosts=not self.cluster.read_only)
+        hint = "Press Enter, then b, to download it first." if source else READ_ONLY_HINT
+        self.show_error(NotAllowed(message, hint))
+        return False
+
     @on(CompareRequested)
     def _start_comparison(self, event: CompareRequested) -> None:
         """Open a comparison, first asking what to compare with unless the event names the live cluster."""
@@ -52,13 +64,7 @@ class BackupActions(BaseApp):
         from etcdtui.ui.backups.compare_dialog import CompareWithScreen
 
         backup = event.backup
-        if find_local_copy(backup) is None:
-            message = f"Cannot compare the backup {format_backup_time(backup)}: it is not on this machine."
-            source = choose_download_source(
-                self.cluster.view(), backup, from_hosts=not self.cluster.read_only
-            )
-            hint = "Press Enter, then b, to download it first." if source else READ_ONLY_HINT
-            self.show_error(NotAllowed(message, hint))
+        if not self.require_local_copy(backup, "compare"):
             return
         if event.with_cluster:
             self._compare_with_cluster(backup, RESTORE_EFFECT_NOTE)

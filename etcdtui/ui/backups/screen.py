@@ -23,7 +23,7 @@ from etcdtui.ui import keys
 from etcdtui.ui.backups import backup_text
 from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
 from etcdtui.ui.backups.symbols import find_updated_backup
-from etcdtui.ui.messages import CompareRequested, SearchRequested
+from etcdtui.ui.messages import CompareRequested, ExploreRequested, SearchRequested
 from etcdtui.ui.page import TextPage
 from etcdtui.ui.rendering.document_rows import make_heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line
@@ -78,7 +78,7 @@ class BackupScreen(ReadingPage, TextPage):
             self._contents_task = self.start_task(partial(summarise_backup, self.backup), "contents")
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action == "rehearse":
+        if action in ("rehearse", "explore"):
             return find_local_copy(self.backup) is not None
         if action == "download":
             return self._find_copy_to_download() is not None
@@ -116,6 +116,9 @@ class BackupScreen(ReadingPage, TextPage):
 
     def action_compare(self) -> None:
         self.app.post_message(CompareRequested(self.backup))
+
+    def action_explore(self) -> None:
+        self.app.post_message(ExploreRequested(self.backup))
 
     def action_find(self) -> None:
         self.app.post_message(SearchRequested())

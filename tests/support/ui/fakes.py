@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import EtcdTuiError, HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.database_usage import SpaceUsage
@@ -27,6 +28,7 @@ from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointV
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.space.inventory import KeyInventory
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
@@ -380,7 +382,9 @@ class FakeCluster:
     read_only: bool = False
     # run_etcdctl_health, probe_member and close block until it is set
     hang: threading.Event | None = None
-    space: SpaceUsage | EtcdTuiError = field(default_factory=lambda: SpaceUsage(0, 0, ()))
+    inventory: KeyInventory | EtcdTuiError = field(
+        default_factory=lambda: KeyInventory(SpaceUsage(0, 0, ()), {})
+    )
     health: tuple[str, str, str] | EtcdTuiError = (
         "masternode1",
         "source /etc/kubernetes/static-pod-resources/etcd-certs/configmaps/etcd-scripts/etcd-common-tools\n"
@@ -424,13 +428,17 @@ class FakeCluster:
             raise self.health
         return self.health
 
-    def measure_space(
+    def take_inventory(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
-    ) -> SpaceUsage:
+    ) -> KeyInventory:
         self.calls.append("space")
-        if isinstance(self.space, EtcdTuiError):
-            raise self.space
-        return self.space
+        if isinstance(self.inventory, EtcdTuiError):
+            raise self.inventory
+        return self.inventory
+
+    @property
+    def config(self) -> ClusterConfig:
+        return ClusterConfig(self.name, read_only=self.read_only)
 
     def make_log_reader(self) -> FakeLogReader:
         return self.log_reader
