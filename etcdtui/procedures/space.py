@@ -97,7 +97,7 @@ def add_growth(report: SpaceReport, name: str, before: SpaceUsage) -> SpaceRepor
 
 
 def list_baselines(view: ClusterView, before: Backup | None = None) -> list[Backup]:
-    """List the cluster's backups on this machine, newest first. With ``before``, only those that are older."""
+    """List the cluster's backups on this machine, newest first. With ``before``, only older ones."""
     identity = get_cluster_identity(view)
     backups = [
         backup

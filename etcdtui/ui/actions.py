@@ -108,10 +108,10 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
 
     @on(ExploreRequested)
     def _explore_backup(self, event: ExploreRequested) -> None:
-        from etcdtui.ui.space import SpaceScreen
+        from etcdtui.ui.space.screen import ExplorerScreen
 
         if self.require_local_copy(event.backup, "explore"):
-            self.push_screen(SpaceScreen(event.backup))
+            self.push_screen(ExplorerScreen(event.backup))
 
     def action_doctor(self) -> None:
         from etcdtui.config.user import get_state_directory

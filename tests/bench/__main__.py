@@ -11,6 +11,7 @@ from pathlib import Path
 from etcdtui.lab.demo import Lab
 from tests.bench import (
     api_transport,
+    explorer,
     extract,
     fallback_overhead,
     fault_detection,
@@ -46,6 +47,7 @@ PARTS = (
     "shelf",
     "proof",
     "space",
+    "explorer",
     "extract",
     "growth",
     "logs",
@@ -106,6 +108,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from verification.run_benchmark(options.keep or directory / "snapshots", quick)
         if "space" in parts:
             yield from space.run_benchmark(options.keep or directory / "snapshots", quick)
+        if "explorer" in parts:
+            yield from explorer.run_benchmark(directory, quick)
         if "extract" in parts:
             yield from extract.run_benchmark(options.keep or directory / "snapshots", quick)
         if "growth" in parts:

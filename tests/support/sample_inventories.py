@@ -31,7 +31,7 @@ def make_inventory(revisions: Revisions, max_keys: int = key_inventory.MAX_LISTE
 
 
 def make_ci_cluster(scale: int = 1) -> dict[str, Sequence[int]]:
-    """A cluster in which Helm releases pile up and one ConfigMap is rewritten. ``scale`` multiplies all sizes."""
+    """A cluster in which Helm releases pile up and one ConfigMap is rewritten. Sizes grow with ``scale``."""
     rng = random.Random(1)
     revisions: dict[str, Sequence[int]] = {}
 

@@ -89,13 +89,10 @@ class NodeList:
 
 def make_node_list(nodes: Iterable[SpaceNode], unfolded: NodeList | None = None) -> NodeList:
     """Make a list. A long one is sorted in every order in advance."""
-    by_name = _sort_nodes(nodes, SortOrder.NAME)
-    by_size = _sort_nodes(by_name, SortOrder.SIZE)
+    by_size = _sort_nodes(_sort_nodes(nodes, SortOrder.NAME), SortOrder.SIZE)
     presorted = {}
     if len(by_size) >= MIN_PRESORTED_NODES:
-        other_orders = set(SortOrder) - {SortOrder.SIZE, SortOrder.NAME}
-        presorted = {order: _sort_nodes(by_size, order) for order in other_orders}
-        presorted[SortOrder.NAME] = by_name
+        presorted = {order: _sort_nodes(by_size, order) for order in SortOrder if order is not SortOrder.SIZE}
     largest_objects = unfolded.largest_objects if unfolded else _find_largest_objects(by_size)
     return NodeList(by_size, largest_objects, unfolded, presorted)
 

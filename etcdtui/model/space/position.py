@@ -113,7 +113,13 @@ def find_same_node(nodes: Sequence[SpaceNode], wanted: SpaceNode) -> int | None:
     """
     name = wanted.name
     for index, node in enumerate(nodes):
-        if node.name == name and node.type is wanted.type and node.prefix == wanted.prefix:
-            if node.type is not NodeType.REMAINDER or node.group == wanted.group:
-                return index
+        if node.name == name and _identify(node) == _identify(wanted):
+            return index
     return None
+
+
+def _identify(node: SpaceNode) -> tuple[object, ...]:
+    """Return what distinguishes a node from others of the same name in its list."""
+    if node.type is NodeType.REMAINDER and node.group is not None:
+        return node.type, node.group.kind, node.group.namespace
+    return node.type, node.prefix

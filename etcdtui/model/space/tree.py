@@ -167,7 +167,7 @@ def _fold_families(objects: Sequence[SpaceNode]) -> NodeList:
     folded: list[SpaceNode] = []
     for stem_text, members in by_stem.items():
         if stem_text and len(members) >= MIN_FAMILY_OBJECTS:
-            common_start = os.path.commonprefix([node.name for node in members])
+            common_start = os.path.commonprefix([node.name for node in members])  # noqa: RUF071 (not paths)
             name = _LAST_WORD_PATTERN.sub("*", common_start, count=1)
             folded.append(make_parent(NodeType.FAMILY, name, make_node_list(members), members[0].group))
         else:

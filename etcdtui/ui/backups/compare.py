@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence, Set
 from typing import ClassVar, TypeVar
 
-from textual import on
+from textual import events, on
 from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.widgets import Input
@@ -25,6 +25,7 @@ from etcdtui.text import format_number, join_with_and, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.backups.reading_page import BackgroundTask
 from etcdtui.ui.backups.recovery_page import RecoveryPage, RecoverySelection
+from etcdtui.ui.backups.split_view import SplitView
 from etcdtui.ui.backups.symbols import format_backup_time
 from etcdtui.ui.messages import ObjectChosen, SearchRequested
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted_line, wrap_line
@@ -155,6 +156,7 @@ class CompareScreen(RecoveryPage):
         self._before, self._after, self._only_removed = before, after, only_removed
         # removed objects that match the filter, by group
         self._removed_by_group: dict[tuple[str, str], list[ObjectDifference]] = {}
+        self._listed_by_group: dict[tuple[str, str], list[ObjectDifference]] = {}
         self._marked: dict[str, ObjectDifference] = {}
         self._deleted_namespaces: Sequence[str] = ()
         self._run_comparison = run_comparison
@@ -162,12 +164,13 @@ class CompareScreen(RecoveryPage):
         self._open_group: DifferenceGroup | None = None
         self.message_bar = Bar(classes="message", max_lines=6)
         self.groups, self.objects = GroupTable(), ObjectTable()
+        self.split_view = SplitView(self.groups, self.objects)
         self.filter_input = Input(
             compact=True, placeholder="filter by part of the key (Enter to keep, Esc to clear)"
         )
 
     def compose_content(self) -> ComposeResult:
-        return self.message_bar, self.groups, self.objects, self.filter_input, self.progress_bar
+        return self.message_bar, self.split_view, self.filter_input, self.progress_bar
 
     def on_mount(self) -> None:
         self.filter_input.display = self.objects.display = False
@@ -283,11 +286,29 @@ class CompareScreen(RecoveryPage):
 
     def _switch_to_group(self, group: DifferenceGroup | None) -> None:
         self._open_group = group
-        self.groups.display = group is None
-        self.objects.display = group is not None
         self.show_results()
         if not self.filter_input.display:
             self.set_focus(self._visible_table)
+
+    def on_descendant_focus(self, event: events.DescendantFocus) -> None:
+        """Follow a click or the tab key from one table to the other, while both are shown."""
+        if self.focused is self.objects and self._open_group is None:
+            self._switch_to_group(self.groups.current)
+        elif self.focused is self.groups and self._open_group is not None:
+            self._switch_to_group(None)
+
+    @on(SortableTable.Moved)
+    @on(SplitView.Resized)
+    def _show_objects(self) -> None:
+        """List the objects of the open group, or those of the selected group if there is room for both."""
+        group = self._open_group or self.groups.current
+        shows_both = self.split_view.has_room and bool(self.groups.keys)
+        self.groups.display = shows_both or self._open_group is None
+        self.objects.display = shows_both or self._open_group is not None
+        self.split_view.fit_table(len(self.groups.keys))
+        if group is not None and self.objects.display:
+            self.objects.empty_text = self._describe_empty_result()
+            self.objects.set_rows(self._listed_by_group.get(_get_group_key(group), ()))
 
     def show_results(self) -> None:
         """Fill the tables and the summary with the differences that match the filter."""
@@ -308,10 +329,10 @@ class CompareScreen(RecoveryPage):
             key=lambda group: (group.namespace, "namespaces") not in self._removed_by_group,
         )
         self.groups.set_rows(groups)
-        if self._open_group is not None:
-            self.objects.empty_text = self._describe_empty_result()
-            group_key = _get_group_key(self._open_group)
-            self.objects.set_rows([difference for difference in differences if difference.group == group_key])
+        self._listed_by_group = {}
+        for difference in differences:
+            self._listed_by_group.setdefault(difference.group, []).append(difference)
+        self._show_objects()
         self.message_bar.set_builder(self._render_summary)
         self.refresh_bindings()
 

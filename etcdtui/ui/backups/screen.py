@@ -5,8 +5,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
+from textual import events
 from textual.app import ComposeResult
 from textual.binding import BindingType
+from textual.containers import Horizontal
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.contents import ContentSummary
@@ -28,9 +30,13 @@ from etcdtui.ui.page import TextPage
 from etcdtui.ui.rendering.document_rows import make_heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line
 from etcdtui.ui.screen_state import ScreenState
+from etcdtui.ui.widgets.clipboard import copy_text
+from etcdtui.ui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from etcdtui.procedures.backup.rehearsal import RehearsalResult
+
+MIN_SIDE_BY_SIDE_COLUMNS = 150  # from this width on, the contents are beside the details
 
 
 class BackupScreen(ReadingPage, TextPage):
@@ -53,9 +59,16 @@ class BackupScreen(ReadingPage, TextPage):
         self._contents_task: BackgroundTask[ContentSummary] | None = None
         self._verification_task: BackgroundTask[Reverification] | None = None
         self._rehearsal_task: BackgroundTask[RehearsalResult] | None = None
+        self.contents_view = TextView(id="contents", classes="text")
 
     def compose_content(self) -> ComposeResult:
-        return self.body, self.progress_bar
+        return Horizontal(self.body, self.contents_view), self.progress_bar
+
+    def on_resize(self, event: events.Resize) -> None:
+        self.show_results()
+
+    def action_copy(self) -> None:
+        copy_text(self, f"{self.body.text}\n\n{self.contents_view.text}".rstrip(), "The whole text.")
 
     def on_mount(self) -> None:
         self._start_reading_contents()
@@ -131,9 +144,12 @@ class BackupScreen(ReadingPage, TextPage):
         )
         details = backup_text.render_details(view, self.backup)
         # The results of a rehearsal or verification come first, because they are the latest information.
-        self.body.set_paragraphs(
-            [*self._render_rehearsal(), *self._render_verification(), *details, *self._render_contents()]
-        )
+        paragraphs = [*self._render_rehearsal(), *self._render_verification(), *details]
+        contents = self._render_contents()
+        is_side_by_side = self._contents_task is not None and self.app.size.width >= MIN_SIDE_BY_SIDE_COLUMNS
+        self.contents_view.display = is_side_by_side
+        self.contents_view.set_paragraphs(contents[1:] if is_side_by_side else ())  # without the blank line
+        self.body.set_paragraphs(paragraphs if is_side_by_side else [*paragraphs, *contents])
 
     def _render_rehearsal(self) -> list[Paragraph]:
         task = self._rehearsal_task

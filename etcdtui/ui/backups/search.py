@@ -22,8 +22,10 @@ from etcdtui.procedures.backup.local_backups import (
 )
 from etcdtui.text import format_count, format_number, sanitize
 from etcdtui.ui import keys
+from etcdtui.ui.backups.object_preview import ObjectPreview
 from etcdtui.ui.backups.reading_page import BackgroundTask
 from etcdtui.ui.backups.recovery_page import RecoveryPage, RecoverySelection
+from etcdtui.ui.backups.split_view import SplitView
 from etcdtui.ui.backups.symbols import format_backup_time, make_backup_row_key
 from etcdtui.ui.messages import ObjectChosen
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted_line, plain_line
@@ -97,9 +99,11 @@ class SearchScreen(RecoveryPage):
         self.message_bar = Bar(classes="message", max_lines=4)
         self.query_input = Input(self._query_text, compact=True, placeholder="deployment prod/web")
         self.table = SearchResultTable()
+        self.preview = ObjectPreview()
+        self.split_view = SplitView(self.table, self.preview)
 
     def compose_content(self) -> ComposeResult:
-        return self.query_input, self.message_bar, self.table, self.progress_bar
+        return self.query_input, self.message_bar, self.split_view, self.progress_bar
 
     def on_mount(self) -> None:
         self.title_bar.set_line((("Find an object in the backups", Role.STRONG),))
@@ -124,6 +128,14 @@ class SearchScreen(RecoveryPage):
         row = self.table.current
         if row is not None and row.key:
             self.app.post_message(ObjectChosen(row.key, row.backup))
+
+    @on(SortableTable.Moved)
+    @on(SplitView.Resized)
+    def _update_preview(self) -> None:
+        row = self.table.current
+        self.preview.display = self.split_view.has_room and row is not None
+        self.split_view.fit_table(len(self.table.keys))
+        self.preview.show_object((row.backup, row.key) if self.preview.display and row and row.key else None)
 
     def action_change(self) -> None:
         self.query_input.display = True
@@ -175,6 +187,7 @@ class SearchScreen(RecoveryPage):
             match_index = self.table.keys.index(self.table.row_key(first_match))
             self.table.action_step(match_index - self.table.cursor)
         self.message_bar.set_lines(self._render_summary())
+        self._update_preview()
 
     def _make_rows(self, backup: Backup) -> list[SearchRow]:
         """Return a row for each match in the backup, or one row that says why there is none."""

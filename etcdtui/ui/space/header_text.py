@@ -11,7 +11,7 @@ from etcdtui.model.cluster.database_usage import SpaceUsage
 from etcdtui.text import format_count, format_duration, format_size
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, measure_width, wrap_line
 
-LIVE_CELL: Span = ("█", Role.FIRST_LINE)
+LIVE_CELL: Span = ("▇", Role.FIRST_LINE)  # not the full block, which would join the bars of all rows
 HISTORY_CELL: Span = ("▒", Role.SECOND_LINE)
 _OVERHEAD_CELL: Span = ("▓", Role.MUTED)
 _FREE_CELL: Span = ("░", Role.THIRD_LINE)

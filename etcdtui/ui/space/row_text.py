@@ -8,6 +8,7 @@ from operator import attrgetter
 
 from rich.cells import cell_len
 
+from etcdtui.model.cluster.database_usage import KeyGroup
 from etcdtui.model.space.nodes import NodeType, SortOrder, SpaceNode
 from etcdtui.model.space.position import TreePosition
 from etcdtui.model.space.tree import Grouping
@@ -71,7 +72,7 @@ def choose_layout(position: TreePosition, width: int) -> ColumnLayout:
     is_flat = position.grouping is Grouping.NONE
     if is_flat:
         columns.remove(_OBJECTS)  # each row is one object, and the names need the room
-    elif width < MIN_ALL_COLUMNS_WIDTH:
+    if width < MIN_ALL_COLUMNS_WIDTH:
         columns.remove(_HISTORY if position.order is SortOrder.REWRITES else _REWRITES)
     if position.tree.has_growth:
         columns.append(_GROWTH)
@@ -135,17 +136,24 @@ def format_share(size: int, total: int) -> str:
 def render_name(node: SpaceNode, width: int, *, with_location: bool = False) -> Line:
     """Render a name within ``width``. A node that can be opened is bold and ends with an arrow."""
     name = sanitize(node.name, MAX_NAME_LENGTH)
+    if node.type is NodeType.KIND and cell_len(name) > width - 2:
+        name = fit_to_width(name, width - 2)  # the API group at its end matters least
     if node.children is not None:
         return (shorten(name, width - 2), Role.STRONG), (" ›", Role.MUTED)
     note = " (deleted)" if node.is_deleted else ""
     role = Role.PLAIN if node.type is NodeType.OBJECT and not node.is_deleted else Role.MUTED
     width -= len(note)
-    location = ""
-    if with_location and node.group is not None:
-        namespace = f"{node.group.namespace}/" if node.group.namespace else ""
-        location = sanitize(f"{node.group.kind} {namespace}")
-        location = shorten(location, max(width // 2, width - cell_len(name)))
+    locations = _list_location_labels(node.group) if with_location and node.group else []
+    location = next((label for label in locations if cell_len(label + name) <= width), "")
     return (location, Role.MUTED), (shorten(name, width - cell_len(location)), role), (note, Role.MUTED)
+
+
+def _list_location_labels(group: KeyGroup) -> list[str]:
+    """Return the ways to say where an object is, from the longest to the shortest."""
+    kind = sanitize(group.kind)
+    namespace = f"{sanitize(group.namespace)}/" if group.namespace else ""
+    short_kind = kind.partition(".")[0] if group.kubernetes else kind
+    return [f"{kind} {namespace}", f"{short_kind} {namespace}", namespace]
 
 
 def shorten(text: str, width: int) -> str:

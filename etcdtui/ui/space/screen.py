@@ -50,7 +50,7 @@ BACKUP_WAITING_MESSAGE = "Verifying the backup and reading its keys."
 _CONDITIONAL_ACTIONS = ("open", "up", "copy", "copy_deletion", "find", "toggle_folding")
 
 
-class SpaceScreen(ReadingPage):
+class ExplorerScreen(ReadingPage):
     """Explores a backup, or the running cluster if ``backup`` is None.
 
     It measures on opening and on request only, because measuring the cluster transfers a whole snapshot. The
@@ -142,7 +142,8 @@ class SpaceScreen(ReadingPage):
         return list_baselines(self.app.cluster.view(), self._backup)
 
     def action_choose_baseline(self) -> None:
-        now, current = self.app.cluster.view().now, self._exploration and self._exploration.baseline
+        now = self.app.cluster.view().now
+        current = self._exploration.baseline if self._exploration else None
         backups = {backup.stamp: backup for backup in reversed(self._list_baselines())}
         entries = [
             MenuEntry(
@@ -202,7 +203,7 @@ class SpaceScreen(ReadingPage):
         del self._parent_tops[len(position.path) - 1 :]
         rows = position.list_rows()
         cursor = find_same_node(rows, selected) if selected else None
-        self.row_list.spare_rankings = () if self.preview.display else self._rankings
+        self.row_list.spare_rankings = self._rankings[:1] if self.preview.display else self._rankings
         self.row_list.set_rows(position, rows, cursor or 0, top)
         self.heading.show_position(position, rows)
         self._show_selection()
@@ -389,7 +390,8 @@ class SpaceScreen(ReadingPage):
         node = self.row_list.current
         if node is None or self.position is None:
             return []
-        return render_preview(node, self.position, self._rankings, width, height)
+        rankings = [ranking for ranking in self._rankings if not self.row_list.shows_ranking(ranking)]
+        return render_preview(node, self.position, rankings, width, height)
 
     def _render_command(self, width: int, height: int) -> list[LinkedLine]:
         node = self.row_list.current
@@ -398,3 +400,7 @@ class SpaceScreen(ReadingPage):
         command = make_inspect_command(node)
         line: Line = (("$ ", Role.KEY), (command, Role.PLAIN)) if command else muted_line(sanitize(node.key))
         return [LinkedLine(truncate_line(line, width))]
+
+
+class SpaceScreen(ExplorerScreen):
+    """The explorer of the running cluster. As a class of its own, it can be opened above that of a backup."""

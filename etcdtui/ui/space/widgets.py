@@ -54,6 +54,9 @@ class NodeRows(RowList):
     def current(self) -> SpaceNode | None:
         return self.rows[self.cursor] if self.rows else None
 
+    def shows_ranking(self, ranking: Ranking) -> bool:
+        return any(linked.line == ((ranking.title, Role.STRONG),) for linked in self._lines_below)
+
     def set_rows(
         self, position: TreePosition, rows: Sequence[SpaceNode], cursor: int, top: int | None
     ) -> None:
@@ -105,7 +108,7 @@ class NodeRows(RowList):
 
 
 class LinesView(Widget):
-    """Shows lines that are built for its size. Unlike a bar it keeps its height, so no layout delays a key."""
+    """Shows lines that are built for its size. Its height is fixed, so that no layout delays a key."""
 
     ALLOW_SELECT = False
 
