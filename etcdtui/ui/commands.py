@@ -129,7 +129,7 @@ COMMANDS = (
         "help", "help", "Show all keys, or a page of the manual", "question_mark", "Help", aliases=("?",),
         example_argument="backup",
     ),
-    AppCommand("manual", "manual", "List the pages of the manual", aliases=("docs",)),
+    AppCommand("manual", "manual", "List the pages of the manual", aliases=("docs", "doc", "do")),
     AppCommand("quit", "quit", "Quit; asks first if a procedure is running", "q", "Quit",
             aliases=("q", "q!", "exit")),
 )  # fmt: skip

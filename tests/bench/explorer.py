@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import random
 import re
 import time
@@ -11,7 +12,7 @@ from pathlib import Path
 
 from etcdtui.lab.demo import Lab
 from etcdtui.lab.members import MemberGateway, encode_base64
-from etcdtui.lab.metadata import load_metadata
+from etcdtui.lab.paths import make_numbered_node
 from tests.bench.launch import make_environment, start_dashboard
 from tests.bench.report import Result, describe_load, format_milliseconds, p95
 from tests.bench.terminal import TerminalProgram
@@ -92,6 +93,8 @@ def _write_flat_namespace(lab: Lab) -> None:
         }
         for name, size in sizes.items()
     ]
-    with closing(MemberGateway(load_metadata(lab.directory).nodes[0], TIMEOUT)) as gateway:
+    client_port = json.loads(lab.run_action("status"))["nodes"]["masternode1"]["client_port"]
+    node = make_numbered_node(lab.directory, 1, (client_port, 0, 0, 0))
+    with closing(MemberGateway(node, TIMEOUT)) as gateway:
         for start in range(0, len(puts), PUTS_PER_TRANSACTION):
             gateway.post("/v3/kv/txn", {"success": puts[start : start + PUTS_PER_TRANSACTION]})

@@ -605,3 +605,32 @@ async def test_hostile_manifest_is_shown_as_plain_text(tmp_path: Path) -> None:
             await driver.press(key)
             assert "\x1b" not in driver.text and "\u202e" not in driver.text
         assert "\x1b" not in get_body_text(driver) and "[/red]" in get_body_text(driver)
+
+
+# large terminals
+
+
+async def test_wide_backup_page_shows_the_contents_beside_the_details_and_copies_both(view: ClusterView) -> None:
+    async with drive_app(view, (200, 55)) as driver:
+        await open_backup(driver, NEW_STAMP)
+        assert "Contents" in driver.text.splitlines()[2] and "Largest prefixes" in driver.text
+        await driver.press("y")
+        assert "Copies" in driver.app.clipboard and "By namespace" in driver.app.clipboard
+
+
+@pytest.mark.parametrize("size", [(120, 36), (200, 55)])
+async def test_objects_follow_the_selected_group_and_a_click_moves_between_the_tables(
+    view: ClusterView, size: tuple[int, int]
+) -> None:
+    async with drive_app(view, size, cluster=make_changed_cluster()) as driver:
+        await select_backup(driver, NEW_STAMP)
+        await driver.press("c", "enter")
+        await driver.wait_until(lambda: "unchanged" in driver.text)
+        await driver.press("G")
+        assert "web-1" in driver.text
+        await driver.press("k")
+        assert "~ changed" in driver.text and "web-1" not in driver.text
+        await driver.pilot.click("#objects", offset=(60, 5))
+        await driver.wait_until(lambda: "prod · deployments" in driver.text)
+        await driver.pilot.click("#groups", offset=(4, 3))
+        await driver.wait_until(lambda: "web-1" in driver.text and "prod · " not in driver.text)
