@@ -5,6 +5,7 @@ These functions block.
 
 from __future__ import annotations
 
+import gc
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
@@ -140,20 +141,30 @@ class Exploration:
 def explore_cluster(cluster: Explorable, progress: ReadProgress) -> Exploration:
     """Measure the running cluster. Raises like ``Cluster.take_inventory``."""
     inventory = cluster.take_inventory(progress.update, progress.is_stopped)
-    progress.update(TREE_PHASE)
-    return Exploration(assess_space(inventory.space, cluster.view()), inventory, build_tree(inventory))
+    return Exploration(
+        assess_space(inventory.space, cluster.view()), inventory, _build_tree(inventory, None, progress)
+    )
 
 
 def explore_backup(backup: Backup, progress: ReadProgress) -> Exploration:
     """Measure the local copy of a backup. Raises like ``measure_snapshot_file``."""
     inventory = take_backup_inventory(backup, progress)
-    progress.update(TREE_PHASE)
-    return Exploration(SpaceReport(backup.stamp, inventory.space), inventory, build_tree(inventory))
+    return Exploration(
+        SpaceReport(backup.stamp, inventory.space), inventory, _build_tree(inventory, None, progress)
+    )
 
 
 def add_baseline(exploration: Exploration, baseline: Backup, progress: ReadProgress) -> Exploration:
     """Add the growth since a backup. Raises like ``measure_snapshot_file``."""
     earlier = take_backup_inventory(baseline, progress)
-    progress.update(TREE_PHASE)
     report = add_growth(exploration.report, baseline.stamp, earlier.space)
-    return Exploration(report, exploration.inventory, build_tree(exploration.inventory, earlier), baseline)
+    return Exploration(
+        report, exploration.inventory, _build_tree(exploration.inventory, earlier, progress), baseline
+    )
+
+
+def _build_tree(inventory: KeyInventory, baseline: KeyInventory | None, progress: ReadProgress) -> SpaceTree:
+    progress.update(TREE_PHASE)
+    tree = build_tree(inventory, baseline)
+    gc.collect()  # so many new objects make a full collection due, which would otherwise delay a later key
+    return tree

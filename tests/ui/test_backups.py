@@ -610,7 +610,9 @@ async def test_hostile_manifest_is_shown_as_plain_text(tmp_path: Path) -> None:
 # large terminals
 
 
-async def test_wide_backup_page_shows_the_contents_beside_the_details_and_copies_both(view: ClusterView) -> None:
+async def test_wide_backup_page_shows_the_contents_beside_the_details_and_copies_both(
+    view: ClusterView,
+) -> None:
     async with drive_app(view, (200, 55)) as driver:
         await open_backup(driver, NEW_STAMP)
         assert "Contents" in driver.text.splitlines()[2] and "Largest prefixes" in driver.text

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import heapq
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from array import array
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from enum import Enum, auto
-from itertools import chain
-from operator import attrgetter
+from itertools import chain, compress, repeat
+from operator import and_, attrgetter, contains, not_
 from typing import Final, NamedTuple
 
 from etcdtui.model.cluster.database_usage import KeyGroup
@@ -45,7 +46,6 @@ class SpaceNode(NamedTuple):
 
     type: NodeType
     name: str
-    search_name: str  # in lower case
     size: int  # live data and history
     history: int
     objects: int
@@ -71,34 +71,121 @@ class SpaceNode(NamedTuple):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class NodeList:
-    """The children of a node, largest first. Create it with ``make_node_list``."""
+    """The children of a node, largest first. Create it with ``make_node_list``.
+
+    The nodes are scattered in memory, so visiting 100,000 of them takes too long for a key press. Filtering
+    and sorting therefore work on compact copies of the names, the sizes and the orders.
+    """
 
     nodes: tuple[SpaceNode, ...]
     largest_objects: tuple[SpaceNode, ...]  # at any depth
-    unfolded: NodeList | None = None  # the same objects without families, if there are any
-    presorted: Mapping[SortOrder, tuple[SpaceNode, ...]] = field(default_factory=dict)
+    unfolded: NodeList | None  # the same objects without families, if there are any
+    searches_keys: bool  # whether a filter sees whole keys instead of names
+    search_lines: tuple[str, ...]  # one for each node, in lower case
+    sizes: Sequence[int]
+    presorted: Mapping[SortOrder, Sequence[int]]
 
-    def sort(self, order: SortOrder) -> tuple[SpaceNode, ...]:
-        """Return the nodes in this order. Of equal nodes, the largest comes first."""
-        if order is SortOrder.SIZE:
-            return self.nodes
-        if order in self.presorted:
-            return self.presorted[order]
-        return _sort_nodes(self.nodes, order)
+    def select(self, order: SortOrder, filter_text: str = "", *, is_reversed: bool = False) -> NodeSelection:
+        """Return the nodes that contain every word of the filter, and no word that starts with "!".
+
+        Of nodes that are equal in this order, the largest comes first.
+        """
+        indexes = self.presorted.get(order) or _sort_indexes(self.nodes, order)
+        mask = self._match_filter(filter_text)
+        if mask is not None:
+            is_wanted = mask if order is SortOrder.SIZE else map(mask.__getitem__, indexes)
+            indexes = list(compress(indexes, is_wanted))
+        return NodeSelection(self, indexes[::-1] if is_reversed else indexes, mask)
+
+    def _match_filter(self, filter_text: str) -> list[bool] | None:
+        """Return whether each node passes the filter, or None if there is nothing to filter."""
+        mask: Iterator[bool] | None = None
+        for word in filter_text.lower().split():
+            if word == "!":
+                continue
+            passes: Iterator[bool] = map(contains, self.search_lines, repeat(word.removeprefix("!")))
+            if word.startswith("!"):
+                passes = map(not_, passes)
+            mask = passes if mask is None else map(and_, mask, passes)
+        return None if mask is None else list(mask)
+
+    def find_index(self, wanted: SpaceNode) -> int | None:
+        """Return the index of the node that stands for ``wanted``, which may be from another tree."""
+        line, index = _make_search_line(wanted, self.searches_keys), -1
+        try:
+            while True:
+                index = self.search_lines.index(line, index + 1)
+                if _identify(self.nodes[index]) == _identify(wanted):
+                    return index
+        except ValueError:
+            return None
 
 
-def make_node_list(nodes: Iterable[SpaceNode], unfolded: NodeList | None = None) -> NodeList:
+@dataclass(frozen=True, slots=True, eq=False)
+class NodeSelection:
+    """Some nodes of a list, in some order. ``mask`` says which, unless it is all of them."""
+
+    source: NodeList
+    indexes: Sequence[int]
+    mask: Sequence[bool] | None = None
+
+    def __len__(self) -> int:
+        return len(self.indexes)
+
+    def __getitem__(self, row: int) -> SpaceNode:
+        return self.source.nodes[self.indexes[row]]
+
+    def __iter__(self) -> Iterator[SpaceNode]:
+        return map(self.source.nodes.__getitem__, self.indexes)
+
+    @property
+    def size(self) -> int:
+        sizes = self.source.sizes
+        return sum(sizes if self.mask is None else compress(sizes, self.mask))
+
+    def find_row(self, wanted: SpaceNode) -> int | None:
+        index = self.source.find_index(wanted)
+        if index is None or (self.mask is not None and not self.mask[index]):
+            return None
+        return self.indexes.index(index)
+
+
+def make_node_list(
+    nodes: Iterable[SpaceNode], unfolded: NodeList | None = None, *, searches_keys: bool = False
+) -> NodeList:
     """Make a list. A long one is sorted in every order in advance."""
-    by_size = _sort_nodes(_sort_nodes(nodes, SortOrder.NAME), SortOrder.SIZE)
-    presorted = {}
-    if len(by_size) >= MIN_PRESORTED_NODES:
-        presorted = {order: _sort_nodes(by_size, order) for order in SortOrder if order is not SortOrder.SIZE}
-    largest_objects = unfolded.largest_objects if unfolded else _find_largest_objects(by_size)
-    return NodeList(by_size, largest_objects, unfolded, presorted)
+    by_name = sorted(nodes, key=attrgetter("name"))
+    by_size = tuple(sorted(by_name, key=attrgetter("size"), reverse=True))
+    presorted_orders = SortOrder if len(by_size) >= MIN_PRESORTED_NODES else ()
+    search_text = "\n".join([_make_search_line(node, searches_keys) for node in by_size])
+    return NodeList(
+        by_size,
+        unfolded.largest_objects if unfolded else _find_largest_objects(by_size),
+        unfolded,
+        searches_keys,
+        tuple(search_text.split("\n")) if by_size else (),  # allocates the lines next to each other
+        array("q", map(attrgetter("size"), by_size)),
+        {order: _sort_indexes(by_size, order) for order in presorted_orders},
+    )
 
 
-def _sort_nodes(nodes: Iterable[SpaceNode], order: SortOrder) -> tuple[SpaceNode, ...]:
-    return tuple(sorted(nodes, key=attrgetter(order.value), reverse=order is not SortOrder.NAME))
+def _make_search_line(node: SpaceNode, searches_keys: bool) -> str:
+    return (node.key if searches_keys else node.name).lower().replace("\n", " ")
+
+
+def _identify(node: SpaceNode) -> tuple[object, ...]:
+    """Return what distinguishes a node from the others in its list."""
+    if node.type is NodeType.REMAINDER and node.group is not None:
+        return node.type, node.group.kind, node.group.namespace
+    return node.type, node.prefix, node.name
+
+
+def _sort_indexes(by_size: Sequence[SpaceNode], order: SortOrder) -> Sequence[int]:
+    indexes = range(len(by_size))
+    if order is SortOrder.SIZE:
+        return indexes
+    values = list(map(attrgetter(order.value), by_size))
+    return array("I", sorted(indexes, key=values.__getitem__, reverse=order is not SortOrder.NAME))
 
 
 def _find_largest_objects(nodes: Sequence[SpaceNode]) -> tuple[SpaceNode, ...]:
@@ -122,7 +209,6 @@ def make_parent(
     return SpaceNode(
         node_type,
         name,
-        name.lower(),
         add_up("size"),
         add_up("history"),
         add_up("objects"),
@@ -132,22 +218,3 @@ def make_parent(
         group,
         children=children,
     )
-
-
-def filter_nodes(nodes: Sequence[SpaceNode], text: str, *, in_prefix: bool = False) -> Sequence[SpaceNode]:
-    """Keep the nodes whose names contain every word of ``text``, and no word that starts with "!".
-
-    With ``in_prefix``, a word may also be in the part of an object's key that precedes its name.
-    """
-    for word in text.lower().split():
-        is_wanted = not word.startswith("!")
-        word = word.removeprefix("!")
-        if not word:
-            continue
-        if in_prefix and "/" in word:
-            nodes = [node for node in nodes if (word in node.prefix + node.search_name) is is_wanted]
-        elif in_prefix:
-            nodes = [node for node in nodes if (word in node.search_name or word in node.prefix) is is_wanted]
-        else:
-            nodes = [node for node in nodes if (word in node.search_name) is is_wanted]
-    return nodes

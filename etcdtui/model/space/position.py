@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from etcdtui.model.space.nodes import NodeList, NodeType, SortOrder, SpaceNode, filter_nodes
+from etcdtui.model.space.nodes import NodeList, NodeSelection, NodeType, SortOrder, SpaceNode
 from etcdtui.model.space.tree import Grouping, SpaceTree, find_path
 
 
@@ -57,10 +56,8 @@ class TreePosition:
             return children.unfolded
         return children
 
-    def list_rows(self) -> Sequence[SpaceNode]:
-        nodes = self.children.sort(self.order)
-        rows = filter_nodes(nodes, self.filter_text, in_prefix=self.grouping is Grouping.NONE)
-        return rows[::-1] if self.is_reversed else rows
+    def list_rows(self) -> NodeSelection:
+        return self.children.select(self.order, self.filter_text, is_reversed=self.is_reversed)
 
     def open(self, child: SpaceNode) -> TreePosition:
         return replace(self, path=(*self.path, OpenNode(child)))
@@ -99,27 +96,9 @@ class TreePosition:
         for opened in self.path[1:]:
             children = path[-1].node.children
             assert children is not None
-            index = find_same_node(children.nodes, opened.node)
+            index = children.find_index(opened.node)
             if index is None:
                 break
             path.append(OpenNode(children.nodes[index], opened.filter_text))
         order = SortOrder.SIZE if self.order is SortOrder.GROWTH and not tree.has_growth else self.order
         return replace(self, tree=tree, path=tuple(path), order=order)
-
-
-def find_same_node(nodes: Sequence[SpaceNode], wanted: SpaceNode) -> int | None:
-    """Return the index of the node that stands for the same thing as ``wanted``, which may be from another
-    tree.
-    """
-    name = wanted.name
-    for index, node in enumerate(nodes):
-        if node.name == name and _identify(node) == _identify(wanted):
-            return index
-    return None
-
-
-def _identify(node: SpaceNode) -> tuple[object, ...]:
-    """Return what distinguishes a node from others of the same name in its list."""
-    if node.type is NodeType.REMAINDER and node.group is not None:
-        return node.type, node.group.kind, node.group.namespace
-    return node.type, node.prefix

@@ -62,14 +62,18 @@ def build_tree(inventory: KeyInventory, baseline: KeyInventory | None = None) ->
         Grouping.NONE: all_objects,
     }
     roots = {
-        grouping: make_parent(NodeType.ROOT, f"All {grouping.value}", make_node_list(nodes))
+        grouping: make_parent(
+            NodeType.ROOT,
+            f"All {grouping.value}",
+            make_node_list(nodes, searches_keys=grouping is Grouping.NONE),
+        )
         for grouping, nodes in first_levels.items()
     }
     return SpaceTree(roots, has_growth=baseline is not None)
 
 
 def _rename(node: SpaceNode, node_type: NodeType, name: str) -> SpaceNode:
-    return node._replace(type=node_type, name=name, search_name=name.lower())
+    return node._replace(type=node_type, name=name)
 
 
 def _make_kind(kind: str, namespaces: Sequence[SpaceNode]) -> SpaceNode:
@@ -121,11 +125,9 @@ def _compare_keys(group: KeyGroup, keys: GroupKeys, earlier_keys: GroupKeys) -> 
 
 def _make_object(key: KeyUsage, group: KeyGroup, earlier_size: int | None) -> SpaceNode:
     prefix, name, live, history, rewrites = key
-    lower_name = name.lower()
     return SpaceNode(
         NodeType.OBJECT,
         name,
-        name if lower_name == name else lower_name,  # shares the string where it can
         live + history if history else live,
         history,
         1 if live else 0,
@@ -142,7 +144,6 @@ def _make_remainder(group: KeyGroup, rewrites: int, growth: int, objects: Sequen
     return SpaceNode(
         NodeType.REMAINDER,
         REMAINDER_LABEL,
-        "",
         group.live + group.history - sum(node.size for node in objects),
         group.history - sum(node.history for node in objects),
         group.keys - sum(node.objects for node in objects),

@@ -54,7 +54,7 @@ def rank_whole_database(tree: SpaceTree) -> list[Ranking]:
     assert objects is not None
 
     def list_top(order: SortOrder) -> list[SpaceNode]:
-        positive = takewhile(lambda node: getattr(node, order.value) > 0, objects.sort(order))
+        positive = takewhile(lambda node: getattr(node, order.value) > 0, objects.select(order))
         return list(islice((node for node in positive if node.type is NodeType.OBJECT), MAX_LARGEST_OBJECTS))
 
     return [

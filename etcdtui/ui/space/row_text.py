@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
-from operator import attrgetter
 
 from rich.cells import cell_len
 
 from etcdtui.model.cluster.database_usage import KeyGroup
-from etcdtui.model.space.nodes import NodeType, SortOrder, SpaceNode
+from etcdtui.model.space.nodes import NodeSelection, NodeType, SortOrder, SpaceNode
 from etcdtui.model.space.position import TreePosition
 from etcdtui.model.space.tree import Grouping
 from etcdtui.text import format_large_count, format_number, format_size, sanitize
@@ -181,12 +180,11 @@ def render_path(position: TreePosition, width: int) -> list[tuple[Span, int]]:
     return parts
 
 
-def render_totals(position: TreePosition, rows: Sequence[SpaceNode]) -> Line:
+def render_totals(position: TreePosition, rows: NodeSelection) -> Line:
     """Render the size of the open node, or how much of it the filter lets through."""
     node = position.node
     if not position.filter_text.strip():
         return ((f"{format_size(node.size)} in {format_large_count(node.objects, 'object')}", Role.MUTED),)
     row_count = len(position.children.nodes)
-    size = node.size if len(rows) == row_count else sum(map(attrgetter("size"), rows))
-    counts = f" {format_number(len(rows))} of {format_number(row_count)} · {format_size(size)}"
+    counts = f" {format_number(len(rows))} of {format_number(row_count)} · {format_size(rows.size)}"
     return (f"/{sanitize(position.filter_text.strip(), 16)}", Role.KEY), (counts, Role.PLAIN)

@@ -16,7 +16,7 @@ from textual.widgets import Input
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.space.commands import find_deletion, make_inspect_command
 from etcdtui.model.space.nodes import NodeType, SpaceNode
-from etcdtui.model.space.position import TreePosition, find_same_node
+from etcdtui.model.space.position import TreePosition
 from etcdtui.procedures.space import (
     Exploration,
     add_baseline,
@@ -202,7 +202,7 @@ class ExplorerScreen(ReadingPage):
         self.position = position
         del self._parent_tops[len(position.path) - 1 :]
         rows = position.list_rows()
-        cursor = find_same_node(rows, selected) if selected else None
+        cursor = rows.find_row(selected) if selected else None
         self.row_list.spare_rankings = self._rankings[:1] if self.preview.display else self._rankings
         self.row_list.set_rows(position, rows, cursor or 0, top)
         self.heading.show_position(position, rows)

@@ -16,7 +16,7 @@ from textual.widget import Widget
 
 from etcdtui.model.advice.space_advice import SuggestedDeletion
 from etcdtui.model.space.commands import leads_to_deletion
-from etcdtui.model.space.nodes import SortOrder, SpaceNode
+from etcdtui.model.space.nodes import NodeSelection, SortOrder, SpaceNode, make_node_list
 from etcdtui.model.space.position import TreePosition
 from etcdtui.ui.rendering.styled_text import Line, Role, get_palette, measure_width, muted_line, to_strip
 from etcdtui.ui.space.preview_text import LinkedLine, Ranking, rank_largest_objects, render_rankings
@@ -43,7 +43,7 @@ class NodeRows(RowList):
 
     def __init__(self) -> None:
         super().__init__()
-        self.rows: Sequence[SpaceNode] = ()
+        self.rows = make_node_list(()).select(SortOrder.SIZE)
         self.deletions: Sequence[SuggestedDeletion] = ()
         self.spare_rankings: Sequence[Ranking] = ()  # for the room that is still left
         self._position: TreePosition | None = None
@@ -57,9 +57,7 @@ class NodeRows(RowList):
     def shows_ranking(self, ranking: Ranking) -> bool:
         return any(linked.line == ((ranking.title, Role.STRONG),) for linked in self._lines_below)
 
-    def set_rows(
-        self, position: TreePosition, rows: Sequence[SpaceNode], cursor: int, top: int | None
-    ) -> None:
+    def set_rows(self, position: TreePosition, rows: NodeSelection, cursor: int, top: int | None) -> None:
         """Show these rows from ``top``. If that would hide the cursor or is None, centre the cursor."""
         self._position, self.rows, self.cursor = position, rows, max(0, min(cursor, len(rows) - 1))
         self.set_row_count(len(rows))
@@ -159,7 +157,7 @@ class ListHeading(LinesView):
         self._totals: Line = ()
         self._click_areas: list[list[tuple[int, Callable[[], Message]]]] = []  # by line: (width, message)
 
-    def show_position(self, position: TreePosition, rows: Sequence[SpaceNode]) -> None:
+    def show_position(self, position: TreePosition, rows: NodeSelection) -> None:
         self._position, self._totals = position, render_totals(position, rows)
         self.rebuild()
 

@@ -118,9 +118,23 @@ def test_presorted_rows_equal_those_sorted_on_demand(seed: int, monkeypatch: pyt
     for order in SortOrder:
         rows = replace(presorted, order=order).list_rows()
         expected = replace(on_demand, order=order).list_rows()
-        assert [node[:6] for node in rows] == [node[:6] for node in expected]
+        assert [node.key for node in rows] == [node.key for node in expected]
         values = [getattr(node, order.value) for node in rows]
         assert values == sorted(values, reverse=order is not SortOrder.NAME)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_filtered_rows_are_the_matching_ones_in_the_same_order_and_can_be_found(seed: int) -> None:
+    rng = random.Random(seed)
+    objects = build_tree(make_inventory(make_random_revisions(rng), 300)).roots[Grouping.NONE].children
+    assert objects is not None
+    order, is_reversed = rng.choice(list(SortOrder)), rng.random() < 0.5
+    all_rows = list(objects.select(order, is_reversed=is_reversed))
+    rows = objects.select(order, "E !api", is_reversed=is_reversed)
+    assert list(rows) == [node for node in all_rows if "e" in node.key and "api" not in node.key]
+    assert rows.size == sum(node.size for node in rows)
+    row_numbers = {id(node): number for number, node in enumerate(rows)}
+    assert [rows.find_row(node) for node in all_rows] == [row_numbers.get(id(node)) for node in all_rows]
 
 
 def test_similar_names_are_folded_and_a_filter_finds_their_members() -> None:
