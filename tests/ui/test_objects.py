@@ -243,3 +243,16 @@ def test_huge_object_is_truncated_on_screen_but_copied_in_full() -> None:
     text = describe_object(ObjectVersion("x", body, unknown_fields=("spec.#99",)), revealed=False)
     assert len(text.paragraphs) == MAX_LINES and text.full_text.count("row\n") == 2 * MAX_LINES
     assert len(text.notes) == 2 and "spec.#99" in to_plain_text(text.notes[0])
+
+
+async def test_search_in_a_large_terminal_previews_the_selected_object_with_its_secrets_masked(
+    cluster: FakeObjectCluster,
+) -> None:
+    async with drive_app(cluster=cluster, size=(120, 36)) as driver:
+        driver.app.action_find(SECRET)
+        await driver.wait_until(lambda: "password:" in driver.text)
+        assert "In the backup 2026-11-23 02:00" in driver.text and PASSWORD not in driver.text
+        await driver.press("j")
+        assert "password:" not in driver.text
+        await driver.press("j")
+        await driver.wait_until(lambda: "In the backup 2026-11-22 02:00" in driver.text)

@@ -44,6 +44,7 @@ from etcdtui.ui.widgets.row_list import RowList, truncate_line
 MIN_LIST_COLUMNS = 80  # the preview never takes room that the list has in the smallest terminal
 MIN_PREVIEW_COLUMNS = 38
 PREVIEW_WIDTH_RATIO = 0.4
+MIN_ALL_RANKINGS_LINES = 45
 WHEEL_ROWS = 1  # over the preview
 LIVE_WAITING_MESSAGE = "Reading a snapshot from a follower. The snapshot is not kept."
 BACKUP_WAITING_MESSAGE = "Verifying the backup and reading its keys."
@@ -203,7 +204,8 @@ class ExplorerScreen(ReadingPage):
         del self._parent_tops[len(position.path) - 1 :]
         rows = position.list_rows()
         cursor = rows.find_row(selected) if selected else None
-        self.row_list.spare_rankings = self._rankings[:1] if self.preview.display else self._rankings
+        leaves_some_to_preview = self.preview.display and self.app.size.height < MIN_ALL_RANKINGS_LINES
+        self.row_list.spare_rankings = self._rankings[:1] if leaves_some_to_preview else self._rankings
         self.row_list.set_rows(position, rows, cursor or 0, top)
         self.heading.show_position(position, rows)
         self._show_selection()
