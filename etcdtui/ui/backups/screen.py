@@ -5,8 +5,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
+from textual import events
 from textual.app import ComposeResult
 from textual.binding import BindingType
+from textual.containers import Horizontal
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.contents import ContentSummary
@@ -23,14 +25,18 @@ from etcdtui.ui import keys
 from etcdtui.ui.backups import backup_text
 from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
 from etcdtui.ui.backups.symbols import find_updated_backup
-from etcdtui.ui.messages import CompareRequested, SearchRequested
+from etcdtui.ui.messages import CompareRequested, ExploreRequested, SearchRequested
 from etcdtui.ui.page import TextPage
 from etcdtui.ui.rendering.document_rows import make_heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line
 from etcdtui.ui.screen_state import ScreenState
+from etcdtui.ui.widgets.clipboard import copy_text
+from etcdtui.ui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from etcdtui.procedures.backup.rehearsal import RehearsalResult
+
+MIN_SIDE_BY_SIDE_COLUMNS = 150  # from this width on, the contents are beside the details
 
 
 class BackupScreen(ReadingPage, TextPage):
@@ -53,9 +59,16 @@ class BackupScreen(ReadingPage, TextPage):
         self._contents_task: BackgroundTask[ContentSummary] | None = None
         self._verification_task: BackgroundTask[Reverification] | None = None
         self._rehearsal_task: BackgroundTask[RehearsalResult] | None = None
+        self.contents_view = TextView(id="contents", classes="text")
 
     def compose_content(self) -> ComposeResult:
-        return self.body, self.progress_bar
+        return Horizontal(self.body, self.contents_view), self.progress_bar
+
+    def on_resize(self, event: events.Resize) -> None:
+        self.show_results()
+
+    def action_copy(self) -> None:
+        copy_text(self, f"{self.body.text}\n\n{self.contents_view.text}".rstrip(), "The whole text.")
 
     def on_mount(self) -> None:
         self._start_reading_contents()
@@ -78,7 +91,7 @@ class BackupScreen(ReadingPage, TextPage):
             self._contents_task = self.start_task(partial(summarise_backup, self.backup), "contents")
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action == "rehearse":
+        if action in ("rehearse", "explore"):
             return find_local_copy(self.backup) is not None
         if action == "download":
             return self._find_copy_to_download() is not None
@@ -117,6 +130,9 @@ class BackupScreen(ReadingPage, TextPage):
     def action_compare(self) -> None:
         self.app.post_message(CompareRequested(self.backup))
 
+    def action_explore(self) -> None:
+        self.app.post_message(ExploreRequested(self.backup))
+
     def action_find(self) -> None:
         self.app.post_message(SearchRequested())
 
@@ -128,9 +144,12 @@ class BackupScreen(ReadingPage, TextPage):
         )
         details = backup_text.render_details(view, self.backup)
         # The results of a rehearsal or verification come first, because they are the latest information.
-        self.body.set_paragraphs(
-            [*self._render_rehearsal(), *self._render_verification(), *details, *self._render_contents()]
-        )
+        paragraphs = [*self._render_rehearsal(), *self._render_verification(), *details]
+        contents = self._render_contents()
+        is_side_by_side = self._contents_task is not None and self.app.size.width >= MIN_SIDE_BY_SIDE_COLUMNS
+        self.contents_view.display = is_side_by_side
+        self.contents_view.set_paragraphs(contents[1:] if is_side_by_side else ())  # without the blank line
+        self.body.set_paragraphs(paragraphs if is_side_by_side else [*paragraphs, *contents])
 
     def _render_rehearsal(self) -> list[Paragraph]:
         task = self._rehearsal_task
