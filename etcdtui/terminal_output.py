@@ -1,4 +1,7 @@
-"""Prints to streams that may be closed by the reader, which must not interrupt the work."""
+"""Prints lines: wrapped and in colour on a terminal, and plain anywhere else.
+
+The reader may close a stream, which must not interrupt the work.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,8 @@ import sys
 import textwrap
 import unicodedata
 from contextlib import suppress
-from typing import TextIO
+from enum import Enum
+from typing import Self, TextIO
 
 _LINE_PREFIX_PATTERN = re.compile(r" *(?:[^\w\s] |\w+ {2,})?")  # indentation, plus a symbol or a first column
 # A trailing command stays on one line so that it can be copied.
@@ -20,30 +24,95 @@ PROGRESS_BAR_WIDTH = 16  # columns
 MIN_WRAP_WIDTH = 40  # columns
 MIN_TEXT_WIDTH = 20  # columns that the indentation of a continuation line must leave free
 _ERASE_LINE = "\r\x1b[K"
+_RESET_COLOUR = "\x1b[0m"
+
+
+class Tone(Enum):
+    """The meaning of a text. The values select the terminal's own colours, which suit its background."""
+
+    PLAIN = ""
+    MUTED = "\x1b[2m"
+    STRONG = "\x1b[1m"
+    GOOD = "\x1b[32m"
+    WARN = "\x1b[33m"
+    BAD = "\x1b[1;31m"
+    ACTION = "\x1b[36m"  # a next step, a command, or work in progress
+
+
+class ColouredText(str):
+    """Plain text that knows the tone of each of its parts.
+
+    It contains no escape sequences, so it can be measured, wrapped and written to a pipe like any other
+    string. ``apply_colours`` adds them last. Untrusted parts must already be sanitized.
+    """
+
+    spans: tuple[tuple[str, Tone], ...]
+
+    def __new__(cls, *parts: str | tuple[str, Tone]) -> Self:
+        spans: list[tuple[str, Tone]] = []
+        for part in parts:
+            if isinstance(part, ColouredText):
+                spans += part.spans
+            else:
+                spans.append((part, Tone.PLAIN) if isinstance(part, str) else part)
+        text = super().__new__(cls, "".join(span_text for span_text, _ in spans))
+        text.spans = tuple(spans)
+        return text
+
+
+def can_use_colour(stream: TextIO | None) -> bool:
+    """Return whether the stream is a terminal that has colours, and the user has not turned them off."""
+    return is_terminal(stream) and not os.environ.get("NO_COLOR") and os.environ.get("TERM", "dumb") != "dumb"
+
+
+def apply_colours(line: str, stream: TextIO | None = None, *, laid_out: str | None = None) -> str:
+    """Return the line with the escape sequences for its tones, if it has any and the stream shows them.
+
+    ``laid_out`` is the same line after wrapping or truncating, and is returned in its place.
+    """
+    text = line if laid_out is None else laid_out
+    if not isinstance(line, ColouredText) or not can_use_colour(sys.stdout if stream is None else stream):
+        return text
+    # Wrapping changes only white space, so the other characters are matched in their order.
+    tones = (tone for span_text, tone in line.spans for character in span_text if not character.isspace())
+    output: list[str] = []
+    active_tone, pending_space = Tone.PLAIN, ""
+    for character in text:
+        if character.isspace():
+            pending_space += character
+            continue
+        tone = next(tones, active_tone)
+        if tone is active_tone:
+            output.append(pending_space + character)
+        else:
+            reset = "" if active_tone is Tone.PLAIN else _RESET_COLOUR
+            output.append(reset + pending_space + tone.value + character)
+        active_tone, pending_space = tone, ""
+    return "".join(output) + ("" if active_tone is Tone.PLAIN else _RESET_COLOUR) + pending_space
 
 
 def wrap_for_terminal(line: str, stream: TextIO | None = None, *, column: int = 0) -> str:
-    """Wrap a line at word boundaries if it goes to a terminal, and otherwise return it unchanged.
+    """Wrap a line at word boundaries and colour it if it goes to a terminal. Otherwise return it unchanged.
 
     Continuation lines are aligned with the start of the text, or with ``column`` for the last column of a
     table.
     """
     width = shutil.get_terminal_size().columns
     if len(line) <= width or not is_terminal(sys.stdout if stream is None else stream):
-        return line
+        return apply_colours(line, stream)
     prefix = _LINE_PREFIX_PATTERN.match(line)
     text_column = column or (prefix.end() if prefix else 0)
     indent = " " * min(text_column, max(0, width - MIN_TEXT_WIDTH))
     # The spaces of a trailing command become NUL characters for a moment, so that it is not broken up.
-    line = _TRAILING_COMMAND_PATTERN.sub(lambda command: command[0].replace(" ", "\0"), line)
+    protected = _TRAILING_COMMAND_PATTERN.sub(lambda command: command[0].replace(" ", "\0"), line)
     wrapped = textwrap.fill(
-        line,
+        protected,
         max(width, MIN_WRAP_WIDTH),
         subsequent_indent=indent,
         break_long_words=False,
         break_on_hyphens=False,
     )
-    return wrapped.replace("\0", " ")
+    return apply_colours(line, stream, laid_out=wrapped.replace("\0", " "))
 
 
 def truncate_to_terminal(line: str, reserved_columns: int = 0) -> str:
@@ -91,6 +160,16 @@ def print_wrapped(message: str, stream: TextIO | None = None) -> None:
     print_line(wrap_for_terminal(message, stream), stream)
 
 
+def print_error(message: str) -> None:
+    """Print a sanitized message about a failure to standard error."""
+    print_wrapped(ColouredText(("etcdtui:", Tone.BAD), f" {message}"), sys.stderr)
+
+
+def print_warning(message: str) -> None:
+    """Print a sanitized message about a problem that does not end the command to standard error."""
+    print_wrapped(ColouredText(("etcdtui:", Tone.WARN), f" {message}"), sys.stderr)
+
+
 class StatusLine:
     """Prints permanent lines and, on a terminal only, a status line that is updated in place."""
 
@@ -100,18 +179,25 @@ class StatusLine:
 
     def update(self, line: str) -> None:
         if is_terminal(self._stream) and os.environ.get("TERM") != "dumb":
-            print_line(f"{_ERASE_LINE}{truncate_to_terminal(line)}", self._stream, end="")
+            print_line(_ERASE_LINE + self._truncate(line), self._stream, end="")
             self._is_showing = True
 
     def print_permanent(self, line: str, *, no_wrap: bool = False) -> None:
         """Print a line that stays on the screen. Set ``no_wrap`` for a command, which must not be wrapped."""
-        text = line if no_wrap else wrap_for_terminal(line, self._stream)
+        text = apply_colours(line, self._stream) if no_wrap else wrap_for_terminal(line, self._stream)
         print_line(self._take_erase_sequence() + text, self._stream)
+
+    def print_truncated(self, line: str) -> None:
+        """Print a line that stays on the screen, cut to the width of the terminal."""
+        print_line(self._take_erase_sequence() + self._truncate(line), self._stream)
 
     def clear(self) -> None:
         """Remove the status line."""
         if erase_sequence := self._take_erase_sequence():
             print_line(erase_sequence, self._stream, end="")
+
+    def _truncate(self, line: str) -> str:
+        return apply_colours(line, self._stream, laid_out=truncate_to_terminal(line))
 
     def _take_erase_sequence(self) -> str:
         """Return the sequence that erases the status line, if one is showing, and mark it as erased."""

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import argparse
 import os
-import sys
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.errors import ConfigError, EtcdTuiError
-from etcdtui.terminal_output import print_wrapped
+from etcdtui.terminal_output import print_warning
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
@@ -81,7 +80,7 @@ def _select_by_flags(flags: dict[str, Any]) -> ClusterConfig:
         selected = select_host(flags["ssh"], kubeconfig, context, configured)
     if problem is None:
         return selected
-    print_wrapped(f"etcdtui: {sanitize(problem, 1000)}", sys.stderr)
+    print_warning(sanitize(problem, 1000))
     return replace(selected, read_only=True)
 
 
@@ -182,4 +181,4 @@ def make_cluster(config: ClusterConfig) -> Cluster:
 
 def print_probe_error(error: EtcdTuiError) -> None:
     """Tell the user that a member's diagnosis is missing because its probe failed."""
-    print_wrapped(f"etcdtui: {sanitize(str(error), 4000)}", sys.stderr)
+    print_warning(sanitize(str(error), 4000))

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import argparse
 import os
+import shlex
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.dashboard import open_dashboard
@@ -96,7 +98,8 @@ def _run_demo(options: argparse.Namespace) -> int:
     with start_lab(options, node_count) as (lab, cluster):
         if vars(options).get("read_only"):
             cluster = replace(cluster, read_only=True)
-        print("taking and verifying a backup")
+        usage_notes = format_second_terminal_notes(lab.config)
+        print(*usage_notes, "taking and verifying a backup", sep="\n")
         with Demo(lab, cluster, get_state_directory()) as demo:
 
             def make_app(monitored_cluster: Cluster) -> DemoTui:
@@ -106,9 +109,18 @@ def _run_demo(options: argparse.Namespace) -> int:
                     collect_demo_findings,
                     FAULT_MENU,
                     demo.apply_fault,
+                    usage_notes,
                 )
 
             return open_dashboard(cluster, make_app, mouse=not options.no_mouse)
+
+
+def format_second_terminal_notes(config: Path) -> tuple[str, str]:
+    """Return the lines that say how to run other commands against the demo's cluster."""
+    return (
+        "To try status, doctor or diagnose, run this in a second terminal:",
+        shlex.join(("etcdtui", "--config", str(config), "status")),
+    )
 
 
 @contextmanager

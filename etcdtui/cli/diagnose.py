@@ -21,7 +21,7 @@ from etcdtui.cli.session import (
     wait_for_sources,
 )
 from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
-from etcdtui.terminal_output import wrap_for_terminal
+from etcdtui.terminal_output import ColouredText, Tone, print_wrapped, wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize
 
 if TYPE_CHECKING:
@@ -100,7 +100,7 @@ def _print_first_result(view: ClusterView, diagnoses: Sequence[DiagnosisReport])
             known.append(f"    → {_describe_next_step(view, diagnosis)}")
     lines = ["Some checks are slow to finish. Known so far:", *(known or ["  No member has responded."])]
     for line in lines:
-        print(wrap_for_terminal(sanitize(line, 1000)), file=sys.stderr, flush=True)
+        print_wrapped(sanitize(line, 1000), sys.stderr)
 
 
 def _diagnose_members(view: ClusterView, members: Sequence[Member]) -> list[DiagnosisReport]:
@@ -127,8 +127,8 @@ def _print_diagnoses(view: ClusterView, diagnoses: Sequence[DiagnosisReport], *,
         print(json.dumps({"cluster": view.name, "diagnoses": diagnoses_json}, indent=2))
     else:
         for diagnosis in diagnoses:
-            for line in _format_diagnosis(view, diagnosis):
-                print(wrap_for_terminal(sanitize(line, 1000)))
+            for line, tone in _format_diagnosis(view, diagnosis):
+                print(wrap_for_terminal(ColouredText((sanitize(line, 1000), tone))))
 
 
 def _choose_exit_code(diagnoses: list[DiagnosisReport]) -> int:
@@ -214,27 +214,30 @@ def _diagnosis_to_json(view: ClusterView, diagnosis: DiagnosisReport) -> dict[st
     }
 
 
-def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator[str]:
-    from etcdtui.model.diagnosis.causes import Confidence
+def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator[tuple[str, Tone]]:
+    """Yield each line of a diagnosis with its tone. The text is not sanitized yet."""
+    from etcdtui.model.diagnosis.causes import SLOW_CAUSES, Confidence
     from etcdtui.model.diagnosis.host_evidence_text import format_observations
 
     if not diagnosis.has_problem:
         if diagnosis.confidence is Confidence.UNSURE:
-            yield f"? {diagnosis.headline}"
-            yield f"    {diagnosis.reasons[0]}"
+            yield f"? {diagnosis.headline}", Tone.WARN
+            yield f"    {diagnosis.reasons[0]}", Tone.PLAIN
         else:
-            yield f"● {diagnosis.headline}"
+            yield f"● {diagnosis.headline}", Tone.GOOD
         return
-    yield f"✗ {diagnosis.headline} ({diagnosis.confidence})"
-    yield f"  → {_describe_next_step(view, diagnosis)}"
-    yield from (f"    {evidence}" for evidence in diagnosis.reasons)
+    tone = Tone.WARN if diagnosis.cause in SLOW_CAUSES else Tone.BAD
+    yield f"✗ {diagnosis.headline} ({diagnosis.confidence})", tone
+    yield f"  → {_describe_next_step(view, diagnosis)}", Tone.ACTION
+    yield from ((f"    {evidence}", Tone.PLAIN) for evidence in diagnosis.reasons)
     if diagnosis.alternative_causes:
-        yield f"    not ruled out: {join_with_and([cause.label for cause in diagnosis.alternative_causes])}"
+        labels = [cause.label for cause in diagnosis.alternative_causes]
+        yield f"    not ruled out: {join_with_and(labels)}", Tone.PLAIN
     if diagnosis.ruled_out:
-        yield f"    ruled out: {join_with_and(diagnosis.ruled_out)}"
+        yield f"    ruled out: {join_with_and(diagnosis.ruled_out)}", Tone.MUTED
     if diagnosis.unfinished_checks:
-        yield f"    {_describe_unfinished_checks(diagnosis)}"
+        yield f"    {_describe_unfinished_checks(diagnosis)}", Tone.WARN
     if diagnosis.host_observations:
-        yield "  Evidence from its host:"
+        yield "  Evidence from its host:", Tone.STRONG
     for topic, line in format_observations(diagnosis.host_observations):
-        yield f"    {topic:<14}{line}"
+        yield f"    {topic:<14}{line}", Tone.PLAIN

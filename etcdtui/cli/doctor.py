@@ -14,7 +14,7 @@ from typing import Any
 from etcdtui.cli.cluster import load_cluster_config, make_cluster
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, list_cluster_options
 from etcdtui.procedures.doctor.results import DoctorResult, DoctorState, choose_exit_code
-from etcdtui.terminal_output import StatusLine, wrap_for_terminal
+from etcdtui.terminal_output import ColouredText, StatusLine, Tone, apply_colours, wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize
 
 MAX_DETAIL_LINES = 3  # per result
@@ -23,6 +23,12 @@ _SYMBOLS = {
     DoctorState.FAILED: "✗",
     DoctorState.UNCHECKED: "?",
     DoctorState.UNCONFIGURED: "–",
+}
+_TONES = {
+    DoctorState.OK: Tone.GOOD,
+    DoctorState.FAILED: Tone.BAD,
+    DoctorState.UNCHECKED: Tone.WARN,
+    DoctorState.UNCONFIGURED: Tone.MUTED,
 }
 _STATE_LABELS = {
     DoctorState.FAILED: "failed",
@@ -100,20 +106,25 @@ def format_results(cluster: str, results: Sequence[DoctorResult], hosts: Collect
         subject = f"All {len(hosts)} hosts" if covers_all_hosts else join_with_and(result.subjects)
         message = sanitize(f"{subject}: {result.message}" if subject else result.message)
         prefix = f"{_SYMBOLS[result.state]} {result.topic:<10}"
-        # Wrap the message as if it were indented, then put the prefix in place of the first indent.
-        yield prefix + wrap_for_terminal(_INDENT + message).removeprefix(_INDENT)
+        yield wrap_for_terminal(ColouredText((prefix, _TONES[result.state]), message), column=len(_INDENT))
         hidden_count = len(result.details) - MAX_DETAIL_LINES
         notes = list(result.details[:MAX_DETAIL_LINES])
         if hidden_count > 0:
             notes.append(f"and {hidden_count} more: see --json")
         notes.append(result.remedy)
         yield from (wrap_for_terminal(_INDENT + sanitize(note)) for note in notes if note)
-        yield from (f"{_INDENT}  {sanitize(shlex.join(command), 4000)}" for command in result.commands)
+        for command in result.commands:
+            yield apply_colours(
+                ColouredText((f"{_INDENT}  {sanitize(shlex.join(command), 4000)}", Tone.ACTION))
+            )
         if result.blocked:
             yield wrap_for_terminal(f"{_INDENT}Skipped as a result: {', '.join(result.blocked)}.")
     counts = Counter(result.state for result in results)
-    totals = ", ".join(f"{counts[state]} {label}" for state, label in _STATE_LABELS.items() if counts[state])
-    yield f"\n{sanitize(cluster)}: {totals}."
+    totals: list[str | tuple[str, Tone]] = []
+    for state, label in _STATE_LABELS.items():
+        if counts[state]:
+            totals += [", " if totals else "", (f"{counts[state]} {label}", _TONES[state])]
+    yield apply_colours(ColouredText("\n", (sanitize(cluster), Tone.STRONG), ": ", *totals, "."))
 
 
 def _result_to_json(result: DoctorResult) -> dict[str, Any]:

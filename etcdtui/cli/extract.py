@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from etcdtui.cli.backup.last_backup import resolve_last_to_path
 from etcdtui.cli.backup.verify import show_progress
 from etcdtui.cli.cluster import list_backup_directories
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
@@ -56,7 +57,12 @@ def register(commands: Commands, shared: SharedOptions) -> None:
             2: "the backup could not be read",
         },
     )
-    command.add_argument("backup", metavar="BACKUP", help="a file, archive, directory or time stamp")
+    command.add_argument(
+        "backup",
+        metavar="BACKUP",
+        help="a file, archive, directory or time stamp, or last "
+        "for the newest verified backup on this machine",
+    )
     command.add_argument(
         "what", nargs="?", default="", metavar="KIND[/NAME]", help="the objects to print (default: all)"
     )
@@ -93,7 +99,8 @@ def _run_extract_command(options: argparse.Namespace) -> int:
     from etcdtui.openshift.objects.backup_objects import read_objects
 
     _check_output_is_safe(options.file, options.with_secrets)
-    with open_backup(options.backup, lambda: list_backup_directories(options)) as (backup, snapshot):
+    source = resolve_last_to_path(options.backup, options)
+    with open_backup(source, lambda: list_backup_directories(options)) as (backup, snapshot):
         with show_progress(
             lambda done, total: f"{done * 100 // max(total, 1)} % verified", snapshot
         ) as on_progress:

@@ -33,7 +33,7 @@ from etcdtui.cli.options import (
 )
 from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, TlsFailed, Unreachable
 from etcdtui.guidance.current_hints import use_hint_style
-from etcdtui.terminal_output import print_line, print_wrapped, silence_stream
+from etcdtui.terminal_output import ColouredText, Tone, print_error, print_wrapped, silence_stream
 from etcdtui.text import sanitize
 
 EXIT_INTERRUPTED = 130  # the exit code that shells use for Ctrl-C
@@ -121,7 +121,7 @@ def _run_command(options: argparse.Namespace, args: Sequence[str], cleanup: Exit
     except EtcdTuiError as error:
         log.info("%s", error.message, exc_info=True)
         log_hint = suggest_log_file() if isinstance(error, Unreachable | AuthFailed | TlsFailed) else ""
-        print_wrapped(f"etcdtui: {sanitize(str(error), 4000)} {log_hint}".rstrip(), sys.stderr)
+        print_error(f"{sanitize(str(error), 4000)} {log_hint}".rstrip())
         return EXIT_USAGE if isinstance(error, ConfigError) else options.error_exit_code
     except KeyboardInterrupt:
         return EXIT_INTERRUPTED
@@ -130,17 +130,18 @@ def _run_command(options: argparse.Namespace, args: Sequence[str], cleanup: Exit
             return EXIT_BROKEN_PIPE
         if isinstance(error, OSError) and (stdout_error := _find_stdout_error()):
             # A failure to write the result must not be mistaken for a verdict.
-            print_line(f"etcdtui: cannot write to standard output: {stdout_error}.", sys.stderr)
+            print_error(f"cannot write to standard output: {stdout_error}.")
             return EXIT_INTERNAL_ERROR
         log.exception("etcdtui itself failed")
         if os.environ.get("ETCDTUI_TRACEBACK"):
             raise
-        print_line(
-            f"etcdtui itself failed with {type(error).__name__}: {sanitize(str(error))}. This is a bug. "
+        message = ColouredText(
+            ("etcdtui itself failed", Tone.BAD),
+            f" with {type(error).__name__}: {sanitize(str(error))}. This is a bug. "
             "An interrupted procedure can be resumed when you start etcdtui again. Set ETCDTUI_TRACEBACK=1 "
             "to see the traceback, or add --log-file PATH to record it.",
-            sys.stderr,
         )
+        print_wrapped(message, sys.stderr)
         return EXIT_INTERNAL_ERROR
 
 

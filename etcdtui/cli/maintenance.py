@@ -17,11 +17,13 @@ from etcdtui.cli.session import (
     open_cluster,
 )
 from etcdtui.errors import NotAllowed
-from etcdtui.terminal_output import wrap_for_terminal
+from etcdtui.terminal_output import ColouredText, Tone, wrap_for_terminal
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
+
+_WEIGHT_SYMBOLS = {"ok": ("●", Tone.GOOD), "warning": ("▲", Tone.WARN)}
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -68,7 +70,7 @@ def _print_verdict(message: str, as_json: bool, *, allowed: bool, reasons: list[
     if as_json:
         print(json.dumps({"allowed": allowed, "sentence": message, "reasons": reasons}, indent=2))
         return
-    print(wrap_for_terminal(sanitize(message, 2000)))
+    print(wrap_for_terminal(ColouredText((sanitize(message, 2000), Tone.GOOD if allowed else Tone.BAD))))
     for reason in reasons:
-        symbol = {"ok": "●", "warning": "▲"}.get(reason["weight"], "✗")
-        print(wrap_for_terminal(f"  {symbol} {sanitize(reason['sentence'], 2000)}"))
+        symbol = _WEIGHT_SYMBOLS.get(reason["weight"], ("✗", Tone.BAD))
+        print(wrap_for_terminal(ColouredText("  ", symbol, f" {sanitize(reason['sentence'], 2000)}")))

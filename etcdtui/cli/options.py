@@ -14,6 +14,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NoReturn
 
+from etcdtui.terminal_output import ColouredText, Tone, apply_colours
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
@@ -46,7 +47,11 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         self.print_usage(sys.stderr)
-        self.exit(EXIT_USAGE, f"{self.prog}: {message}\n")
+        self._exit_with_error(message)
+
+    def _exit_with_error(self, message: str) -> NoReturn:
+        line = ColouredText((f"{self.prog}:", Tone.BAD), f" {message}\n")
+        self.exit(EXIT_USAGE, apply_colours(line, sys.stderr))
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> tuple[Any, list[str]]:
         """Parse the arguments, and reject unknown options with a suggestion."""
@@ -75,14 +80,26 @@ class Parser(argparse.ArgumentParser):
 
     def _check_value(self, action: argparse.Action, value: Any) -> None:
         if action.choices is self.commands and value not in self.commands:
-            self._reject_unknown("command", value, self.commands)
+            self._reject_unknown("command", value, self.commands, _point_to_dashboard(value))
         super()._check_value(action, value)
 
-    def _reject_unknown(self, kind: str, name: str, choices: Iterable[str]) -> NoReturn:
+    def _reject_unknown(self, kind: str, name: str, choices: Iterable[str], advice: str = "") -> NoReturn:
         suggestions = " or ".join(find_close_matches(name, list(choices)))
         hint = f" Did you mean: {suggestions}?" if suggestions else ""
-        message = f"{self.prog}: There is no {kind} {sanitize(name, 60)!r}.{hint}"
-        self.exit(EXIT_USAGE, f"{message}\nTo see all {kind}s, run: {self.prog} --help\n")
+        message = f"There is no {kind} {sanitize(name, 60)!r}.{hint}"
+        if advice:
+            message += f"\n{advice}"
+        self._exit_with_error(f"{message}\nTo see all {kind}s, run: {self.prog} --help")
+
+
+def _point_to_dashboard(name: str) -> str:
+    """Return how to run a command that only the dashboard has, or "" if it has none of this name."""
+    from etcdtui.ui.commands import COMMANDS
+
+    command_name = name.removeprefix(":")
+    if any(command.name == command_name for command in COMMANDS):
+        return f"The dashboard has this command. Run etcdtui, and then type :{command_name}"
+    return ""
 
 
 def find_close_matches(word: str, choices: Sequence[str]) -> list[str]:

@@ -7,6 +7,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from etcdtui.cli import procedure
+from etcdtui.cli.backup.last_backup import resolve_last_to_stamp
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT
@@ -39,7 +40,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "backup",
         metavar="BACKUP",
-        help="a time stamp, or a directory, archive or file to copy into the local backups first",
+        help="a time stamp, last, or a directory, archive or file to copy into the local backups first",
     )
     command.add_argument(
         "wanted",
@@ -61,10 +62,12 @@ def _run_recover_command(options: argparse.Namespace) -> int:
     if not options.namespace and not object_name:
         raise ConfigError("Nothing was selected to recover.", "Specify a namespace with -n, or a KIND/NAME.")
 
+    backup = resolve_last_to_stamp(options.backup, options)
+
     def make_request(cluster: Cluster) -> PlanRequest:
         from etcdtui.procedures.recover.plan import RecoverRequest
 
-        stamp = _resolve_backup_stamp(cluster, options.backup)
+        stamp = _resolve_backup_stamp(cluster, backup)
         return RecoverRequest(stamp, options.namespace, object_filter=options.wanted, name_typed=True)
 
     config = load_cluster_config(options)

@@ -8,18 +8,22 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.cli.backup.last_backup import resolve_last_to_stamp
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
+from etcdtui.terminal_output import ColouredText, Tone, apply_colours, print_wrapped, wrap_for_terminal
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.model.advice.restore_advice import RestoreAdvice
     from etcdtui.procedures.engine.procedure import Procedure
+    from etcdtui.procedures.restore.text import TextLine
 
 EXIT_PLAN_READY, EXIT_RISK_TO_ACCEPT, EXIT_REFUSED = 0, 1, 2
 
@@ -71,7 +75,7 @@ def _run_restore_command(options: argparse.Namespace) -> int:
         )
     return show_restore_plan(
         load_cluster_config(options),
-        backup=options.backup,
+        backup=options.backup and resolve_last_to_stamp(options.backup, options),
         host=options.host,
         as_json=options.json,
         quorum=options.quorum,
@@ -138,7 +142,6 @@ def show_restore_plan(
 
 def _print_plan(advice: RestoreAdvice, procedure: Procedure, *, steps: bool) -> None:
     from etcdtui.procedures.restore.text import (
-        LineKind,
         TextLine,
         format_advice_lines,
         format_full_plan_lines,
@@ -149,11 +152,7 @@ def _print_plan(advice: RestoreAdvice, procedure: Procedure, *, steps: bool) -> 
         lines = list(format_full_plan_lines(procedure, advice))
     else:
         lines = [*format_advice_lines(advice), TextLine(), *format_plan_lines(procedure)]
-    for line in lines:
-        if line.kind is LineKind.COMMAND:
-            print(line.printable)  # not wrapped, so that it can be copied
-        else:
-            print(wrap_for_terminal(line.printable))
+    _print_lines(lines)
     if not steps:
         print("\nAdd --steps to see every step and its command.")
 
@@ -171,8 +170,23 @@ def _print_restore_refusal(advice: RestoreAdvice, refusal: NotAllowed, as_json: 
         }
         print(json.dumps(report, indent=2))
         return
-    for line in (*format_advice_lines(advice), TextLine(), *format_refusal_lines(refusal)):
-        print(wrap_for_terminal(line.printable))
+    _print_lines((*format_advice_lines(advice), TextLine(), *format_refusal_lines(refusal)))
+
+
+def _print_lines(lines: Iterable[TextLine]) -> None:
+    from etcdtui.procedures.restore.text import LineKind
+
+    tones = {
+        LineKind.WARNING: Tone.WARN,
+        LineKind.HEADING: Tone.STRONG,
+        LineKind.COMMAND: Tone.ACTION,
+        LineKind.GATE: Tone.WARN,
+        LineKind.REFUSED: Tone.BAD,
+    }
+    for line in lines:
+        text = ColouredText((line.printable, tones.get(line.kind, Tone.PLAIN)))
+        # A command is not wrapped, so that it can be copied.
+        print(apply_colours(text) if line.kind is LineKind.COMMAND else wrap_for_terminal(text))
 
 
 def _advice_to_json(advice: RestoreAdvice) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from etcdtui.cli.options import suggest_log_file
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
+from etcdtui.terminal_output import ColouredText, Tone, print_wrapped, wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize
 
 if TYPE_CHECKING:
@@ -154,7 +154,8 @@ def print_refusal(refusal: NotAllowed, as_json: bool) -> None:
         )
     else:
         log_hint = suggest_log_file() if refusal.code in _CONNECTION_REFUSALS else ""
-        print(wrap_for_terminal(f"refused   {sanitize(str(refusal), 4000)} {log_hint}".rstrip()))
+        message = f"{sanitize(str(refusal), 4000)} {log_hint}".rstrip()
+        print(wrap_for_terminal(ColouredText(("refused   ", Tone.BAD), message)))
 
 
 def check_names(kind: str, requested: Iterable[str], known_names: Sequence[str]) -> None:

@@ -8,19 +8,32 @@ from typing import Any
 from etcdtui import text
 from etcdtui.model.backups.locations import Backup, LocationView
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.report import get_diagnosis
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.findings.headline import choose_status_label, format_member_count
 from etcdtui.model.sources.readings import Reading
+from etcdtui.terminal_output import ColouredText, Tone
 
 SCHEMA_VERSION = 1
 MIN_NAME_WIDTH = 24  # columns
 MIN_STATE_WIDTH = 10
-SEVERITY_SYMBOLS = {Severity.CRITICAL: "✗", Severity.WARNING: "▲", Severity.ADVICE: "·", Severity.GOOD: "●"}
+SEVERITY_SYMBOLS = {
+    Severity.CRITICAL: ("✗", Tone.BAD),
+    Severity.WARNING: ("▲", Tone.WARN),
+    Severity.ADVICE: ("·", Tone.PLAIN),
+    Severity.GOOD: ("●", Tone.GOOD),
+}
+_LEVEL_TONES = {
+    HealthLevel.HEALTHY: Tone.GOOD,
+    HealthLevel.DEGRADED: Tone.WARN,
+    HealthLevel.NO_QUORUM: Tone.BAD,
+    HealthLevel.UNKNOWN: Tone.WARN,
+}
 
 
 def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, ...]) -> dict[str, Any]:
@@ -104,38 +117,64 @@ def format_status(view: ClusterView, health: ClusterHealth, findings: tuple[Find
         voters = f"{health.write_outage}, {format_member_count(health)}"
     else:
         voters = f"{format_member_count(health)}, {describe_fault_tolerance(view, quorum)}"
-    label, _ = choose_status_label(health, findings)
-    yield f"{text.sanitize(view.name)}: {label}" + (f", {voters}" if quorum.voters else "")
-    yield f"  {text.sanitize(health.summary)}"
-    if health.level is HealthLevel.HEALTHY and health.source == "etcd":
-        unconfirmed = (check for check in health.invariants if check.state is not InvariantState.HOLDS)
-        yield from (f"  {text.sanitize(check.summary)}." for check in unconfirmed)
+    label, level = choose_status_label(health, findings)
+    name = text.sanitize(view.name)
+    yield ColouredText(
+        (name, Tone.STRONG), ": ", (label, _LEVEL_TONES[level]), f", {voters}" if quorum.voters else ""
+    )
+    is_confirmed_healthy = health.level is HealthLevel.HEALTHY and health.source == "etcd"
+    if not is_confirmed_healthy:  # otherwise the summary only repeats the first line
+        yield f"  {text.sanitize(health.summary)}"
     api_only_hosts = [text.sanitize(host.name, 60) for host in view.hosts if _is_reached_via_api(host)]
     if api_only_hosts:
         yield f"  Reachable only through the API: {text.join_with_and(api_only_hosts)}."
+    yield from _format_member_table(health)
+    for finding in findings:
+        if finding.code is not FindingCode.HEALTHY:  # its checks are listed below
+            yield from _format_finding(finding)
+    if is_confirmed_healthy:
+        for check in health.invariants:
+            symbol = ("✓", Tone.GOOD) if check.state is InvariantState.HOLDS else ("?", Tone.WARN)
+            yield ColouredText("  ", symbol, f" {text.sanitize(check.summary)}.")
+
+
+def _format_member_table(health: ClusterHealth) -> Iterator[str]:
+    if not health.members:
+        return
     names = [text.sanitize(row.member.label, 60) for row in health.members]
     name_width = max([MIN_NAME_WIDTH, *map(len, names)])
     state_width = max([MIN_STATE_WIDTH, *(len(row.state.value) for row in health.members)])
-    if names:
-        yield (
-            f"  {'MEMBER':<{name_width}} {'STATE':<{state_width}} {'ROLE':<9} {'VERSION':<8} "
-            f"{'DB':>6} LATENCY"
-        )
+    titles = (
+        f"  {'MEMBER':<{name_width}} {'STATE':<{state_width}} {'ROLE':<9} {'VERSION':<8} {'DB':>6} LATENCY"
+    )
+    yield ColouredText((titles, Tone.MUTED))
     for name, row in zip(names, health.members, strict=True):
-        version = row.status.version if row.status else "–"
+        version = text.sanitize(row.status.version, 40) if row.status else "–"
         db_size = text.format_size(row.status.db_size if row.status else None)
-        yield (
-            f"  {name:<{name_width}} {row.state.value:<{state_width}} {row.role or '–':<9} "
-            f"{version:<8} {db_size:>6} {_format_latency(row)}"
+        yield ColouredText(
+            f"  {name:<{name_width}} ",
+            (f"{row.state.value:<{state_width}}", _choose_member_tone(row)),
+            f" {row.role or '–':<9} {version:<8} {db_size:>6} {_format_latency(row)}",
         )
-    for finding in findings:
-        yield f"  {SEVERITY_SYMBOLS[finding.severity]} {text.sanitize(finding.summary)}"
-        if finding.next_step:
-            yield f"      → {text.sanitize(finding.next_step, 2000)}"
-        if finding.evidence:
-            yield f"      {text.sanitize(finding.evidence, 2000)}"
-        if finding.alert:
-            yield f"      Related alert: {finding.alert}"
+
+
+def _choose_member_tone(row: MemberHealth) -> Tone:
+    if row.state is MemberState.HEALTHY:
+        return Tone.GOOD
+    return (
+        Tone.WARN if row.is_healthy or row.state in (MemberState.UNKNOWN, MemberState.LEARNER) else Tone.BAD
+    )
+
+
+def _format_finding(finding: Finding) -> Iterator[str]:
+    symbol, tone = SEVERITY_SYMBOLS[finding.severity]
+    yield ColouredText((f"  {symbol} {text.sanitize(finding.summary)}", tone))
+    if finding.next_step:
+        yield ColouredText((f"      → {text.sanitize(finding.next_step, 2000)}", Tone.ACTION))
+    if finding.evidence:
+        yield f"      {text.sanitize(finding.evidence, 2000)}"
+    if finding.alert:
+        yield ColouredText((f"      Related alert: {finding.alert}", Tone.MUTED))
 
 
 def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:

@@ -24,7 +24,7 @@ from etcdtui.cli.session import (
 )
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
-from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
+from etcdtui.terminal_output import print_warning, print_wrapped, wrap_for_terminal
 
 if TYPE_CHECKING:
     from etcdtui.cli.backup import prometheus_metrics
@@ -158,7 +158,7 @@ def take_backup(
                 check_names("host", [host], hosts)
             view = cluster.wait(are_locations_listed, STORES_GRACE_SECONDS)
             for problem in find_store_problems(view, stores or configured_stores):
-                print_wrapped(f"etcdtui: a store is failing: {problem}", sys.stderr)
+                print_warning(f"a store is failing: {problem}")
             procedure = operations.plan(BackupRequest(host, stores, second_node))
             exit_code = run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
             if second_node and not procedure.decision.second:
@@ -244,7 +244,7 @@ def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: b
             if not get_rule(location).is_empty
         ]
         for message in listing_errors:
-            print_wrapped(f"etcdtui: {message} Nothing was removed there.", sys.stderr)
+            print_warning(f"{message} Nothing was removed there.")
         if finished.ending is Ending.DONE:
             return EXIT_FAILED if listing_errors else EXIT_OK
         needs_confirmation = finished.ending is Ending.CANCELLED and not yes
@@ -261,7 +261,7 @@ def _warn_about_interrupted_runs(operations: Operations) -> None:
     interrupted = operations.list_interrupted_runs(query_hosts=False)
     if interrupted:
         command = format_cli_command("resume", interrupted[0].id)
-        print_wrapped(f"etcdtui: {interrupted[0].message} To continue it, run: {command}", sys.stderr)
+        print_warning(f"{interrupted[0].message} To continue it, run: {command}")
     if len(interrupted) > 1:
         print_wrapped(
             f"etcdtui: To see {len(interrupted) - 1} more, run: {format_cli_command('resume')}", sys.stderr

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.terminal_output import ColouredText, Tone
 from etcdtui.text import format_duration, format_number, format_size, sanitize
 
 if TYPE_CHECKING:
@@ -17,6 +18,7 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
     """Yield a line for each backup, newest first, and then for each location that could not be listed."""
     from etcdtui.model.cluster.backup_inventory import describe_searched_directories, is_from_other_cluster
     from etcdtui.ui.backups.symbols import format_backup_status
+    from etcdtui.ui.rendering.styled_text import Role
 
     listing_errors = [reason for _, reason in find_unlisted_locations(view)]
     if not view.known_backups:
@@ -25,24 +27,29 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
             message = f"No backup of {sanitize(view.name)} was found in the locations that could be listed."
         yield f"{message} {describe_searched_directories(view)}".strip()
     rows = [("TAKEN", "AGE", "SIZE", "REVISION", "VERIFIED", "WHERE")] if view.known_backups else []
+    row_tones = [(Tone.MUTED,) * len(titles) for titles in rows]
+    tones_by_role = {Role.GOOD: Tone.GOOD, Role.WARN: Tone.WARN, Role.BAD: Tone.BAD, Role.MUTED: Tone.MUTED}
     for backup in view.known_backups:
         age_seconds = backup.age(view.now)
         age_text = "?" if age_seconds is None else format_duration(age_seconds)
+        age_tone = Tone.PLAIN
         if age_seconds is not None and age_seconds > view.max_backup_age:
-            age_text += ", old"
+            age_text, age_tone = f"{age_text}, old", Tone.WARN
         revision = format_number(backup.revision) if backup.revision is not None else ""
-        state, _ = format_backup_status(backup, is_from_other_cluster(view, backup))
+        state, role = format_backup_status(backup, is_from_other_cluster(view, backup))
         locations = ", ".join(sanitize(label, 60) for label in backup.location_labels)
         rows.append((backup.stamp, age_text, format_size(backup.size), revision, state, locations))
+        state_tone = tones_by_role.get(role, Tone.PLAIN)
+        row_tones.append((Tone.PLAIN, age_tone, Tone.PLAIN, Tone.PLAIN, state_tone, Tone.PLAIN))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     # The last column is not padded, so it has no alignment.
-    for *cells, locations in rows:
+    for (*cells, locations), tones in zip(rows, row_tones, strict=True):
         aligned = (
-            f"{cell:{alignment}{width}}"
+            f"{cell:{alignment}{width}}  "
             for cell, alignment, width in zip(cells, "<>>><", widths, strict=False)
         )
-        yield "  ".join((*aligned, locations))
-    yield from listing_errors
+        yield ColouredText(*zip((*aligned, locations), tones, strict=True))
+    yield from (ColouredText((reason, Tone.WARN)) for reason in listing_errors)
 
 
 def find_unlisted_locations(view: ClusterView) -> Iterator[tuple[Location, str]]:

@@ -4,34 +4,30 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import signal
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
+from etcdtui.cli.backup.last_backup import LAST_BACKUP, find_last_reliable_backup, find_search_scope
+from etcdtui.cli.backup.verify_text import OUTCOME_SYMBOLS, format_check
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError
-from etcdtui.guidance.current_hints import format_cli_command
-from etcdtui.terminal_output import print_line, print_wrapped
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.terminal_output import ColouredText, print_line, print_wrapped
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.cli.backup import prometheus_metrics
-    from etcdtui.model.backups.manifest import Manifest
     from etcdtui.procedures.backup.rehearsal import RehearsalProgress, RehearsalResult
-    from etcdtui.stores.search import SearchDirectories, SharedDirectory
+    from etcdtui.stores.search import SearchDirectories
 
 EXIT_RESTORED, EXIT_NOT_RESTORED, EXIT_COULD_NOT_RUN = 0, 1, 2
-LAST_BACKUP = "last"
 EXIT_INTERRUPTED = 130  # the exit code that shells use for Ctrl-C
 _EXIT_CODES = {"ok": EXIT_RESTORED, "failed": EXIT_NOT_RESTORED, "not applicable": EXIT_COULD_NOT_RUN}
-_SYMBOLS = {"ok": "✓", "failed": "✗"}
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -66,24 +62,8 @@ def _run_rehearse_command(options: argparse.Namespace) -> int:
     failure_metrics = prometheus_metrics.format_failed_rehearsal_metrics(vars(options).get("cluster", ""))
     with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
         return rehearse_backups(
-            options.what, lambda: _find_search_scope(options), options.etcd_dir, metrics, as_json=options.json
+            options.what, lambda: find_search_scope(options), options.etcd_dir, metrics, as_json=options.json
         )
-
-
-def _find_search_scope(options: argparse.Namespace) -> tuple[SearchDirectories, str]:
-    """Return the local backup directories and the name of the selected cluster, which is empty if there is
-    none.
-    """
-    from etcdtui.cli.backup.shared_directories import list_shared_directories
-
-    directories = list_backup_directories(options)
-    try:
-        config = load_cluster_config(options)
-    except ConfigError:
-        return directories, ""
-    own_directories = [directory for directory in directories if isinstance(directory, Path)]
-    shared_directories = list_shared_directories(config, load_saved_inventory(config))
-    return (*own_directories, *shared_directories), config.name
 
 
 def rehearse_backups(
@@ -168,55 +148,6 @@ def _find_snapshots(
             yield match.directory / match.file, match.display_path / match.file, error
 
 
-class _LocalSnapshot(NamedTuple):
-    manifest: Manifest
-    path: Path
-    directory: Path | SharedDirectory
-
-
-def find_last_reliable_backup(directories: SearchDirectories, cluster: str) -> Path:
-    """Return the newest snapshot that is verified and was not taken with --force.
-
-    If ``cluster`` is empty, a backup of any cluster will do.
-    """
-    backups = [
-        _LocalSnapshot(manifest, snapshot, directory)
-        for directory in directories
-        for manifest, snapshot in _list_reliable_backups(directory)
-    ]
-    backups.sort(key=lambda backup: (backup.manifest.taken_at, backup.path.name), reverse=True)
-    for manifest, snapshot, directory in backups:
-        if isinstance(directory, Path):
-            if cluster in ("", manifest.cluster):
-                return snapshot
-        elif directory.accept(snapshot.parent):
-            return snapshot
-    searched = [str(directory) for directory in directories if isinstance(directory, Path)]
-    of_cluster = f" of {cluster}" if cluster else ""
-    in_directories = f", in {join_with_and(searched)}" if searched else ""
-    raise ConfigError(
-        f"There is no verified backup{of_cluster} on this machine{in_directories}.",
-        f"Specify a file, or take a backup: {format_cli_command('backup')}",
-    )
-
-
-def _list_reliable_backups(directory: Path | SharedDirectory) -> Iterator[tuple[Manifest, Path]]:
-    """Yield the manifest and snapshot path of each verified backup that was not taken with --force."""
-    from etcdtui.model.backups.host_files import DIRTY_MARKER
-    from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
-    from etcdtui.procedures.backup.manifests import read_manifest
-
-    parent = directory if isinstance(directory, Path) else directory.path
-    for path in parent.glob(f"*/*{MANIFEST_SUFFIX}"):
-        with suppress(EtcdTuiError):
-            manifest = read_manifest(path)
-            if manifest is None:
-                continue
-            snapshot = path.with_name(manifest.snapshot.name)
-            if manifest.is_good and DIRTY_MARKER not in snapshot.name and os.path.isfile(snapshot):
-                yield manifest, snapshot
-
-
 @contextmanager
 def _stop_on_signals(stop: threading.Event) -> Iterator[None]:
     """Set ``stop`` on Ctrl-C, SIGTERM or SIGHUP. After any other kind of exit, the reaper cleans up."""
@@ -247,12 +178,10 @@ def _make_progress_printer(as_json: bool) -> RehearsalProgress:
 def _print_result(result: RehearsalResult) -> None:
     print_line(sanitize(str(result.snapshot), 4000))
     for check in result.checks:
-        print_wrapped(
-            f"  {_SYMBOLS.get(check.outcome.value, '·')} {check.name}: {sanitize(check.message, 2000)}"
-        )
+        print_wrapped(format_check(check))
     message = " ".join(part for part in (result.message, result.hint, result.manifest_note) if part)
-    symbol = _SYMBOLS.get(result.outcome.value, "–")
-    print_wrapped(f"  {symbol} {sanitize(message, 4000)} ({result.seconds:.1f} s)")
+    symbol = OUTCOME_SYMBOLS.get(result.outcome.value, "–")
+    print_wrapped(ColouredText("  ", symbol, f" {sanitize(message, 4000)} ({result.seconds:.1f} s)"))
 
 
 def _result_to_json(result: RehearsalResult) -> dict[str, Any]:

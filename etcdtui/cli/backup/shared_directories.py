@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from contextlib import suppress
 from pathlib import Path
 
@@ -15,7 +14,7 @@ from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.monitoring.saved_inventory import Inventory
 from etcdtui.procedures.backup import manifests
 from etcdtui.stores.search import SharedDirectory
-from etcdtui.terminal_output import print_wrapped
+from etcdtui.terminal_output import print_warning
 from etcdtui.text import sanitize
 
 
@@ -41,7 +40,7 @@ def list_shared_directories(config: ClusterConfig, inventory: Inventory) -> list
         # The command line flags that select this cluster have always read this directory. Accept the backup
         # so that existing timers keep working.
         warning = f"{backup} is stored under a former name and may not be a backup of {config.name}."
-        print_wrapped(f"etcdtui: {sanitize(warning, 4000)}", sys.stderr)
+        print_warning(sanitize(warning, 4000))
         return True
 
     directories = list(config.former_directories)

@@ -7,13 +7,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.terminal_output import ColouredText, Tone
 from etcdtui.text import format_count, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.contents import ContentSummary, Tally
     from etcdtui.model.backups.verification import Check, FileKind, SnapshotFacts
 
-_SYMBOLS = {"ok": "✓", "failed": "✗"}
+OUTCOME_SYMBOLS = {"ok": ("✓", Tone.GOOD), "failed": ("✗", Tone.BAD)}
+_VERDICT_TONES = {True: Tone.GOOD, False: Tone.BAD, None: Tone.WARN}
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,9 +35,9 @@ class FileVerification:
 
 def format_result(result: FileVerification) -> Iterator[str]:
     """Yield the result as lines of text, with the verdict last."""
-    yield sanitize(str(result.path), 4000)
+    yield ColouredText((sanitize(str(result.path), 4000), Tone.STRONG))
     for check in result.checks:
-        yield f"  {_SYMBOLS.get(check.outcome.value, '·')} {check.name}: {sanitize(check.message, 2000)}"
+        yield format_check(check)
         for detail in check.details:
             yield f"      {sanitize(detail, 2000)}"
     if result.facts:
@@ -45,7 +47,13 @@ def format_result(result: FileVerification) -> Iterator[str]:
         yield "  · contents"
         for line in format_contents(result.contents):
             yield f"      {line}"
-    yield f"  {sanitize(result.verdict, 2000)}"
+    tone = Tone.WARN if result.good and result.foreign else _VERDICT_TONES[result.good]
+    yield ColouredText((f"  {sanitize(result.verdict, 2000)}", tone))
+
+
+def format_check(check: Check) -> str:
+    symbol = OUTCOME_SYMBOLS.get(check.outcome.value, "·")
+    return ColouredText("  ", symbol, f" {check.name}: {sanitize(check.message, 2000)}")
 
 
 def summarize_results(results: Sequence[FileVerification]) -> str:

@@ -27,7 +27,14 @@ from etcdtui.model.logs.rows import LogFilter, LogRow
 from etcdtui.model.logs.summary import SummaryRow
 from etcdtui.monitoring.logs.collector import LogCollector, LogReader
 from etcdtui.monitoring.logs.session import MARKS_INTERVAL, LogSnapshot, MarkLister, SnapshotBuilder
-from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
+from etcdtui.terminal_output import (
+    ColouredText,
+    Tone,
+    apply_colours,
+    print_warning,
+    print_wrapped,
+    wrap_for_terminal,
+)
 from etcdtui.text import sanitize
 
 PRINT_INTERVAL = 0.3  # seconds for which followed lines are collected, so that they can be merged by time
@@ -138,7 +145,7 @@ def _print_rows(rows: Iterable[LogRow], collector: LogCollector, *, as_json: boo
         # Each line of a stack trace matters, and here there is no key to unfold it.
         is_stack = row.shown.kind.is_block and row.shown.kind.level > LogLevel.INFO
         for printed_row in [LogRow(entry.at, [entry], entry) for entry in row.entries] if is_stack else [row]:
-            print(_format_row(printed_row, host_width, collector.names_by_id))
+            print(apply_colours(_format_row(printed_row, host_width, collector.names_by_id)))
     sys.stdout.flush()
 
 
@@ -146,16 +153,24 @@ def _format_row(row: LogRow, host_width: int, names_by_id: Mapping[str, str]) ->
     entry = row.shown
     text = describe_entry(entry, names_by_id)
     time_text = format_log_time(row.at, date=True, milliseconds=True)
-    parts = (
-        time_text if entry.has_own_time else " " * len(time_text),
-        f"{sanitize(entry.host, 100) or _OWN_LABEL:<{host_width}}",
-        "-----" if entry.kind.event else f"{entry.kind.level.name:<5}",
-        text.message,
-        "" if entry.took is None else f"took={format_took(entry.took)}",
-        text.details,
-        f"({repetitions})" if (repetitions := format_repetitions(row)) else "",
+    level = (f"{entry.kind.level.name:<5}", _choose_level_tone(entry.kind.level))
+    columns = (
+        (time_text if entry.has_own_time else " " * len(time_text), Tone.MUTED),
+        (f"{sanitize(entry.host, 100) or _OWN_LABEL:<{host_width}}", Tone.PLAIN),
+        ("-----", Tone.ACTION) if entry.kind.event else level,
+        (text.message, Tone.ACTION if entry.kind.event else Tone.PLAIN),
+        ("" if entry.took is None else f"took={format_took(entry.took)}", Tone.STRONG),
+        (text.details, Tone.PLAIN),
+        (f"({repetitions})" if (repetitions := format_repetitions(row)) else "", Tone.MUTED),
     )
-    return "  ".join(filter(None, parts))
+    first, *others = columns
+    return ColouredText(first, *((f"  {cell}", tone) for cell, tone in others if cell))
+
+
+def _choose_level_tone(level: LogLevel) -> Tone:
+    if level >= LogLevel.ERROR:
+        return Tone.BAD
+    return Tone.WARN if level > LogLevel.INFO else Tone.MUTED
 
 
 def _format_summary(snapshot: LogSnapshot, min_level: LogLevel) -> Iterator[str]:
@@ -182,9 +197,12 @@ def _format_summary(snapshot: LogSnapshot, min_level: LogLevel) -> Iterator[str]
     ]
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     yield ""
-    for cells in table:
+    tones = [
+        Tone.PLAIN if row.category.is_harmless else _choose_level_tone(row.level) for row in snapshot.summary
+    ]
+    for cells, tone in zip(table, (Tone.MUTED, *tones), strict=True):
         aligned = (f"{cell:{side}{width}}" for cell, side, width in zip(cells, "<<<>><", widths, strict=True))
-        yield "  ".join(aligned).rstrip()
+        yield ColouredText(("  ".join(aligned).rstrip(), tone))
     yield ""
     for category in dict.fromkeys(row.category for row in snapshot.summary):
         yield f"- {category.title}: {category.meaning}"
@@ -195,7 +213,7 @@ def _print_notices(notices: Iterable[LogNotice], *, as_json: bool) -> None:
         if as_json:
             print(json.dumps({"type": "notice", **_notice_to_json(notice)}), flush=True)
         else:
-            print_wrapped(f"etcdtui: {sanitize(notice.message, 4000)}", sys.stderr)
+            print_warning(sanitize(notice.message, 4000))
 
 
 def _format_utc(at: float) -> str:

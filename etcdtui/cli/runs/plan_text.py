@@ -6,7 +6,7 @@ import json
 import shlex
 from typing import TYPE_CHECKING
 
-from etcdtui.terminal_output import wrap_for_terminal
+from etcdtui.terminal_output import ColouredText, Tone, apply_colours, wrap_for_terminal
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
@@ -21,11 +21,11 @@ def print_plan(procedure: Procedure, *, as_json: bool) -> None:
     if as_json:
         print(json.dumps(make_plan_event(procedure)))
         return
-    print(sanitize(procedure.title))
+    print(apply_colours(ColouredText((sanitize(procedure.title), Tone.STRONG))))
     if procedure.warning:
-        print(wrap_for_terminal(f"  ▲ {sanitize(procedure.warning, 2000)}"))
+        print(wrap_for_terminal(ColouredText((f"  ▲ {sanitize(procedure.warning, 2000)}", Tone.WARN))))
     for label, value in procedure.summary:
-        print(wrap_for_terminal(f"  {sanitize(label)}: {sanitize(value, 2000)}"))
+        print(wrap_for_terminal(ColouredText((f"  {sanitize(label)}: ", Tone.MUTED), sanitize(value, 2000))))
     for reason in procedure.reasons:
         print(wrap_for_terminal(f"  {sanitize(reason, 2000)}"))
     # Consecutive steps of one phase share a number. A step without a phase gets its own.
@@ -35,11 +35,14 @@ def print_plan(procedure: Procedure, *, as_json: bool) -> None:
         if not step.phase or step.phase != phase:
             number += 1
             phase = step.phase
-            print(f"{number:>3} {sanitize(phase or step.title)}")
+            print(apply_colours(ColouredText((f"{number:>3} {sanitize(phase or step.title)}", Tone.STRONG))))
         if phase and step.title != phase:
             print(f"    {sanitize(step.title)}")
         if step.argv:
-            print(f"    {sanitize(step.host or 'here')}: {sanitize(shlex.join(step.argv), 4000)}")
+            command = sanitize(shlex.join(step.argv), 4000)
+            print(
+                apply_colours(ColouredText(f"    {sanitize(step.host or 'here')}: ", (command, Tone.ACTION)))
+            )
 
 
 def make_plan_event(procedure: Procedure) -> dict[str, object]:

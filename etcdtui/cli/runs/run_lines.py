@@ -13,11 +13,34 @@ from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, 
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.kinds import get_kind
-from etcdtui.procedures.states import StepState
-from etcdtui.terminal_output import StatusLine, format_progress_bar, is_terminal, truncate_to_terminal
+from etcdtui.procedures.states import Ending, StepState
+from etcdtui.terminal_output import (
+    ColouredText,
+    StatusLine,
+    Tone,
+    format_progress_bar,
+    is_terminal,
+    truncate_to_terminal,
+)
 from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
 
-_STATE_LABELS = {StepState.WAITING: "confirm"}
+Status = tuple[str, Tone]
+"""The word in the first column, with its tone."""
+
+_NO_STATUS: Status = ("", Tone.PLAIN)
+_WARNING_STATUS: Status = ("warning", Tone.WARN)
+_STEP_STATUSES: dict[StepState, Status] = {
+    StepState.WAITING: ("confirm", Tone.WARN),
+    StepState.RUNNING: ("running", Tone.ACTION),
+    StepState.VERIFYING: ("verifying", Tone.ACTION),
+    StepState.DONE: ("done", Tone.GOOD),
+    StepState.FAILED: ("failed", Tone.BAD),
+    StepState.SKIPPED: ("skipped", Tone.MUTED),
+    StepState.CANCELLED: ("cancelled", Tone.WARN),
+}
+_RUNNING_STATUS = _STEP_STATUSES[StepState.RUNNING]
+_ENDING_TONES = {Ending.DONE: Tone.GOOD, Ending.REFUSED: Tone.BAD, Ending.FAILED: Tone.BAD}
+STATUS_WIDTH = 10  # columns
 SHOW_AWAITING_AFTER_SECONDS = 3  # from then on, a running step also shows what it is waiting for
 
 
@@ -35,11 +58,11 @@ class RunPrinter:
         """Print the plan's warnings, which the user would otherwise miss with ``--yes``."""
         cautions = [text for label, text in self._procedure.summary if label in ("Warning", "Caution")]
         for warning in filter(None, (self._procedure.warning, *cautions)):
-            self._print_line("warning", warning)
+            self._print_line(_WARNING_STATUS, warning)
 
     def suggest_yes_flag(self) -> None:
         if self._is_terminal:
-            self._print_line("", "To answer yes, add --yes.")
+            self._print_line(_NO_STATUS, "To answer yes, add --yes.")
 
     def show_event(self, event: Event) -> None:
         match event:
@@ -49,12 +72,14 @@ class RunPrinter:
                 self._status_line.update(self._describe_progress(event))
             case Output() if self._verbose:
                 for line in filter(str.strip, sanitize_lines(event.text)):
-                    self._status_line.print_permanent(_format_line("", f"| {line}"), no_wrap=True)
+                    self._status_line.print_permanent(_format_line(_NO_STATUS, f"| {line}"), no_wrap=True)
             case Finished():
-                status = "partly" if event.incomplete else event.ending.value
+                status = event.ending.value, _ENDING_TONES.get(event.ending, Tone.WARN)
+                if event.incomplete:
+                    status = "partly", Tone.WARN
                 self._print_line(status, self._omit_repeated_failure(event.message))
                 for next_step in event.next_steps:
-                    self._print_line("next", next_step)
+                    self._print_line(("next", Tone.ACTION), next_step)
 
     def _omit_repeated_failure(self, message: str) -> str:
         """Replace the text of a failure that was just printed with a reference to it."""
@@ -68,9 +93,9 @@ class RunPrinter:
         self._last_step_event = event
         state = event.state
         title = sanitize(step.title)
-        status = "skipped" if event.already_done else _STATE_LABELS.get(state, state.value)
         if state is StepState.PENDING:
             return
+        status = _STEP_STATUSES[StepState.SKIPPED if event.already_done else state]
         if state is StepState.VERIFYING or (self._brief and state is StepState.RUNNING and not event.message):
             self._status_line.update(_format_line(status, title))
         elif self._brief and state is StepState.DONE:
@@ -82,17 +107,17 @@ class RunPrinter:
         if state is StepState.WAITING:
             self._show_gate(step, event)
 
-    def _show_briefly(self, status: str, title: str, event: StepChanged) -> None:
-        self._status_line.print_permanent(truncate_to_terminal(_format_line(status, title)))
+    def _show_briefly(self, status: Status, title: str, event: StepChanged) -> None:
+        self._status_line.print_truncated(_format_line(status, title))
         if event.warning and event.step != self._procedure.steps[-1].key:
-            self._print_line("warning", event.warning)
+            self._print_line(_WARNING_STATUS, event.warning)
 
     def _show_gate(self, step: Step, event: StepChanged) -> None:
         """Print what a waiting step asks the user to confirm or do: its facts and its commands."""
         commands = [(manual_command.host, manual_command.command) for manual_command in step.manual_commands]
         if event.gate is not None:
             for label, text in event.gate.facts:
-                self._print_line("", f"{label}: {text}")
+                self._print_line(_NO_STATUS, f"{label}: {text}")
             confirmed = list_confirmed_steps(self._procedure, step)
             commands += [
                 (confirmed_step.host, shlex.join(confirmed_step.argv) or event.gate.command)
@@ -102,16 +127,17 @@ class RunPrinter:
             if not command:
                 continue
             for line in sanitize_lines(f"{host or 'here'}: {command}", 20_000):
-                self._status_line.print_permanent(_format_line("", line), no_wrap=True)
+                command_line = _format_line(_NO_STATUS, ColouredText((line, Tone.ACTION)))
+                self._status_line.print_permanent(command_line, no_wrap=True)
 
     def _describe_progress(self, event: Progress) -> str:
         """Return the status line of a running step: the elapsed time, or the progress of its transfer."""
         title = sanitize(self._procedure.get_step(event.step).title)
         if event.measured_bytes is None:
             awaiting = sanitize(event.awaiting) if event.elapsed >= SHOW_AWAITING_AFTER_SECONDS else ""
-            return _format_line("running", f"{title}  {format_duration(event.elapsed)}  {awaiting}")
+            return _format_line(_RUNNING_STATUS, f"{title}  {format_duration(event.elapsed)}  {awaiting}")
         if event.note:
-            return _format_line("running", f"{title}: {sanitize(event.note)}")
+            return _format_line(_RUNNING_STATUS, f"{title}: {sanitize(event.note)}")
         parts = [format_size(event.measured_bytes)]
         if event.total:
             parts = [
@@ -124,12 +150,13 @@ class RunPrinter:
         if event.seconds_left is not None:
             parts.append(f"{format_duration(event.seconds_left)} left")
         details = " ".join(parts)
-        heading = truncate_to_terminal(_format_line("running", title), len(details) + 2)
-        return f"{heading}  {details}"
+        short_title = truncate_to_terminal(title, STATUS_WIDTH + len(details) + 2)
+        return _format_line(_RUNNING_STATUS, f"{short_title}  {details}")
 
-    def _print_line(self, status: str, message: str) -> None:
+    def _print_line(self, status: Status, message: str) -> None:
         self._status_line.print_permanent(_format_line(status, sanitize(message, 4000)))
 
 
-def _format_line(status: str, text: str) -> str:
-    return f"{status:<9} {text}"
+def _format_line(status: Status, text: str) -> str:
+    word, tone = status
+    return ColouredText((f"{word:<{STATUS_WIDTH}}", tone), text)

@@ -68,6 +68,7 @@ def run_cli(*args: str) -> int:
         (("demo", "--drill", "two-failed", "--nodes", "3"), "The drill two-failed has 5 nodes."),
         (("demo", "--drill", "two-failed"), "A drill needs a terminal."),
         (("nonsense",), "There is no command 'nonsense'.\nTo see all commands, run: etcdtui --help"),
+        (("replace", "masternode3"), "The dashboard has this command. Run etcdtui, and then type :replace"),
         (("lab", "do", "/does/not/exist", "stop", "masternode1"), "/does/not/exist"),
     ],
 )
@@ -296,10 +297,17 @@ class TestStatus:
             )
         )
         lines = list(format_status(view, assess_cluster_health(view), ()))
-        assert lines[2] == "  Reachable only through the API: masternode2."
+        assert lines[1] == "  Reachable only through the API: masternode2."
         assert "API" not in "".join(
             format_status(make_healthy_view(), assess_cluster_health(make_healthy_view()), ())
         )
+
+    def test_status_text_of_a_healthy_cluster_counts_its_members_once_and_lists_each_check(self) -> None:
+        view = make_healthy_view()
+        health = assess_cluster_health(view)
+        output = "\n".join(format_status(view, health, collect_findings(view, health)))
+        assert output.count("3/3") == 1
+        assert health.invariants and all(output.count(check.summary) == 1 for check in health.invariants)
 
     def test_status_text_escapes_terminal_control_sequences(self) -> None:
         view = make_healthy_view(name="\x1b[2J[/red]")

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from etcdtui.cli import main
-from etcdtui.cli.backup.rehearse import EXIT_INTERRUPTED, find_last_reliable_backup
+from etcdtui.cli.backup.last_backup import find_last_reliable_backup
+from etcdtui.cli.backup.rehearse import EXIT_INTERRUPTED
 from etcdtui.errors import Cancelled, ConfigError
 from etcdtui.model.backups.host_files import DIRTY_MARKER
 from etcdtui.model.backups.manifest import Manifest
@@ -79,6 +80,26 @@ def test_error_names_the_cluster_that_has_no_verified_backup(tmp_path: Path) -> 
     write_local_backup(tmp_path, STAMP, cluster="stage")
     with pytest.raises(ConfigError, match="no verified backup of prod"):
         find_newest(tmp_path)
+
+
+@pytest.mark.parametrize("command", ["verify", "space", "extract"])
+def test_last_names_the_newest_verified_backup_in_every_command_that_reads_one(
+    command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    config = tmp_path / "clusters.toml"
+    config.write_text(f'[clusters.prod]\nhosts = ["m1"]\n[clusters.prod.backups]\ndirectory = "{tmp_path}"\n')
+    monkeypatch.chdir(tmp_path)
+
+    def run(backup: str) -> tuple[int, str, str]:
+        return main.main([command, backup, "--config", str(config)]), *capsys.readouterr()
+
+    exit_code, _, errors = run("last")
+    assert exit_code == 64 and "no verified backup of prod" in errors
+    write_local_backup(tmp_path, STAMP)
+    write_local_backup(tmp_path, LATER)
+    exit_code, output, _ = run("last")
+    assert exit_code == run(LATER)[0] != 64
+    assert STAMP not in output and (command == "extract" or LATER in output)
 
 
 def test_metrics_record_success_interruption_and_usage_errors(

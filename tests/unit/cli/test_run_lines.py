@@ -30,6 +30,7 @@ EVENTS = (
 def _terminal_of_80_columns(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.setenv("NO_COLOR", "1")
 
 
 def print_run(*events, terminal: bool, verbose: bool = False) -> str:

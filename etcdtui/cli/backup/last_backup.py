@@ -1,0 +1,105 @@
+"""Finds the backup that the argument ``last`` stands for."""
+
+from __future__ import annotations
+
+import argparse
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
+from etcdtui.errors import ConfigError, EtcdTuiError
+from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.text import join_with_and
+
+if TYPE_CHECKING:
+    from etcdtui.model.backups.manifest import Manifest
+    from etcdtui.stores.search import SearchDirectories, SharedDirectory
+
+LAST_BACKUP = "last"
+
+
+def resolve_last_to_path(argument: str, options: argparse.Namespace) -> str:
+    """Return the snapshot that ``last`` stands for, and any other argument unchanged. Raises ConfigError.
+
+    A file or directory that is really called ``last`` takes precedence.
+    """
+    if argument != LAST_BACKUP or os.path.exists(argument):
+        return argument
+    return str(find_last_reliable_backup(*find_search_scope(options)))
+
+
+def resolve_last_to_stamp(argument: str, options: argparse.Namespace) -> str:
+    """Like ``resolve_last_to_path``, but return the time stamp, which names both files of the backup."""
+    from etcdtui.stores.search import STAMP_PATTERN
+
+    resolved = resolve_last_to_path(argument, options)
+    stamp = STAMP_PATTERN.search(Path(resolved).name)
+    return stamp[0] if stamp and resolved != argument else resolved
+
+
+def find_search_scope(options: argparse.Namespace) -> tuple[SearchDirectories, str]:
+    """Return the local backup directories and the name of the selected cluster, which is empty if there is
+    none.
+    """
+    from etcdtui.cli.backup.shared_directories import list_shared_directories
+
+    directories = list_backup_directories(options)
+    try:
+        config = load_cluster_config(options)
+    except ConfigError:
+        return directories, ""
+    own_directories = [directory for directory in directories if isinstance(directory, Path)]
+    shared_directories = list_shared_directories(config, load_saved_inventory(config))
+    return (*own_directories, *shared_directories), config.name
+
+
+class _LocalSnapshot(NamedTuple):
+    manifest: Manifest
+    path: Path
+    directory: Path | SharedDirectory
+
+
+def find_last_reliable_backup(directories: SearchDirectories, cluster: str) -> Path:
+    """Return the newest snapshot that is verified and was not taken with --force.
+
+    If ``cluster`` is empty, a backup of any cluster will do.
+    """
+    backups = [
+        _LocalSnapshot(manifest, snapshot, directory)
+        for directory in directories
+        for manifest, snapshot in _list_reliable_backups(directory)
+    ]
+    backups.sort(key=lambda backup: (backup.manifest.taken_at, backup.path.name), reverse=True)
+    for manifest, snapshot, directory in backups:
+        if isinstance(directory, Path):
+            if cluster in ("", manifest.cluster):
+                return snapshot
+        elif directory.accept(snapshot.parent):
+            return snapshot
+    searched = [str(directory) for directory in directories if isinstance(directory, Path)]
+    of_cluster = f" of {cluster}" if cluster else ""
+    in_directories = f", in {join_with_and(searched)}" if searched else ""
+    raise ConfigError(
+        f"There is no verified backup{of_cluster} on this machine{in_directories}.",
+        f"Specify a file, or take a backup: {format_cli_command('backup')}",
+    )
+
+
+def _list_reliable_backups(directory: Path | SharedDirectory) -> Iterator[tuple[Manifest, Path]]:
+    """Yield the manifest and snapshot path of each verified backup that was not taken with --force."""
+    from etcdtui.model.backups.host_files import DIRTY_MARKER
+    from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
+    from etcdtui.procedures.backup.manifests import read_manifest
+
+    parent = directory if isinstance(directory, Path) else directory.path
+    for path in parent.glob(f"*/*{MANIFEST_SUFFIX}"):
+        with suppress(EtcdTuiError):
+            manifest = read_manifest(path)
+            if manifest is None:
+                continue
+            snapshot = path.with_name(manifest.snapshot.name)
+            if manifest.is_good and DIRTY_MARKER not in snapshot.name and os.path.isfile(snapshot):
+                yield manifest, snapshot
