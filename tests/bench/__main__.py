@@ -31,6 +31,7 @@ from tests.bench.report import Result, describe_load
 LAB_PARTS = (
     "refresh",
     "start",
+    "idle",
     "watched",
     "graphs",
     "keys",
@@ -80,6 +81,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
                     yield from refresh.run_benchmark(lab, quick)
                 if "start" in parts:
                     yield from startup.run_benchmark(lab, directory, quick)
+                if "idle" in parts:
+                    yield from steady_state.measure_idle_dashboard(lab, directory, quick)
                 if "watched" in parts:
                     yield from host_overhead.run_benchmark(lab, directory, quick)
                 if "graphs" in parts:

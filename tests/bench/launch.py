@@ -13,6 +13,17 @@ from etcdtui.child_processes import processes
 from tests.bench.terminal import TerminalProgram
 
 PANE_TITLES = ("1 Members", "2 Latency", "3 Backups", "4 Findings")
+EMPTY_APP_TEXT = "nothing to show"
+_EMPTY_APP = f"""
+from textual.app import App
+from textual.widgets import Static
+
+class EmptyApp(App):
+    def compose(self):
+        yield Static({EMPTY_APP_TEXT!r})
+
+EmptyApp().run()
+"""
 
 
 def make_environment(directory: Path) -> dict[str, str]:
@@ -29,6 +40,11 @@ def start_dashboard(
 ) -> TerminalProgram:
     argv = [sys.executable, "-m", "etcdtui", option, str(config)]
     return TerminalProgram(argv, env, columns=columns, lines=lines)
+
+
+def start_empty_app(env: Mapping[str, str]) -> TerminalProgram:
+    """Start a Textual app that only shows ``EMPTY_APP_TEXT``. No Textual app can start faster."""
+    return TerminalProgram([sys.executable, "-c", _EMPTY_APP], env, columns=120, lines=36)
 
 
 def time_python_startup(env: Mapping[str, str]) -> float:

@@ -1,4 +1,4 @@
-"""Cost of monitoring nine members, and response time while all hosts are frozen."""
+"""Cost of the idle dashboard and of monitoring nine members, and response time while all hosts are frozen."""
 
 from __future__ import annotations
 
@@ -19,6 +19,33 @@ from tests.bench.terminal import TerminalProgram
 SETTLE_SECONDS = 12.0
 NAME = "7 key to screen while every SSH server is frozen"
 GOAL = "< 100 ms, < 1 s"
+IDLE_SIZES = ((120, 36), (200, 55))
+MAX_IDLE_CORE_SHARE = 0.05
+
+
+def measure_idle_dashboard(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
+    """Measure the CPU use of the dashboard of a healthy cluster while no key is pressed."""
+    goal = f"≤ {MAX_IDLE_CORE_SHARE:.0%} of a core"
+    for columns, lines in IDLE_SIZES:
+        name = f"the idle dashboard, {columns}×{lines}"
+        with start_dashboard(
+            lab.config, make_environment(directory), columns=columns, lines=lines
+        ) as program:
+            if program.wait_for_text(*HEALTHY_VERDICT, timeout=30) is None:
+                yield Result(name, f"no verdict: {program.get_output_tail()}", goal, None)
+                continue
+            time.sleep(SETTLE_SECONDS)
+            before, started = process_usage.read_cpu_seconds(program.pid), time.monotonic()
+            written = program.bytes_written
+            time.sleep(15 if quick else 45)  # a multiple of the interval at which hosts are read
+            after, elapsed = process_usage.read_cpu_seconds(program.pid), time.monotonic() - started
+            output = (program.bytes_written - written) / elapsed
+        if before is None or after is None:
+            yield Result(name, "not measured: the program is gone, or there is no /proc", goal, None)
+            continue
+        share = (after - before) / elapsed
+        details = [f"over {elapsed:.0f} s; {output / 1000:.1f} kB/s to the terminal", describe_load()]
+        yield Result(name, f"{share:.1%} of a core", goal, share <= MAX_IDLE_CORE_SHARE, details)
 
 
 def measure_large_cluster(directory: Path, nodes: int, quick: bool) -> Iterator[Result]:
