@@ -6,8 +6,10 @@ Slow imports are inside the functions that need them.
 from __future__ import annotations
 
 import argparse
+import gc
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import load_cluster_config, make_cluster
@@ -23,6 +25,20 @@ if TYPE_CHECKING:
     MakeApp = Callable[[Cluster], EtcdTui]
 
 
+@contextmanager
+def _suspend_garbage_collection() -> Iterator[None]:
+    """Nearly every object that the start creates stays alive, so scanning them is wasted time.
+
+    The app turns the collection on again once it has started.
+    """
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.enable()
+
+
+@_suspend_garbage_collection()
 def run_dashboard(options: argparse.Namespace) -> int:
     """Open the dashboard, which is what ``etcdtui`` does without a command."""
     config = load_cluster_config(options)

@@ -24,15 +24,9 @@ from etcdtui.monitoring.hosts.transport_pool import TransportPool
 from etcdtui.monitoring.readiness import are_locations_listed, is_startup_finished
 from etcdtui.monitoring.saved_inventory import SavedClusterState, get_inventory_path
 from etcdtui.monitoring.watch_list import HOST_NAMES_TIMEOUT, WatchList
-from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
-from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.monitoring.watchers.prometheus_watcher import PrometheusWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.openshift.host.host_scripts import (
-    build_documented_health_command,
-    format_documented_health_commands,
-)
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.factory import open_backup_locations
@@ -48,6 +42,7 @@ if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api_client import ApiClient
 
 HEALTH_CHECK_TIMEOUT = 30.0  # seconds
+VERDICT_DRAWING_SECONDS = 0.15
 
 
 class Cluster:
@@ -93,10 +88,10 @@ class Cluster:
         self._prometheus = PrometheusWatcher(config, self._state, self._api_client.get)
         self._profile_lock = threading.Lock()
 
-    def start(self, on_change: Callable[[], None] = lambda: None) -> None:
+    def start(self, on_change: Callable[[], None] | None = None) -> None:
         """Start monitoring and return immediately. ``on_change`` is called from other threads."""
-        self._state.set_listener(on_change)
-        self._watchers.start()
+        self._state.set_listener(on_change or (lambda: None))
+        self._watchers.start(VERDICT_DRAWING_SECONDS if on_change else 0.0)
 
     def start_diagnosing(self) -> None:
         """Start adding diagnoses of unhealthy members, and a profile of a slow cluster, to the views."""
@@ -171,6 +166,9 @@ class Cluster:
 
         The API is polled too if it is responding, because a node may just have been cordoned.
         """
+        from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
+        from etcdtui.monitoring.watchers.host_watchers import HostWatcher
+
         deadline = time.monotonic() + timeout
         watcher_types = (HostWatcher,) if self.view().api.problem else (HostWatcher, ApiWatcher)
         requested_at = self._trigger_polls(
@@ -255,6 +253,8 @@ class Cluster:
 
         Raises Forbidden, which names the missing permission, or Unreachable or one of its subclasses.
         """
+        from etcdtui.monitoring.watchers.host_watchers import HostWatcher
+
         transport = self.runner(host)
         transport.open_host_access()
         self._trigger_polls(lambda watcher: isinstance(watcher, HostWatcher))
@@ -279,6 +279,11 @@ class Cluster:
         """Run ``etcdctl endpoint health``. Return the host, the command as a user would type it, and its raw
         output.
         """
+        from etcdtui.openshift.host.host_scripts import (
+            build_documented_health_command,
+            format_documented_health_commands,
+        )
+
         query_host = self._selector.get_selected_host()
         layout = self.get_read_layout(query_host.host, etcd=True)
         completed = query_host.runner.run(

@@ -1,10 +1,16 @@
-"""The running watchers of a cluster, which are started and stopped as its hosts and members become known."""
+"""The running watchers of a cluster, which are started and stopped as its hosts and members become known.
+
+The watchers are imported where they are started, because the dashboard's first frame needs none of them.
+"""
 
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from importlib import import_module
+from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
 from etcdtui.errors import EtcdTuiError
@@ -20,19 +26,16 @@ from etcdtui.monitoring.hosts.host_registry import HostRegistry
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
 from etcdtui.monitoring.problems import make_problem
-from etcdtui.monitoring.quorum_recheck import QuorumRecheck
-from etcdtui.monitoring.readiness import has_responded_since, is_verdict_due
+from etcdtui.monitoring.readiness import are_members_queried, has_responded_since, is_verdict_due
 from etcdtui.monitoring.saved_inventory import SavedClusterState
-from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
-from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
-from etcdtui.monitoring.watchers.host_watchers import HostWatcher, LinkWatcher
-from etcdtui.monitoring.watchers.peer_port_watcher import PeerPortWatcher
-from etcdtui.monitoring.watchers.stored_version import StoredVersionWatcher
-from etcdtui.monitoring.watchers.unlisted_watcher import UnlistedEndpointWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.text import sanitize
+
+if TYPE_CHECKING:
+    from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
+    from etcdtui.monitoring.watchers.host_watchers import HostWatcher, LinkWatcher
+    from etcdtui.openshift.host.host_output import HostAccess
 
 # For this long, a list from a member that has a leader takes priority over other lists.
 MEMBER_LIST_PRIORITY_SECONDS = 8.0
@@ -40,6 +43,7 @@ LIVENESS_CHECK_TIMEOUT = 0.6  # seconds
 # How long the API watcher waits for the members' first responses before it starts.
 MAX_API_START_DELAY_SECONDS = 1.5
 HOST_NAMES_TIMEOUT = 5.0  # seconds, right after startup
+_VERDICT_MODULES = ("etcdtui.model.findings.all_rules", "humanize")
 
 
 class WatchList:
@@ -74,10 +78,15 @@ class WatchList:
         self._names_known = threading.Event()  # set once the hosts are known by name
         self._names_known.set()  # nothing to wait for before ``start``
 
-    def start(self) -> None:
-        """Start the watchers in the background, and return immediately."""
+    def start(self, drawing_seconds: float = 0.0) -> None:
+        """Start the watchers in the background, and return immediately.
+
+        ``drawing_seconds`` is the time that a screen gets to draw the first verdict before the API is loaded.
+        """
         self._names_known.clear()
-        threading.Thread(target=self._start_initial_watchers, name="begin", daemon=True).start()
+        threading.Thread(
+            target=self._start_initial_watchers, args=(drawing_seconds,), name="begin", daemon=True
+        ).start()
 
     def close(self) -> None:
         """Close every watcher, and prevent new ones from starting."""
@@ -95,7 +104,7 @@ class WatchList:
         """Wait until the hosts' names are known. This blocks only right after startup."""
         self._names_known.wait(timeout)
 
-    def _start_initial_watchers(self) -> None:
+    def _start_initial_watchers(self, drawing_seconds: float) -> None:
         """Start watching the configured and the saved hosts, then the API and the stores."""
         inventory = self._saved_state.load()
         if inventory.members is not None:
@@ -109,15 +118,29 @@ class WatchList:
             for name, address in inventory.hosts:
                 self._add_discovered_host(name, address)
         self._names_known.set()
+        from etcdtui.monitoring.quorum_recheck import QuorumRecheck
+        from etcdtui.monitoring.watchers.peer_port_watcher import PeerPortWatcher
+        from etcdtui.monitoring.watchers.stored_version import StoredVersionWatcher
+        from etcdtui.monitoring.watchers.unlisted_watcher import UnlistedEndpointWatcher
+
         self.start_watchers(QuorumRecheck(self._state, self.selector), *self._backup_watchers.fast_watchers)
         self.start_watchers(StoredVersionWatcher(self._state, self.selector, self.persist_inventory))
         self.start_watchers(
             PeerPortWatcher(self._state, self.selector),
             UnlistedEndpointWatcher(self._state, self.selector, self.handle_member_list),
         )
+        # The connections are now waiting for the network, so there is time to load what the verdict needs.
+        for module in _VERDICT_MODULES:
+            import_module(module)
         if self._config.kubeconfig is not None:
             # Importing kubernetes slows down every thread, so wait for the first verdict.
-            self._state.wait(lambda view: self._closed or is_verdict_due(view), MAX_API_START_DELAY_SECONDS)
+            view = self._state.wait(
+                lambda view: self._closed or is_verdict_due(view), MAX_API_START_DELAY_SECONDS
+            )
+            if are_members_queried(view):
+                time.sleep(drawing_seconds)
+            from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
+
             api_watcher = ApiWatcher(
                 self._config.kubeconfig or None,
                 self._config.context,
@@ -140,6 +163,8 @@ class WatchList:
 
     def _add_host(self, host: ConfiguredHost) -> None:
         """Register a host and start its watchers, unless it is already known."""
+        from etcdtui.monitoring.watchers.host_watchers import HostWatcher, LinkWatcher
+
         with self._lock:
             if self._closed or self._transports.find(host.name):
                 return
@@ -283,6 +308,8 @@ class WatchList:
 
     def _watch_endpoints(self, urls: Sequence[str]) -> None:
         """Start a watcher for each new endpoint in ``urls``, and stop the watchers of all unlisted ones."""
+        from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
+
         with self._lock:
             added, removed = self._state.set_endpoints(urls)
             to_stop = [self._endpoint_watchers.pop(url) for url in removed if url in self._endpoint_watchers]

@@ -9,8 +9,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from etcdtui.etcd.stderr_causes import find_last_error_line
-
 
 @dataclass(frozen=True, slots=True)
 class CommandResult:
@@ -34,6 +32,8 @@ class CommandResult:
     @property
     def reason(self) -> str:
         """Why the command failed, as a clause: its last error line, or otherwise its exit code."""
+        from etcdtui.etcd.stderr_causes import find_last_error_line
+
         return find_last_error_line(self.stderr_text()).rstrip(".") or f"exit code {self.status}"
 
 

@@ -13,11 +13,13 @@ from textual import on
 from textual.await_complete import AwaitComplete
 from textual.driver import Driver
 from textual.screen import ModalScreen, Screen
+from textual.timer import Timer
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.health import ClusterHealth, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
+from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
 from etcdtui.ui.actions import AppActions, CommandProvider
 from etcdtui.ui.background import CallFinished, close_with_timeout
 from etcdtui.ui.dashboard.header import is_connecting
@@ -43,6 +45,8 @@ from etcdtui.ui.terminal_app import GIL_SWITCH_INTERVAL, TerminalApp
 
 UPDATE_DELAY_SECONDS = 0.08  # members respond one after another, so wait for further changes
 MIN_UPDATE_INTERVAL = 0.25  # minimum seconds between two updates of the screen
+CONNECTING_UPDATE_INTERVAL = 0.5  # the same before the first verdict, which drawing would delay
+MAX_JOURNAL_CHECK_DELAY_SECONDS = 1.0  # if the first verdict takes longer
 CLOSE_TIMEOUT = 0.8  # seconds to wait for connections to close on exit
 GC_FREEZE_DELAY_SECONDS = 8.0  # by then, all required modules are loaded
 
@@ -86,9 +90,11 @@ class EtcdTui(AppActions, TerminalApp):
         self.guard_prompts = QuorumGuardPrompts(self, self.controller)
         self._tick_interval = tick
         self._last_update_at = -1.0
-        self._update_scheduled = False
+        self._update_timer: Timer | None = None
         self._change_posted = False
         self._paused_since: float | None = None
+        self._is_journal_checked = False
+        self._awaits_first_verdict = False  # set while the header says CONNECTING
 
     def get_default_screen(self) -> Screen[None]:
         return self.dashboard
@@ -107,7 +113,13 @@ class EtcdTui(AppActions, TerminalApp):
         self.set_interval(self._tick_interval, self._update_if_stale)
         self.set_timer(GC_FREEZE_DELAY_SECONDS, _freeze_long_lived_objects)
         sys.setswitchinterval(GIL_SWITCH_INTERVAL)
-        self.controller.check_interrupted_runs()
+        self.set_timer(MAX_JOURNAL_CHECK_DELAY_SECONDS, self._check_journal_once)
+
+    def _check_journal_once(self) -> None:
+        """Look for interrupted runs. This loads many modules, so it waits for the first verdict."""
+        if not self._is_journal_checked and self.screen_stack:
+            self._is_journal_checked = True
+            self.controller.check_interrupted_runs()
 
     def on_unmount(self) -> None:
         def close() -> None:
@@ -131,10 +143,17 @@ class EtcdTui(AppActions, TerminalApp):
     def _schedule_update(self) -> None:
         """Schedule a screen update soon, but no more often than a reader can follow."""
         self._change_posted = False
-        if not self._update_scheduled:
-            self._update_scheduled = True
-            seconds_until_allowed = self._last_update_at + MIN_UPDATE_INTERVAL - self.clock()
-            self.set_timer(max(UPDATE_DELAY_SECONDS, seconds_until_allowed), self.update_state)
+        min_interval = MIN_UPDATE_INTERVAL
+        if self._awaits_first_verdict:
+            view = self.cluster.view()
+            if are_members_queried(view) or is_view_complete(view):
+                self.update_state()  # there is nothing more to wait for
+                return
+            min_interval = CONNECTING_UPDATE_INTERVAL
+        if self._update_timer is None:
+            seconds_until_allowed = self._last_update_at + min_interval - self.clock()
+            delay = max(UPDATE_DELAY_SECONDS, seconds_until_allowed)
+            self._update_timer = self.set_timer(delay, self.update_state)
 
     def _update_if_stale(self) -> None:
         """Update the screen so that ages keep counting, unless a change has just updated it."""
@@ -143,11 +162,14 @@ class EtcdTui(AppActions, TerminalApp):
             self.update_state()
 
     def update_state(self) -> None:
-        self._update_scheduled = False
+        if self._update_timer is not None:
+            self._update_timer.stop()
+            self._update_timer = None
         self._last_update_at = self.clock()
         if not self.screen_stack:
             return  # the app is closing
         current_state = self.read_current_state()
+        self._awaits_first_verdict = current_state.is_connecting
         if not current_state.is_connecting:
             self.extend_timeline(current_state.view.now, current_state.findings)
         if self._paused_since is None or self.state is None:
@@ -162,6 +184,8 @@ class EtcdTui(AppActions, TerminalApp):
         self.host_key_prompts.prompt_if_due()
         self.controller.prompt_for_next_interrupted()
         self.guard_prompts.prompt_if_due()
+        if not (self._awaits_first_verdict or self._is_journal_checked):
+            self.call_after_refresh(self._check_journal_once)
 
     def read_current_state(self) -> ScreenState:
         view = self.cluster.view()
@@ -261,3 +285,4 @@ def _freeze_long_lived_objects() -> None:
     gc.unfreeze()  # release the objects of a previously opened cluster
     gc.collect()
     gc.freeze()
+    gc.enable()  # the command line suspends it for the start

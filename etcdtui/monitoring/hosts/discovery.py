@@ -6,13 +6,16 @@ import ipaddress
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.model.membership.members import Member, MemberList
-from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.text import sanitize
+
+if TYPE_CHECKING:
+    from etcdtui.openshift.host.host_output import HostAccess
 
 _HOST_NAME_PATTERN = re.compile(r"[A-Za-z0-9._:%][A-Za-z0-9._:%-]*\Z")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
 from etcdtui.monitoring.hosts.discovery import (
@@ -13,7 +14,9 @@ from etcdtui.monitoring.hosts.discovery import (
     is_loopback,
     make_discovered_host,
 )
-from etcdtui.openshift.host.host_output import HostAccess
+
+if TYPE_CHECKING:
+    from etcdtui.openshift.host.host_output import HostAccess
 
 
 class HostRegistry:

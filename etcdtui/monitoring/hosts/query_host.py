@@ -5,14 +5,16 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Container
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from etcdtui.errors import Unreachable
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.runner import Runner
+
+if TYPE_CHECKING:
+    from etcdtui.openshift.host.host_output import HostAccess
 
 
 @dataclass(frozen=True, slots=True)
