@@ -11,7 +11,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import EtcdTuiError, TimedOut
-from etcdtui.monitoring.read_only_commands import is_read_only_command
 from etcdtui.remote.runner import CommandResult, Runner, Stream
 from etcdtui.text import format_shell_command
 
@@ -61,6 +60,8 @@ class CommandLog:
 
     def record_start(self, host: str, argv: Sequence[str]) -> int:
         """Record the start of a command, and return its number."""
+        from etcdtui.monitoring.read_only_commands import is_read_only_command  # keeps startup fast
+
         with self._lock:
             self._count += 1
             number = self._count

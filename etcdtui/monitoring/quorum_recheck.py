@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import HealthLevel, MemberHealth, assess_cluster_health
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.cluster_state import ClusterState
@@ -29,10 +29,11 @@ class QuorumRecheck(Watcher):
     def poll(self) -> None:
         """Switch to another query host once the current one has seen the failures for long enough."""
         view = self.state.view()
-        failed_rows = _list_unconfirmed_failures(view)
+        health = assess_cluster_health(view)
+        failed_rows = _list_unconfirmed_failures(view, health)
         if not failed_rows:
             self._observing_host = ""
-            if assess_cluster_health(view).level is not HealthLevel.NO_QUORUM:
+            if health.level is not HealthLevel.NO_QUORUM:
                 self.state.set_checked_from(())
             return
         if view.query_host != self._observing_host:
@@ -54,9 +55,8 @@ class QuorumRecheck(Watcher):
         """Do nothing, because this watcher only reads the shared state."""
 
 
-def _list_unconfirmed_failures(view: ClusterView) -> list[MemberHealth]:
+def _list_unconfirmed_failures(view: ClusterView, health: ClusterHealth) -> list[MemberHealth]:
     """Return the members that failed to respond, if the cluster's health is unknown."""
-    health = assess_cluster_health(view)
     if not view.query_host or health.level is not HealthLevel.UNKNOWN:
         return []
     return [row for row in health.members if row.problem and row.problem.fault is not Fault.NOT_QUERIED]

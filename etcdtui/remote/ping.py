@@ -6,7 +6,6 @@ import threading
 import time
 
 from etcdtui.errors import TimedOut, Unreachable
-from etcdtui.etcd.stderr_causes import find_last_error_line
 from etcdtui.remote.runner import Runner, Stream
 
 RESTART_TIMEOUT = 4.0  # seconds to open a new stream after one has closed
@@ -99,6 +98,8 @@ class Ping:
             pass  # the command may have exited; the next read reports why
 
     def _make_exit_error(self, stream: Stream) -> Unreachable:
+        from etcdtui.etcd.stderr_causes import find_last_error_line  # slow to import
+
         error_line = find_last_error_line(stream.stderr().decode("utf-8", "replace"), 99)
         if not error_line:
             # After ``close``, do not trigger a retry, which would open a new stream.

@@ -32,7 +32,7 @@ class CommandResult:
     @property
     def reason(self) -> str:
         """Why the command failed, as a clause: its last error line, or otherwise its exit code."""
-        from etcdtui.etcd.stderr_causes import find_last_error_line
+        from etcdtui.etcd.stderr_causes import find_last_error_line  # slow to import
 
         return find_last_error_line(self.stderr_text()).rstrip(".") or f"exit code {self.status}"
 

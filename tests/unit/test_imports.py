@@ -64,6 +64,8 @@ AFTER_THE_FIRST_FRAME = (
     *("etcdtui.cli.backup.backups", "etcdtui.etcd.snapshot", "etcdtui.model.findings.all_rules"),
     *("etcdtui.model.diagnosis", "etcdtui.openshift.csrs", "etcdtui.procedures.journal.migration"),
     *("etcdtui.monitoring.live_snapshot", "etcdtui.procedures.engine.engine", "etcdtui.procedures.registry"),
+    *("etcdtui.monitoring.watchers.endpoint_watcher", "etcdtui.monitoring.watchers.api_watcher"),
+    *("etcdtui.openshift.host.host_output", "etcdtui.etcd.stderr_causes"),
 )
 
 
@@ -111,6 +113,14 @@ def test_help_and_version_load_no_heavy_dependencies(arguments: list[str]) -> No
     )
     assert completed.returncode == 0, completed.stderr
     assert "etcdtui" in completed.stdout
+
+
+def test_ssh_loads_paramiko_without_invoke() -> None:
+    check = "import etcdtui.remote.ssh.ssh_runner, paramiko.config\nprint(paramiko.config.invoke)"
+    completed = subprocess.run(
+        [sys.executable, "-c", check], capture_output=True, text=True, timeout=120, cwd=ROOT
+    )
+    assert completed.stdout.strip() == "None", completed.stdout + completed.stderr
 
 
 def test_text_module_depends_only_on_humanize() -> None:

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from etcdtui.procedures.journal.reader import JournalEntry
 from etcdtui.procedures.states import StepState
+
+if TYPE_CHECKING:
+    from etcdtui.procedures.journal.reader import JournalEntry
 
 
 @dataclass(slots=True)

@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from itertools import permutations
 
+from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.invariants.observations import RaftPosition
 from etcdtui.model.cluster.view import ClusterView
 
@@ -53,8 +55,16 @@ def compare_revisions(view: ClusterView) -> RevisionComparison:
         if endpoint is None or status is None or not status.leader_id or not endpoint.progress.positions:
             continue
         if (status.cluster_id, status.member_id) == (member_list.cluster_id, member.id):
-            positions_by_id[member.id] = endpoint.progress.positions
-    return compare_positions(positions_by_id, frozenset(member.id for member in member_list.voters))
+            positions_by_id[member.id] = IdentityKey(endpoint.progress.positions)
+    voter_ids = frozenset(member.id for member in member_list.voters)
+    return _compare_cached(tuple(positions_by_id.items()), voter_ids)
+
+
+@lru_cache(maxsize=4)  # every watcher and every redraw needs it, but it changes only with a response
+def _compare_cached(
+    positions: tuple[tuple[int, IdentityKey[tuple[RaftPosition, ...]]], ...], voter_ids: frozenset[int]
+) -> RevisionComparison:
+    return compare_positions({member_id: key.value for member_id, key in positions}, voter_ids)
 
 
 def compare_positions(

@@ -1,0 +1,66 @@
+"""The first verdict is drawn without delay, and work that it does not need comes after it."""
+
+from __future__ import annotations
+
+import gc
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.cli import dashboard
+from etcdtui.errors import ConfigError
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.readings import Reading
+from etcdtui.ui import app
+from etcdtui.ui.procedure.controller import ProcedureController
+from tests.support.ui import fakes
+from tests.support.ui.driver import drive_app
+
+NEVER_SECONDS = 3600.0
+
+
+def make_connecting_view() -> ClusterView:
+    """Return a view in which only the first member has responded."""
+    view = fakes.make_healthy_view()
+    waiting = (replace(endpoint, status=Reading(), reads=Reading()) for endpoint in view.endpoints[1:])
+    return replace(view, endpoints=(view.endpoints[0], *waiting), started=view.now - 1)
+
+
+@pytest.fixture
+def journal_checks(monkeypatch: pytest.MonkeyPatch) -> list[ProcedureController]:
+    checks: list[ProcedureController] = []
+    monkeypatch.setattr(ProcedureController, "check_interrupted_runs", lambda self: checks.append(self))
+    return checks
+
+
+async def test_verdict_appears_with_the_last_response_and_the_journal_is_checked_after_it(
+    monkeypatch: pytest.MonkeyPatch, journal_checks: list[ProcedureController]
+) -> None:
+    monkeypatch.setattr(app, "UPDATE_DELAY_SECONDS", NEVER_SECONDS)
+    monkeypatch.setattr(app, "MAX_JOURNAL_CHECK_DELAY_SECONDS", NEVER_SECONDS)
+    async with drive_app(make_connecting_view()) as driver:
+        driver.cluster.on_change()
+        await driver.settle()
+        assert "CONNECTING" in driver.text and not journal_checks
+        driver.cluster.current_view = fakes.make_healthy_view()
+        driver.cluster.on_change()
+        await driver.wait_until(lambda: "HEALTHY" in driver.text and journal_checks)
+        driver.app.update_state()
+        await driver.settle()
+        assert len(journal_checks) == 1
+
+
+async def test_journal_is_checked_even_if_no_verdict_comes(journal_checks: list[ProcedureController]) -> None:
+    async with drive_app(make_connecting_view()) as driver:
+        await driver.wait_until(lambda: journal_checks)
+        assert "CONNECTING" in driver.text
+
+
+def test_garbage_collection_is_on_again_after_a_start_that_failed(monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(options: object) -> None:
+        raise ConfigError(f"collection is on: {gc.isenabled()}")
+
+    monkeypatch.setattr(dashboard, "load_cluster_config", fail)
+    with pytest.raises(ConfigError, match="collection is on: False"):
+        dashboard.run_dashboard(None)
+    assert gc.isenabled()
