@@ -120,6 +120,7 @@ class EtcdTui(AppActions, TerminalApp):
         if not self._is_journal_checked and self.screen_stack:
             self._is_journal_checked = True
             self.controller.check_interrupted_runs()
+            self.guard_prompts.prompt_if_due()  # second, because an interrupted run is more urgent
 
     def on_unmount(self) -> None:
         def close() -> None:
@@ -183,8 +184,9 @@ class EtcdTui(AppActions, TerminalApp):
         self._update_visible_screens()
         self.host_key_prompts.prompt_if_due()
         self.controller.prompt_for_next_interrupted()
-        self.guard_prompts.prompt_if_due()
-        if not (self._awaits_first_verdict or self._is_journal_checked):
+        if self._is_journal_checked:
+            self.guard_prompts.prompt_if_due()
+        elif not self._awaits_first_verdict:
             self.call_after_refresh(self._check_journal_once)
 
     def read_current_state(self) -> ScreenState:

@@ -198,7 +198,8 @@ def _format_summary(snapshot: LogSnapshot, min_level: LogLevel) -> Iterator[str]
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     yield ""
     tones = [
-        Tone.PLAIN if row.category.is_harmless else _choose_level_tone(row.level) for row in snapshot.summary
+        Tone.PLAIN if row.category.is_harmless else _choose_level_tone(max(row.level, LogLevel.WARN))
+        for row in snapshot.summary
     ]
     for cells, tone in zip(table, (Tone.MUTED, *tones), strict=True):
         aligned = (f"{cell:{side}{width}}" for cell, side, width in zip(cells, "<<<>><", widths, strict=True))
