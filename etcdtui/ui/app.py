@@ -120,7 +120,6 @@ class EtcdTui(AppActions, TerminalApp):
         if not self._is_journal_checked and self.screen_stack:
             self._is_journal_checked = True
             self.controller.check_interrupted_runs()
-            self.guard_prompts.prompt_if_due()  # second, because an interrupted run is more urgent
 
     def on_unmount(self) -> None:
         def close() -> None:
@@ -184,7 +183,7 @@ class EtcdTui(AppActions, TerminalApp):
         self._update_visible_screens()
         self.host_key_prompts.prompt_if_due()
         self.controller.prompt_for_next_interrupted()
-        if self._is_journal_checked:
+        if self._is_journal_checked:  # an interrupted run is more urgent than the quorum guard
             self.guard_prompts.prompt_if_due()
         elif not self._awaits_first_verdict:
             self.call_after_refresh(self._check_journal_once)
