@@ -42,6 +42,17 @@ class ClusterSettings:
     max_backup_age: float = DEFAULT_MAX_BACKUP_AGE_SECONDS  # seconds
 
 
+def _summarize_condition(endpoint: EndpointView) -> tuple[object, ...]:
+    """Return the parts of an endpoint that stay the same from poll to poll while nothing happens to it."""
+    status = endpoint.status.value
+    return (
+        endpoint.status.problem,
+        endpoint.reads.problem,
+        endpoint.reads.read_at is None,
+        status and (status.cluster_id, status.member_id, status.leader_id, status.learner, status.errors),
+    )
+
+
 class ClusterState:
     """Mutable state behind a lock. ``clock`` returns epoch seconds."""
 
@@ -73,7 +84,10 @@ class ClusterState:
         self._last_poll_starts: dict[object, float] = {}
 
     def set_listener(self, listener: Callable[[], None]) -> None:
-        """Call ``listener``, from any thread, after each change."""
+        """Call ``listener``, from any thread, after each change that should be shown at once.
+
+        It is not called for the routine measurements of a member, which a screen picks up every second.
+        """
         self._listener = listener
 
     def view(self) -> ClusterView:
@@ -166,16 +180,18 @@ class ClusterState:
 
     def update_endpoint(self, url: str, update: Callable[[EndpointView], EndpointView]) -> None:
         """Apply ``update`` to an endpoint, log any change in its problem, and record its metrics."""
+        is_significant = False
         with self._lock:
             if url in self._endpoints:
                 before = self._endpoints[url]
                 after = self._endpoints[url] = update(before)
+                is_significant = _summarize_condition(after) != _summarize_condition(before)
                 if (problem := after.status.problem) != before.status.problem:
                     log.info("etcd at %s: %s", url, problem or "responding again", extra={"about": url})
                 self._history = record_endpoint_metrics(
                     self._history, self._members.value, before, after, self.clock()
                 )
-        self._notify()
+        self._notify(is_significant)
 
     def set_endpoints(self, urls: Iterable[str]) -> tuple[set[str], set[str]]:
         """Replace the set of monitored endpoints, and return the added and the removed ones."""
@@ -190,9 +206,14 @@ class ClusterState:
 
     def set_members(self, member_list: MemberList) -> None:
         with self._lock:
+            known = self._members.value if self._has_live_member_list else None
             self._has_live_member_list = True
             self._members = self._members.with_value(member_list, self.clock())
-        self._notify()
+        # The members take turns to report the same list.
+        self._notify(
+            known is None
+            or (known.cluster_id, known.members) != (member_list.cluster_id, member_list.members)
+        )
 
     def set_provisional_members(self, member_list: MemberList, saved_at: float | None = None) -> None:
         """Set a member list from an earlier run or from a host, to be used until a member reports the real

@@ -90,7 +90,8 @@ class EtcdTui(AppActions, TerminalApp):
         self.guard_prompts = QuorumGuardPrompts(self, self.controller)
         self._tick_interval = tick
         self._last_update_at = -1.0
-        self._update_timer: Timer | None = None
+        self._update_timer: Timer | None = None  # after a change
+        self._tick_timer: Timer | None = None  # without one, for ages and routine measurements
         self._change_posted = False
         self._paused_since: float | None = None
         self._is_journal_checked = False
@@ -110,7 +111,6 @@ class EtcdTui(AppActions, TerminalApp):
         """
         self.cluster.start(self._post_view_changed)
         self.update_state()
-        self.set_interval(self._tick_interval, self._update_if_stale)
         self.set_timer(GC_FREEZE_DELAY_SECONDS, _freeze_long_lived_objects)
         sys.setswitchinterval(GIL_SWITCH_INTERVAL)
         self.set_timer(MAX_JOURNAL_CHECK_DELAY_SECONDS, self._check_journal_once)
@@ -155,19 +155,16 @@ class EtcdTui(AppActions, TerminalApp):
             delay = max(UPDATE_DELAY_SECONDS, seconds_until_allowed)
             self._update_timer = self.set_timer(delay, self.update_state)
 
-    def _update_if_stale(self) -> None:
-        """Update the screen so that ages keep counting, unless a change has just updated it."""
-        # A little less than a whole tick, so that an update made by the previous tick counts as stale.
-        if self.clock() - self._last_update_at > 0.9 * self._tick_interval:
-            self.update_state()
-
     def update_state(self) -> None:
-        if self._update_timer is not None:
-            self._update_timer.stop()
-            self._update_timer = None
+        for timer in (self._update_timer, self._tick_timer):
+            if timer is not None:
+                timer.stop()
+        self._update_timer = None
         self._last_update_at = self.clock()
         if not self.screen_stack:
             return  # the app is closing
+        # It repeats, because Textual skips a timer that starts late, and the screen must never stand still.
+        self._tick_timer = self.set_interval(self._tick_interval, lambda: self.call_next(self.update_state))
         current_state = self.read_current_state()
         self._awaits_first_verdict = current_state.is_connecting
         if not current_state.is_connecting:

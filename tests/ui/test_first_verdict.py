@@ -14,7 +14,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.ui import app
 from etcdtui.ui.procedure.controller import ProcedureController
 from tests.support.ui import fakes
-from tests.support.ui.driver import drive_app
+from tests.support.ui.driver import drive_app, poll_until
 
 NEVER_SECONDS = 3600.0
 
@@ -64,3 +64,14 @@ def test_garbage_collection_is_on_again_after_a_start_that_failed(monkeypatch: p
     with pytest.raises(ConfigError, match="collection is on: False"):
         dashboard.run_dashboard(None)
     assert gc.isenabled()
+
+
+async def test_screen_keeps_updating_without_any_announced_change() -> None:
+    cluster = fakes.FakeCluster(fakes.make_healthy_view())
+    dashboard_app = app.EtcdTui(cluster, fakes.FakeProcedures(), tick=0.2)
+    async with dashboard_app.run_test() as pilot:
+        for name in ("first", "second", "third"):
+            cluster.current_view = replace(cluster.current_view, name=name)
+            await poll_until(
+                pilot, lambda name=name: dashboard_app.state and dashboard_app.state.view.name == name
+            )

@@ -14,6 +14,7 @@ from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.backups.locations import LOCAL_MACHINE, LocationView
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
@@ -35,7 +36,14 @@ from etcdtui.monitoring.saved_inventory import (
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.runner import Runner
-from tests.support.clusters.views import NOW, make_endpoint, make_healthy_view, make_host_view, make_member
+from tests.support.clusters.views import (
+    NOW,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_member,
+    make_member_status,
+)
 from tests.support.waiting import WAIT_TIMEOUT
 
 RUNNER = cast("Runner", object())
@@ -349,3 +357,32 @@ class TestViewCompleteness:
                 hosts=(make_host_view(1, access_method=AccessMethod.API, facts=in_pod), *other_hosts)
             )
         ), "SSH failed"
+
+
+def test_listener_hears_of_a_members_changed_condition_but_not_of_routine_responses() -> None:
+    state = ClusterState(ClusterSettings("prod", read_only=False, api_configured=False))
+    healthy = make_endpoint(1)
+    state.set_endpoints([healthy.url])
+    calls: list[None] = []
+    state.set_listener(lambda: calls.append(None))
+
+    def is_announced(endpoint: EndpointView) -> bool:
+        calls.clear()
+        state.update_endpoint(healthy.url, lambda _: endpoint)
+        assert state.view().endpoints == (endpoint,)
+        return bool(calls)
+
+    def change_status(**changes: object) -> EndpointView:
+        return replace(healthy, status=healthy.status.with_value(make_member_status(1, **changes), 2.0))
+
+    assert is_announced(replace(healthy, reads=Reading()))
+    assert is_announced(healthy), "the first quorum read completes the verdict"
+    assert not is_announced(change_status(raft_index=10**9, db_size=1))
+    problem = Problem(Fault.SILENT, "No response.")
+    for changed in (
+        change_status(leader_id=0),
+        change_status(errors=("NOSPACE",)),
+        replace(healthy, status=healthy.status.with_problem(problem, 2.0)),
+        replace(healthy, reads=healthy.reads.with_problem(problem, 2.0)),
+    ):
+        assert is_announced(changed) and is_announced(healthy)
