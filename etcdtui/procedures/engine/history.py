@@ -5,12 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from etcdtui.procedures.journal.reader import JournalEntry
 from etcdtui.procedures.states import StepState
-
-if TYPE_CHECKING:
-    from etcdtui.procedures.journal.reader import JournalEntry
 
 
 @dataclass(slots=True)

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.monitoring import Cluster
+from etcdtui.procedures.journal.ownership import ClusterJournal
+from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
-    from etcdtui.procedures.journal.ownership import ClusterJournal
-    from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.restore.options import RestoreOptions
     from etcdtui.procedures.restore.survey import Survey
     from etcdtui.procedures.restore.survey_data import SurveyProgressCallback
@@ -27,13 +26,7 @@ class RestoreOperations:
 
     _cluster: Cluster
     _state: Path
-
-    @cached_property
-    def _journal(self) -> ClusterJournal:
-        from etcdtui.procedures.journal.ownership import ClusterJournal  # the first frame does not need it
-
-        cluster = self._cluster
-        return ClusterJournal(self._state / "journal", cluster.config, lambda: cluster.view().members.value)
+    _journal: ClusterJournal
 
     def survey_for_restore(self, on_progress: SurveyProgressCallback | None = None) -> Survey:
         """Collect all facts needed for a restore.
@@ -102,7 +95,6 @@ class RestoreOperations:
 
         The result is empty if the run is not a restore, or has no record.
         """
-        from etcdtui.procedures.journal.reader import JournalError
         from etcdtui.procedures.restore.change_report import format_change_report
 
         try:
