@@ -109,7 +109,6 @@ def _run_demo(options: argparse.Namespace) -> int:
                     collect_demo_findings,
                     FAULT_MENU,
                     demo.apply_fault,
-                    usage_notes,
                 )
 
             return open_dashboard(cluster, make_app, mouse=not options.no_mouse)
