@@ -1,4 +1,4 @@
-"""Make the screenshots of the README from a real lab: ``python screenshots/make.py [DIRECTORY]``.
+"""Make the screenshots of the README from a real lab: ``python -m screenshots.make [DIRECTORY]``.
 
 The program runs as in the demo, without a terminal, and its screen is saved as SVG. Run it on an idle
 machine.
@@ -7,8 +7,11 @@ machine.
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import os
 import re
 import sys
+import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -18,19 +21,25 @@ from textual.pilot import Pilot
 from etcdtui.config import clusters
 from etcdtui.drill.demo import INITIAL_BACKUP_COUNT, Demo, collect_demo_findings
 from etcdtui.lab.demo import Lab
+from etcdtui.lab.faults.load import NAMESPACE
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring import Cluster
+from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.ui.app import EtcdTui
 from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.procedure.screen import ProcedureScreen
 from etcdtui.ui.restore.advice_page import RestoreAdviceScreen
+from etcdtui.ui.theme import DARK_THEME
+from screenshots.svg_export import Screenshot, capture_screen, remove_text, render_svg
 
-DASHBOARD_SIZE, DIAGNOSIS_SIZE, PLAN_SIZE = (130, 40), (100, 23), (100, 20)
-LOGS_SIZE = (130, 36)
-GRAPH_FILL_SECONDS = 110.0  # seconds for the graphs to fill
+DASHBOARD_SIZE, PAGE_SIZE, SMALL_PAGE_SIZE = (130, 42), (130, 34), (110, 26)
+GRAPH_FILL_SECONDS = 45.0
+RUNAWAY_SECONDS = 15.0  # how long the database grows, so that the explorer has something to find
+CRASH_LOOP_SECONDS = 20.0  # until a member has crashed often enough to call it a loop
 WAIT_TIMEOUT = 180.0
+OPTIONAL_WAIT_TIMEOUT = 30.0
+RESTORE_TIMEOUT = 600.0
 
 
 class Camera:
@@ -39,13 +48,29 @@ class Camera:
     def __init__(self, lab: Lab, app: EtcdTui, pilot: Pilot[None], directory: Path) -> None:
         self.lab, self.app, self.pilot, self.directory = lab, app, pilot, directory
 
-    async def wait_for(self, condition: Callable[[], object]) -> None:
-        deadline = time.monotonic() + WAIT_TIMEOUT
+    async def wait_for(self, condition: Callable[[], object], timeout: float = WAIT_TIMEOUT) -> None:
+        deadline = time.monotonic() + timeout
         while not condition():
             if time.monotonic() > deadline:
-                self.take_screenshot("stuck")
-                raise SystemExit("The screen did not reach the expected state. See stuck.svg.")
-            await self.pilot.pause(0.2)
+                raise TimeoutError
+            await asyncio.sleep(0.2)
+
+    async def wait_until_loaded(self) -> None:
+        """Give the page time to finish its background calls. A page that keeps one running is taken as is."""
+        await asyncio.sleep(2)
+        with contextlib.suppress(TimeoutError):
+            await self.wait_for(
+                lambda: not any(thread.name.startswith("etcdtui-ui-") for thread in threading.enumerate()),
+                OPTIONAL_WAIT_TIMEOUT,
+            )
+        await asyncio.sleep(2)
+
+    async def run_lab_action(self, action: str, target: str) -> None:
+        await asyncio.to_thread(self.lab.run_action, action, target)
+
+    async def return_to_dashboard(self, size: tuple[int, int]) -> None:
+        self.app.action_home()
+        await self.pilot.resize_terminal(*size)
 
     async def press(self, *keys: str) -> None:
         """Press the keys slowly, because a new page ignores keys for a moment."""
@@ -53,79 +78,126 @@ class Camera:
             await self.pilot.pause(1.5)
             await self.pilot.press(key)
 
-    def take_screenshot(self, name: str) -> None:
-        svg = self.app.export_screenshot(title="etcdtui")
-        # Use the browser's own monospace font, because a README may not load fonts from elsewhere.
-        svg = re.sub(r"@font-face\s*{[^}]*}", "", svg)
-        svg = svg.replace("<svg ", '<svg xml:space="preserve" ', 1)  # else some viewers drop leading blanks
-        # Strip the lab's directory, so that paths look as they do on a real host.
-        root = rf"{re.escape(str(self.lab.directory))}/nodes/[\w-]+"
-        svg = re.sub(rf'textLength="[^"]*" ([^>]*>[^<]*?){root}', r"\1", svg)
+    def take_screenshot(self, name: str, screenshot: Screenshot | None = None) -> None:
+        # Without the lab's directory, paths look as they do on a real host.
+        host_root = rf"{re.escape(str(self.lab.directory))}/nodes/[\w-]+"
+        svg = render_svg(remove_text(screenshot or capture_screen(self.app), host_root))
         (self.directory / f"{name}.svg").write_text(svg, encoding="utf-8")
-        print(name)
+        print(name, flush=True)
 
 
-def has_only_good_findings(app: EtcdTui) -> bool:
-    findings = app.state.findings if app.state else ()
-    return bool(findings) and all(finding.severity is Severity.GOOD for finding in findings)
-
-
-def find_waiting_gate(app: EtcdTui) -> GateKind | None:
-    """Return the kind of gate that the running procedure is waiting at."""
+def find_step(app: EtcdTui, *states: StepState) -> Step | None:
+    """Return the first step of the running procedure that is in one of these states."""
     run = app.controller.run
-    steps = run.procedure.steps if run else ()
-    return next(
-        (step.gate.kind for step in steps if run and run.records[step.key].state is StepState.WAITING), None
-    )
+    if run is None:
+        return None
+    return next((step for step in run.procedure.steps if run.records[step.key].state in states), None)
 
 
-async def capture_scenes(camera: Camera) -> None:
-    """Capture a healthy cluster, the replacement of a damaged member, and a restore after quorum is lost."""
-    app, pause = camera.app, camera.pilot.pause
-    await pause(GRAPH_FILL_SECONDS)
-    await camera.wait_for(
-        lambda: app.dashboard.backups.row_counts[1] == INITIAL_BACKUP_COUNT and has_only_good_findings(app)
-    )
+def count_backups(app: EtcdTui) -> int:
+    return app.dashboard.backups.row_counts[1]
+
+
+def count_filled_cells(screenshot: Screenshot) -> int:
+    return sum(cell.text != " " for row in screenshot.rows for cell in row)
+
+
+async def capture_explorer(camera: Camera) -> None:
+    """Capture the explorer one level down, after a controller has filled a namespace."""
+    await camera.run_lab_action("runaway", "masternode1")
+    await asyncio.sleep(RUNAWAY_SECONDS)
+    await camera.run_lab_action("scale-down", NAMESPACE)
+    await camera.return_to_dashboard(SMALL_PAGE_SIZE)
+    await camera.press("colon")
+    await camera.pilot.press(*"space", "enter")
+    await camera.wait_until_loaded()
+    await camera.press("enter")
+    await camera.wait_until_loaded()
+    camera.take_screenshot("space")
+
+
+async def capture_incident(camera: Camera) -> None:
+    """Capture the dashboard, the diagnosis, the logs and the replacement plan for a damaged member."""
+    app = camera.app
+    await camera.return_to_dashboard(DASHBOARD_SIZE)
+    await asyncio.sleep(GRAPH_FILL_SECONDS)
+    await camera.run_lab_action("damage-data", "masternode3")
+    await camera.wait_for(lambda: any(finding.cause for finding in app.read_current_state().findings))
+    await camera.press("1", "G")
+    await asyncio.sleep(CRASH_LOOP_SECONDS)
     camera.take_screenshot("dashboard")
 
-    await camera.pilot.resize_terminal(*DIAGNOSIS_SIZE)
-    camera.lab.run_action("damage-data", "masternode3")
-    await camera.wait_for(lambda: any(finding.cause for finding in app.read_current_state().findings))
-    await pause(15)  # until it has crashed often enough to call it a loop
-    await camera.press("1", "G", "enter")
-    await pause(8)
+    await camera.pilot.resize_terminal(*SMALL_PAGE_SIZE)
+    await camera.press("enter")
+    await camera.wait_until_loaded()
     camera.take_screenshot("diagnosis")
 
-    await camera.pilot.resize_terminal(*LOGS_SIZE)
+    await camera.pilot.resize_terminal(*PAGE_SIZE)
     await camera.press("l", "0", "w")
     await camera.wait_for(lambda: isinstance(app.screen, LogScreen) and not app.screen.snapshot.is_loading)
-    await pause(2)
+    await asyncio.sleep(2)
     camera.take_screenshot("logs")
     await camera.press("escape")
 
-    await camera.pilot.resize_terminal(*PLAN_SIZE)
+    await camera.pilot.resize_terminal(*SMALL_PAGE_SIZE)
     await camera.press("X")
     await camera.wait_for(lambda: isinstance(app.screen, ProcedureScreen))
-    await pause(2)
+    await asyncio.sleep(2)
     camera.take_screenshot("replace-plan")
 
-    app.action_home()
-    camera.lab.run_action("damage-data", "masternode2")
+
+async def start_restore(camera: Camera) -> None:
+    """Lose the quorum, and accept what the wizard proposes."""
+    app = camera.app
+    await camera.return_to_dashboard(PAGE_SIZE)
+    await camera.run_lab_action("damage-data", "masternode2")
     await camera.wait_for(lambda: app.read_current_state().health.level is HealthLevel.NO_QUORUM)
-    await pause(15)
+    await asyncio.sleep(CRASH_LOOP_SECONDS)
     await camera.press("R")
     await camera.wait_for(lambda: isinstance(app.screen, RestoreAdviceScreen) and app.screen.survey_result)
-    await camera.press("enter", "enter", "enter")
-    await camera.wait_for(lambda: isinstance(app.screen, ProcedureScreen))
-    while find_waiting_gate(app) is not GateKind.PHRASE:
+    deadline = time.monotonic() + WAIT_TIMEOUT
+    while not app.controller.is_running:
+        if time.monotonic() > deadline:
+            raise TimeoutError
         await camera.press("enter")
-        await pause(1)
-        await camera.wait_for(lambda: find_waiting_gate(app))
-    await pause(5)
-    camera.take_screenshot("restore-gate")
+        await asyncio.sleep(1)
 
 
-async def run_app_and_capture(lab: Lab, directory: Path) -> None:
+async def capture_restore(camera: Camera) -> None:
+    """Run a restore. Capture its last typed confirmation, and the running step that shows the most."""
+    app = camera.app
+    running_screenshots: list[Screenshot] = []
+    has_typed_phrase = False
+    deadline = time.monotonic() + RESTORE_TIMEOUT
+    while app.controller.is_running and time.monotonic() < deadline:
+        await asyncio.sleep(0.5)
+        if step := find_step(app, StepState.WAITING):
+            await asyncio.sleep(2)
+            if step.gate.kind is GateKind.PHRASE:
+                camera.take_screenshot("restore-gate")
+                await camera.pilot.press(*step.gate.phrase)
+                has_typed_phrase = True
+            await camera.pilot.press("enter")
+        elif has_typed_phrase and find_step(app, StepState.RUNNING, StepState.VERIFYING):
+            running_screenshots = [max([*running_screenshots, capture_screen(app)], key=count_filled_cells)]
+    if not running_screenshots:
+        raise TimeoutError
+    camera.take_screenshot("restore", *running_screenshots)
+
+
+async def capture_scenes(camera: Camera) -> bool:
+    """Capture all scenes, and return whether the program reached them."""
+    try:
+        await camera.wait_for(lambda: count_backups(camera.app) >= INITIAL_BACKUP_COUNT)
+        for scene in (capture_explorer, capture_incident, start_restore, capture_restore):
+            await scene(camera)
+    except TimeoutError:
+        camera.take_screenshot("stuck")
+        return False
+    return True
+
+
+async def run_app_and_capture(lab: Lab, directory: Path) -> bool:
     """Run the program against the lab, and take the screenshots."""
     state, configured = lab.directory / "state", clusters.load_config(lab.config).get_cluster(None)
     with Demo(lab, configured, state) as demo:
@@ -133,14 +205,18 @@ async def run_app_and_capture(lab: Lab, directory: Path) -> None:
         cluster.start_diagnosing()
         app = EtcdTui(cluster, demo.create_operations(cluster), collect_demo_findings)
         async with app.run_test(size=DASHBOARD_SIZE) as pilot:
-            await capture_scenes(Camera(lab, app, pilot, directory))
+            return await capture_scenes(Camera(lab, app, pilot, directory))
 
 
 def main() -> None:
     directory = Path(sys.argv[1]) if len(sys.argv) > 1 else Path(__file__).parent
     directory.mkdir(parents=True, exist_ok=True)
+    os.environ["TEXTUAL_THEME"] = DARK_THEME.name
+    os.environ.pop("NO_COLOR", None)
     with Lab(on_progress=print) as lab:
-        asyncio.run(run_app_and_capture(lab, directory))
+        is_complete = asyncio.run(run_app_and_capture(lab, directory))
+    if not is_complete:
+        raise SystemExit(f"The screen did not reach the expected state. See {directory / 'stuck.svg'}.")
     print(f"The screenshots are in {directory}.")
 
 

@@ -6,19 +6,26 @@ from collections.abc import Callable
 from functools import partial
 from typing import ClassVar, cast
 
+from rich.text import Text
 from textual.command import Hit, Hits, Provider
 
-from etcdtui.errors import ConfigError
+from etcdtui.config.theme_choice import save_theme_choice
+from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.ui import requests
 from etcdtui.ui.backups.navigation import BackupActions
 from etcdtui.ui.commands import COMMANDS, AppCommand
 from etcdtui.ui.context_actions import ContextActions
 from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts
 from etcdtui.ui.journal.navigation import JournalActions
+from etcdtui.ui.keys import KEY_NAMES
 from etcdtui.ui.member_actions import MemberActions
 from etcdtui.ui.procedure.guard_prompt import QuorumGuardPrompts
 from etcdtui.ui.read_only import make_read_only_error
+from etcdtui.ui.rendering.styled_text import Role, get_palette
 from etcdtui.ui.restore.navigation import RestoreActions
+from etcdtui.ui.theme import THEMES
+
+NAME_MATCH_BONUS = 1000  # puts a command whose name was typed above those that only mention the word
 
 
 class CommandProvider(Provider):
@@ -34,14 +41,27 @@ class CommandProvider(Provider):
 
     async def discover(self) -> Hits:
         for command, run in self._list_allowed_commands():
-            yield Hit(1.0, command.name.capitalize(), run, help=command.help)
+            yield Hit(1.0, self._render_row(command), run, text=command.name)
 
     async def search(self, query: str) -> Hits:
         matcher = self.matcher(query)
         for command, run in self._list_allowed_commands():
             score = matcher.match(f"{command.name} {command.help}")
             if score > 0:
-                yield Hit(score, matcher.highlight(command.name.capitalize()), run, help=command.help)
+                is_named = command.name.startswith(query.lower().lstrip(":"))
+                yield Hit(
+                    score + NAME_MATCH_BONUS * is_named, self._render_row(command), run, text=command.name
+                )
+
+    def _render_row(self, command: AppCommand) -> Text:
+        """Render a command on one line: its name, its key and what it does."""
+        palette = get_palette(self.screen)
+        first_key = command.key.partition(",")[0]
+        return Text.assemble(
+            (f"{command.name:<13}", palette[Role.STRONG]),
+            (f"{KEY_NAMES.get(first_key, first_key):<3}", palette[Role.KEY]),
+            command.help,
+        )
 
 
 class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, ContextActions):
@@ -104,6 +124,22 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
         self.cluster.refresh()
         self.notify("Refreshing all sources.", timeout=2, markup=False)
 
+    def action_change_theme(self, choice: str = "") -> None:
+        """Switch to the named theme, or else to the other one, and remember it for the next start."""
+        choice = choice.lower() or ("light" if self.current_theme.dark else "dark")
+        if choice not in THEMES:
+            self.show_error(
+                ConfigError(f"There is no theme {choice[:40]!r}.", "Use :theme dark or :theme light.")
+            )
+            return
+        self.theme = THEMES[choice].name
+        try:
+            save_theme_choice(choice)
+        except EtcdTuiError as error:
+            self.notify(
+                f"The theme applies only until you quit. {error.message}", severity="warning", markup=False
+            )
+
     def action_trust(self) -> None:
         self.host_key_prompts.prompt_again()
 
@@ -129,6 +165,11 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
         from etcdtui.ui.documents.manual import ManualScreen
 
         self.open_screen_once(ManualScreen)
+
+    def action_command_palette(self) -> None:
+        from etcdtui.ui.dialogs.palette import CompactPalette
+
+        self.open_screen_once(CompactPalette)
 
     def action_command_line(self) -> None:
         from etcdtui.ui.dialogs.command_line import CommandLineScreen

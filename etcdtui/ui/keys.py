@@ -88,7 +88,7 @@ LISTS = [
     ("< > s", "Sort by another column"),
     ("S", "Reverse the order"),
     ("tab shift+tab", "Go to the next or previous pane"),
-    ("^p", "Open the palette of commands and themes"),
+    ("^p", "Open the palette of commands"),
 ]
 
 BACK = Binding("escape,q", "app.back", "Back", show=True, key_display="esc", tooltip="Go back")

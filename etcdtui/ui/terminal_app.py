@@ -8,11 +8,12 @@ from textual import events
 from textual.driver import Driver
 from textual.widgets import Input
 
+from etcdtui.config.theme_choice import load_theme_choice
 from etcdtui.text import sanitize_lines
 from etcdtui.ui.base import BaseApp, BaseScreen
 from etcdtui.ui.rendering import styled_text
 from etcdtui.ui.rendering.ascii import choose_terminal_driver
-from etcdtui.ui.theme import DEFAULT_THEME
+from etcdtui.ui.theme import DARK_THEME, LIGHT_THEME, THEMES
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 from etcdtui.ui.widgets.type_ahead import TypeAhead
 
@@ -20,7 +21,7 @@ GIL_SWITCH_INTERVAL = 0.0005  # the longest that a busy thread may delay a key p
 
 
 class TerminalApp(BaseApp):
-    """An app with etcdtui's theme, which adapts to terminals without colours or UTF-8."""
+    """An app with etcdtui's themes, which adapts to terminals without colours or UTF-8."""
 
     def __init__(self, driver_class: type[Driver] | None = None) -> None:
         colour = "NO_COLOR" not in os.environ
@@ -28,9 +29,10 @@ class TerminalApp(BaseApp):
         super().__init__(
             driver_class=driver_class or choose_terminal_driver(), ansi_color=None if colour else True
         )
-        self.register_theme(DEFAULT_THEME)
-        if not os.environ.get("TEXTUAL_THEME"):
-            self.theme = DEFAULT_THEME.name
+        self.register_theme(DARK_THEME)
+        self.register_theme(LIGHT_THEME)
+        requested_theme = self.get_theme(os.environ.get("TEXTUAL_THEME", ""))
+        self.theme = (requested_theme or THEMES.get(load_theme_choice(), DARK_THEME)).name
         self.stylesheet.set_variables(self.get_css_variables())
         self._type_ahead = TypeAhead()
 

@@ -10,6 +10,7 @@ from textual.screen import Screen
 
 from etcdtui.ui import keys
 from etcdtui.ui.commands import COMMANDS, AppCommand
+from etcdtui.ui.documents.section_columns import SectionColumns
 from etcdtui.ui.page import TextPage
 from etcdtui.ui.read_only import READ_ONLY_NOTICE, is_write_action
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
@@ -21,6 +22,7 @@ SYMBOL_LEGEND: tuple[Line, ...] = (
     (("◆ ", Role.ADVICE), ("learner, or advice", Role.PLAIN)),
     (("○ ", Role.MUTED), ("unknown, or pending", Role.PLAIN)),
 )
+MIN_KEY_CELLS = 7
 HelpRows = Sequence[tuple[str, str]]
 
 
@@ -31,6 +33,7 @@ class HelpScreen(TextPage):
 
     def __init__(self, page_keys: HelpRows = ()) -> None:
         super().__init__()
+        self.body = SectionColumns(id="text", classes="text")
         self._page_keys = page_keys
 
     def on_mount(self) -> None:
@@ -51,10 +54,11 @@ def list_active_keys(screen: Screen[Any]) -> HelpRows:
 
 def render_key_section(title: str, rows: HelpRows) -> list[Paragraph]:
     paragraphs = [Paragraph(((title, Role.STRONG),))]
+    rows = [(key.replace("1 2 3 4 5 6 7 8 9", "1 to 9"), description) for key, description in rows]
+    key_width = max([MIN_KEY_CELLS, *(len(key) for key, _ in rows)]) + 2
     for key, description in rows:
-        key_text = fit_to_width(key.replace("1 2 3 4 5 6 7 8 9", "1 to 9"), 16)
-        line = (("  ", Role.PLAIN), (key_text, Role.KEY), (description, Role.PLAIN))
-        paragraphs.append(Paragraph(line, indent=18))
+        line = (("  ", Role.PLAIN), (fit_to_width(key, key_width), Role.KEY), (description, Role.PLAIN))
+        paragraphs.append(Paragraph(line, indent=key_width + 2))
     return [*paragraphs, Paragraph(())]
 
 

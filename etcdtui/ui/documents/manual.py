@@ -8,11 +8,11 @@ from rich.style import Style
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.containers import VerticalScroll
+from textual.containers import Horizontal, VerticalScroll
 
 from etcdtui.manual.pages import TOPIC_GROUPS, find_page, read_page
 from etcdtui.ui import keys
-from etcdtui.ui.documents.page_text import PageText
+from etcdtui.ui.documents.page_text import PageText, list_sections
 from etcdtui.ui.page import BasePage
 from etcdtui.ui.read_only import READ_ONLY_NOTICE
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, fit_to_width
@@ -20,6 +20,7 @@ from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList, ListEntry
 
 TOPIC_COLUMN_CELLS = 17
+WIDTH_CLASSES = [(0, "-narrow"), (120, "-wide")]  # a wide screen has a second column
 
 
 class ManualIndex(ItemList):
@@ -46,8 +47,10 @@ class ManualIndex(ItemList):
 
 
 class ManualScreen(BasePage):
-    """Lists all pages of the manual. Enter opens the selected one."""
+    """Lists all pages of the manual. Enter opens the selected one, and a wide screen previews it."""
 
+    CSS_PATH = "../styles/manual.tcss"
+    HORIZONTAL_BREAKPOINTS = WIDTH_CLASSES
     AUTO_FOCUS = "ItemList"
     BINDINGS: ClassVar[list[BindingType]] = [keys.BACK, keys.COMMAND]
 
@@ -55,7 +58,28 @@ class ManualScreen(BasePage):
         self.title_bar.set_line(
             (("Manual", Role.STRONG), (" · press Enter to open a page, or use :help TOPIC", Role.PLAIN))
         )
-        yield ManualIndex()
+        with Horizontal():
+            yield ManualIndex()
+            with VerticalScroll(classes="beside", can_focus=False):
+                yield PageText("")
+
+    def on_mount(self) -> None:
+        self._preview_selected_page()
+
+    @on(ManualIndex.Moved)
+    def _preview_selected_page(self) -> None:
+        if topic := self.query_one(ManualIndex).cursor_key:
+            self.query_one(PageText).show_markdown(read_page(topic).text)
+            self.query_one(VerticalScroll).scroll_home(animate=False)
+
+    @on(PageText.Followed)
+    def _follow_link(self, event: PageText.Followed) -> None:
+        event.stop()
+        topic, _, section = event.link.partition("#")
+        if "://" in event.link:
+            copy_text(self, event.link)
+        elif topic := topic or self.query_one(ManualIndex).cursor_key or "":
+            self.app.push_screen(ManualPageScreen(topic, section))
 
     @on(ItemList.Chosen)
     def _open_selected_page(self, event: ItemList.Chosen) -> None:
@@ -67,7 +91,8 @@ class ManualPageScreen(BasePage):
     """Shows one page of the manual, scrolled to ``section``. Links work with the mouse."""
 
     CSS_PATH = "../styles/manual.tcss"
-    AUTO_FOCUS = "VerticalScroll"
+    HORIZONTAL_BREAKPOINTS = WIDTH_CLASSES
+    AUTO_FOCUS = "#page"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("k", "scroll('up')", "Up", show=False),
         Binding("j", "scroll('down')", "Down", show=False),
@@ -87,8 +112,11 @@ class ManualPageScreen(BasePage):
     def compose_content(self) -> ComposeResult:
         notice = READ_ONLY_NOTICE if self.app.cluster.read_only else ()
         self.title_bar.set_line((("Manual", Role.STRONG), (f" · {self.page.topic}", Role.PLAIN), *notice))
-        with VerticalScroll():
-            yield PageText(self.page.text)
+        with Horizontal():
+            with VerticalScroll(id="page"):
+                yield PageText(self.page.text)
+            with VerticalScroll(classes="beside", can_focus=False):
+                yield PageText(_write_outline(self.page.text))
 
     def action_scroll(self, direction: str) -> None:
         getattr(self.query_one(VerticalScroll), f"action_scroll_{direction}")()
@@ -116,6 +144,15 @@ class ManualPageScreen(BasePage):
     def _scroll_to_section(self, section: str) -> None:
         line = self.query_one(PageText).find_section_line(section)
         self.query_one(VerticalScroll).scroll_to(y=line, animate=False)
+
+
+def _write_outline(markdown: str) -> str:
+    """Return Markdown with links to the sections of a page and to all pages."""
+    links = [f"- [{title}](#{anchor})" for title, anchor in list_sections(markdown)]
+    blocks = ["### On this page", "\n".join(links)] if links else []
+    for heading, topics in TOPIC_GROUPS.items():
+        blocks += [f"### {heading}", ", ".join(f"[{topic}]({topic})" for topic in topics)]
+    return "\n\n".join(blocks)
 
 
 def _make_page_row(topic: str) -> Paragraph:

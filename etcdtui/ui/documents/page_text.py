@@ -50,6 +50,10 @@ class PageText(Static):
         self._page_layout = PageLayout(markdown, self._highlight_code)
         super().__init__(self._page_layout)
 
+    def show_markdown(self, markdown: str) -> None:
+        self._page_layout = PageLayout(markdown, self._highlight_code)
+        self.update(self._page_layout)
+
     def find_section_line(self, anchor: str) -> int:
         """Return the line at which the section with this anchor starts, or 0 if there is none."""
         self._page_layout.lay_out(self.size.width)
@@ -103,6 +107,13 @@ class PageLayout(Visual):
         self, width: int, height: int | None, style: Style, options: RenderOptions
     ) -> list[Strip]:
         return self.lay_out(width).render_strips(width, height, style, options)
+
+
+def list_sections(markdown: str) -> list[tuple[str, str]]:
+    """Return the title and the anchor of each second-level heading."""
+    blocks = SyntaxTreeNode(MarkdownIt().parse(markdown)).children
+    headings = [block for block in blocks if block.type == "heading" and block.markup == "##"]
+    return [(_render_inline(heading).plain, _make_anchor(heading)) for heading in headings]
 
 
 def _render_block(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:

@@ -1,4 +1,4 @@
-"""Lays out as many graphs as fit, each with its title and latest values, plus one shared legend.
+"""Lays out as many graphs as fit, with the events and alerts below them.
 
 This module uses no widgets.
 """
@@ -10,7 +10,9 @@ from dataclasses import dataclass, replace
 from math import ceil
 
 from etcdtui.model.cluster.measurements.history import (
+    FAILED_READ,
     HISTORY_RETENTION_SECONDS,
+    READ_STEP_SECONDS,
     GraphMetric,
     MetricHistory,
     TimelineEvent,
@@ -24,15 +26,10 @@ from etcdtui.model.cluster.measurements.metric_display import (
 from etcdtui.model.cluster.measurements.prometheus_data import HOUR, STEP_SECONDS_BY_SPAN
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.text import format_duration, sanitize
-from etcdtui.ui.graphs.plot import (
-    ALERT_MARKER,
-    MEMBER_COLOURS,
-    Graph,
-    draw_graph,
-    get_event_style,
-    get_member_style,
-)
+from etcdtui.ui.graphs.legend import LegendEntry, render_heading
+from etcdtui.ui.graphs.plot import ALERT_MARKER, FAILURE_SYMBOL, Graph, draw_graph, get_event_style
 from etcdtui.ui.rendering.styled_text import (
+    LINE_ROLES,
     Line,
     Role,
     Span,
@@ -46,10 +43,15 @@ from etcdtui.ui.screen_state import ScreenState
 
 METRICS = tuple(GraphMetric)
 SPAN_SECONDS = (120.0, 600.0, HISTORY_RETENTION_SECONDS)
+# Until the user chooses a span, it grows through these, so that the data fills most of the width.
+GROWING_SPAN_SECONDS = tuple(60.0 * minutes for minutes in (1, 2, 3, 5, 7, 10, 15, 20, 30, 45))
 AXIS_STEP_SECONDS = 10  # the time axis moves in steps, so that unchanged graphs are not redrawn in between
-PREFERRED_GRAPH_WIDTH, PREFERRED_GRAPH_HEIGHT = 54, 10  # below this size in cells, fewer graphs are shown
-MIN_GRAPH_WIDTH, MIN_GRAPH_HEIGHT = 30, 6  # below this size, a graph shows only its title and latest values
-GRAPH_GAP = 2
+PREFERRED_GRAPH_WIDTH, PREFERRED_GRAPH_HEIGHT = 54, 9  # below this size in cells, fewer graphs are shown
+MIN_PLOT_WIDTH, MIN_PLOT_HEIGHT = 30, 3  # below this size, a graph shows only its title and latest values
+MIN_HEIGHT_FOR_EVENTS, MIN_HEIGHT_FOR_NOTES = 8, 11  # a lower pane gives all its lines to the graphs
+MIN_HEIGHT_FOR_LONG_LEGEND = 10  # of a graph whose legend may take two lines
+MIN_HEIGHT_FOR_ROW_GAP = 12  # of a graph that has a blank line above it
+GRAPH_GAP = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,19 +64,19 @@ class GraphOptions:
 
 
 def choose_grid_size(width: int, height: int) -> tuple[int, int]:
-    """Return the columns and rows of graphs that fit. Their product divides the number of metrics."""
-    available_height = height - 2  # without the two legends
-    if width < 2 * PREFERRED_GRAPH_WIDTH + GRAPH_GAP:
-        return 1, max(1, min(3, available_height // PREFERRED_GRAPH_HEIGHT))
-    fits_three_rows = available_height >= 3 * (PREFERRED_GRAPH_HEIGHT - 1)
-    return (2, 3) if fits_three_rows else (2, 1)
+    """Return the columns and rows of graphs that fit."""
+    columns = max(1, min(3, (width + GRAPH_GAP) // (PREFERRED_GRAPH_WIDTH + GRAPH_GAP)))
+    rows = max(1, (height - 2) // PREFERRED_GRAPH_HEIGHT)  # without the events and the notes
+    if columns == 3 and rows > 3:
+        return 2, 3  # wide graphs show more than tall ones
+    return columns, min(rows, len(METRICS) // columns)
 
 
 def list_page_metrics(metric: GraphMetric, width: int, height: int) -> tuple[GraphMetric, ...]:
-    """Return the metrics on the page of graphs that includes ``metric``."""
+    """Return the metrics on the page of graphs that includes ``metric``. The last page is also full."""
     columns, rows = choose_grid_size(width, height)
     page_size = columns * rows
-    page_start = METRICS.index(metric) // page_size * page_size
+    page_start = min(METRICS.index(metric) // page_size * page_size, len(METRICS) - page_size)
     return METRICS[page_start : page_start + page_size]
 
 
@@ -102,20 +104,20 @@ def choose_span(state: ScreenState, opened: bool) -> float:
         return HOUR
     history_seconds = state.view.now - (state.view.history.start_time or state.view.now)
     return next(
-        (span for span in SPAN_SECONDS if span >= history_seconds + AXIS_STEP_SECONDS),
+        (span for span in GROWING_SPAN_SECONDS if span >= history_seconds + AXIS_STEP_SECONDS),
         HISTORY_RETENTION_SECONDS,
     )
 
 
 def render_graphs(state: ScreenState, options: GraphOptions, width: int, height: int) -> list[Line]:
-    """Render one page of graphs, with the member legend above, and the events and alerts below."""
+    """Render one page of graphs, with the events and alerts below."""
     view, history = state.view, state.view.history
     prometheus_history = (
         view.prometheus.get_history(options.span).value
         or view.prometheus.get_history(HOUR).value
         or MetricHistory()
     )
-    notes = _render_prometheus_notes(view, options.span, width) if height > PREFERRED_GRAPH_HEIGHT else []
+    notes = _render_prometheus_notes(view, options.span, width) if height >= MIN_HEIGHT_FOR_NOTES else []
     if not history.series and not prometheus_history.series:
         return [muted_line("No metrics yet."), *notes]
     end = ceil(view.now / AXIS_STEP_SECONDS) * AXIS_STEP_SECONDS
@@ -124,31 +126,38 @@ def render_graphs(state: ScreenState, options: GraphOptions, width: int, height:
     events = tuple(event for event in history.merge_events(prometheus_history) if start <= event.at <= end)
     firing_alerts = view.prometheus.list_firing_alerts(view.now)
     alerts = tuple(alert.since for alert in firing_alerts if start <= alert.since <= end)
-    use_braille = options.colour and len(names) <= len(MEMBER_COLOURS)
-    lines = truncate_lines(wrap_line(_render_member_legend(names), width), 3, width)
-    columns, rows = choose_grid_size(width, height)
-    graph_width = (width - GRAPH_GAP * (columns - 1)) // columns
-    graph_height = max(1, (height - len(lines) - len(notes) - 1) // rows)
-    blocks = []
+    use_braille = options.colour and len(names) <= len(LINE_ROLES)
+    graphs = []
     for metric in list_page_metrics(options.metric, width, height):
-        own_series = history.select_series(metric, start)
-        prometheus_series = {
-            name: series.drop_covered(own_series.get(name))
-            for name, series in prometheus_history.select_series(metric, start).items()
-        }
-        own_lines = tuple((names.index(name), series) for name, series in own_series.items())
-        prometheus_lines = tuple(
-            (names.index(name), series) for name, series in prometheus_series.items() if series.points
+        own_lines, prometheus_lines = (
+            tuple((names.index(name), series) for name, series in source.select_series(metric, start).items())
+            for source in (history, prometheus_history)
         )
         limits = get_thresholds(metric, state.health)
-        graph = Graph(metric, own_lines, limits, events, start, end, use_braille, prometheus_lines, alerts)
-        blocks.append(_render_graph(state, graph, graph_width, graph_height))
-    for first in range(0, len(blocks), columns):
-        side_by_side = blocks[first : first + columns]
-        for parts in zip(*side_by_side, strict=True):
-            lines.append(tuple(span for part in parts for span in _pad_line(part, graph_width + GRAPH_GAP)))
-    event_legend = truncate_lines(wrap_line(_render_event_legend(events), width), 1, width)
-    return [*lines, *event_legend, *notes]
+        graphs.append(
+            Graph(metric, own_lines, limits, events, start, end, use_braille, prometheus_lines, alerts)
+        )
+    short_names = shorten_host_names([sanitize(name, 100) for name in names])
+    labels = [short_names[sanitize(name, 100)] for name in names]
+    named_events = [replace(event, subject=short_names.get(event.subject, event.subject)) for event in events]
+    marker_legend = _render_marker_legend(named_events, any(map(_has_failed_reads, graphs)))
+    if marker_legend and height >= MIN_HEIGHT_FOR_EVENTS:
+        notes = truncate_lines(wrap_line(marker_legend, width), 1, width) + notes
+    columns, rows = choose_grid_size(width, height)
+    graph_width = (width - GRAPH_GAP * (columns - 1)) // columns
+    lines: list[Line] = []
+    for row in range(rows):
+        if row and (height - len(notes)) // rows > MIN_HEIGHT_FOR_ROW_GAP:
+            lines.append(())
+        graph_height = max(1, (height - len(notes) - len(lines)) // (rows - row))
+        blocks = [
+            _render_graph(state, graph, labels, graph_width, graph_height)
+            for graph in graphs[row * columns : (row + 1) * columns]
+        ]
+        for *left_parts, last_part in zip(*blocks, strict=True):
+            padded = (span for part in left_parts for span in _pad_line(part, graph_width + GRAPH_GAP))
+            lines.append((*padded, *last_part))
+    return [*lines, *notes]
 
 
 def _list_member_names(state: ScreenState, prometheus_history: MetricHistory, start: float) -> list[str]:
@@ -194,34 +203,49 @@ def _render_prometheus_notes(view: ClusterView, span: float, width: int) -> list
     return lines
 
 
-def _render_graph(state: ScreenState, graph: Graph, width: int, height: int) -> list[Line]:
-    """Render one graph below its title and each member's latest value, in exactly ``height`` lines."""
-    title: list[Span] = [(METRIC_TITLES[graph.metric], Role.STRONG)]
-    rows = state.health.members
-    for member_index, series in sorted(graph.lines, key=lambda line: line[0]):
-        symbol, role = get_member_style(member_index)
-        is_responding = member_index < len(rows) and rows[member_index].is_current
-        value = None
-        if is_responding or graph.metric is GraphMetric.READ:
-            value = series.get_current_value(state.view.now)
-        is_over_limit = value is not None and graph.lowest_limit is not None and value > graph.lowest_limit
-        text = format_metric_value(graph.metric, value)
-        value_span = (f"▲{text}", Role.WARN) if is_over_limit else (text, Role.PLAIN)
-        title += [(f"  {symbol}:", role), value_span]
+def _render_graph(state: ScreenState, graph: Graph, labels: list[str], width: int, height: int) -> list[Line]:
+    """Render one graph below its title and legend, in exactly ``height`` lines."""
+    title: Line = ((METRIC_TITLES[graph.metric], Role.STRONG),)
     if graph.metric is GraphMetric.READ and state.view.prometheus.get_history(HOUR).value:
-        title.append(("  not in Prometheus", Role.MUTED))
-    lines = wrap_line(tuple(title), width)
+        title += ((" · not in Prometheus", Role.MUTED),)
+    member_indexes = sorted({member_index for member_index, _ in (*graph.lines, *graph.prometheus_lines)})
+    entries = [
+        LegendEntry(index, labels[index], _render_latest_value(state, graph, index))
+        for index in member_indexes
+    ]
+    max_lines = 3 if height >= MIN_HEIGHT_FOR_LONG_LEGEND else 2
+    lines = render_heading(title, entries, width, max_lines, use_braille=graph.use_braille)
     if not graph.lines and not graph.prometheus_lines:
         uses_etcdctl = any(
             endpoint.transport is EndpointTransport.ETCDCTL for endpoint in state.view.endpoints
         )
-        lines.append(
-            muted_line("Not measured: etcd is queried via etcdctl." if uses_etcdctl else "No samples yet.")
-        )
-    elif width >= MIN_GRAPH_WIDTH and height - len(lines) >= MIN_GRAPH_HEIGHT:
+        reason = "Not measured: etcd is queried via etcdctl." if uses_etcdctl else "No samples yet."
+        lines += wrap_line(muted_line(reason), width)
+    elif width >= MIN_PLOT_WIDTH and height - len(lines) >= MIN_PLOT_HEIGHT:
         lines += draw_graph(_drop_newest_points(graph, state.view.now), width, height - len(lines))
     padding: list[Line] = [()] * height
     return [*lines, *padding][:height]
+
+
+def _render_latest_value(state: ScreenState, graph: Graph, member_index: int) -> Span:
+    rows = state.health.members
+    is_responding = member_index < len(rows) and rows[member_index].is_current
+    series = dict(graph.lines).get(member_index)
+    value = None
+    if series is not None and (is_responding or graph.metric is GraphMetric.READ):
+        value = series.get_current_value(state.view.now)
+    text = format_metric_value(graph.metric, value)
+    if value == FAILED_READ:
+        return text, Role.BAD
+    if value is not None and graph.lowest_limit is not None and value > graph.lowest_limit:
+        return f"▲{text}", Role.WARN
+    return text, Role.PLAIN
+
+
+def _has_failed_reads(graph: Graph) -> bool:
+    return graph.metric is GraphMetric.READ and any(
+        value == FAILED_READ for _, series in graph.lines for _, value in series.points
+    )
 
 
 def _drop_newest_points(graph: Graph, now: float) -> Graph:
@@ -229,35 +253,27 @@ def _drop_newest_points(graph: Graph, now: float) -> Graph:
 
     They are still changing, and redrawing for each change would triple the CPU use.
     """
-    is_shortest_span = graph.end - graph.start == min(SPAN_SECONDS)
+    is_short_span = graph.end - graph.start <= min(SPAN_SECONDS)
+    interval = READ_STEP_SECONDS if is_short_span else AXIS_STEP_SECONDS
     lines = []
     for member_index, series in graph.lines:
-        interval = series.step if is_shortest_span else AXIS_STEP_SECONDS
         stable_series = series.slice_until(now // interval * interval)
         if stable_series.points:
             lines.append((member_index, stable_series))
     return replace(graph, lines=tuple(lines))
 
 
-def _render_member_legend(names: list[str]) -> Line:
-    short_labels = shorten_host_names([sanitize(name, 60) for name in names])
-    spans: list[Span] = []
-    for member_index, name in enumerate(names):
-        symbol, role = get_member_style(member_index)
-        spans += [(f"{symbol}:{short_labels[sanitize(name, 60)]}", role), ("  ", Role.PLAIN)]
-    return (*spans, ("× failed", Role.MUTED))
-
-
-def _render_event_legend(events: tuple[TimelineEvent, ...]) -> Line:
-    """Render the events newest first, because the line may be too short for all of them."""
-    spans: list[Span] = []
+def _render_marker_legend(events: list[TimelineEvent], has_failed_reads: bool) -> Line:
+    """Explain the markers in the graphs. The newest events come first, because the line may be too short."""
+    spans: list[Span] = [(f"{FAILURE_SYMBOL} failed read   ", Role.MUTED)] if has_failed_reads else []
     for event in reversed(events):
         time_text = time.strftime("%H:%M:%S", time.localtime(event.at))
         spans += [
             get_event_style(event),
-            (f" {time_text} {sanitize(describe_event(event), 60)}  ", Role.PLAIN),
+            (f" {time_text} ", Role.MUTED),
+            (f"{sanitize(describe_event(event), 60)}   ", Role.PLAIN),
         ]
-    return tuple(spans) or muted_line("No elections (E) or procedures (P) in this period.")
+    return tuple(spans)
 
 
 def _pad_line(line: Line, width: int) -> Line:

@@ -6,8 +6,10 @@ from typing import ClassVar
 
 from textual import events
 from textual.binding import BindingType
+from textual.content import Content
 from textual.geometry import Region
 from textual.strip import Strip
+from textual.style import Style
 from textual.widget import Widget
 
 from etcdtui.model.cluster.measurements.history import GraphMetric
@@ -25,8 +27,17 @@ from etcdtui.ui.graphs.grid import (
 )
 from etcdtui.ui.messages import LatencyChosen, SpanChosen
 from etcdtui.ui.rendering.ascii import needs_ascii
-from etcdtui.ui.rendering.styled_text import Line, get_palette, to_plain_text, to_strip
+from etcdtui.ui.rendering.styled_text import Line, Palette, Role, get_palette, to_plain_text, to_strip
 from etcdtui.ui.screen_state import ScreenState
+
+TAB_LABELS = {
+    GraphMetric.READ: "Read",
+    GraphMetric.FSYNC: "Fsync",
+    GraphMetric.COMMIT: "Commit",
+    GraphMetric.PEER: "Peers",
+    GraphMetric.REQUESTS: "Requests",
+    GraphMetric.DATABASE: "Size",
+}
 
 
 class GraphsPane(Widget, can_focus=True):
@@ -42,6 +53,7 @@ class GraphsPane(Widget, can_focus=True):
         self._metric: GraphMetric | None = None  # None selects the first metric that has a history
         self._span: float | None = None  # None lets the span grow with the history
         self._lines: list[Line] = []
+        self._border_inputs: tuple[float, tuple[GraphMetric, ...], Palette] | None = None
 
     @property
     def text(self) -> str:
@@ -65,12 +77,32 @@ class GraphsPane(Widget, can_focus=True):
         super().watch_has_focus(_has_focus)
         self._draw_graphs()
 
-    def action_turn_page(self, pages: int) -> None:
-        if self._state is not None:
-            visible_metrics = list_page_metrics(self._metric or choose_first_metric(self._state), *self.size)
-            page_start = METRICS.index(visible_metrics[0])
-            new_page_start = (page_start + pages * len(visible_metrics)) % len(METRICS)
-            self._metric = METRICS[new_page_start]
+    def on_mount(self) -> None:
+        self.app.theme_changed_signal.subscribe(self, lambda _: self.call_later(self._draw_graphs))
+
+    def on_click(self, event: events.Click) -> None:
+        """Show the graph whose tab was clicked, or the next time range after a click on the title."""
+        if metric := event.style.meta.get("metric"):
+            self._metric = GraphMetric(metric)
+            self._draw_graphs()
+        elif event.style.meta.get("span"):
+            self.action_cycle_span()
+
+    def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
+        event.stop()
+        self.action_turn_page(1, wrap=False)
+
+    def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
+        event.stop()
+        self.action_turn_page(-1, wrap=False)
+
+    def action_turn_page(self, direction: int, wrap: bool = True) -> None:
+        if self._state is None:
+            return
+        visible_metrics = list_page_metrics(self._metric or choose_first_metric(self._state), *self.size)
+        index = METRICS.index(visible_metrics[-1 if direction > 0 else 0]) + direction
+        if wrap or 0 <= index < len(METRICS):
+            self._metric = METRICS[index % len(METRICS)]
             self._draw_graphs()
 
     def action_cycle_span(self) -> None:
@@ -98,13 +130,25 @@ class GraphsPane(Widget, can_focus=True):
             if old_lines[row : row + 1] != self._lines[row : row + 1]:  # slices, as either may be shorter
                 self.refresh(Region(0, row, width, 1))
         visible_metrics = list_page_metrics(metric, width, height)
-        pages = " ".join(f"({name})" if name in visible_metrics else name for name in METRICS)
-        title = f"5 Graphs (last {format_duration(span)})"
-        subtitle = "" if visible_metrics == METRICS else pages
-        if (title, subtitle) != (self.border_title, self.border_subtitle):  # setting them repaints everything
-            self.border_title = title
-            self.border_subtitle = subtitle
+        border_inputs = (span, visible_metrics, get_palette(self))
+        if border_inputs != self._border_inputs:  # setting the titles repaints everything
+            self._border_inputs = border_inputs
+            range_text = (f"last {format_duration(span)}", Style.from_meta({"span": span}))
+            self.border_title = Content.assemble("5 Graphs · ", range_text)
+            self.border_subtitle = _render_tabs(visible_metrics, get_palette(self))
 
     def render_line(self, y: int) -> Strip:
         line = self._lines[y] if y < len(self._lines) else ()
         return to_strip(line, self.size.width, get_palette(self), self.rich_style)
+
+
+def _render_tabs(visible_metrics: tuple[GraphMetric, ...], palette: Palette) -> Content:
+    """Render a tab for each graph and highlight the visible ones. There are no tabs if all are visible."""
+    if visible_metrics == METRICS:
+        return Content()
+    tabs = []
+    for metric, label in TAB_LABELS.items():
+        look = palette[Role.ACTIVE_TAB if metric in visible_metrics else Role.MUTED]
+        style = Style.from_rich_style(look) + Style.from_meta({"metric": metric.value})
+        tabs.append(Content.assemble((f" {label} ", style)))
+    return Content.assemble(("│", Style.from_rich_style(palette[Role.GRID]))).join(tabs)

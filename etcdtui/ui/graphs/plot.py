@@ -1,13 +1,10 @@
-"""One graph as styled lines: axes, limits, events and a line for each member, drawn by plotext."""
+"""One graph as styled lines: axes, limits, events and a line for each member."""
 
 from __future__ import annotations
 
-import re
-import time
-from collections.abc import Iterator
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import lru_cache
-from math import ceil, floor, log10
 
 from etcdtui.model.cluster.measurements.history import (
     FAILED_READ,
@@ -18,32 +15,25 @@ from etcdtui.model.cluster.measurements.history import (
     TimelineEvent,
     find_peaks,
 )
-from etcdtui.model.cluster.measurements.metric_display import (
-    LATENCY_THRESHOLDS,
-    Threshold,
-    format_metric_value,
-)
-from etcdtui.ui.rendering.styled_text import Line, Role
+from etcdtui.model.cluster.measurements.metric_display import Threshold, format_metric_value
+from etcdtui.ui.graphs.axes import ValueAxis, choose_time_ticks, fit_value_axis
+from etcdtui.ui.graphs.canvas import DOTS_ACROSS, DOTS_DOWN, Canvas, Position, Trace, trace_segments
+from etcdtui.ui.rendering.styled_text import LINE_ROLES, Line, Role, Span
 
-MEMBER_COLOURS = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE, Role.PLAIN, Role.KEY)
 MEMBER_SYMBOLS = "123456789abcdefghijklmnopqrstuvwyz"
 AXIS_LABEL_WIDTH = 5  # cells; the same in all graphs, so that their time axes line up
-TICK_INTERVALS = (30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200)  # seconds
-MIN_TICK_DISTANCE = 12  # cells between two labels of the time axis
-ALERT_MARKER = ("A", Role.WARN)
-
-# plotext is given a role's number as its colour, which is read back from its output.
-_ROLES = tuple(Role)
-_COLOURED_TEXT_PATTERN = re.compile(r"(?:\x1b\[38;5;(\d+)m)?([^\x1b]+)|\x1b\[0m")
+MIN_HEIGHT_FOR_TIME_ROW = 8  # in a lower graph, the times are written into the axis
+ALERT_MARKER = ("A", Role.LIMIT)
+FAILURE_SYMBOL = "×"
 
 
 @dataclass(frozen=True, slots=True)
 class Graph:
     """The data of one graph.
 
-    ``lines`` pairs each member's index with its series, and ``prometheus_lines`` does the same for earlier
-    data from Prometheus. With ``use_braille``, lines are thin and differ only in colour. ``alerts`` holds the
-    times at which the firing alerts started.
+    ``lines`` pairs each member's index with its series, and ``prometheus_lines`` does the same for data from
+    Prometheus, which fills the periods that ``lines`` lacks. With ``use_braille``, lines are thin and differ
+    only in colour. ``alerts`` holds the times at which the firing alerts started.
     """
 
     metric: GraphMetric
@@ -64,120 +54,146 @@ class Graph:
         return value
 
 
-def get_member_style(member_index: int) -> tuple[str, Role]:
-    symbol = MEMBER_SYMBOLS[member_index % len(MEMBER_SYMBOLS)]
-    colour = MEMBER_COLOURS[member_index % len(MEMBER_COLOURS)]
-    return symbol, colour
+@dataclass(frozen=True, slots=True)
+class PlotArea:
+    """The cells inside the axes, which start at the column ``left``."""
+
+    left: int
+    columns: int
+    rows: int
+    axis: ValueAxis
+    start: float
+    end: float
+
+    def locate_dot(self, timestamp: float, value: float) -> Position:
+        across = max(0.0, min(1.0, (timestamp - self.start) / (self.end - self.start)))
+        x = self.left * DOTS_ACROSS + round(across * (self.columns * DOTS_ACROSS - 1))
+        # The ends of the axis are one dot inside the area, where their labels are.
+        return x, 1 + round((1 - self.axis.locate(value)) * (self.rows * DOTS_DOWN - 3))
+
+    def locate_column(self, timestamp: float) -> int:
+        return self.locate_dot(timestamp, self.axis.low)[0] // DOTS_ACROSS
+
+    def locate_row(self, value: float) -> int:
+        return self.locate_dot(self.start, value)[1] // DOTS_DOWN
 
 
-def get_event_style(event: TimelineEvent) -> tuple[str, Role]:
-    return ("E", Role.WARN) if event.is_election else ("P", Role.STRONG)
+def get_member_style(member_index: int) -> Span:
+    return MEMBER_SYMBOLS[member_index % len(MEMBER_SYMBOLS)], LINE_ROLES[member_index % len(LINE_ROLES)]
 
 
-@lru_cache(maxsize=2 * len(GraphMetric))  # most graphs change only every ten seconds
+def get_event_style(event: TimelineEvent) -> Span:
+    return ("E", Role.LIMIT) if event.is_election else ("P", Role.MUTED)
+
+
+@lru_cache(maxsize=2 * len(GraphMetric))  # most graphs change only every few seconds
 def draw_graph(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
-    """Draw the axes, limits, events and member lines with plotext, and return them as styled lines."""
-    import plotext  # not needed for the first frame
-
-    ticks = _choose_value_ticks(graph)
-    low, high = ticks[0], ticks[-1]
-
-    def scale(value: float) -> float:
-        value = max(low, min(high, value))
-        return log10(value) if graph.metric in LATENCY_THRESHOLDS else value
-
-    def write_label(text: str, timestamp: float, value: float, role: Role) -> None:
-        plotext.text(text, timestamp - graph.start, scale(value), color=_ROLES.index(role), alignment="left")
-
-    def plot_points(points: list[Point], step: float, marker: str, role: Role) -> None:
-        peaks = find_peaks(points, span / columns)
-        max_gap = max(MAX_MISSED_STEPS * step, 2 * span / columns)
-        for segment in _split_at_gaps(peaks, max_gap):
-            times = [timestamp - graph.start for timestamp, _ in segment]
-            values = [scale(value) for _, value in segment]
-            plotext.plot(times, values, marker=marker, color=_ROLES.index(role))
-
-    span = graph.end - graph.start
-    columns = width - AXIS_LABEL_WIDTH - 2  # without the frame
-    plotext.clear_figure()
-    plotext.limit_size(False, False)
-    plotext.plot_size(width, height)
-    plotext.theme("clear")
-    plotext.ticks_color(_ROLES.index(Role.MUTED))
-    plotext.xlim(0, span)
-    plotext.ylim(scale(low), scale(high))
-    plotext.yticks(
-        [scale(tick) for tick in ticks],
-        [format_metric_value(graph.metric, tick).rjust(AXIS_LABEL_WIDTH) for tick in ticks],
-    )
-    tick_positions, tick_labels = zip(*_choose_time_ticks(graph, columns), strict=True)
-    plotext.xticks(tick_positions, tick_labels)
-    for name, value in graph.limits:
-        if value <= high:
-            plotext.horizontal_line(scale(value), _ROLES.index(Role.MUTED))
-            write_label(f"{name} {format_metric_value(graph.metric, value)} ", graph.start, value, Role.WARN)
-    markers = [(event.at, *get_event_style(event)) for event in graph.events]
-    markers += [(timestamp, *ALERT_MARKER) for timestamp in graph.alerts]
-    for timestamp, _, role in markers:
-        plotext.vertical_line(timestamp - graph.start, _ROLES.index(role))
-    lines = (*graph.prometheus_lines, *graph.lines)
-    last_points = dict(sorted((member_index, series.points[-1]) for member_index, series in lines))
-    # The highest line is drawn last: where lines meet, it is the one that matters.
-    for member_index, series in sorted(lines, key=lambda line: max(value for _, value in line[1].points)):
+    """Draw a graph in exactly this many cells. Labels go only where they cover no data and no other label."""
+    series_by_member = _merge_sources(graph)
+    rows = height - (2 if height >= MIN_HEIGHT_FOR_TIME_ROW else 1)
+    axis = _fit_axis(graph, [series for parts in series_by_member.values() for series in parts], rows)
+    left = max(AXIS_LABEL_WIDTH, *(len(label) for _, label in axis.ticks)) + 1
+    area = PlotArea(left, width - left, rows, axis, graph.start, graph.end)
+    canvas = Canvas(width, height)
+    traces = []
+    for member_index, parts in sorted(series_by_member.items()):
         symbol, role = get_member_style(member_index)
-        measured_points = [(timestamp, value) for timestamp, value in series.points if value != FAILED_READ]
-        failed_points = [(timestamp, value) for timestamp, value in series.points if value == FAILED_READ]
-        plot_points(measured_points, series.step, "braille" if graph.use_braille else symbol, role)
-        plot_points(failed_points, series.step, "×", role)
-        write_label(symbol, *last_points[member_index], role)
-    for timestamp, symbol, role in markers:
-        write_label(symbol, timestamp, low, role)
-    return tuple(_parse_line(line) for line in plotext.build().splitlines())
+        traces.append((_trace_member(area, parts, "" if graph.use_braille else symbol), role))
+    canvas.draw_traces(traces)
+    _draw_time_axis(canvas, area, graph, label_row=height - 1)
+    _draw_value_axis(canvas, area, graph)
+    return canvas.to_lines()
 
 
-def _choose_value_ticks(graph: Graph) -> list[float]:
-    """Return the ticks of the value axis, which always includes the first limit.
-
-    Latencies use powers of ten from 1 ms, because one member at 800 ms would otherwise flatten the others.
-    """
-    lines = (*graph.prometheus_lines, *graph.lines)
-    values = [value for _, series in lines for _, value in series.points if value != FAILED_READ]
-    limit = graph.lowest_limit or 0.0
-    highest = max([*values, limit])
-    if graph.metric in LATENCY_THRESHOLDS:
-        return [10.0**power for power in range(-3, ceil(log10(max(highest, limit * 2))) + 1)]
-    if not limit:  # round the top of the axis up to a number that halves neatly
-        unit = 10 ** floor(log10(max(highest, 1)))
-        highest = next(unit * factor for factor in (1, 2, 4, 6, 10) if unit * factor >= highest)
-    return [0, highest / 2, highest]
+def _merge_sources(graph: Graph) -> dict[int, list[Series]]:
+    """Return each member's own series, and its series from Prometheus for the remaining time."""
+    own_series = dict(graph.lines)
+    series_by_member = {member_index: [series] for member_index, series in graph.lines}
+    for member_index, series in graph.prometheus_lines:
+        uncovered = series.drop_covered(own_series.get(member_index))
+        series_by_member.setdefault(member_index, []).append(uncovered)
+    return series_by_member
 
 
-def _choose_time_ticks(graph: Graph, columns: int) -> Iterator[tuple[float, str]]:
-    """Yield round clock times that are far enough apart for their labels."""
-    span = graph.end - graph.start
-    interval = next(
-        (tick for tick in TICK_INTERVALS if tick * columns >= MIN_TICK_DISTANCE * span), TICK_INTERVALS[-1]
-    )
-    utc_offset = time.localtime(graph.end).tm_gmtoff
-    first_tick = ceil((graph.start + utc_offset) / interval) * interval - utc_offset  # round in local time
-    time_format = "%H:%M:%S" if interval < 60 else "%H:%M"
-    for timestamp in range(first_tick, int(graph.end) + 1, interval):
-        yield timestamp - graph.start, time.strftime(time_format, time.localtime(timestamp))
+def _fit_axis(graph: Graph, all_series: Sequence[Series], rows: int) -> ValueAxis:
+    """Fit the axis to the data, and to the limits that the data exceeds."""
+    values = [value for series in all_series for _, value in series.points if value != FAILED_READ]
+    highest = max(values, default=0.0)
+    exceeded_limits = [limit for _, limit in graph.limits if limit < highest]
+    return fit_value_axis(graph.metric, min(values + exceeded_limits, default=0.0), highest, rows)
 
 
-def _split_at_gaps(points: list[Point], max_gap: float) -> list[list[Point]]:
-    """Split the points into segments, so that no line is drawn through a period without data."""
-    segments: list[list[Point]] = []
-    previous_timestamp = 0.0
-    for timestamp, value in points:
-        if not segments or timestamp - previous_timestamp > max_gap:
+def _trace_member(area: PlotArea, parts: Sequence[Series], symbol: str) -> Trace:
+    """Return a member's line, in braille unless there is a symbol. Failed reads are marked at the top."""
+    dot_seconds = (area.end - area.start) / (area.columns * DOTS_ACROSS)
+    points: list[tuple[Point, float]] = []
+    failure_columns: set[int] = set()
+    for series in parts:
+        max_gap = MAX_MISSED_STEPS * series.step + 2 * dot_seconds
+        measured_points = (point for point in series.points if point[1] != FAILED_READ)
+        points += [(peak, max_gap) for peak in find_peaks(measured_points, dot_seconds)]
+        failure_columns.update(area.locate_column(at) for at, value in series.points if value == FAILED_READ)
+    segments: list[list[Position]] = []
+    previous_time, previous_max_gap = 0.0, 0.0
+    for (timestamp, value), max_gap in sorted(points):
+        # No line is drawn through a period without data.
+        if not segments or timestamp - previous_time > max(max_gap, previous_max_gap):
             segments.append([])
-        segments[-1].append((timestamp, value))
-        previous_timestamp = timestamp
-    return segments
+        segments[-1].append(area.locate_dot(timestamp, value))
+        previous_time, previous_max_gap = timestamp, max_gap
+    trace = trace_segments(segments)
+    if symbol:
+        trace = dict.fromkeys(trace, symbol)
+    return trace | {(column, 0): FAILURE_SYMBOL for column in failure_columns}
 
 
-def _parse_line(line: str) -> Line:
-    """Convert a line of plotext's output to spans. Its colour numbers are indexes into _ROLES."""
-    matches = _COLOURED_TEXT_PATTERN.findall(line)
-    return tuple((text, _ROLES[int(number)] if number else Role.PLAIN) for number, text in matches if text)
+def _draw_time_axis(canvas: Canvas, area: PlotArea, graph: Graph, label_row: int) -> None:
+    """Draw the axis with a letter for each event, and the times that fit next to those letters."""
+    axis_row = area.rows
+    canvas.draw_guide(((column, axis_row) for column in range(area.left, canvas.width)), ("─", Role.GRID))
+    canvas.write(area.left - 1, axis_row, "└", Role.GRID)
+    markers = [(timestamp, ALERT_MARKER) for timestamp in graph.alerts]
+    markers += [(event.at, get_event_style(event)) for event in reversed(graph.events)]
+    for timestamp, (letter, role) in markers:
+        column = area.locate_column(timestamp)
+        canvas.draw_guide(((column, row) for row in range(area.rows)), ("╎", Role.GRID))
+        canvas.write(column, axis_row, letter, role)
+    for timestamp, label in choose_time_ticks(graph.start, graph.end, area.columns):
+        column = area.locate_column(timestamp)
+        canvas.draw_guide([(column, axis_row)], ("┬", Role.GRID))
+        first_column = min(column - len(label) // 2, canvas.width - len(label))
+        canvas.write(first_column, label_row, label, Role.MUTED, margin=1)
+
+
+def _draw_value_axis(canvas: Canvas, area: PlotArea, graph: Graph) -> None:
+    """Draw the axis and the limits. A limit's value takes the place of a tick in the same row."""
+
+    def label_row(value: float, label: str, role: Role) -> bool:
+        row = area.locate_row(value)
+        if not canvas.write(area.left - 1, row, "┤", Role.GRID):
+            return False
+        canvas.write(area.left - 1 - len(label), row, label, role)
+        return True
+
+    def write_note(row: int, text: str, role: Role) -> None:
+        for column in range(area.left + 1, canvas.width - len(text)):
+            if canvas.write(column, row, text, role):
+                return
+
+    canvas.draw_guide(((area.left - 1, row) for row in range(area.rows)), ("│", Role.GRID))
+    top_row_has_limit = False
+    for name, value in graph.limits:
+        label = format_metric_value(graph.metric, value)
+        if value > area.axis.high:
+            if not top_row_has_limit:
+                write_note(0, f" ↑ {name} {label} ", Role.MUTED)
+            break
+        if label_row(value, label, Role.LIMIT):
+            row = area.locate_row(value)
+            canvas.draw_guide(((column, row) for column in range(area.left, canvas.width)), ("╌", Role.GRID))
+            write_note(row, f" {name} ", Role.LIMIT)
+            top_row_has_limit = row == 0
+    for value, label in area.axis.ticks:
+        label_row(value, label, Role.MUTED)
+    if area.axis.is_logarithmic:
+        canvas.write(area.left - len("log └"), area.rows, "log", Role.MUTED)

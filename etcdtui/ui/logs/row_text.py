@@ -21,6 +21,7 @@ from etcdtui.model.logs.rows import LogRow
 from etcdtui.monitoring.logs.session import LogSnapshot
 from etcdtui.text import sanitize, sanitize_lines
 from etcdtui.ui.rendering.styled_text import (
+    LINE_ROLES,
     Line,
     Paragraph,
     Role,
@@ -45,7 +46,6 @@ EVENT_SYMBOLS = {
 }
 """The symbol of each mark. If marks share a column of the histogram, the first one here is shown."""
 
-_HOST_ROLES = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE)
 _OWN_LABEL = "etcdtui"  # in place of a host, for the marks of procedures
 
 
@@ -75,7 +75,7 @@ def make_row_layout(snapshot: LogSnapshot, width: int) -> RowLayout:
     shows_hosts = not snapshot.filter.host and len(labels) > 1
     return RowLayout(
         host_labels={
-            host: (labels[host], _HOST_ROLES[index % len(_HOST_ROLES)]) for index, host in enumerate(labels)
+            host: (labels[host], LINE_ROLES[index % len(LINE_ROLES)]) for index, host in enumerate(labels)
         },
         host_width=max(len(_OWN_LABEL), *map(cell_len, labels.values())) if shows_hosts else 0,
         shows_date=not is_same_day(snapshot.start_time, snapshot.end_time),

@@ -34,7 +34,14 @@ class Role(StrEnum):
     FIRST_LINE = "first line"  # graph lines, in colours that suggest neither good nor bad
     SECOND_LINE = "second line"
     THIRD_LINE = "third line"
+    FOURTH_LINE = "fourth line"
+    FIFTH_LINE = "fifth line"
+    GRID = "grid"  # axes and guide lines, which are fainter than any text
+    LIMIT = "limit"  # thresholds and markers in a graph, which are fainter than its data
+    ACTIVE_TAB = "active tab"
 
+
+LINE_ROLES = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE, Role.FOURTH_LINE, Role.FIFTH_LINE)
 
 Span = tuple[str, Role]
 Line = tuple[Span, ...]
@@ -64,7 +71,9 @@ _BADGE_COLOURS = {
     "purple": "#8e5cc2",
     "grey": "#7d8794",
 }
-_GRAPH_LINE_COLOURS = {Role.FIRST_LINE: "#4a9eea", Role.SECOND_LINE: "#cf6fd8", Role.THIRD_LINE: "#2fb8a0"}
+# The colours of LINE_ROLES, on a dark and on a light background.
+_LIGHT_LINE_COLOURS = ("#6cb8ff", "#ee9cf5", "#45dcc0", "#e6dfa8", "#f0f2f5")
+_DARK_LINE_COLOURS = ("#0a55c4", "#9c1fa8", "#00695c", "#5f5410", "#20252c")
 _BOLD_ROLES = frozenset({Role.STRONG, Role.BAD, Role.KEY})
 
 
@@ -85,9 +94,11 @@ def make_palette(variables: Mapping[str, str], *, badge: str = "", colour: bool 
     styles = {role: Style(bold=role in _BOLD_ROLES or None) for role in Role}
     for role, name in _THEME_VARIABLES.items():
         styles[role] += _make_foreground_style(variables.get(name, ""))
-    styles |= {role: _make_foreground_style(value) for role, value in _GRAPH_LINE_COLOURS.items()}
     foreground = _parse_colour(variables.get("foreground", ""))
     background = _parse_colour(variables.get("background", ""))
+    is_light = background is not None and background.ansi is None and background.brightness > 0.5
+    line_colours = _DARK_LINE_COLOURS if is_light else _LIGHT_LINE_COLOURS
+    styles |= dict(zip(LINE_ROLES, map(_make_foreground_style, line_colours), strict=True))
     # Missing colours and the terminal's own (ANSI) colours cannot be blended.
     if (
         not colour
@@ -96,20 +107,24 @@ def make_palette(variables: Mapping[str, str], *, badge: str = "", colour: bool 
         or foreground.ansi is not None
         or background.ansi is not None
     ):
-        styles[Role.MUTED] = Style(dim=True) if colour else Style()
-        styles[Role.BADGE] = styles[Role.NOTICE] = Style(reverse=True, bold=True)
+        styles[Role.MUTED] = styles[Role.GRID] = styles[Role.LIMIT] = Style(dim=True) if colour else Style()
+        styles[Role.BADGE] = styles[Role.NOTICE] = styles[Role.ACTIVE_TAB] = Style(reverse=True, bold=True)
         return Palette(styles, cursor=Style(reverse=True), unfocused_cursor=Style(bold=True))
-    styles[Role.MUTED] = Style(color=foreground.blend(background, 0.42).rich_color)
+    muted = _parse_colour(variables.get("text-muted", "")) or foreground.blend(background, 0.42)
+    warning = _parse_colour(variables.get("warning", "")) or foreground
     accent = _parse_colour(variables.get("primary", "")) or foreground
+    cursor_background = _parse_colour(variables.get("row-cursor", "")) or background.blend(accent, 0.38)
+    cursor = Style(bgcolor=cursor_background.rich_color)
+    styles[Role.MUTED] = Style(color=muted.rich_color)
+    styles[Role.GRID] = Style(color=muted.blend(background, 0.5).rich_color)
+    styles[Role.LIMIT] = Style(color=(_parse_colour(variables.get("graph-limit", "")) or muted).rich_color)
+    styles[Role.ACTIVE_TAB] = cursor + Style(color=foreground.rich_color, bold=True)
     styles[Role.BADGE] = _make_badge_style(
         _parse_colour(_BADGE_COLOURS.get(badge, "")) or foreground.blend(background, 0.7)
     )
-    styles[Role.NOTICE] = _make_badge_style(_parse_colour(variables.get("warning", "")) or foreground)
-    return Palette(
-        styles,
-        cursor=Style(bgcolor=background.blend(accent, 0.38).rich_color),
-        unfocused_cursor=Style(bgcolor=background.blend(accent, 0.14).rich_color),
-    )
+    styles[Role.NOTICE] = _make_badge_style(warning)
+    unfocused_cursor = Style(bgcolor=background.blend(cursor_background, 0.4).rich_color)
+    return Palette(styles, cursor, unfocused_cursor)
 
 
 def _parse_colour(value: str) -> Color | None:

@@ -47,7 +47,7 @@ SEVERITY_SYMBOLS = {
 
 STEP_SYMBOLS = {
     StepState.PENDING: ("○", Role.MUTED),
-    StepState.WAITING: ("⏸", Role.WARN),
+    StepState.WAITING: ("‖", Role.WARN),
     StepState.RUNNING: ("●", Role.ADVICE),
     StepState.VERIFYING: ("●", Role.ADVICE),
     StepState.DONE: ("✓", Role.GOOD),
@@ -126,7 +126,7 @@ ENDING_SYMBOLS = {
     Ending.REFUSED: ("✗", Role.WARN),
     Ending.FAILED: ("✗", Role.BAD),
     Ending.CANCELLED: ("✗", Role.WARN),
-    Ending.STOPPED: ("⏸", Role.WARN),
+    Ending.STOPPED: ("‖", Role.WARN),
 }
 
 

@@ -1,0 +1,103 @@
+"""The heading of a graph: its title, and each member's name and latest value in the colour of its line."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from os.path import commonprefix
+from string import digits
+
+from rich.cells import cell_len
+
+from etcdtui.ui.graphs.plot import get_member_style
+from etcdtui.ui.rendering.styled_text import (
+    Line,
+    Role,
+    Span,
+    align_left_and_right,
+    measure_width,
+    truncate_lines,
+    wrap_line,
+)
+
+LINE_SAMPLE = "━"
+MAX_VALUE_CELLS = len("failed")
+ENTRY_GAP = "  "
+
+
+@dataclass(frozen=True, slots=True)
+class LegendEntry:
+    member_index: int
+    name: str
+    value: Span
+
+
+def render_heading(
+    title: Line, entries: Sequence[LegendEntry], width: int, max_lines: int, *, use_braille: bool
+) -> list[Line]:
+    """Render the title with the legend beside or below it. Names are shortened as far as necessary."""
+    title_lines = truncate_lines(wrap_line(title, width), 1, width)
+    if not entries:
+        return title_lines
+    names = [entry.name for entry in entries]
+    full_entries = _render_entries(entries, names, use_braille, has_samples=True)
+    (full_legend, *_) = _pack_entries(full_entries, width)
+    # Room is kept for the longest values, so that the graph does not jump when a value changes.
+    longest_legend = sum(cell_len(f"{ENTRY_GAP}{LINE_SAMPLE} {name} ") + MAX_VALUE_CELLS for name in names)
+    if measure_width(title) + longest_legend <= width:
+        return align_left_and_right(title, full_legend, width)
+    shorter_forms = [(names, True), (names, False)]
+    shorter_forms += [
+        (abbreviate_names(names, length), False) for length in (24, 20, 16, 12, 10, 8, 6, 5, 4, 2)
+    ]
+    for labels, has_samples in shorter_forms:
+        lines = _pack_entries(_render_entries(entries, labels, use_braille, has_samples), width)
+        if len(lines) < max_lines and all(measure_width(line) <= width for line in lines):
+            return [*title_lines, *lines]
+    wrapped_lines = [part for line in lines for part in wrap_line(line, width)]
+    return [*title_lines, *truncate_lines(wrapped_lines, max_lines - 1, width)]
+
+
+def abbreviate_names(names: Sequence[str], max_length: int) -> list[str]:
+    """Shorten the names to the part in which they differ. They stay longer if they would become equal.
+
+    An ellipsis marks each cut, so that "10-0-12" is never shown as "10-0-1".
+    """
+    longest = max(map(len, names))
+    if longest <= max_length:
+        return list(names)
+    shared_start = commonprefix(names).rstrip(digits) if len(set(names)) > 1 else ""  # numbers stay whole
+    start = max(0, min(len(shared_start), longest - max_length + 1))
+    start = max(start, shared_start.find("-", start) + 1)  # start with a whole word, if one follows
+    tails = [f"…{name[start:]}" if start else name for name in names]
+    for length in range(max_length, longest):
+        labels = [tail if len(tail) <= length else f"{tail[: length - 1]}…" for tail in tails]
+        if len(set(labels)) == len(set(names)):
+            return labels
+    return tails
+
+
+def _render_entries(
+    entries: Sequence[LegendEntry], labels: Sequence[str], use_braille: bool, has_samples: bool
+) -> list[Line]:
+    lines: list[Line] = []
+    for entry, label in zip(entries, labels, strict=True):
+        symbol, role = get_member_style(entry.member_index)
+        if not use_braille:
+            label = f"({symbol}) {label}" if has_samples else f"({symbol}){label}"
+        elif has_samples:
+            label = f"{LINE_SAMPLE} {label}"
+        lines.append(((f"{label} ", role), entry.value))
+    return lines
+
+
+def _pack_entries(entries: Sequence[Line], width: int) -> list[Line]:
+    """Put as many entries on each line as fit, without splitting one."""
+    lines = [entries[0]]
+    for entry in entries[1:]:
+        joined = (*lines[-1], (ENTRY_GAP, Role.PLAIN), *entry)
+        if measure_width(joined) <= width:
+            lines[-1] = joined
+        else:
+            lines.append(entry)
+    return lines
