@@ -48,8 +48,8 @@ class Camera:
     def __init__(self, lab: Lab, app: EtcdTui, pilot: Pilot[None], directory: Path) -> None:
         self.lab, self.app, self.pilot, self.directory = lab, app, pilot, directory
 
-    async def wait_for(self, condition: Callable[[], object], timeout: float = WAIT_TIMEOUT) -> None:
-        deadline = time.monotonic() + timeout
+    async def wait_for(self, condition: Callable[[], object], max_seconds: float = WAIT_TIMEOUT) -> None:
+        deadline = time.monotonic() + max_seconds
         while not condition():
             if time.monotonic() > deadline:
                 raise TimeoutError

@@ -123,7 +123,7 @@ COMMANDS = (
     AppCommand("trust", "trust", "Review unknown SSH host keys"),
     AppCommand("pause", "pause", "Pause the screen; data is still collected", "p"),
     AppCommand("refresh", "refresh_now", "Refresh everything now", "r", aliases=("r",)),
-    AppCommand("theme", "change_theme", "Switch between the dark and the light theme", example_argument="light"),
+    AppCommand("theme", "change_theme", "Switch between dark and light colours", example_argument="light"),
     AppCommand(
         "help", "help", "Show all keys, or a page of the manual", "question_mark", "Help", aliases=("?",),
         example_argument="backup",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from textual import events
 
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.measurements.history import (
@@ -25,12 +26,13 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.ui.dashboard.layout import GRAPHS, arrange_panes
-from etcdtui.ui.graphs.grid import SPAN_SECONDS, GraphOptions, render_graphs
+from etcdtui.ui.graphs.grid import SPAN_SECONDS, GraphOptions, list_page_metrics, render_graphs
+from etcdtui.ui.graphs.pane import TAB_LABELS
 from etcdtui.ui.rendering.ascii import to_ascii
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.screen_state import ScreenState
 from tests.support.ui import fakes
-from tests.support.ui.driver import drive_app
+from tests.support.ui.driver import AppDriver, drive_app
 from tests.support.ui.frames import assert_frame
 
 TYPICAL_VALUES = dict(zip(GraphMetric, (0.002, 0.004, 0.007, 0.003, 40.0, 2.0**30), strict=True))
@@ -107,7 +109,49 @@ async def test_arrow_keys_cycle_through_metrics_and_t_through_time_spans() -> No
         assert METRIC_TITLES[GraphMetric.DATABASE] in driver.text
         for span in ("10 min", "1 h", "2 min"):
             await driver.press("t")
-            assert f"(last {span})" in driver.text
+            assert f"last {span} " in driver.text
+
+
+async def click_on(driver: AppDriver, text: str) -> None:
+    row, line = next((row, line) for row, line in enumerate(driver.text.splitlines()) if text in line)
+    await driver.pilot.click(offset=(line.index(text), row))
+    await driver.settle()
+
+
+async def test_clicks_choose_a_graph_by_its_tab_and_the_time_span_by_the_title() -> None:
+    async with drive_app(make_view()) as driver:
+        await driver.press("5")
+        for metric, label in reversed(TAB_LABELS.items()):
+            await click_on(driver, f"{label} │" if metric is not GraphMetric.DATABASE else f"{label}  ─")
+            assert METRIC_TITLES[metric] in driver.text
+        await click_on(driver, "last 2 min")
+        assert "last 10 min" in driver.text
+
+
+async def test_mouse_wheel_turns_the_pages_and_stops_at_the_first() -> None:
+    async with drive_app(make_view()) as driver:
+        await driver.press("5")
+        pane = driver.app.dashboard.graphs
+        for wheel_event, metric in (
+            (events.MouseScrollUp, GraphMetric.READ),
+            (events.MouseScrollDown, GraphMetric.FSYNC),
+            (events.MouseScrollUp, GraphMetric.READ),
+        ):
+            pane.post_message(wheel_event(pane, 10, 5, 0, 0, 0, False, False, False))
+            await driver.settle()
+            assert METRIC_TITLES[metric] in driver.text
+
+
+@pytest.mark.parametrize("width", [54, 76, 116, 196])
+def test_every_pane_height_is_filled_with_graphs_that_name_all_members(width: int) -> None:
+    view = make_view()
+    for height in range(6, 44):
+        lines = draw_graphs(view, GraphOptions(GraphMetric.READ, 120, colour=True), width, height)
+        text, graph_count = "\n".join(lines), len(list_page_metrics(GraphMetric.READ, width, height))
+        assert len(lines) == height and max(map(len, lines)) <= width
+        assert text.count("└") == graph_count <= text.count("masternode3 ")
+        assert graph_count >= len(list_page_metrics(GraphMetric.READ, width, height - 1))
+        assert graph_count >= len(list_page_metrics(GraphMetric.READ, width - 30, height))
 
 
 @pytest.mark.parametrize(
@@ -140,8 +184,8 @@ def test_one_hour_graph_shows_a_single_sample_spike_and_leaves_gaps_in_the_data_
     lines = draw_graphs(
         replace(view, history=history), GraphOptions(GraphMetric.READ, SPAN_SECONDS[-1], colour=False)
     )
-    top, bottom = (next(line[7:-1] for line in lines if line.startswith(f"{n:5}┤")) for n in (1000, 1))
-    assert top.strip() == "1" and " " * 15 in bottom.strip()
+    top, bottom = (next(line[6:] for line in lines if line.startswith(f"{n:5}┤")) for n in (1000, 1))
+    assert set(top.split()) == {"1"} and top.count("1") <= 2 and " " * 15 in bottom.strip()
 
 
 def test_outdated_value_is_not_shown_as_the_current_value() -> None:
@@ -149,12 +193,12 @@ def test_outdated_value_is_not_shown_as_the_current_value() -> None:
     lines = draw_graphs(
         replace(view, now=view.now + 60), GraphOptions(GraphMetric.FSYNC, SPAN_SECONDS[0], colour=True)
     )
-    assert lines[1].endswith("1:–  2:–  3:–")
+    assert lines[1] == "━ masternode1 –  ━ masternode2 –  ━ masternode3 –"
     lines = draw_graphs(
         replace(fakes.make_member_down_view(), history=view.history),
         GraphOptions(GraphMetric.FSYNC, SPAN_SECONDS[0], colour=True),
     )
-    assert lines[1].endswith("1:4  2:8  3:–")
+    assert lines[1] == "━ masternode1 4  ━ masternode2 8  ━ masternode3 –"
 
 
 @pytest.mark.parametrize("size", [(1, 1), (20, 5), (36, 9), (76, 19), (116, 30), (300, 90)])
@@ -196,9 +240,9 @@ async def test_graphs_open_with_an_hour_of_prometheus_history_and_the_t_key_load
         assert driver.cluster.calls[-2:] == ["history 21600", "history 86400"]
         waiting = driver.text
         await driver.show_view(add_prometheus_history(make_view(), HOUR, 24 * HOUR))
-        assert "(last 24 h)" in driver.text and "Querying" in waiting and "Querying" not in driver.text
+        assert "last 24 h " in driver.text and "Querying" in waiting and "Querying" not in driver.text
         await driver.press("t")
-        assert "(last 2 min)" in driver.text
+        assert "last 2 min " in driver.text
 
 
 def test_prometheus_error_is_shown_on_a_single_line_and_earlier_alerts_are_hidden() -> None:
@@ -227,11 +271,11 @@ async def test_dashboard_graphs_span_an_hour_only_while_an_alert_fires() -> None
     view = add_prometheus_history(make_view(), HOUR)
     quiet = replace(view, prometheus=replace(view.prometheus, alerts=Reading((), view.now)))
     async with drive_app(view, (160, 50)) as driver:
-        assert "(last 1 h)" in driver.text
+        assert "last 1 h " in driver.text
         await driver.show_view(quiet)
-        assert "(last 2 min)" in driver.text
+        assert "last 2 min " in driver.text
         await driver.press("5")
-        assert "(last 1 h)" in driver.text
+        assert "last 1 h " in driver.text
 
 
 async def test_prometheus_is_queried_only_while_the_graphs_are_shown() -> None:

@@ -13,8 +13,12 @@ from textual.content import Content
 from etcdtui.manual.pages import FORMER_TOPICS, find_page, list_pages
 from etcdtui.ui import keys
 from etcdtui.ui.commands import COMMANDS
+from etcdtui.ui.documents.help import render_help
 from etcdtui.ui.documents.page_text import PageLayout
+from etcdtui.ui.documents.section_columns import arrange_sections
+from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.support.ui.driver import AppDriver, drive_app, poll_until
+from tests.support.ui.frames import assert_frame
 
 TOPICS = [page.topic for page in list_pages()]
 TALL_SCREEN = (80, 36)
@@ -121,3 +125,26 @@ async def test_keys_and_commands_named_in_the_manual_exist(topic: str) -> None:
 def _list_bindings() -> list[Binding]:
     lists = [value for value in vars(keys).values() if isinstance(value, list)]
     return [binding for group in lists for binding in group if isinstance(binding, Binding)]
+
+
+async def test_wide_manual_previews_the_selected_page_and_lists_the_sections_of_an_open_one() -> None:
+    async with drive_app(size=(120, 36)) as driver:
+        driver.app.action_manual()
+        await driver.settle()
+        await driver.press(*["j"] * TOPICS.index("files"))
+        await driver.wait_until(lambda: "Files on this machine" in driver.text)
+        assert_frame(driver.app, "manual-index-120x36")
+        await driver.press("enter")
+        await driver.wait_until(lambda: "On this page" in driver.text)
+        assert_frame(driver.app, "manual-page-120x36")
+        await click_on_text(driver, "Size limits")
+        await driver.wait_until(lambda: "A snapshot can have any size" in driver.text)
+
+
+@pytest.mark.parametrize("width", [60, 116, 196])
+def test_help_in_columns_keeps_every_word_and_is_shorter_on_a_wider_screen(width: int) -> None:
+    paragraphs = render_help()
+    lines = list(map(to_plain_text, arrange_sections(paragraphs, width)))
+    words = [word for paragraph in paragraphs for word in to_plain_text(paragraph.line).split()]
+    assert Counter(" ".join(lines).split()) == Counter(words) and max(map(len, lines)) <= width
+    assert len(lines) < len(arrange_sections(paragraphs, width // 2))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from os.path import commonprefix
+from itertools import takewhile
 from string import digits
 
 from rich.cells import cell_len
@@ -66,7 +66,9 @@ def abbreviate_names(names: Sequence[str], max_length: int) -> list[str]:
     longest = max(map(len, names))
     if longest <= max_length:
         return list(names)
-    shared_start = commonprefix(names).rstrip(digits) if len(set(names)) > 1 else ""  # numbers stay whole
+    shared_columns = takewhile(lambda letters: len(set(letters)) == 1, zip(*names, strict=False))
+    shared_start = "".join(letters[0] for letters in shared_columns) if len(set(names)) > 1 else ""
+    shared_start = shared_start.rstrip(digits)  # numbers stay whole
     start = max(0, min(len(shared_start), longest - max_length + 1))
     start = max(start, shared_start.find("-", start) + 1)  # start with a whole word, if one follows
     tails = [f"…{name[start:]}" if start else name for name in names]
