@@ -78,13 +78,15 @@ def _split_segment(app: App[Any], segment: Segment) -> list[Cell]:
 
 
 def remove_text(screenshot: Screenshot, pattern: str) -> Screenshot:
-    """Cut every match out of its row. The text after it moves left, up to the next vertical line."""
+    """Cut every match out of its row. The text after it moves left, up to a border or another background."""
     rows = []
     for row in map(list, screenshot.rows):
         text = "".join(cell.text[:1] or " " for cell in row)
         for match in reversed(list(re.finditer(pattern, text))):
-            border = text.find("│", match.end())
-            end = border if border >= 0 else len(row)
+            background = row[match.start()].background
+            end = match.end()
+            while end < len(row) and row[end].text != "│" and row[end].background == background:
+                end += 1
             blanks = [replace(row[end - 1], text=" ")] * len(match[0])
             row[match.start() : end] = row[match.end() : end] + blanks
         rows.append(row)

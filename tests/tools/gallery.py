@@ -22,6 +22,7 @@ from typing import Any
 import pytest
 from textual.app import App
 from textual.pilot import Pilot
+from textual.screen import SystemModalScreen
 
 from etcdtui.ui.theme import THEMES
 from screenshots.svg_export import Screenshot, capture_screen, render_svg
@@ -109,6 +110,9 @@ async def _show(app: App[Any], size: Size, theme: str) -> None:
     if app.size != size:
         await pilot.resize_terminal(*size)
     await pilot.pause()
+    if isinstance(app.screen, SystemModalScreen):  # Textual does not restyle an open palette
+        app.stylesheet.update(app.screen)
+        await pilot.pause()
     await wait_until_idle()
 
 

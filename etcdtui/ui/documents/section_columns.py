@@ -20,7 +20,7 @@ class SectionColumns(TextView):
 
 
 def arrange_sections(paragraphs: Sequence[Paragraph], width: int) -> list[Line]:
-    """Distribute the sections, in their order, so that the longest column is as short as possible."""
+    """Distribute the sections, in their order, so that the columns are about equally long."""
     column_count = max(1, min(MAX_COLUMNS, (width + COLUMN_GAP) // (MIN_COLUMN_CELLS + COLUMN_GAP)))
     column_width = (width + COLUMN_GAP) // column_count - COLUMN_GAP
     lines = [
@@ -30,7 +30,7 @@ def arrange_sections(paragraphs: Sequence[Paragraph], width: int) -> list[Line]:
     choices = combinations(section_starts, min(column_count - 1, len(section_starts)))
     ranges = min(
         (list(pairwise((0, *starts, len(lines)))) for starts in choices),
-        key=lambda columns: max(end - start for start, end in columns),
+        key=lambda columns: sum((end - start) ** 2 for start, end in columns),
     )
     rows: list[Line] = []
     for *left_parts, last_part in zip_longest(*(lines[start:end] for start, end in ranges), fillvalue=()):

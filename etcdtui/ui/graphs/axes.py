@@ -12,7 +12,7 @@ from etcdtui.model.cluster.measurements.history import GraphMetric
 from etcdtui.model.cluster.measurements.metric_display import LATENCY_THRESHOLDS
 
 MAX_LINEAR_RATIO = 20  # between the highest and the lowest latency; a wider spread would flatten the low ones
-MIN_LATENCY_SECONDS = 0.0001  # the lowest value on a logarithmic axis
+MIN_LATENCY_SECONDS = 0.001  # the lowest value on a logarithmic axis; anything below is noise
 MAX_VALUE_INTERVALS = 6
 TICK_INTERVALS = (30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200)  # seconds
 MIN_TICK_DISTANCE = 12  # cells between two labels of the time axis

@@ -45,6 +45,7 @@ METRICS = tuple(GraphMetric)
 SPAN_SECONDS = (120.0, 600.0, HISTORY_RETENTION_SECONDS)
 # Until the user chooses a span, it grows through these, so that the data fills most of the width.
 GROWING_SPAN_SECONDS = tuple(60.0 * minutes for minutes in (1, 2, 3, 5, 7, 10, 15, 20, 30, 45))
+MAX_SHORT_SPAN_SECONDS = 300  # in a longer span, a few seconds of data are less than a column
 AXIS_STEP_SECONDS = 10  # the time axis moves in steps, so that unchanged graphs are not redrawn in between
 PREFERRED_GRAPH_WIDTH, PREFERRED_GRAPH_HEIGHT = 54, 9  # below this size in cells, fewer graphs are shown
 MIN_PLOT_WIDTH, MIN_PLOT_HEIGHT = 30, 3  # below this size, a graph shows only its title and latest values
@@ -253,7 +254,7 @@ def _drop_newest_points(graph: Graph, now: float) -> Graph:
 
     They are still changing, and redrawing for each change would triple the CPU use.
     """
-    is_short_span = graph.end - graph.start <= min(SPAN_SECONDS)
+    is_short_span = graph.end - graph.start <= MAX_SHORT_SPAN_SECONDS
     interval = READ_STEP_SECONDS if is_short_span else AXIS_STEP_SECONDS
     lines = []
     for member_index, series in graph.lines:

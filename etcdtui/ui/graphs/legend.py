@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import takewhile
+from itertools import chain, takewhile
 from string import digits
 
 from rich.cells import cell_len
@@ -23,6 +23,7 @@ from etcdtui.ui.rendering.styled_text import (
 LINE_SAMPLE = "━"
 MAX_VALUE_CELLS = len("failed")
 ENTRY_GAP = "  "
+NAME_LENGTHS = (24, 20, 16, 12, 10, 8, 6, 5, 4, 2)  # tried in turn, until the legend fits
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,13 +47,12 @@ def render_heading(
     longest_legend = sum(cell_len(f"{ENTRY_GAP}{LINE_SAMPLE} {name} ") + MAX_VALUE_CELLS for name in names)
     if measure_width(title) + longest_legend <= width:
         return align_left_and_right(title, full_legend, width)
-    shorter_forms = [(names, True), (names, False)]
-    shorter_forms += [
-        (abbreviate_names(names, length), False) for length in (24, 20, 16, 12, 10, 8, 6, 5, 4, 2)
-    ]
-    for labels, has_samples in shorter_forms:
+    # Each form has its labels, whether it has line samples, and the lines that it may take.
+    forms = [(names, True, 1), (names, False, 1), (names, True, max_lines - 1), (names, False, max_lines - 1)]
+    shortened_forms = ((abbreviate_names(names, length), False, max_lines - 1) for length in NAME_LENGTHS)
+    for labels, has_samples, legend_lines in chain(forms, shortened_forms):
         lines = _pack_entries(_render_entries(entries, labels, use_braille, has_samples), width)
-        if len(lines) < max_lines and all(measure_width(line) <= width for line in lines):
+        if len(lines) <= legend_lines and all(measure_width(line) <= width for line in lines):
             return [*title_lines, *lines]
     wrapped_lines = [part for line in lines for part in wrap_line(line, width)]
     return [*title_lines, *truncate_lines(wrapped_lines, max_lines - 1, width)]

@@ -21,10 +21,9 @@ from etcdtui.ui.page import BasePage, TextPage
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, wrap_line
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.table import Column, SortableTable
+from etcdtui.ui.widgets.table import OPTIONAL_DROP_RANK, Column, SortableTable
 
 _EXPLANATION_LINES = 4
-_MEANING_COLUMN_MIN_WIDTH = 150  # columns of the terminal
 
 
 class LogTextScreen(TextPage):
@@ -79,11 +78,15 @@ class LogSummaryScreen(BasePage):
                 align_right=True,
             ),
             Column("WARNING", _render_category, min_width=16, max_width=46),
+            Column(
+                "MEANING",
+                lambda row: (row.category.meaning, Role.MUTED),
+                min_width=20,
+                max_width=110,
+                drop_rank=OPTIONAL_DROP_RANK,
+                preferred_width=60,
+            ),
         ]
-        if self.app.size.width >= _MEANING_COLUMN_MIN_WIDTH:
-            columns.append(
-                Column("MEANING", lambda row: (row.category.meaning, Role.MUTED), min_width=20, max_width=110)
-            )
         self.table = SummaryTable(
             columns, empty="There are no warnings or errors in the lines that were read."
         )
