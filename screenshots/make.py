@@ -24,7 +24,7 @@ from etcdtui.lab.demo import Lab
 from etcdtui.lab.faults.load import NAMESPACE
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.engine.procedure import Step
+from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.ui.app import EtcdTui
 from etcdtui.ui.logs.screen import LogScreen
@@ -86,12 +86,25 @@ class Camera:
         print(name, flush=True)
 
 
-def find_step(app: EtcdTui, *states: StepState) -> Step | None:
-    """Return the first step of the running procedure that is in one of these states."""
+def find_open_gate(app: EtcdTui) -> Gate | None:
+    """Return the gate that waits for an answer. An answered one stays while its step is checked again."""
     run = app.controller.run
-    if run is None:
-        return None
-    return next((step for step in run.procedure.steps if run.records[step.key].state in states), None)
+    records = run.records.values() if run else ()
+    is_open = any(record.state is StepState.WAITING and not record.answered for record in records)
+    return run.gate if run and is_open else None
+
+
+def is_step_running(app: EtcdTui) -> bool:
+    records = app.controller.run.records.values() if app.controller.run else ()
+    return any(record.state in (StepState.RUNNING, StepState.VERIFYING) for record in records)
+
+
+def has_phrase_ahead(app: EtcdTui) -> bool:
+    run = app.controller.run
+    return run is not None and any(
+        step.gate.kind is GateKind.PHRASE and run.records[step.key].state is StepState.PENDING
+        for step in run.procedure.steps
+    )
 
 
 def count_backups(app: EtcdTui) -> int:
@@ -164,25 +177,26 @@ async def start_restore(camera: Camera) -> None:
 
 
 async def capture_restore(camera: Camera) -> None:
-    """Run a restore. Capture its last typed confirmation, and the running step that shows the most."""
+    """Capture a restore's last typed confirmation, and the fullest screen from there to the next question."""
     app = camera.app
-    running_screenshots: list[Screenshot] = []
-    has_typed_phrase = False
+    fullest: Screenshot | None = None
     deadline = time.monotonic() + RESTORE_TIMEOUT
     while app.controller.is_running and time.monotonic() < deadline:
         await asyncio.sleep(0.5)
-        if step := find_step(app, StepState.WAITING):
+        if gate := find_open_gate(app):
+            if fullest is not None and gate.kind is not GateKind.PHRASE:
+                break
             await asyncio.sleep(2)
-            if step.gate.kind is GateKind.PHRASE:
+            if gate.kind is GateKind.PHRASE:
                 camera.take_screenshot("restore-gate")
-                await camera.pilot.press(*step.gate.phrase)
-                has_typed_phrase = True
+                await camera.pilot.press(*gate.phrase)
             await camera.pilot.press("enter")
-        elif has_typed_phrase and find_step(app, StepState.RUNNING, StepState.VERIFYING):
-            running_screenshots = [max([*running_screenshots, capture_screen(app)], key=count_filled_cells)]
-    if not running_screenshots:
+        elif is_step_running(app) and not has_phrase_ahead(app):
+            screenshot = capture_screen(app)
+            fullest = max(fullest or screenshot, screenshot, key=count_filled_cells)
+    if fullest is None:
         raise TimeoutError
-    camera.take_screenshot("restore", *running_screenshots)
+    camera.take_screenshot("restore", fullest)
 
 
 async def capture_scenes(camera: Camera) -> bool:

@@ -21,7 +21,7 @@ from etcdtui.ui.page import BasePage, TextPage
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, wrap_line
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.table import OPTIONAL_DROP_RANK, Column, SortableTable
+from etcdtui.ui.widgets.table import Column, SortableTable
 
 _EXPLANATION_LINES = 4
 
@@ -83,7 +83,7 @@ class LogSummaryScreen(BasePage):
                 lambda row: (row.category.meaning, Role.MUTED),
                 min_width=20,
                 max_width=110,
-                drop_rank=OPTIONAL_DROP_RANK,
+                drop_rank=5,  # shown only if there is spare width
                 preferred_width=60,
             ),
         ]
