@@ -6,8 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import ClassVar, cast
 
-from rich.text import Text
 from textual.command import Hit, Hits, Provider
+from textual.content import Content
 
 from etcdtui.config.theme_choice import save_theme_choice
 from etcdtui.errors import ConfigError, EtcdTuiError
@@ -21,7 +21,6 @@ from etcdtui.ui.keys import KEY_NAMES
 from etcdtui.ui.member_actions import MemberActions
 from etcdtui.ui.procedure.guard_prompt import QuorumGuardPrompts
 from etcdtui.ui.read_only import make_read_only_error
-from etcdtui.ui.rendering.styled_text import Role, get_palette
 from etcdtui.ui.restore.navigation import RestoreActions
 from etcdtui.ui.theme import THEMES
 
@@ -53,13 +52,12 @@ class CommandProvider(Provider):
                     score + NAME_MATCH_BONUS * is_named, self._render_row(command), run, text=command.name
                 )
 
-    def _render_row(self, command: AppCommand) -> Text:
+    def _render_row(self, command: AppCommand) -> Content:
         """Render a command on one line: its name, its key and what it does."""
-        palette = get_palette(self.screen)
         first_key = command.key.partition(",")[0]
-        return Text.assemble(
-            (f"{command.name:<13}", palette[Role.STRONG]),
-            (f"{KEY_NAMES.get(first_key, first_key):<3}", palette[Role.KEY]),
+        return Content.assemble(
+            (f"{command.name:<13}", "bold"),
+            (f"{KEY_NAMES.get(first_key, first_key):<3}", "bold $text-accent"),
             command.help,
         )
 
