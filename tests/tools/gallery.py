@@ -173,7 +173,9 @@ def main() -> int:
         for path in sorted(FRAMES_DIRECTORY.parent.rglob("test_*.py"))
         if "assert_frame" in path.read_text(encoding="utf-8")
     ]
-    pytest.main(["-q", "--tb=line", "-p", "no:cacheprovider", *test_files], plugins=[gallery])
+    pytest.main(
+        ["-q", "-m", "not rig", "--tb=line", "-p", "no:cacheprovider", *test_files], plugins=[gallery]
+    )
     write_sheets(gallery, options.output)
     if gallery.missing_scenes:
         print("No test reached these frames:", *sorted(gallery.missing_scenes), file=sys.stderr)
