@@ -13,8 +13,10 @@ import re
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
+from unittest import mock
 
 from textual.pilot import Pilot
 
@@ -29,8 +31,10 @@ from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.ui.app import EtcdTui
 from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.procedure.screen import ProcedureScreen
+from etcdtui.ui.rendering.styled_text import Paragraph
 from etcdtui.ui.restore.advice_page import RestoreAdviceScreen
 from etcdtui.ui.theme import DARK_THEME
+from etcdtui.ui.widgets.wrapped import WrappedView
 from screenshots.svg_export import Screenshot, capture_screen, remove_text, render_svg
 
 DASHBOARD_SIZE, PAGE_SIZE, SMALL_PAGE_SIZE = (130, 42), (130, 34), (110, 26)
@@ -79,11 +83,30 @@ class Camera:
             await self.pilot.press(key)
 
     def take_screenshot(self, name: str, screenshot: Screenshot | None = None) -> None:
-        # Without the lab's directory, paths look as they do on a real host.
-        host_root = rf"{re.escape(str(self.lab.directory))}/nodes/[\w-]+"
-        svg = render_svg(remove_text(screenshot or capture_screen(self.app), host_root))
+        svg = render_svg(
+            remove_text(screenshot or capture_screen(self.app), make_host_root_pattern(self.lab))
+        )
         (self.directory / f"{name}.svg").write_text(svg, encoding="utf-8")
         print(name, flush=True)
+
+
+def make_host_root_pattern(lab: Lab) -> str:
+    """Return a pattern for the directory of a lab host. Without it, paths look as they do on a real host."""
+    return rf"{re.escape(str(lab.directory))}/nodes/[\w-]+"
+
+
+def hide_in_paragraphs(pattern: str) -> contextlib.AbstractContextManager[object]:
+    """Remove a text before it is wrapped, because removing it afterwards would leave ragged lines."""
+    set_paragraphs = WrappedView.set_paragraphs
+
+    def set_shortened_paragraphs(view: WrappedView, paragraphs: Sequence[Paragraph]) -> None:
+        shortened = [
+            replace(paragraph, line=tuple((re.sub(pattern, "", text), role) for text, role in paragraph.line))
+            for paragraph in paragraphs
+        ]
+        set_paragraphs(view, shortened)
+
+    return mock.patch.object(WrappedView, "set_paragraphs", set_shortened_paragraphs)
 
 
 def find_open_gate(app: EtcdTui) -> Gate | None:
@@ -214,7 +237,7 @@ async def capture_scenes(camera: Camera) -> bool:
 async def run_app_and_capture(lab: Lab, directory: Path) -> bool:
     """Run the program against the lab, and take the screenshots."""
     state, configured = lab.directory / "state", clusters.load_config(lab.config).get_cluster(None)
-    with Demo(lab, configured, state) as demo:
+    with Demo(lab, configured, state) as demo, hide_in_paragraphs(make_host_root_pattern(lab)):
         cluster = Cluster(configured, state)
         cluster.start_diagnosing()
         app = EtcdTui(cluster, demo.create_operations(cluster), collect_demo_findings)
