@@ -19,6 +19,8 @@ def sanitize(text: str, limit: int = MAX_TEXT_LENGTH) -> str:
     Control characters are shown as ``\\x1b``, line breaks and tabs become spaces, invisible characters are
     removed, and text longer than ``limit`` characters is shortened with an ellipsis.
     """
+    if len(text) <= limit and text.isprintable():  # nearly all text, and every redraw has a lot of it
+        return str(text)
     truncated = text[: limit + 1]
     sanitized = "".join(_sanitize_character(character) for character in truncated)
     return sanitized if len(text) <= limit else sanitized[: max(0, limit - 1)] + "…"

@@ -109,6 +109,7 @@ def _run_demo(options: argparse.Namespace) -> int:
                     collect_demo_findings,
                     FAULT_MENU,
                     demo.apply_fault,
+                    usage_notes,
                 )
 
             return open_dashboard(cluster, make_app, mouse=not options.no_mouse)
@@ -129,9 +130,11 @@ def start_lab(options: argparse.Namespace, nodes: int) -> Iterator[tuple[Lab, Cl
     The state directory is moved into the lab, so that the journal of the demo stays there.
     """
     from etcdtui.config import clusters
+    from etcdtui.config.theme_choice import THEME_FILE_VARIABLE, get_theme_path
     from etcdtui.lab.demo import Lab
 
     etcd_dir, ssh_server = options.etcd_dir, options.ssh_server
     with Lab(nodes=nodes, etcd_dir=etcd_dir, ssh=ssh_server, release=options.era, on_progress=print) as lab:
+        os.environ[THEME_FILE_VARIABLE] = str(get_theme_path())  # the theme is kept after the demo
         os.environ["XDG_STATE_HOME"] = str(lab.directory / "state")
         yield lab, clusters.load_config(lab.config).get_cluster(None)

@@ -31,16 +31,20 @@ class DemoTui(EtcdTui):
         findings: FindingsCollector,
         entries: Sequence[MenuEntry],
         apply_entry: Callable[[str], str],
+        menu_notes: Sequence[str] = (),
     ) -> None:
         super().__init__(cluster, procedures, findings)
         self._entries, self._apply_entry = entries, apply_entry
+        self._menu_notes = menu_notes
         self._entry_in_progress = ""
 
     def action_faults(self) -> None:
         if self._entry_in_progress:
             self.notify(f"Wait: “{self._entry_in_progress}” is still in progress.", markup=False)
         else:
-            menu = MenuScreen("Break or heal the lab", ("ACTION", "THEN TRY"), self._entries)
+            menu = MenuScreen(
+                "Break or heal the lab", ("ACTION", "THEN TRY"), self._entries, self._menu_notes
+            )
             self.push_screen(menu, self._start_entry)
 
     def _start_entry(self, name: str | None) -> None:

@@ -60,7 +60,7 @@ def test_modules_have_no_import_cycles() -> None:
 
 
 AFTER_THE_FIRST_FRAME = (
-    *("paramiko", "kubernetes", "humanize", "crc32c", "wsproto", "plotext"),
+    *("paramiko", "kubernetes", "humanize", "crc32c", "wsproto"),
     *("etcdtui.cli.backup.backups", "etcdtui.etcd.snapshot", "etcdtui.model.findings.all_rules"),
     *("etcdtui.model.diagnosis", "etcdtui.openshift.csrs", "etcdtui.procedures.journal.migration"),
     *("etcdtui.monitoring.live_snapshot", "etcdtui.procedures.engine.engine", "etcdtui.procedures.registry"),

@@ -75,7 +75,10 @@ class SshConnection:
         """Close the connection and its underlying layers. It is safe to call twice, and from any thread."""
         self.retired = True
         with self._close_lock:
-            self.transport.close()
+            try:
+                self.transport.close()
+            except AttributeError:  # paramiko trips over a channel that another thread is just opening
+                self.transport.sock.close()
             _close_layers(self.lower_layer_closers)
 
     @contextlib.contextmanager
