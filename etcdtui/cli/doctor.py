@@ -13,28 +13,22 @@ from typing import Any
 
 from etcdtui.cli.cluster import load_cluster_config, make_cluster
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, list_cluster_options
-from etcdtui.procedures.doctor.results import DoctorResult, DoctorState, choose_exit_code
+from etcdtui.procedures.doctor.results import (
+    STATE_LABELS,
+    STATE_SYMBOLS,
+    DoctorResult,
+    DoctorState,
+    choose_exit_code,
+)
 from etcdtui.terminal_output import ColouredText, StatusLine, Tone, apply_colours, wrap_for_terminal
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.text import sanitize
 
 MAX_DETAIL_LINES = 3  # per result
-_SYMBOLS = {
-    DoctorState.OK: "✓",
-    DoctorState.FAILED: "✗",
-    DoctorState.UNCHECKED: "?",
-    DoctorState.UNCONFIGURED: "–",
-}
 _TONES = {
     DoctorState.OK: Tone.GOOD,
     DoctorState.FAILED: Tone.BAD,
     DoctorState.UNCHECKED: Tone.WARN,
     DoctorState.UNCONFIGURED: Tone.MUTED,
-}
-_STATE_LABELS = {
-    DoctorState.FAILED: "failed",
-    DoctorState.UNCHECKED: "not checked",
-    DoctorState.UNCONFIGURED: "not set up",
-    DoctorState.OK: "ok",
 }
 _INDENT = " " * 12
 
@@ -54,8 +48,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 def _run_doctor_command(options: argparse.Namespace) -> int:
     from etcdtui.config.user import get_state_directory
-    from etcdtui.procedures.doctor.checkup import run_all_checks
-    from etcdtui.procedures.doctor.hosts import explain_members_without_host
+    from etcdtui.procedures.doctor.checkup import list_all_hosts, run_all_checks
 
     config = load_cluster_config(options)
     # Read-only, because it would otherwise delete leftover debug pods.
@@ -82,9 +75,7 @@ def _run_doctor_command(options: argparse.Namespace) -> int:
         }
         print(json.dumps(report, indent=2))
     else:
-        # Without the full list of hosts, no result can be said to apply to all of them.
-        hosts = () if explain_members_without_host(view) else {host.name for host in view.hosts}
-        for line in format_results(config.name, results, hosts):
+        for line in format_results(config.name, results, list_all_hosts(view)):
             print(line)
     return exit_code
 
@@ -102,10 +93,8 @@ def _add_cluster_options(result: DoctorResult, options: argparse.Namespace) -> D
 def format_results(cluster: str, results: Sequence[DoctorResult], hosts: Collection[str]) -> Iterator[str]:
     """Yield the lines of the report: each result with its details, remedy and commands, then the totals."""
     for result in results:
-        covers_all_hosts = len(hosts) > 1 and set(result.subjects) == set(hosts)
-        subject = f"All {len(hosts)} hosts" if covers_all_hosts else join_with_and(result.subjects)
-        message = sanitize(f"{subject}: {result.message}" if subject else result.message)
-        prefix = f"{_SYMBOLS[result.state]} {result.topic:<10}"
+        message = sanitize(result.describe(hosts))
+        prefix = f"{STATE_SYMBOLS[result.state]} {result.topic:<10}"
         yield wrap_for_terminal(ColouredText((prefix, _TONES[result.state]), message), column=len(_INDENT))
         hidden_count = len(result.details) - MAX_DETAIL_LINES
         notes = list(result.details[:MAX_DETAIL_LINES])
@@ -121,7 +110,7 @@ def format_results(cluster: str, results: Sequence[DoctorResult], hosts: Collect
             yield wrap_for_terminal(f"{_INDENT}Skipped as a result: {', '.join(result.blocked)}.")
     counts = Counter(result.state for result in results)
     totals: list[str | tuple[str, Tone]] = []
-    for state, label in _STATE_LABELS.items():
+    for state, label in STATE_LABELS.items():
         if counts[state]:
             totals += [", " if totals else "", (f"{counts[state]} {label}", _TONES[state])]
     yield apply_colours(ColouredText("\n", (sanitize(cluster), Tone.STRONG), ": ", *totals, "."))

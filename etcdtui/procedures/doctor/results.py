@@ -81,7 +81,7 @@ STATE_SYMBOLS = {
     DoctorState.UNCHECKED: "?",
     DoctorState.UNCONFIGURED: "–",
 }
-_STATE_LABELS = {
+STATE_LABELS = {
     DoctorState.FAILED: "failed",
     DoctorState.UNCHECKED: "not checked",
     DoctorState.UNCONFIGURED: "not set up",
@@ -135,7 +135,7 @@ class Checkup:
 
 def format_totals(results: Iterable[DoctorResult]) -> str:
     counts = Counter(result.state for result in results)
-    return ", ".join(f"{counts[state]} {label}" for state, label in _STATE_LABELS.items() if counts[state])
+    return ", ".join(f"{counts[state]} {label}" for state, label in STATE_LABELS.items() if counts[state])
 
 
 def assign_subject(subject: str, results: Iterable[DoctorResult]) -> list[DoctorResult]:
