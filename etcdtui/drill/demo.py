@@ -43,7 +43,7 @@ FAULTS = {
     "Heal everything": DemoFault("heal", ""),
     "Stop a member": DemoFault("stop", "enter: diagnose it; F: repair"),
     "Switch a host off": DemoFault("power-off", "m on another: safe to reboot?"),
-    "Damage a member's data": DemoFault("damage-data", "x, then X: replace it"),
+    "Damage a member's data": DemoFault("damage-data", "Press X to replace it"),
     "Expire a certificate": DemoFault("expire-cert", "enter on the member, then F"),
     "Slow down a disk": DemoFault("slow-disk", "5: graphs; enter on the member"),
     "Let a controller run away": DemoFault("runaway", ":space shows what is growing"),

@@ -19,7 +19,6 @@ class WriteKey(Enum):
     REPAIR = "F", "fix", "diagnosis"
     REPLACE = "X", ":replace", "replace"
     MARK = "x", ":mark", "replace"
-    REPLACE_MARKED = ":replace", ":replace", "replace"
     RESTORE = "R", "restore --dry-run", "restore"
     UNDO_RESTORE = ":undo", ":undo", "restore"
     BACKUP = "b", "backup", "backup"

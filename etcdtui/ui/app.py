@@ -7,6 +7,7 @@ import sys
 import time
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import Any, ClassVar
 
 from textual import on
@@ -150,6 +151,8 @@ class EtcdTui(AppActions, TerminalApp):
         current_state = self.read_current_state()
         if not current_state.is_connecting:
             self.extend_timeline(current_state.view.now, current_state.findings)
+        if self._timeline is not None:
+            current_state = replace(current_state, finding_events=self._timeline.events)
         if self._paused_since is None or self.state is None:
             self.state = current_state
         else:  # paused: keep the old state, and only count the time
@@ -219,12 +222,15 @@ class EtcdTui(AppActions, TerminalApp):
     def _set_history_span(self, event: SpanChosen) -> None:
         self.cluster.set_history_span(event.seconds)
 
+    @on(LatencyChosen)
+    def _open_member_latencies(self) -> None:
+        self.action_details()
+
     @on(MemberChosen)
     @on(FindingChosen)
-    @on(LatencyChosen)
     def _open_details(self, event: DetailsRequest) -> None:
-        """Open the page for the chosen member, finding or latencies, or the prompt for a host key."""
-        from etcdtui.ui.members.details import choose_document_builder
+        """Open the page for the chosen member or finding, or the prompt for a host key."""
+        from etcdtui.ui.members.details import make_finding_document
         from etcdtui.ui.members.screen import MemberScreen
 
         if self.state is None or isinstance(self.screen, DocumentScreen):
@@ -235,15 +241,15 @@ class EtcdTui(AppActions, TerminalApp):
                 (candidate for candidate in self.state.findings if candidate.key == event.key), None
             )
             member_id = finding.member_id if finding else None
-        elif isinstance(event, MemberChosen):
+        else:
             member_id = event.member_id
         host_key = find_host_key(finding, self.cluster.unknown_host_keys()) if finding else None
         if host_key is not None:
             self.host_key_prompts.prompt_for_key(host_key)
         elif member_id is not None:
             self.push_screen(MemberScreen(member_id, self.state))
-        elif not isinstance(event, MemberChosen):
-            self.push_screen(DocumentScreen(choose_document_builder(event)))
+        elif isinstance(event, FindingChosen):
+            self.push_screen(DocumentScreen(partial(make_finding_document, key=event.key)))
 
     @on(ProcedureUpdated)
     def _apply_procedure_events(self) -> None:

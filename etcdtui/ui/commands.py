@@ -50,8 +50,8 @@ COMMANDS = (
         changes_cluster=True, example_argument="masternode3", acts_on_member=True,
     ),
     AppCommand(
-        "replace", "replace", "Replace the marked member; shows the plan first", "X", changes_cluster=True,
-        acts_on_member=True,
+        "replace", "replace", "Replace this member or the marked one; shows the plan first", "X",
+        changes_cluster=True, acts_on_member=True,
     ),
     AppCommand(
         "lead", "lead", "Make this member the leader; shows the plan first", "L", changes_cluster=True,

@@ -49,8 +49,15 @@ def _make_command_binding(command: AppCommand) -> Binding:
     )
 
 
+_UNLISTED_KEYS = {"H"}  # they work, but the help lists only their commands
+DASHBOARD_UNLISTED = [_make_command_binding(command) for command in COMMANDS if command.key in _UNLISTED_KEYS]
+
 DASHBOARD = [
-    *(_make_command_binding(command) for command in COMMANDS if command.key and not command.acts_on_member),
+    *(
+        _make_command_binding(command)
+        for command in COMMANDS
+        if command.key and not command.acts_on_member and command.key not in _UNLISTED_KEYS
+    ),
     _make_binding("slash", "filter", "Filter", "Show only the rows that contain a word", key_display="/"),
     _make_binding(
         "colon", "app.command_line", "Command", "Type a command: :backups, :health, :q", key_display=":"
@@ -96,9 +103,9 @@ COPY = Binding("y", "copy", "Copy", show=True, tooltip="Copy what is shown")
 
 MEMBER = [
     Binding("r", "reload", "Refresh", show=False, tooltip="Check this member again from every host"),
-    Binding("F", "fix", "Fix…", show=True, tooltip="Repair it in place; shows the plan first"),
+    Binding("F", "fix", "Repair…", show=True, tooltip="Repair it in place; shows the plan first"),
     Binding("X", "replace", "Replace…", show=True, tooltip="Replace it; shows the plan first"),
-    Binding("l", "app.logs", "Log", show=True, tooltip="Show its log, at the lines the diagnosis relies on"),
+    Binding("l", "app.logs", "Logs", show=True, tooltip="Show its log, at the lines the diagnosis relies on"),
     Binding("d", "show('details')", "Details", show=True, tooltip="Show all details of this member"),
     Binding("a", "audit", "Accounts", show=False, tooltip="Show the busiest accounts in the audit logs"),
 ]

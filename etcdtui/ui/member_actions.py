@@ -123,10 +123,7 @@ class MemberActions(BaseApp):
         self._plan_replacement(member_id)
 
     def action_mark(self, member_name: str = "") -> None:
-        row = self._resolve_member(member_name)
-        if row is not None and not row.member.listed:  # marks use the ID, which is unknown
-            self.show_error(NotAllowed("The member list is still unknown.", "Try again in a few seconds."))
-        elif row is not None:
+        if row := self._resolve_listed_member(member_name):
             self.marks.toggle(row.member.id, row.member.label)
             self.update_state()
 
@@ -158,14 +155,13 @@ class MemberActions(BaseApp):
         self.push_screen(DocumentScreen(make_marks_document))
 
     def action_replace(self) -> None:
-        """Open the plan for the first marked member that can be replaced."""
+        """Open the plan for the first marked member that can be replaced, or else for the current member."""
         marks = self.state.marks if self.state is not None else ()
-        if not marks:
-            self.show_error(
-                NotAllowed("No member is marked.", "Press x on the failed member to mark it first.")
-            )
-            return
-        self._plan_replacement(marks[0].member_id)  # marks are in the order of removal
+        if marks:
+            self._plan_replacement(marks[0].member_id)  # marks are in the order of removal
+        elif row := self._resolve_listed_member(""):
+            # It is not marked, or the next X would act on it instead of the row under the cursor.
+            self.controller.plan(partial(requests.make_replace_request, row.member.id, (row.member.id,)))
 
     def _plan_replacement(self, member_id: int) -> None:
         """Plan the replacement of this marked member, and of the others after it."""
@@ -185,6 +181,14 @@ class MemberActions(BaseApp):
         self.controller.plan(
             lambda: requests.make_replace_request(member_id, marked_ids), adjust_plan=add_waiting_note
         )
+
+    def _resolve_listed_member(self, member_name: str) -> MemberHealth | None:
+        """Resolve a member for a removal, which needs its ID from the member list."""
+        row = self._resolve_member(member_name)
+        if row is not None and not row.member.listed:
+            self.show_error(NotAllowed("The member list is still unknown.", "Try again in a few seconds."))
+            return None
+        return row
 
     def _resolve_member(self, member_name: str) -> MemberHealth | None:
         """Return the member with this name or ID, or the default member. Show an error if there is none."""
@@ -209,6 +213,4 @@ class MemberActions(BaseApp):
         """Return the member whose page is open, or else the one under the dashboard's cursor."""
         page_member_id = getattr(self.screen, "member_id", None)  # only a member's page has one
         row = next((row for row in rows if row.member.id == page_member_id), None)
-        if row is None:
-            self.dashboard.members.pin_cursor()
-        return row or self.dashboard.members.current
+        return row or self.dashboard.claim_selected_member()

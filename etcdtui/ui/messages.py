@@ -79,7 +79,7 @@ class FindingChosen(Message):
 
 
 class LatencyChosen(Message):
-    """Explain the latencies."""
+    """Show the latencies of the selected member in full."""
 
 
 @dataclass
@@ -89,7 +89,7 @@ class SpanChosen(Message):
     seconds: float
 
 
-DetailsRequest = MemberChosen | FindingChosen | LatencyChosen
+DetailsRequest = MemberChosen | FindingChosen
 
 
 @dataclass

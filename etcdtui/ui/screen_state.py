@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
@@ -11,6 +11,9 @@ from etcdtui.model.findings.finding import Finding
 from etcdtui.procedures.replace.judgement import RemovalJudgement
 from etcdtui.text import format_duration
 from etcdtui.ui.rendering.styled_text import Line, Role
+
+if TYPE_CHECKING:
+    from etcdtui.procedures.reports.incident_chart import FindingEvent
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +35,7 @@ class ScreenState:
 
     ``paused_seconds`` is None unless the screen is paused. ``marks`` are the members marked for replacement,
     with their current verdicts. ``is_connecting`` means that the first responses have not arrived, so there
-    is no verdict and there are no findings yet.
+    is no verdict and there are no findings yet. ``finding_events`` says when findings came and went.
     """
 
     view: ClusterView
@@ -42,6 +45,7 @@ class ScreenState:
     read_only: bool = False
     marks: tuple[Mark, ...] = ()
     is_connecting: bool = False
+    finding_events: tuple[FindingEvent, ...] = ()
 
     @property
     def paused_badge(self) -> Line:

@@ -184,9 +184,8 @@ def _choose_own_step(
         instruction = f"See {view.hints.format_help_command('replace')}"
     else:
         instruction = view.hints.choose_wording(
-            f"Press {WriteKey.MARK.key} on its row, "
-            f"then run {view.hints.format_key(WriteKey.REPLACE_MARKED)}.",
-            f"Run {WriteKey.MARK.command} and {view.hints.format_key(WriteKey.REPLACE_MARKED)}.",
+            f"Press {WriteKey.REPLACE.key} on {diagnosis.name}.",
+            f"Run {WriteKey.MARK.command} and {view.hints.format_key(WriteKey.REPLACE)}.",
         )
     return NextStep(NextStepKind.REPLACE, f"{diagnosis.step}. {instruction}", member_id)
 
@@ -197,10 +196,9 @@ def _describe_step_before_replacement(view: ClusterView, diagnosis: DiagnosisRep
     if view.read_only:
         instruction = f"see {view.hints.format_help_command('replace')}"
     else:
-        replace_marked = view.hints.format_key(WriteKey.REPLACE_MARKED)
         instruction = view.hints.choose_wording(
-            f"press {WriteKey.MARK.key} on its row, then run {replace_marked}.",
-            f"run {WriteKey.MARK.command} and {replace_marked}.",
+            f"press {WriteKey.REPLACE.key} on {diagnosis.name}.",
+            f"run {WriteKey.MARK.command} and {view.hints.format_key(WriteKey.REPLACE)}.",
         )
     return f"{step}. {diagnosis.conditional_replacement}: {instruction}"
 

@@ -14,6 +14,7 @@ from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.verification import DATABASE_COPY_CAVEAT, Check, all_passed, describe_revision_lag
 from etcdtui.model.cluster.backup_inventory import (
     choose_download_source,
+    find_unavailable_locations,
     get_cluster_identity,
     is_from_other_cluster,
 )
@@ -26,6 +27,8 @@ from etcdtui.ui.backups.symbols import (
     format_backup_status,
     format_backup_time,
     format_copy_status,
+    format_location_name,
+    sort_copies_by_safety,
 )
 from etcdtui.ui.rendering.document_rows import TITLE_WIDTH, make_heading, make_titled_row
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
@@ -34,6 +37,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.backup.rehearsal import RehearsalResult
 
 NAME_COLUMN_WIDTH = 44  # width of a name in the content lists, in cells
+SUMMARY_TITLE_WIDTH = 12
 
 
 def render_title(view: ClusterView, backup: Backup) -> Line:
@@ -43,12 +47,13 @@ def render_title(view: ClusterView, backup: Backup) -> Line:
 
 def render_details(view: ClusterView, backup: Backup) -> list[Paragraph]:
     """Render what is known about a backup without opening its files."""
-    paragraphs = [*_render_warnings(view, backup), *_render_time_and_size(view, backup)]
+    warnings = _render_warnings(view, backup, _format_verify_hint(view, backup))
+    paragraphs = [*warnings, *_render_time_and_size(view, backup)]
     manifest = backup.manifest
     if manifest is not None:
         paragraphs += [*_render_identity(view, manifest), *_render_versions(view, manifest)]
     paragraphs += make_heading("Copies", format_count(len(backup.location_labels), "location"))
-    for copy in backup.copies:
+    for copy in sort_copies_by_safety(backup):
         paragraphs += _render_copy(copy)
     if manifest is not None:
         paragraphs += make_heading(
@@ -57,6 +62,39 @@ def render_details(view: ClusterView, backup: Backup) -> list[Paragraph]:
             f"{sanitize(manifest.etcdtui_version, 20)}",
         )
         paragraphs += render_checks(manifest.checks)
+    return paragraphs
+
+
+def render_summary(view: ClusterView, backup: Backup) -> list[Paragraph]:
+    """Render a backup's warnings, contents and locations for a narrow pane, from its listing alone."""
+
+    def make_row(title: str, text: str, role: Role = Role.PLAIN) -> Paragraph:
+        label = f"{title} ".ljust(SUMMARY_TITLE_WIDTH)
+        return Paragraph(((label, Role.MUTED), (text, role)), SUMMARY_TITLE_WIDTH)
+
+    paragraphs = list(_render_warnings(view, backup, verify_hint=""))  # its keys work only on the page
+    if not paragraphs:
+        paragraphs = [
+            Paragraph((("✓ ", Role.GOOD), ("Verified, with a copy off the cluster", Role.STRONG)), 2)
+        ]
+    paragraphs.append(Paragraph(()))
+    manifest = backup.manifest
+    if manifest is None:
+        paragraphs.append(make_row("Contents", f"{format_size(backup.size)}, not read yet"))
+    else:
+        keys = f"{format_number(manifest.live_keys)} keys, {format_size(backup.size)}"
+        paragraphs.append(make_row("Contents", keys))
+        paragraphs.append(make_row("Revision", format_number(manifest.revision)))
+        if not is_from_other_cluster(view, backup):
+            paragraphs.append(make_row("", _describe_lag_behind_cluster(view, manifest), Role.MUTED))
+        paragraphs.append(make_row("Versions", _format_versions(manifest)))
+    paragraphs += make_heading("Locations")
+    unavailable_locations = find_unavailable_locations(view)
+    for copy in sort_copies_by_safety(backup):
+        status, role = format_copy_status(copy)
+        if copy.location in unavailable_locations:
+            status, role = f"○ cannot be listed now; was {status[2:]}", Role.MUTED
+        paragraphs.append(make_row(format_location_name(copy.location), status, role))
     return paragraphs
 
 
@@ -138,7 +176,7 @@ def _format_verify_hint(view: ClusterView, backup: Backup) -> str:
     return " Press b to download and verify it." if source is not None else ""
 
 
-def _render_warnings(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
+def _render_warnings(view: ClusterView, backup: Backup, verify_hint: str) -> Iterator[Paragraph]:
     """Render a warning for each reason why the backup may be unusable, outdated or at risk of loss."""
 
     def make_warning(text: str, role: Role = Role.WARN) -> Paragraph:
@@ -150,9 +188,7 @@ def _render_warnings(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
     elif not backup.is_complete:
         yield make_warning("This backup is incomplete: a restore needs both files in full.", Role.BAD)
     elif not backup.is_verified:
-        yield make_warning(
-            f"Not verified: only names and sizes were checked.{_format_verify_hint(view, backup)}"
-        )
+        yield make_warning(f"Not verified: only names and sizes were checked.{verify_hint}")
     else:
         is_verified = True
     if is_from_other_cluster(view, backup):
@@ -204,14 +240,7 @@ def _render_identity(view: ClusterView, manifest: Manifest) -> Iterator[Paragrap
         "Revision", f"{format_number(manifest.revision)}, {format_number(manifest.live_keys)} live keys"
     )
     if not origin.is_foreign:  # revisions of different clusters are not comparable
-        statuses = [endpoint.status.value for endpoint in view.endpoints]
-        live_revisions = [status.revision for status in statuses if status is not None and status.revision]
-        gap = (
-            describe_revision_lag(manifest.revision, max(live_revisions))
-            if live_revisions
-            else "The live revision is unknown."
-        )
-        yield make_titled_row("", gap, Role.MUTED)
+        yield make_titled_row("", _describe_lag_behind_cluster(view, manifest), Role.MUTED)
     # is_foreign is None if the origin is unknown, which also deserves a warning.
     identity_role = Role.PLAIN if origin.is_foreign is False else Role.WARN
     yield make_titled_row("Identity", sanitize(origin.evidence, 1000), identity_role)
@@ -221,14 +250,26 @@ def _render_identity(view: ClusterView, manifest: Manifest) -> Iterator[Paragrap
     yield make_titled_row("", ", ".join(part for part in parts if part), Role.MUTED)
 
 
-def _render_versions(view: ClusterView, manifest: Manifest) -> Iterator[Paragraph]:
+def _describe_lag_behind_cluster(view: ClusterView, manifest: Manifest) -> str:
+    statuses = [endpoint.status.value for endpoint in view.endpoints]
+    live_revisions = [status.revision for status in statuses if status is not None and status.revision]
+    if not live_revisions:
+        return "The live revision is unknown."
+    return describe_revision_lag(manifest.revision, max(live_revisions))
+
+
+def _format_versions(manifest: Manifest) -> str:
     parts = (
         ("OpenShift", manifest.openshift_version),
         ("etcd", manifest.etcd_version),
         ("storage", manifest.storage_version),
     )
     versions = [f"{name} {sanitize(version, 40)}" for name, version in parts if version]
-    yield make_titled_row("Versions", " · ".join(versions) or "unknown")
+    return " · ".join(versions) or "unknown"
+
+
+def _render_versions(view: ClusterView, manifest: Manifest) -> Iterator[Paragraph]:
+    yield make_titled_row("Versions", _format_versions(manifest))
     current_version = view.openshift.version
     if current_version and manifest.z_stream and current_version != manifest.z_stream:
         warning = f"▲ The cluster has {sanitize(current_version, 40)} now; a restore needs the same z-stream."
@@ -241,11 +282,7 @@ def _render_versions(view: ClusterView, manifest: Manifest) -> Iterator[Paragrap
 def _render_copy(copy: BackupCopy) -> Iterator[Paragraph]:
     """Render a copy's location and status, then its directory and files."""
     text, role = format_copy_status(copy)
-    location_label = (
-        fit_to_width(sanitize(copy.location.label, 100), TITLE_WIDTH)
-        if len(copy.location.label) < TITLE_WIDTH
-        else f"{sanitize(copy.location.label, 60)}  "
-    )
+    location_label = f"{format_location_name(copy.location)}  ".ljust(TITLE_WIDTH)
     yield Paragraph(((location_label, Role.STRONG), (text, role)), TITLE_WIDTH)
     yield make_titled_row("", sanitize(copy.file_set.directory, 1000), Role.MUTED)
     for file in copy.file_set.files:

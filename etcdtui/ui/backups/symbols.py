@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from datetime import datetime
 
 from etcdtui.model.backups.host_files import Completeness
-from etcdtui.model.backups.locations import Backup, BackupCopy
+from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.verification import CheckOutcome
 from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Role, Span
 
+LOCAL_LABEL = "local"  # this machine, as a location
 OUTCOME_SYMBOLS = {
     CheckOutcome.OK: ("✓", Role.GOOD),
     CheckOutcome.FAILED: ("✗", Role.BAD),
@@ -101,9 +102,34 @@ def format_copy_status(copy: BackupCopy) -> Span:
     return format_unverified_status(single_copy_backup)
 
 
-def format_backup_locations(backup: Backup, format_location: Callable[[BackupCopy], str]) -> Span:
-    """List the locations of the copies, as a warning if all of them would be lost with the cluster."""
-    locations = " ".join(dict.fromkeys(format_location(copy) for copy in backup.copies))
+def format_location_name(location: Location) -> str:
+    """Return the name of a host or store, or "local" for this machine."""
+    return LOCAL_LABEL if location.kind is LocationKind.LOCAL else sanitize(location.name, 100)
+
+
+def sort_copies_by_safety(backup: Backup, stale_hosts: Collection[str] = ()) -> list[BackupCopy]:
+    """Return the copies that would survive the cluster first, and those on unreachable hosts last."""
+
+    def rank(copy: BackupCopy) -> tuple[bool, bool, bool]:
+        location = copy.location
+        is_stale = location.is_host and location.name in stale_hosts
+        return location.is_on_cluster, is_stale, location.kind is not LocationKind.LOCAL
+
+    return sorted(backup.copies, key=rank)
+
+
+def format_backup_locations(
+    backup: Backup, format_location: Callable[[BackupCopy], str], stale_hosts: Collection[str] = ()
+) -> Span:
+    """List the locations of the copies, as a warning if all of them would be lost with the cluster.
+
+    The safest come first, so that a narrow column does not hide them.
+    """
+    names = (
+        LOCAL_LABEL if copy.location.kind is LocationKind.LOCAL else format_location(copy)
+        for copy in sort_copies_by_safety(backup, stale_hosts)
+    )
+    locations = ", ".join(dict.fromkeys(names))
     if backup.is_complete and all(copy.location.is_on_cluster for copy in backup.copies):
         return f"▲ only {locations}", Role.WARN
     return locations, Role.PLAIN

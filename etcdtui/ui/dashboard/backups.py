@@ -21,7 +21,6 @@ from etcdtui.model.sources.problems import Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.text import format_number, format_size, sanitize
 from etcdtui.ui import keys
-from etcdtui.ui.backups.calendar import rate_backups_by_day, render_calendar_line
 from etcdtui.ui.backups.symbols import (
     format_backup_locations,
     format_backup_status,
@@ -29,9 +28,11 @@ from etcdtui.ui.backups.symbols import (
     make_backup_row_key,
 )
 from etcdtui.ui.messages import BackupChosen, CompareRequested, ProblemChosen, SearchRequested
+from etcdtui.ui.rendering.long_names import fit_name_to_width
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
 from etcdtui.ui.rendering.symbols import format_age_if_stale, shorten_host_names
-from etcdtui.ui.widgets.table import OPTIONAL_DROP_RANK, Column, SortableTable
+from etcdtui.ui.widgets.column_fit import OPTIONAL_DROP_RANK
+from etcdtui.ui.widgets.table import Column, SortableTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +45,7 @@ class UnavailableLocation:
 
 
 BackupRow = Backup | UnavailableLocation
-MIN_LINES_FOR_CALENDAR = 4  # spare lines, beyond two rows, needed to show the calendar
+MAX_HOST_NAME_WIDTH = 28  # cells; leaves room for the other locations
 RECENT_BACKUP_COUNT = 40  # the newest backups may show their age in minutes; other ages change hourly
 
 
@@ -59,21 +60,20 @@ class BackupsPane(SortableTable[BackupRow]):
                 "TAKEN",
                 _cell_for_backups(self._format_taken_cell),
                 _sort_key_for_backups(lambda backup: backup.taken_at or 0.0),
-                min_width=16,
+                min_width=14,
             ),
             Column(
                 "AGE",
                 _cell_for_backups(self._format_age_cell),
                 _sort_key_for_backups(lambda backup: -(backup.taken_at or 0.0)),
                 align_right=True,
-                drop_rank=OPTIONAL_DROP_RANK,
+                drop_rank=2,
             ),
             Column(
                 "SIZE",
                 _cell_for_backups(lambda backup: (format_size(backup.size), Role.PLAIN)),
                 _sort_key_for_backups(lambda backup: backup.size),
                 align_right=True,
-                min_width=5,
                 drop_rank=1,
             ),
             Column(
@@ -82,10 +82,10 @@ class BackupsPane(SortableTable[BackupRow]):
                 _sort_key_for_backups(lambda backup: backup.revision or 0),
                 align_right=True,
                 min_width=8,
-                drop_rank=2,
+                drop_rank=OPTIONAL_DROP_RANK,
             ),
             Column(
-                "VERIFIED",
+                "STATUS",
                 _cell_for_backups(self._format_status_cell),
                 _sort_key_for_backups(self._format_status_label, default=""),
                 min_width=9,
@@ -93,16 +93,15 @@ class BackupsPane(SortableTable[BackupRow]):
             ),
             Column(
                 "WHERE",
-                _cell_for_backups(lambda backup: format_backup_locations(backup, self._format_location)),
+                _cell_for_backups(self._format_locations_cell),
                 min_width=8,
                 max_width=120,
+                preferred_width=12,
             ),
         ]
         super().__init__(columns, id="backups", classes="pane", empty="No host has been queried yet.")
-        self.border_title = "3 Backups"
         self._backups: tuple[Backup, ...] = ()
         self._unavailable: tuple[UnavailableLocation, ...] = ()
-        self._calendar_days: tuple[Span, ...] = ()  # the best backup of each day
         # What the cells depend on, apart from the backup itself
         self._cell_inputs: tuple[object, ...] = ()
         self._short_names: dict[str, str] = {}
@@ -131,15 +130,16 @@ class BackupsPane(SortableTable[BackupRow]):
             f"{get_hint_style().format_instruction(WriteKey.BACKUP, 'back up now', view.read_only)}"
         )
         self.empty_text = no_backups_text if has_listing else "Looking for backups…"
+        if self.cursor <= 0:
+            self.cursor_key = None  # it stays at the top when newer backups arrive
         self.set_rows((*unavailable, *backups))
 
-    def _render_calendar(self, width: int, max_lines: int) -> list[Line]:
-        if not self._calendar_days or max_lines < MIN_LINES_FOR_CALENDAR:
-            return []
-        return [render_calendar_line(self._calendar_days, width)]
+    def count_rows(self) -> int:
+        """Return the number of rows without a filter, so that typing one does not resize the pane."""
+        return len(self._all_rows)
 
     def _update_cell_inputs(self, view: ClusterView, backups: tuple[Backup, ...]) -> None:
-        """Store what the cells depend on, and redraw the calendar and the cells if any of it changed."""
+        """Store what the cells depend on, and redraw them if any of it changed."""
         self._now = view.now
         self._too_old_before = view.now - view.max_backup_age
         self._listing_ages = {
@@ -161,20 +161,16 @@ class BackupsPane(SortableTable[BackupRow]):
             self._short_names,
             self._cluster,
         )
-        if cell_inputs != self._cell_inputs or backups is not self._backups:
-            cluster = self._cluster
-            self._calendar_days = (
-                rate_backups_by_day(backups, view.now, lambda backup: not backup.is_foreign_to(cluster))
-                if backups
-                else ()
-            )
-            self.set_footer(self._render_calendar)
         if cell_inputs != self._cell_inputs:
             self._cell_inputs = cell_inputs
             self.reformat()
 
     def _format_taken_cell(self, backup: Backup) -> Span:
-        return format_backup_time(backup), Role.MUTED if self._is_too_old(backup) else Role.PLAIN
+        role = Role.MUTED if self._is_too_old(backup) else Role.PLAIN
+        if backup.taken_at is None:
+            return format_backup_time(backup), role
+        # The seconds tell backups of the same minute apart, and the age stands in for the year.
+        return time.strftime("%m-%d %H:%M:%S", time.localtime(backup.taken_at)), role
 
     def _format_age_cell(self, backup: Backup) -> Span:
         age_seconds = backup.age(self._now)
@@ -187,7 +183,7 @@ class BackupsPane(SortableTable[BackupRow]):
             text = f"{hours} h"
         else:
             text = f"{hours // 24} d"
-        return (f"{text}, old", Role.MUTED) if self._is_too_old(backup) else (text, Role.PLAIN)
+        return text, Role.MUTED if self._is_too_old(backup) else Role.PLAIN
 
     def _is_too_old(self, backup: Backup) -> bool:
         return (backup.taken_at or 0.0) < self._too_old_before
@@ -199,13 +195,17 @@ class BackupsPane(SortableTable[BackupRow]):
         label, _ = self._format_status_cell(backup)
         return label
 
+    def _format_locations_cell(self, backup: Backup) -> Span:
+        stale_hosts = [name for name, age in self._listing_ages.items() if age]
+        return format_backup_locations(backup, self._format_location, stale_hosts)
+
     def _format_location(self, copy: BackupCopy) -> str:
         name = sanitize(copy.location.label, 100)
         if copy.location.kind is not LocationKind.HOST:
             return name
         listing_age = self._listing_ages.get(copy.location.name)
-        short_name = self._short_names.get(name, name)
-        return f"{short_name}, seen {listing_age}" if listing_age else short_name
+        short_name = fit_name_to_width(self._short_names.get(name, name), MAX_HOST_NAME_WIDTH).rstrip()
+        return f"{short_name} (seen {listing_age})" if listing_age else short_name
 
     def row_key(self, row: BackupRow) -> str:
         return make_backup_row_key(row) if isinstance(row, Backup) else f"place\0{row.location}"
@@ -214,7 +214,8 @@ class BackupsPane(SortableTable[BackupRow]):
         row = self.current
         if isinstance(row, UnavailableLocation):
             return sanitize(row.problem.message, 1000) if row.problem is not None else row.message
-        return super().get_selected_text()
+        _, _, other_cells = super().get_selected_text().partition("\t")
+        return f"{format_backup_time(row)}\t{other_cells}" if row is not None else ""  # with the year
 
     def _render_row(self, row: BackupRow, is_selected: bool) -> Line:
         if isinstance(row, Backup):

@@ -2,44 +2,54 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Sequence
+from functools import lru_cache
+from typing import ClassVar
 
 from textual import on
+from textual.binding import BindingType
 
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.text import sanitize
+from etcdtui.ui import keys
+from etcdtui.ui.dashboard.header import list_findings_outside_banner, needs_banner
 from etcdtui.ui.finding_text import make_finding_entry
 from etcdtui.ui.messages import FindingChosen
 from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
+from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.item_list import ItemList
+
+CONNECTING_TEXT = "Querying the cluster. The first results take a few seconds."
+NO_FINDINGS_TEXT = "Nothing needs your attention."
 
 
 class FindingsPane(ItemList):
-    """Findings, the most severe first."""
+    """Findings, the most severe first. The keys for members act on the member of the selected finding."""
+
+    BINDINGS: ClassVar[list[BindingType]] = list(keys.MEMBERS)
 
     def __init__(self) -> None:
-        empty = "Querying the cluster. The first results take a few seconds."
-        super().__init__(id="findings", classes="pane", empty=empty, stick_to_top=True)
-        self.border_title = "4 Findings"
-        self._urgent: list[Finding] = []
+        super().__init__(id="findings", classes="pane", empty=CONNECTING_TEXT, stick_to_top=True)
+        self._findings: tuple[Finding, ...] = ()
 
-    def show_findings(self, findings: Sequence[Finding]) -> None:
-        self._urgent = [
-            finding for finding in findings if finding.severity in (Severity.CRITICAL, Severity.WARNING)
-        ]
+    @property
+    def selected_finding(self) -> Finding | None:
+        return self._findings[self.cursor] if self._findings else None
+
+    def show_findings(self, findings: Sequence[Finding], empty_text: str = NO_FINDINGS_TEXT) -> None:
+        self._findings = tuple(findings)
+        self.set_empty_text(empty_text)
         self.set_items([make_finding_entry(finding) for finding in findings])
-        subtitle = format_severity_counts(findings)
-        if self.border_subtitle != subtitle:
-            self.border_subtitle = subtitle
 
-    def count_urgent_lines(self, width: int) -> int:
-        """Return the number of lines that critical findings and warnings need at this width."""
+    def count_lines(self, width: int, *, only_urgent: bool = False) -> int:
+        """Return the lines that the findings need at this width. Critical ones and warnings are urgent."""
         return sum(
-            len(wrap_line(paragraph.line, width, paragraph.indent))
-            for finding in self._urgent
-            for paragraph in make_finding_entry(finding).paragraphs
+            _count_finding_lines(finding, width)
+            for finding in self._findings
+            if not only_urgent or finding.severity in (Severity.CRITICAL, Severity.WARNING)
         )
 
     @on(ItemList.Chosen)
@@ -48,12 +58,27 @@ class FindingsPane(ItemList):
         self.post_message(FindingChosen(event.key))
 
 
-def format_severity_counts(findings: Sequence[Finding]) -> str:
-    """Count all findings by severity, including those scrolled out of view, as in "✗ 2  ▲ 1"."""
-    counts = Counter(finding.severity for finding in findings)
-    return "  ".join(
-        f"{SEVERITY_SYMBOLS[severity][0]} {counts[severity]}" for severity in Severity if counts[severity]
-    )
+@lru_cache(maxsize=256)
+def _count_finding_lines(finding: Finding, width: int) -> int:
+    paragraphs = make_finding_entry(finding).paragraphs
+    return sum(len(wrap_line(paragraph.line, width, paragraph.indent)) for paragraph in paragraphs)
+
+
+def list_pane_findings(state: ScreenState) -> list[Finding]:
+    """Return the findings for the pane. Of the good news, only the last backup adds to the header."""
+    return [
+        finding
+        for finding in list_findings_outside_banner(state)
+        if finding.severity is not Severity.GOOD or finding.code is FindingCode.BACKUP_GOOD
+    ]
+
+
+def choose_empty_text(state: ScreenState) -> str:
+    """Return what the pane says while it has no findings."""
+    if needs_banner(state):
+        return "No other findings."
+    is_waiting = state.is_connecting or state.health.level is HealthLevel.UNKNOWN
+    return CONNECTING_TEXT if is_waiting else NO_FINDINGS_TEXT
 
 
 def render_worst_finding(findings: Sequence[Finding]) -> Line:

@@ -9,6 +9,7 @@ from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.findings.headline import choose_status_label, describe_missing_checks, format_member_count
+from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
 from etcdtui.text import format_duration, sanitize
 from etcdtui.ui.read_only import READ_ONLY_BADGE
@@ -20,6 +21,7 @@ from etcdtui.ui.widgets.bar import Bar
 LIVE_DATA_SECONDS = 2.5  # younger data is labelled "live", so that the header does not flicker
 OLD_DATA_SECONDS = 10  # from this age on, the age is shown as a warning
 STARTUP_GRACE_SECONDS = 6.0  # missing responses count as a problem only after this time
+MAX_CONNECTING_SECONDS = 30.0  # the same if the sources are only slow, and none has failed
 
 
 class HeaderBar(Bar):
@@ -127,9 +129,25 @@ def _format_data_age(state: ScreenState) -> Span:
 
 def is_connecting(view: ClusterView, health: ClusterHealth) -> bool:
     """Return whether etcdtui has just started and has too little data to judge the cluster's health."""
-    if health.level is HealthLevel.HEALTHY or are_members_queried(view) or is_view_complete(view):
+    if health.level is HealthLevel.HEALTHY or not view.started:
         return False
-    return bool(view.started) and view.now - view.started < STARTUP_GRACE_SECONDS
+    waited = view.now - view.started
+    if health.level is HealthLevel.UNKNOWN and waited < MAX_CONNECTING_SECONDS and _is_only_slow(view):
+        return True
+    return waited < STARTUP_GRACE_SECONDS and not (are_members_queried(view) or is_view_complete(view))
+
+
+def _is_only_slow(view: ClusterView) -> bool:
+    """Return whether there are hosts to query, and no source has reported a failure that a finding could
+    explain.
+    """
+    problems = [
+        view.api.problem,
+        *(host.link.problem or host.facts.problem for host in view.hosts),
+        *(endpoint.status.problem for endpoint in view.endpoints),
+    ]
+    has_failure = any(problem is not None and problem.fault is not Fault.NOT_QUERIED for problem in problems)
+    return any(not host.missing_tools for host in view.hosts) and not has_failure
 
 
 def needs_banner(state: ScreenState) -> bool:

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from itertools import cycle
+from math import inf
 from typing import ClassVar
 
+from rich.cells import cell_len
+from textual import events
 from textual.binding import Binding, BindingType
+from textual.message import Message
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, is_latency_slow
 from etcdtui.model.cluster.measurements.latency import (
@@ -14,44 +20,47 @@ from etcdtui.model.cluster.measurements.latency import (
     FSYNC_RECOMMENDED_SECONDS,
 )
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
-from etcdtui.model.cluster.view import ClusterView, EndpointTransport
+from etcdtui.model.cluster.view import EndpointTransport, EndpointView
 from etcdtui.text import format_milliseconds, sanitize
 from etcdtui.ui.messages import LatencyChosen
 from etcdtui.ui.rendering.latency_bars import ETCDCTL_LATENCY_NOTE, SCALE_LEGEND, render_sparkline
+from etcdtui.ui.rendering.long_names import fit_name_to_width
 from etcdtui.ui.rendering.styled_text import (
     Line,
     Paragraph,
     Role,
     Span,
     fit_to_width,
-    measure_width,
     muted_line,
     wrap_line,
 )
 from etcdtui.ui.rendering.symbols import shorten_host_names
 from etcdtui.ui.widgets.text_view import TextView
 
-NUMBER_WIDTH = 6
-MIN_WIDTH_FOR_LOCAL_COLUMN = 48
+NUMBER_WIDTH = 5
+MIN_NAME_WIDTH, MIN_BARS_WIDTH = 11, 10
+# Each column with the narrowest pane that shows it.
+COLUMN_MIN_PANE_WIDTHS = {"READ": 0, "P50": 60, "P99": 0, "LOCAL": 54, "FSYNC": 0, "COMMIT": 48}
+BAR_COLOURS = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE)  # as in the graphs
 ETCDCTL_LABEL = "via etcdctl"
 
 
 class LatencyPane(TextView):
-    """Latency of linearizable reads, by member."""
+    """Latency of reads and of the disk, by member."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "explain", "Details", show=True)]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "explain", "Details", show=False)]
+
+    @dataclass
+    class MemberClicked(Message):
+        member_id: int
 
     def __init__(self) -> None:
         super().__init__(id="latency", classes="pane")
-        self.border_title = "2 Latency (linearizable read, ms)"
         self.border_subtitle = SCALE_LEGEND
-        self._latest: tuple[ClusterView, ClusterHealth] | None = None
-        # Cached, because each update needs the lines twice.
-        self._lines_by_width: dict[int, list[Line]] = {}
+        self._health: ClusterHealth | None = None
 
-    def show_latencies(self, view: ClusterView, health: ClusterHealth) -> None:
-        self._latest = (view, health)
-        self._lines_by_width = {}
+    def show_latencies(self, health: ClusterHealth) -> None:
+        self._health = health
         if self.display:
             self._rewrap()
 
@@ -60,106 +69,89 @@ class LatencyPane(TextView):
         self._rewrap()
 
     def count_lines(self, width: int) -> int:
-        """Return the number of lines that the pane needs at this width."""
-        if self._latest is None:
-            return 1
-        _, health = self._latest
-        return sum(len(wrap_line(line, width)) for line in self._get_cached_lines(health, width))
-
-    def _get_cached_lines(self, health: ClusterHealth, width: int) -> list[Line]:
-        if width not in self._lines_by_width:
-            self._lines_by_width[width] = render_latency_table(health, width)
-        return self._lines_by_width[width]
+        """Return the number of lines that the pane needs below its column titles at this width."""
+        rows = _list_queried_members(self._health) if self._health else []
+        return len(rows) + sum(len(wrap_line(note, width)) for note in _render_notes(rows))
 
     def _wrap_paragraphs(self, width: int) -> list[tuple[int, Line]]:
         """Render the lines for this width instead of wrapping them, so that the bars fill the free space."""
-        lines: list[Line] = []
-        if self._latest:
-            _, health = self._latest
-            lines = self._get_cached_lines(health, width)
+        lines = render_latency_table(self._health, width) if self._health else []
         self._paragraphs = tuple(Paragraph(line) for line in lines)
         return super()._wrap_paragraphs(width)
 
     def action_explain(self) -> None:
         self.post_message(LatencyChosen())
 
+    def on_click(self, event: events.Click) -> None:
+        rows = _list_queried_members(self._health) if self._health else []
+        offset = event.get_content_offset(self)
+        index = offset.y + self.scroll_offset.y - 1 if offset is not None else -1  # below the titles
+        if 0 <= index < len(rows):
+            self.post_message(self.MemberClicked(rows[index].member.id))
+
 
 def render_latency_table(health: ClusterHealth, width: int) -> list[Line]:
-    """Render a header, one row for each member, and the disk latencies below."""
-    rows = [row for row in health.members if row.endpoint is not None]
+    """Render the column titles, and one row for each member."""
+    rows = _list_queried_members(health)
     if not rows:
         return [muted_line("No member has responded yet.")]
     short_labels = shorten_host_names([sanitize(row.member.label, 200) for row in rows])
-    titles = ["last", "p50", "p99"]
-    if width >= MIN_WIDTH_FOR_LOCAL_COLUMN:
-        titles.append("local")
-    numbers_width = len(titles) * (NUMBER_WIDTH + 1)
-    longest_label = max(len(short_label) for short_label in short_labels.values())
-    name_width = min(longest_label, max(8, width - numbers_width - 10))  # leave some space for the bars
-    bars_width = max(0, width - name_width - numbers_width - 2)
-    number_titles = "".join(" " + fit_to_width(title, NUMBER_WIDTH, align_right=True) for title in titles)
+    titles = [title for title, min_width in COLUMN_MIN_PANE_WIDTHS.items() if width >= min_width]
+    number_titles = "".join(_align_number(title, title) for title in titles)
+    free_width = width - len(number_titles) - 2
+    longest_label = max(cell_len(short_label) for short_label in short_labels.values())
+    name_width = min(longest_label, max(MIN_NAME_WIDTH, (free_width - MIN_BARS_WIDTH) * 4 // 5))
+    bars_width = max(0, free_width - name_width)
     lines = [muted_line(" " * (name_width + 1 + bars_width + 1) + number_titles)]
-    for row in rows:
+    for row, colour in zip(rows, cycle(BAR_COLOURS)):
         assert row.endpoint is not None
         quorum_reads = row.endpoint.linearizable
-        local_reads = row.endpoint.serializable
-        latencies = {
-            "last": quorum_reads.last,
-            "p50": quorum_reads.percentile(0.5),
-            "p99": quorum_reads.percentile(0.99),
-            "local": local_reads.last,
-        }
-        label = fit_to_width(short_labels[sanitize(row.member.label, 200)], name_width)
-        label_role = Role.WARN if is_latency_slow(local_reads) else Role.PLAIN
+        label = fit_name_to_width(short_labels[sanitize(row.member.label, 200)], name_width)
+        label_role = Role.WARN if is_latency_slow(row.endpoint.serializable) else Role.PLAIN
         if row.endpoint.transport is EndpointTransport.ETCDCTL and not quorum_reads.samples:
             bars = muted_line(fit_to_width(ETCDCTL_LABEL, bars_width))  # the reason why there are none
         else:
-            bars = render_sparkline(quorum_reads, bars_width)
-        cells = [_format_latency_cell(latencies[title], is_latest=title == "last") for title in titles]
-        lines.append(((f"{label} ", label_role), *bars, (" ", Role.PLAIN), *cells))
-    if any(row.endpoint and row.endpoint.transport is EndpointTransport.ETCDCTL for row in rows):
-        lines.append(muted_line(ETCDCTL_LATENCY_NOTE))
-    return [*lines, *_render_disk_latencies(rows, width)]
+            bars = render_sparkline(quorum_reads, bars_width, colour)
+        cells = _format_cells(row.endpoint, is_current=row.is_current)
+        numbers = ((_align_number(cells[title][0], title), cells[title][1]) for title in titles)
+        lines.append(((f"{label} ", label_role), *bars, (" ", Role.PLAIN), *numbers))
+    return [*lines, *_render_notes(rows)]
 
 
-def _format_latency_cell(value: float | None, *, is_latest: bool) -> Span:
-    text = " " + fit_to_width(format_milliseconds(value), NUMBER_WIDTH, align_right=True)
-    if value is None:
+def _list_queried_members(health: ClusterHealth) -> list[MemberHealth]:
+    return [row for row in health.members if row.endpoint is not None]
+
+
+def _render_notes(rows: list[MemberHealth]) -> list[Line]:
+    uses_etcdctl = any(row.endpoint and row.endpoint.transport is EndpointTransport.ETCDCTL for row in rows)
+    return [muted_line(ETCDCTL_LATENCY_NOTE)] if uses_etcdctl else []
+
+
+def _align_number(text: str, title: str) -> str:
+    return " " + fit_to_width(text, max(NUMBER_WIDTH, len(title)), align_right=True)
+
+
+def _format_cells(endpoint: EndpointView, *, is_current: bool) -> dict[str, Span]:
+    """Return a member's latencies by column title."""
+    reads = endpoint.linearizable
+    disk = endpoint.metrics.value if is_current else None
+    fsync, commit = (disk.fsync_p99, disk.commit_p99) if disk else (None, None)
+    return {
+        "READ": _format_latency(reads.last, SLOW_READ_SECONDS, normal_role=Role.STRONG),
+        "P50": _format_latency(reads.percentile(0.5), SLOW_READ_SECONDS),
+        "P99": _format_latency(reads.percentile(0.99), SLOW_READ_SECONDS),
+        "LOCAL": _format_latency(endpoint.serializable.last, SLOW_READ_SECONDS),
+        "FSYNC": _format_latency(fsync, FSYNC_RECOMMENDED_SECONDS, FSYNC_ALERT_SECONDS),
+        "COMMIT": _format_latency(commit, COMMIT_RECOMMENDED_SECONDS, COMMIT_ALERT_SECONDS),
+    }
+
+
+def _format_latency(
+    seconds: float | None, warning_limit: float, alert_limit: float = inf, *, normal_role: Role = Role.PLAIN
+) -> Span:
+    text = format_milliseconds(seconds)
+    if seconds is None:
         return text, Role.MUTED
-    if value > SLOW_READ_SECONDS:
-        return text, Role.WARN
-    return text, Role.STRONG if is_latest else Role.PLAIN
-
-
-def _render_disk_latencies(rows: list[MemberHealth], width: int) -> list[Line]:
-    """Render the disk latencies in row order, as in "fsync p99  4.1 · 3.9 ms   commit p99  7.0 · 6.1 ms"."""
-    metrics = [row.endpoint.metrics.value if row.endpoint and row.is_current else None for row in rows]
-    if not any(metrics):
-        return []
-    fsync = _render_latency_values(
-        [disk.fsync_p99 if disk else None for disk in metrics],
-        "fsync p99  ",
-        FSYNC_RECOMMENDED_SECONDS,
-        FSYNC_ALERT_SECONDS,
-    )
-    commit = _render_latency_values(
-        [disk.commit_p99 if disk else None for disk in metrics],
-        "commit p99  ",
-        COMMIT_RECOMMENDED_SECONDS,
-        COMMIT_ALERT_SECONDS,
-    )
-    if measure_width(fsync) + measure_width(commit) + 3 <= width:
-        return [(*fsync, ("   ", Role.PLAIN), *commit)]
-    return [fsync, commit]
-
-
-def _render_latency_values(
-    values: list[float | None], title: str, warning_limit: float, alert_limit: float
-) -> Line:
-    spans: list[Span] = [(title, Role.MUTED)]
-    for i, value in enumerate(values):
-        role = Role.PLAIN if value is not None else Role.MUTED
-        if value is not None and value > warning_limit:
-            role = Role.BAD if value > alert_limit else Role.WARN
-        spans += [(" · " if i else "", Role.MUTED), (format_milliseconds(value), role)]
-    return (*spans, (" ms", Role.MUTED))
+    if seconds > alert_limit:
+        return text, Role.BAD
+    return text, Role.WARN if seconds > warning_limit else normal_role

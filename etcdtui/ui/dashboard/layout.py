@@ -1,97 +1,144 @@
-"""Layout of the dashboard: which panes are visible, and their heights. Pure arithmetic, no widgets."""
+"""Layout of the dashboard: which panes are visible, and where. Pure arithmetic, no widgets.
+
+Panes are admitted in a fixed order until one does not fit, so a larger terminal never has fewer of them.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import NamedTuple
 
-MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS = 1, 2, 3, 4, 5
-GRID_MIN_COLUMNS = 110  # from this width on, the panes form a two-by-two grid
-ALL_PANES_MIN_LINES = 36  # from this height on, all four panes fit in one column
-MIN_GRAPH_LINES = 15  # graphs on the dashboard need this height, and leave as much to the panes above
-MAX_GRAPHED_MEMBERS = 5  # more lines are hard to tell apart in a small graph
+MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS, DETAIL = 1, 2, 3, 4, 5, 6
+STACKED_PANES = (LATENCY, BACKUPS, FINDINGS)  # from top to bottom, to the left of the detail pane
+
+DETAIL_MIN_SCREEN_COLUMNS = 116
+MIN_STACK_COLUMNS = 70  # beside the detail pane
+STACK_WIDTH_PERCENT = 55
+
+BORDER_LINES = 2
+TABLE_FRAME_LINES = BORDER_LINES + 1  # with the column titles
 MIN_PANE_LINES = 5
-MEMBERS_WIDTH_PERCENT = 58  # in the grid; must match grid-columns in dashboard.tcss
+MIN_GRAPH_LINES, PREFERRED_GRAPH_LINES = 8, 12
+PREFERRED_DETAIL_LINES = 22  # a diagnosis with all layers, and some events
+MIN_BACKUP_ROWS, PREFERRED_BACKUP_ROWS = 3, 10
+MIN_FINDING_LINES = 2
+MAX_RESERVED_FINDING_LINES = 8  # more urgent lines than these push out the graphs, but no other pane
+
+
+class PaneArea(NamedTuple):
+    """The cells that a pane covers, including its border."""
+
+    x: int
+    y: int
+    width: int
+    height: int
 
 
 @dataclass(frozen=True, slots=True)
-class PaneLayout:
-    """The visible panes. Those in ``heights`` have a fixed number of lines; the others share the rest."""
+class PaneContents:
+    """The lines that each pane has to show, without borders and column titles.
 
-    is_grid: bool
-    visible_panes: tuple[int, ...]
-    heights: tuple[tuple[int, int], ...] = ()
+    ``member_lines`` includes the verdicts on marked members. ``urgent_lines`` are those of the warnings and
+    critical findings, wrapped to ``calculate_guaranteed_width``.
+    """
 
-    def get_height(self, pane: int) -> int | None:
-        return dict(self.heights).get(pane)
-
-
-def calculate_latency_width(width: int) -> int:
-    """Return the width of the latency pane on a screen of this width."""
-    return width - calculate_members_width(width) if width >= GRID_MIN_COLUMNS else width
+    member_lines: int = 3
+    latency_lines: int = 3
+    backup_rows: int = MIN_BACKUP_ROWS
+    finding_lines: int = MIN_FINDING_LINES
+    urgent_lines: int = 0
 
 
-def calculate_members_width(width: int) -> int:
-    """Return the width of the members pane on a screen of this width."""
-    return width * MEMBERS_WIDTH_PERCENT // 100 if width >= GRID_MIN_COLUMNS else width
+def calculate_stack_width(screen_width: int) -> int:
+    """Return the width of the latency, backups and findings panes."""
+    if screen_width < DETAIL_MIN_SCREEN_COLUMNS:
+        return screen_width
+    return max(MIN_STACK_COLUMNS, screen_width * STACK_WIDTH_PERCENT // 100)
+
+
+def calculate_guaranteed_width(screen_width: int) -> int:
+    """Return the width that the stacked panes have on this screen and on every wider one.
+
+    They become narrower when the detail pane appears. What they show is therefore chosen for this width.
+    """
+    return min(screen_width, calculate_stack_width(max(screen_width, DETAIL_MIN_SCREEN_COLUMNS)))
 
 
 def arrange_panes(
-    width: int,
-    height: int,
-    *,
-    member_lines: int,
-    latency_lines: int,
-    selected: int,
-    maximised: int = 0,
-    urgent_lines: int = 0,
-    member_count: int = 0,
-) -> PaneLayout:
-    """Choose the visible panes and divide ``height`` among them.
+    width: int, height: int, contents: PaneContents, *, selected: int = FINDINGS, maximised: int = 0
+) -> dict[int, PaneArea]:
+    """Return the area of each visible pane. Together they cover ``width`` by ``height`` cells.
 
-    ``member_lines`` (including the verdicts on marked members), ``latency_lines`` and ``urgent_lines``
-    (warnings and critical findings) count content only. The members pane is always visible, unless the user
-    has maximised another pane.
+    The members and the ``selected`` one of the stacked panes are always visible, unless a pane is maximised.
     """
     if maximised:
         pane = GRAPHS if maximised == LATENCY else maximised  # the graphs are the large view of the latencies
-        return PaneLayout(is_grid=False, visible_panes=(pane,))
-    # Add the lines for borders and the table header.
-    member_lines = max(member_lines, 1) + 3
-    latency_lines = max(latency_lines, 1) + 2
-    urgent_lines += 2
-    if width >= GRID_MIN_COLUMNS:
-        return _arrange_in_grid(height, max(member_lines, latency_lines), urgent_lines, member_count)
-    return _arrange_in_column(height, member_lines, latency_lines, urgent_lines, selected)
+        return {pane: PaneArea(0, 0, width, height)}
+    stack_width = calculate_stack_width(width)
+    has_detail = stack_width < width
+    heights = _admit_panes(height, contents, selected)
+    heights = _share_spare_lines(heights, height, contents, selected, has_detail=has_detail)
+    areas = {MEMBERS: PaneArea(0, 0, width, heights[MEMBERS])}
+    stack_top = y = heights[MEMBERS]
+    for pane in STACKED_PANES:
+        if pane in heights:
+            areas[pane] = PaneArea(0, y, stack_width, heights[pane])
+            y += heights[pane]
+    if GRAPHS in heights:
+        areas[GRAPHS] = PaneArea(0, y, width, heights[GRAPHS])
+    if has_detail:
+        areas[DETAIL] = PaneArea(stack_width, stack_top, width - stack_width, y - stack_top)
+    return areas
 
 
-def _arrange_in_grid(height: int, top_lines: int, urgent_lines: int, member_count: int) -> PaneLayout:
-    """Arrange four panes two by two, with the graphs below them if they fit."""
-    max_top_height = max(height * 6 // 10, MIN_PANE_LINES)
-    top_height = max(min(top_lines, max_top_height), MIN_PANE_LINES)
-    remaining = height - top_height
-    graphs_height = min(remaining // 2, remaining - urgent_lines)
-    panes = [MEMBERS, LATENCY, BACKUPS, FINDINGS]
-    heights = {MEMBERS: top_height}
-    if graphs_height >= MIN_GRAPH_LINES and member_count <= MAX_GRAPHED_MEMBERS:
-        panes.append(GRAPHS)
-        heights[GRAPHS] = graphs_height
-    return PaneLayout(is_grid=True, visible_panes=tuple(panes), heights=tuple(heights.items()))
+def _admit_panes(height: int, contents: PaneContents, selected: int) -> dict[int, int]:
+    """Return the panes that fit, each with the least height that it needs."""
+    urgent_lines = max(contents.urgent_lines, MIN_FINDING_LINES)
+    min_heights = {
+        LATENCY: max(contents.latency_lines, 1) + TABLE_FRAME_LINES,
+        BACKUPS: min(max(contents.backup_rows, 1), MIN_BACKUP_ROWS) + TABLE_FRAME_LINES,
+        FINDINGS: min(urgent_lines, MAX_RESERVED_FINDING_LINES) + BORDER_LINES,
+    }
+    max_members_height = max(height - MIN_PANE_LINES, height // 2)
+    members_height = min(max(contents.member_lines, 1) + TABLE_FRAME_LINES, max_members_height)
+    heights = {MEMBERS: members_height, selected: min(min_heights[selected], height - members_height)}
+    requests = [
+        *((pane, min_heights[pane]) for pane in (LATENCY, FINDINGS, BACKUPS)),
+        (FINDINGS, urgent_lines + BORDER_LINES),
+        (GRAPHS, MIN_GRAPH_LINES),
+    ]
+    for pane, lines in requests:
+        if sum({**heights, pane: lines}.values()) > height:
+            break
+        heights[pane] = lines
+    return heights
 
 
-def _arrange_in_column(
-    height: int, member_lines: int, latency_lines: int, urgent_lines: int, selected: int
-) -> PaneLayout:
-    """Stack as many panes as fit, always including the members and the selected pane."""
-    member_lines = min(member_lines, max(height - MIN_PANE_LINES, MIN_PANE_LINES))
-    lines_below_latency = height - member_lines - latency_lines
-    lower_pane = selected if selected in (LATENCY, BACKUPS, FINDINGS) else FINDINGS
-    min_lower_lines = max(MIN_PANE_LINES, urgent_lines) if lower_pane == FINDINGS else MIN_PANE_LINES
-    heights = {MEMBERS: member_lines, LATENCY: latency_lines}
-    if height >= ALL_PANES_MIN_LINES and lines_below_latency >= 2 * MIN_PANE_LINES:
-        panes = [MEMBERS, LATENCY, BACKUPS, FINDINGS]
-    elif lines_below_latency >= min_lower_lines:
-        panes = [MEMBERS, LATENCY, FINDINGS if lower_pane == LATENCY else lower_pane]
-    else:
-        panes = [MEMBERS, lower_pane]
-        heights = {MEMBERS: member_lines}
-    return PaneLayout(is_grid=False, visible_panes=tuple(panes), heights=tuple(heights.items()))
+def _share_spare_lines(
+    min_heights: Mapping[int, int], height: int, contents: PaneContents, selected: int, *, has_detail: bool
+) -> dict[int, int]:
+    """Give the spare lines to the panes that have more to show. The graphs get whatever is left."""
+    heights = dict(min_heights)
+
+    def grow(pane: int, wanted_height: int) -> None:
+        if pane in heights:
+            heights[pane] += max(0, min(wanted_height - heights[pane], height - sum(heights.values())))
+
+    findings_height = contents.finding_lines + BORDER_LINES
+    if FINDINGS in heights:  # its lines were reserved for a pane that may be narrower than it is
+        heights[FINDINGS] = min(heights[FINDINGS], max(findings_height, MIN_FINDING_LINES + BORDER_LINES))
+    backups_height = min(contents.backup_rows, PREFERRED_BACKUP_ROWS) + TABLE_FRAME_LINES
+    if selected == BACKUPS:
+        grow(BACKUPS, backups_height)
+    grow(FINDINGS, findings_height)
+    if GRAPHS not in heights:
+        grow(BACKUPS, contents.backup_rows + TABLE_FRAME_LINES)
+        grow(max(heights), height)  # the lowest pane
+        return heights
+    grow(GRAPHS, PREFERRED_GRAPH_LINES)
+    grow(BACKUPS, backups_height)
+    if has_detail:
+        grow(FINDINGS, PREFERRED_DETAIL_LINES - heights[LATENCY] - heights[BACKUPS])
+    grow(GRAPHS, height)
+    return heights

@@ -13,7 +13,9 @@ from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.text import format_size, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.members.marks import MARK_SYMBOL, render_mark_verdicts
+from etcdtui.ui.members.quota_meter import format_quota_meter, render_quota_meter
 from etcdtui.ui.messages import MemberChosen
+from etcdtui.ui.rendering.long_names import fit_name_to_width
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
 from etcdtui.ui.rendering.symbols import (
     MEMBER_STATE_SYMBOLS,
@@ -25,6 +27,7 @@ from etcdtui.ui.screen_state import Mark
 from etcdtui.ui.widgets.table import CURSOR_WIDTH, Column, SortableTable
 
 PREFERRED_NAME_WIDTH = 18  # cells
+MAX_NAME_WIDTH = 80
 
 
 class MembersPane(SortableTable[MemberHealth]):
@@ -39,6 +42,7 @@ class MembersPane(SortableTable[MemberHealth]):
         self._marks: tuple[Mark, ...] = ()
         self._now = 0.0
         self._api_age = ""  # age of outdated API data
+        self._unready_nodes: set[str] = set()
         self._short_names: dict[str, str] = {}
         self._cursor_pinned = False  # the user has chosen a row
         columns: list[Column[MemberHealth]] = [
@@ -47,12 +51,16 @@ class MembersPane(SortableTable[MemberHealth]):
                 self._format_name_cell,
                 lambda row: row.member.label,
                 min_width=8,
+                max_width=MAX_NAME_WIDTH,
                 preferred_width=PREFERRED_NAME_WIDTH,
+                render_cell=_render_name_cell,
             ),
+            Column("ID", _format_id_cell, lambda row: row.member.id, drop_rank=5),
+            Column("ENDPOINT", _format_endpoint_cell, _format_endpoint_cell, max_width=48, drop_rank=6),
             Column(
                 "STATE", self._format_state_cell, lambda row: list(MemberState).index(row.state), max_width=24
             ),
-            Column("ROLE", _format_role_cell, lambda row: row.role, min_width=8, drop_rank=2),
+            Column("ROLE", _format_role_cell, lambda row: row.role, min_width=8, drop_rank=1),
             Column(
                 "DB / IN USE",
                 _format_database_cell,
@@ -60,34 +68,43 @@ class MembersPane(SortableTable[MemberHealth]):
                 min_width=9,
             ),
             Column(
+                "OF QUOTA",
+                _format_quota_cell,
+                lambda row: _calculate_quota_share(row) or -1,
+                drop_rank=4,
+                render_cell=render_quota_meter,
+            ),
+            Column(
                 "LAG",
                 _format_lag_cell,
                 lambda row: -1 if row.lag is None else row.lag,
                 align_right=True,
-                drop_rank=3,
+                min_width=3,
+                drop_rank=2,
             ),
-            Column("PODS", self._format_pods_cell, _count_ready_containers, max_width=16, drop_rank=4),
+            Column("PODS", self._format_pods_cell, _count_ready_containers, max_width=16, drop_rank=3),
             Column(
                 "VERSION",
                 _format_version_cell,
                 lambda row: row.status.version if row.status else "",
-                drop_rank=5,
+                drop_rank=7,
             ),
             Column(
                 "TERM",
                 _format_term_cell,
                 lambda row: row.status.raft_term if row.status else -1,
                 align_right=True,
-                drop_rank=6,
+                drop_rank=8,
             ),
         ]
         super().__init__(columns, id="members", classes="pane", empty="No member list yet.")
-        self.border_title = "1 Members"
 
     def show_members(self, view: ClusterView, health: ClusterHealth, marks: tuple[Mark, ...] = ()) -> None:
         """Update the table. Until the user chooses a row, the cursor follows the most urgent member."""
         self._now = view.now
         self._api_age = format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
+        nodes = view.api.value.nodes if view.api.value else ()
+        self._unready_nodes = {node.name for node in nodes if not node.ready}
         names = [sanitize(row.member.label, 200) for row in health.members]
         self._short_names = shorten_host_names(names)
         # Widen the name column for addresses that distinguish members of the same name.
@@ -120,6 +137,14 @@ class MembersPane(SortableTable[MemberHealth]):
     def pin_cursor(self) -> None:
         """Stop moving the cursor automatically, so that the next key acts on the same member."""
         self._cursor_pinned = True
+
+    def select_member(self, member_id: int) -> None:
+        """Move the cursor to a member and keep it there, unless a filter hides that member."""
+        self.pin_cursor()
+        key = f"{member_id:016x}"
+        if key in self.keys:
+            self.move_cursor_to(key)
+            self.scroll_to_cursor()
 
     def count_lines(self, width: int) -> int:
         """Return the number of lines that the rows and verdicts need at this width."""
@@ -160,13 +185,18 @@ class MembersPane(SortableTable[MemberHealth]):
         return f"{symbol} {describe_member_state(row, self._now)}", role
 
     def _format_pods_cell(self, row: MemberHealth) -> Span:
-        if row.pod is None:
+        if row.pod is None or self._is_pod_status_frozen(row):
             return "–", Role.MUTED
         ready = f"{row.pod.ready}/{row.pod.containers}"
         if self._api_age:
             return f"{ready} {self._api_age}", Role.MUTED
         all_ready = row.pod.ready == row.pod.containers and row.pod.containers > 0
         return ready, Role.PLAIN if all_ready else Role.WARN
+
+    def _is_pod_status_frozen(self, row: MemberHealth) -> bool:
+        """Return whether the kubelet cannot report, in which case the API repeats the pod's last status."""
+        is_host_unreachable = row.host is not None and row.host.link.problem is not None
+        return not row.is_current and (is_host_unreachable or row.member.name in self._unready_nodes)
 
 
 def _rank_by_urgency(row: MemberHealth) -> int:
@@ -183,6 +213,31 @@ def _rank_by_urgency(row: MemberHealth) -> int:
     if not host_responds:
         return 2
     return 0 if row.state is MemberState.DOWN else 1
+
+
+def _render_name_cell(cell: Span, width: int) -> Line:
+    name, role = cell
+    return ((fit_name_to_width(name, width), role),)
+
+
+def _format_id_cell(row: MemberHealth) -> Span:
+    return row.member.hex_id if row.member.listed else "–", Role.MUTED
+
+
+def _format_endpoint_cell(row: MemberHealth) -> Span:
+    urls = row.member.client_urls
+    return sanitize(urls[0].rpartition("://")[2], 100) if urls else "–", Role.MUTED
+
+
+def _calculate_quota_share(row: MemberHealth) -> float | None:
+    if row.status is None or not row.is_current or not row.quota:
+        return None
+    return row.status.db_size / row.quota
+
+
+def _format_quota_cell(row: MemberHealth) -> Span:
+    share = _calculate_quota_share(row)
+    return ("–", Role.MUTED) if share is None else format_quota_meter(share)
 
 
 def _format_role_cell(row: MemberHealth) -> Span:

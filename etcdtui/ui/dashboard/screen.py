@@ -2,51 +2,73 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Sequence
 from typing import ClassVar
 
 from textual import events, on
 from textual.app import ComposeResult
-from textual.binding import ActiveBinding, Binding, BindingType
+from textual.binding import Binding, BindingType
 from textual.containers import Container
+from textual.content import Content
 from textual.widget import Widget
 from textual.widgets import Input
 
 from etcdtui.model.cluster.backup_inventory import find_all_pending_uploads
+from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.text import format_count
 from etcdtui.ui import keys
 from etcdtui.ui.base import BaseScreen
 from etcdtui.ui.dashboard.backups import BackupsPane
-from etcdtui.ui.dashboard.findings import FindingsPane, render_worst_finding
-from etcdtui.ui.dashboard.header import Banner, HeaderBar, list_findings_outside_banner
+from etcdtui.ui.dashboard.borders import PANE_TITLES, make_key_buttons, make_title_with_tabs
+from etcdtui.ui.dashboard.detail import DetailPane
+from etcdtui.ui.dashboard.findings import (
+    FindingsPane,
+    choose_empty_text,
+    list_pane_findings,
+    render_worst_finding,
+)
+from etcdtui.ui.dashboard.footer_keys import list_footer_keys
+from etcdtui.ui.dashboard.header import Banner, HeaderBar
 from etcdtui.ui.dashboard.latency import LatencyPane
 from etcdtui.ui.dashboard.layout import (
+    BACKUPS,
+    BORDER_LINES,
+    DETAIL,
     FINDINGS,
     GRAPHS,
     MEMBERS,
-    PaneLayout,
+    STACKED_PANES,
+    TABLE_FRAME_LINES,
+    PaneArea,
+    PaneContents,
     arrange_panes,
-    calculate_latency_width,
-    calculate_members_width,
+    calculate_guaranteed_width,
+    calculate_stack_width,
 )
 from etcdtui.ui.dashboard.members import MembersPane
+from etcdtui.ui.dashboard.selection import Selection
 from etcdtui.ui.graphs.pane import GraphsPane
-from etcdtui.ui.messages import ViewChanged
+from etcdtui.ui.messages import FindingChosen, ViewChanged
 from etcdtui.ui.rendering.styled_text import Line, wrap_line
 from etcdtui.ui.rendering.symbols import describe_query_host
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar, LineBuilder
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyFooter
+from etcdtui.ui.widgets.cursor_view import CursorView
+from etcdtui.ui.widgets.footer import KeyFooter, KeyHint
 from etcdtui.ui.widgets.table import SortableTable
+
+TABLE_MARGIN_COLUMNS = 3  # the borders and a scrollbar
+TEXT_MARGIN_COLUMNS = 4  # the borders and the padding
+MAX_WORST_FINDING_LINES = 2
+DETAIL_KEYS = ("enter", "l", "c")  # shown below the detail, after the recommended key
 
 
 class DashboardScreen(BaseScreen):
     """Shows the state of the cluster in panes, which the number keys select."""
 
-    BINDINGS: ClassVar[list[BindingType]] = list(keys.DASHBOARD)
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.DASHBOARD, *keys.DASHBOARD_UNLISTED]
     AUTO_FOCUS = "#members"
-    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (110, "-normal"), (150, "-wide")]  # noqa: RUF012
-    VERTICAL_BREAKPOINTS = [(0, "-short"), (36, "-tall")]  # noqa: RUF012
 
     def __init__(self, colour: str = "") -> None:
         super().__init__()
@@ -57,7 +79,7 @@ class DashboardScreen(BaseScreen):
         self.backups = BackupsPane()
         self.findings = FindingsPane()
         self.run_bar = Bar(id="running", max_lines=1)
-        self.worst_finding_bar = Bar(id="worst", max_lines=2)
+        self.worst_finding_bar = Bar(id="worst", max_lines=MAX_WORST_FINDING_LINES)
         self.filter_input = Input(
             id="filter", compact=True, placeholder="filter (Enter to keep, Esc to clear)"
         )
@@ -65,10 +87,16 @@ class DashboardScreen(BaseScreen):
         self.panes: dict[int, Widget] = dict(
             enumerate((self.members, self.latency, self.backups, self.findings, self.graphs), 1)
         )
-        self._pane_container = Container(*self.panes.values(), id="panes")
-        self._selected_pane = FINDINGS
+        self.graphs.border_title = PANE_TITLES[GRAPHS]  # until it has something to draw
+        self.detail = DetailPane()
+        self._footer = KeyFooter()
+        self._active_pane = MEMBERS  # it stays active while the filter or another window has the focus
+        self._selected_pane = FINDINGS  # the stacked pane that is shown even if only one fits
         self._maximised_pane = 0  # 0 if no pane is maximised
-        self._pane_layout: PaneLayout | None = None
+        self._areas: dict[int, PaneArea] = {}
+        self._subtitles: dict[Widget, Content] = {}
+        self._footer_keys: Sequence[KeyHint] = ()
+        self._is_verdict_drawn = False
         self._state: ScreenState | None = None
         self._upload_pending = False  # a store lacks a verified backup
         self._filtered_table: SortableTable[object] | None = None
@@ -78,34 +106,42 @@ class DashboardScreen(BaseScreen):
     def compose(self) -> ComposeResult:
         yield self.header
         yield self.banner
-        yield self._pane_container
+        yield Container(*self.panes.values(), self.detail, id="panes")
         yield self.run_bar
         yield self.worst_finding_bar
         yield self.filter_input
-        yield KeyFooter()
+        yield self._footer
 
     def on_mount(self) -> None:
         self.filter_input.display = False
         for bar in (self.banner, self.run_bar, self.worst_finding_bar):
             bar.set_line(())
+        self._rearrange_panes()
+        self._follow_selection()
 
     def show_state(self, state: ScreenState) -> None:
         self._state = state
+        self._upload_pending = bool(find_all_pending_uploads(state.view))
         with self.app.batch_update():
             self.header.show_header(state)
             self.banner.show_banner(state)
             self.members.show_members(state.view, state.health, state.marks)
             self.backups.show_view(state.view)
-            self.findings.show_findings(list_findings_outside_banner(state))
-            self.worst_finding_bar.set_builder(self._render_worst_finding)
-            self.latency.show_latencies(state.view, state.health)
+            self.findings.show_findings(list_pane_findings(state), choose_empty_text(state))
+            self.latency.show_latencies(state.health)
             self._rearrange_panes()
-            self.graphs.show_graphs(state)
-            self._update_subtitles()
-        upload_pending = bool(find_all_pending_uploads(state.view))
-        if upload_pending != self._upload_pending:
-            self._upload_pending = upload_pending
-            self.refresh_bindings()
+            self._follow_selection()
+            if self._is_verdict_drawn or self._maximised_pane:
+                self.graphs.show_graphs(state)
+        if not self._is_verdict_drawn and not state.is_connecting:
+            self.call_after_refresh(self._fill_remaining_panes)
+
+    def _fill_remaining_panes(self) -> None:
+        """Draw the detail and the graphs for the first time. Their modules must not delay the verdict."""
+        self._is_verdict_drawn = True
+        if self._state is not None:
+            self._follow_selection()
+            self.graphs.show_graphs(self._state)
 
     def show_run_progress(self, build: LineBuilder) -> None:
         """Show the progress of the running procedure. The bar is hidden if there is none."""
@@ -120,32 +156,80 @@ class DashboardScreen(BaseScreen):
 
     def on_descendant_focus(self) -> None:
         """Remember the focused pane, so that it stays visible if the terminal shrinks."""
-        number = self._get_focused_pane_number()
-        # members are always shown, and graphs only if all panes fit
-        if number not in (MEMBERS, GRAPHS):
-            self._selected_pane = number
+        self._active_pane = self._get_focused_pane_number()
+        if self._active_pane in STACKED_PANES:
+            self._selected_pane = self._active_pane
+        self._follow_selection()
 
     def on_resize(self, event: events.Resize) -> None:
-        self.call_after_refresh(self._rearrange_panes)
+        self._rearrange_panes()
+        self.call_after_refresh(self._rearrange_panes)  # by then, the bars have been wrapped again
+
+    def on_click(self, event: events.Click) -> None:
+        if event.widget is self.banner and self._state is not None and self._state.findings:
+            self.post_message(FindingChosen(self._state.findings[0].key))
+        elif event.widget is self.worst_finding_bar:
+            self.action_pane(FINDINGS)
+
+    @on(LatencyPane.MemberClicked)
+    def _select_member(self, event: LatencyPane.MemberClicked) -> None:
+        self.members.select_member(event.member_id)
+        self._follow_selection()
 
     @property
-    def active_bindings(self) -> dict[str, ActiveBinding]:
-        """The active bindings. The upload key always works, but is shown only when a store lacks a backup."""
-        bindings = super().active_bindings
-        if not self._upload_pending:
-            for key, active in bindings.items():
-                if active.binding.action == "app.upload":
-                    bindings[key] = active._replace(binding=replace(active.binding, show=False))
-        return bindings
+    def selection(self) -> Selection:
+        """The active pane and its selected row."""
+        pane = self._get_focused_pane_number()
+        rows = {
+            MEMBERS: self.members.current,
+            BACKUPS: self.backups.current,
+            FINDINGS: self.findings.selected_finding,
+        }
+        return Selection(pane, rows.get(pane))
+
+    def claim_selected_member(self) -> MemberHealth | None:
+        """Return the member that a key acts on: that of the selected finding, or the one under the cursor.
+
+        The cursor then stays on that member, so that the next key acts on the same one.
+        """
+        member_id = self.selection.member_id
+        self.members.pin_cursor()
+        if member_id is None or self._state is None:
+            return self.members.current
+        self.members.select_member(member_id)
+        return self._state.health.find_member(member_id)
+
+    @on(CursorView.Moved)
+    def _follow_selection(self) -> None:
+        """Update the detail pane, the footer and the borders for the selected row."""
+        state, selection = self._state, self.selection
+        if state is not None and self._is_verdict_drawn:
+            has_detail = selection.pane != GRAPHS
+            self.detail.show_selection(
+                state, selection if has_detail else Selection(MEMBERS, self.members.current)
+            )
+        footer_keys: Sequence[KeyHint] = ()  # while the user types, the footer shows the field's keys
+        if not self.filter_input.display:
+            footer_keys = list_footer_keys(
+                state, selection, read_only=self.app.cluster.read_only, upload_pending=self._upload_pending
+            )
+        if footer_keys != self._footer_keys:
+            self._footer_keys = footer_keys
+            self._footer.update_keys()
+        self._update_subtitles()
+
+    def list_footer_keys(self) -> Sequence[KeyHint]:
+        return self._footer_keys
 
     def list_explained_bindings(self) -> list[Binding]:
-        return [*keys.DASHBOARD, *(keys.MEMBERS if self.members.has_focus else ())]
+        has_member_keys = self.members.has_focus or self.findings.has_focus
+        return [*keys.DASHBOARD, *(keys.MEMBERS if has_member_keys else ())]
 
     def action_pane(self, number: int) -> None:
         """Focus a pane. The graphs open at full size, and the next number key restores the other panes."""
         stays_maximised = self._maximised_pane not in (0, GRAPHS)  # the user had maximised a pane
         self._maximised_pane = number if number == GRAPHS or stays_maximised else 0
-        if number not in (MEMBERS, GRAPHS):
+        if number in STACKED_PANES:
             self._selected_pane = number
         self._focus_pane(number)
 
@@ -156,8 +240,7 @@ class DashboardScreen(BaseScreen):
 
     def _focus_pane(self, number: int) -> None:
         self._rearrange_panes()
-        visible_panes = self._pane_layout.visible_panes if self._pane_layout else (number,)
-        self.set_focus(self.panes[number if number in visible_panes else visible_panes[0]])
+        self.set_focus(self.panes[number if number in self._areas else min(self._areas)])
 
     def action_filter(self) -> None:
         pane = self.panes[self._get_focused_pane_number()]
@@ -167,6 +250,7 @@ class DashboardScreen(BaseScreen):
         self._filtered_table = pane
         self.filter_input.value = pane.filter
         self.filter_input.display = True
+        self._rearrange_panes()
         self.set_focus(self.filter_input)
 
     def action_back(self) -> None:
@@ -179,7 +263,7 @@ class DashboardScreen(BaseScreen):
             self.action_toggle_maximised()
         elif isinstance(pane, SortableTable) and pane.filter:
             pane.set_filter("")
-            self._update_subtitles()
+            self._follow_selection()
 
     def action_copy(self) -> None:
         pane = self.panes[self._get_focused_pane_number()]
@@ -192,7 +276,7 @@ class DashboardScreen(BaseScreen):
     def _apply_filter(self, event: Input.Changed) -> None:
         if self._filtered_table is not None and self.filter_input.display:
             self._filtered_table.set_filter(event.value)
-            self._update_subtitles()
+            self._follow_selection()
 
     @on(Input.Submitted, "#filter")
     def _keep_filter(self, event: Input.Submitted) -> None:
@@ -202,71 +286,105 @@ class DashboardScreen(BaseScreen):
     def _close_filter(self, *, keep: bool) -> None:
         pane, self._filtered_table = self._filtered_table, None
         self.filter_input.display = False
+        self._rearrange_panes()
         if pane is not None:
             if not keep:
                 pane.set_filter("")
             self.set_focus(pane)
-        self._update_subtitles()
+        self._follow_selection()
 
     def _get_focused_pane_number(self) -> int:
         for number, pane in self.panes.items():
-            if pane.has_focus or pane is self._filtered_table:
+            if pane is self.focused or pane is self._filtered_table:
                 return number
-        return MEMBERS
+        return self._active_pane
 
     def _render_worst_finding(self, width: int) -> list[Line]:
-        """Render the most severe finding on one line if the findings pane is hidden."""
-        state, layout = self._state, self._pane_layout
-        if state is None or layout is None or FINDINGS in layout.visible_panes:
-            return []
-        line = render_worst_finding(list_findings_outside_banner(state))
-        return wrap_line(line, width, 2) if line else []
+        line = render_worst_finding(list_pane_findings(self._state)) if self._state is not None else ()
+        return wrap_line(line, width, 2)[:MAX_WORST_FINDING_LINES] if line else []
 
     def _update_subtitles(self) -> None:
-        """Show the filter, the query host and the number of backups in the borders of the two tables."""
-        for pane in (self.members, self.backups):
-            visible_count, total_count = pane.row_counts
-            parts = [f"/{pane.filter}  {visible_count} of {total_count}"] if pane.filter else []
-            if pane is self.members and self._state is not None:
-                parts.append(describe_query_host(self._state.view))
-            if pane is self.backups and total_count and not pane.filter:
-                parts.append(str(total_count))
-            subtitle = "  ".join(part for part in parts if part)
-            subtitle = subtitle.replace("[", r"\[")  # Textual would read a bracket as markup
-            if pane.border_subtitle != subtitle:
-                pane.border_subtitle = subtitle
+        """Show the filter, the query host, what is scrolled out of view, and the keys for the detail."""
+        members_parts = [self._describe_filter(self.members)]
+        if self._state is not None:
+            members_parts.append(describe_query_host(self._state.view))
+        backups_subtitle = self._describe_filter(self.backups)
+        backups_area, findings_area = self._areas.get(BACKUPS), self._areas.get(FINDINGS)
+        if (
+            not backups_subtitle
+            and backups_area
+            and self.backups.count_rows() > backups_area.height - TABLE_FRAME_LINES
+        ):
+            _, backup_count = self.backups.row_counts
+            backups_subtitle = format_count(backup_count, "backup")
+        findings_subtitle = ""
+        if findings_area:
+            finding_lines = self.findings.count_lines(findings_area.width - TEXT_MARGIN_COLUMNS)
+            if finding_lines > findings_area.height - BORDER_LINES:
+                findings_subtitle = format_count(len(self.findings.items), "finding")
+        detail_keys = [hint for hint in self._footer_keys if hint.is_recommended or hint.key in DETAIL_KEYS]
+        subtitles = {
+            self.members: Content("  ".join(part for part in members_parts if part)),
+            self.backups: Content(backups_subtitle),
+            self.findings: Content(findings_subtitle),
+            self.detail: make_key_buttons(detail_keys if self.selection.row is not None else ()),
+        }
+        for pane, subtitle in subtitles.items():
+            if subtitle != self._subtitles.get(pane):  # setting it repaints the whole pane
+                pane.border_subtitle = subtitle if subtitle.plain else None
+        self._subtitles = subtitles
+
+    @staticmethod
+    def _describe_filter(table: MembersPane | BackupsPane) -> str:
+        visible_count, total_count = table.row_counts
+        return f"/{table.filter}  {visible_count} of {total_count}" if table.filter else ""
+
+    def _measure_contents(self, width: int) -> PaneContents:
+        if self._state is None or (not self._state.health.members and self._state.is_connecting):
+            return PaneContents()  # those of a usual cluster, so that the panes do not jump when it responds
+        guaranteed_width = calculate_guaranteed_width(width) - TEXT_MARGIN_COLUMNS
+        return PaneContents(
+            member_lines=self.members.count_lines(width - TABLE_MARGIN_COLUMNS),
+            latency_lines=self.latency.count_lines(guaranteed_width),
+            backup_rows=self.backups.count_rows(),
+            finding_lines=self.findings.count_lines(calculate_stack_width(width) - TEXT_MARGIN_COLUMNS),
+            urgent_lines=self.findings.count_lines(guaranteed_width, only_urgent=True),
+        )
 
     def _rearrange_panes(self) -> None:
         """Choose the layout for the current size and content, and apply it if it has changed."""
-        screen_size = self.size
-        # The content widths exclude the borders, and the scrollbar or padding.
-        members_width = calculate_members_width(screen_size.width) - 3
-        latency_width = calculate_latency_width(screen_size.width) - 4  # the findings are just as wide
-        member_lines = self.members.count_lines(members_width) if self._state else 3
-        bars = [self.header, self.banner, self.run_bar, self.worst_finding_bar]
-        reserved_lines = 1 + sum(len(bar.lines) for bar in bars)  # the footer and the bars
-        layout = arrange_panes(
-            screen_size.width,
-            screen_size.height - reserved_lines,
-            member_lines=member_lines,
-            latency_lines=self.latency.count_lines(latency_width),
-            selected=self._selected_pane,
-            maximised=self._maximised_pane,
-            member_count=len(self._state.health.members) if self._state else 0,
-            urgent_lines=self.findings.count_urgent_lines(latency_width),
-        )
-        if layout == self._pane_layout:
-            return
-        self._pane_layout = layout
-        self._pane_container.set_class(layout.is_grid, "-square")
-        for number, pane in self.panes.items():
-            pane.display = number in layout.visible_panes
-            fixed_height = None if layout.is_grid else layout.get_height(number)
-            pane.styles.height = "1fr" if fixed_height is None else fixed_height
-        if layout.is_grid:
-            self._pane_container.styles.grid_rows = (
-                f"{layout.get_height(MEMBERS)} 1fr {layout.get_height(GRAPHS) or 0}"
+        width, height = self.app.size
+        bar_lines = max(1, len(self.header.lines)) + len(self.banner.lines) + len(self.run_bar.lines)
+        height -= bar_lines + self.filter_input.display + 1  # and the footer
+        contents = self._measure_contents(width)
+        selected, maximised = self._selected_pane, self._maximised_pane
+        areas = arrange_panes(width, max(height, 0), contents, selected=selected, maximised=maximised)
+        if FINDINGS in areas:
+            self.worst_finding_bar.set_line(())
+        else:
+            self.worst_finding_bar.set_builder(self._render_worst_finding)
+            height -= len(self.worst_finding_bar.lines)
+            areas = arrange_panes(width, max(height, 0), contents, selected=selected, maximised=maximised)
+        if areas != self._areas:
+            self._place_panes(areas)
+            self.backups.limit_columns_to(
+                None if maximised else calculate_guaranteed_width(width) - TABLE_MARGIN_COLUMNS
             )
-        self.worst_finding_bar.set_builder(self._render_worst_finding)
-        if self.focused is None or not self.focused.display:
-            self.set_focus(self.panes[layout.visible_panes[0]])
+            self._update_subtitles()
+
+    def _place_panes(self, areas: dict[int, PaneArea]) -> None:
+        self._areas = areas
+        for number, pane in {**self.panes, DETAIL: self.detail}.items():
+            pane.display = number in areas
+            if area := areas.get(number):
+                pane.styles.offset = (area.x, area.y)
+                pane.styles.width, pane.styles.height = area.width, area.height
+        titled_panes = [
+            number for number in areas if number not in (GRAPHS, DETAIL)
+        ]  # those two title themselves
+        hidden_panes = [number for number in PANE_TITLES if number not in areas]
+        for number in titled_panes:
+            tabs = hidden_panes if number == titled_panes[-1] else ()
+            self.panes[number].border_title = make_title_with_tabs(number, tabs)
+        if self.focused is not None and not self.focused.display:
+            self.set_focus(self.panes[min(areas)])

@@ -6,12 +6,12 @@ from bisect import bisect_right
 
 from etcdtui.model.advice.database_growth import SECONDS_PER_DAY, DatabaseGrowth
 from etcdtui.text import format_size
+from etcdtui.ui.members.quota_meter import choose_quota_role
 from etcdtui.ui.rendering.styled_text import Line, Role
 
 CHART_WIDTH = 30
 PARTIAL_BLOCKS = " ▏▎▍▌▋▊▉█"
 BARS = "▁▂▃▄▅▆▇█"
-WARNING_SHARE, CRITICAL_SHARE = 0.75, 0.85  # the same limits as in the findings
 
 
 def render_quota_bar(used: int, quota: int) -> Line:
@@ -20,15 +20,9 @@ def render_quota_bar(used: int, quota: int) -> Line:
     eighths = max(1, round(share * CHART_WIDTH * 8))
     full_cells, remainder = divmod(eighths, 8)
     filled = "█" * full_cells + (PARTIAL_BLOCKS[remainder] if remainder else "")
-    if share > CRITICAL_SHARE:
-        role = Role.BAD
-    elif share > WARNING_SHARE:
-        role = Role.WARN
-    else:
-        role = Role.ADVICE
     unfilled = "░" * (CHART_WIDTH - len(filled))
     return (
-        (filled, role),
+        (filled, choose_quota_role(share)),
         (unfilled, Role.MUTED),
         (f" {used / quota:.0%} of {format_size(quota)}", Role.PLAIN),
     )

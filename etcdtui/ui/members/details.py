@@ -1,10 +1,9 @@
-"""Details of a member, a finding or the latencies, as documents."""
+"""Details of a member or a finding, as documents."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable
-from functools import partial
+from collections.abc import Iterable
 from typing import Any
 
 from etcdtui import text
@@ -28,7 +27,6 @@ from etcdtui.text import sanitize
 from etcdtui.ui.documents.document import Document
 from etcdtui.ui.finding_text import render_full_finding
 from etcdtui.ui.members.database_chart import render_quota_bar, render_size_history
-from etcdtui.ui.messages import FindingChosen, LatencyChosen
 from etcdtui.ui.rendering.document_rows import (
     TITLE_WIDTH,
     make_heading,
@@ -36,33 +34,18 @@ from etcdtui.ui.rendering.document_rows import (
     make_titled_rows,
     render_error,
 )
-from etcdtui.ui.rendering.latency_bars import ETCDCTL_LATENCY_NOTE, SCALE_LEGEND, render_sparkline
+from etcdtui.ui.rendering.latency_bars import render_sparkline
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit_to_width
 from etcdtui.ui.rendering.symbols import (
     MEMBER_STATE_SYMBOLS,
     SEVERITY_SYMBOLS,
     describe_member_state,
-    describe_query_host,
     explain_etcdctl_fallback,
     format_age_if_stale,
 )
 from etcdtui.ui.screen_state import ScreenState
 
 DISK_WARNING_FRACTION = 0.9  # a disk that is fuller than this is highlighted
-
-LATENCY_EXPLANATIONS = (
-    ("quorum read", "confirmed by a quorum, like the API server's reads"),
-    ("local", "answered by the member alone"),
-    ("both slow", "suspect that member; if only quorum reads are slow, suspect the leader or the network"),
-    ("disk", "recommended: fsync (WAL) below 10 ms, commit below 25 ms"),
-)
-
-
-def choose_document_builder(event: FindingChosen | LatencyChosen) -> Callable[[ScreenState], Document | None]:
-    """Return the function that builds the document for the chosen subject from a screen state."""
-    if isinstance(event, FindingChosen):
-        return partial(make_finding_document, key=event.key)
-    return make_latency_document
 
 
 def make_member_document(state: ScreenState, member_id: int) -> Document | None:
@@ -107,34 +90,6 @@ def make_finding_document(state: ScreenState, key: str) -> Document | None:
     for paragraph in render_full_finding(finding):
         paragraphs += [paragraph, Paragraph(())]
     return Document(((f"{symbol} {finding.severity.value}", role), (subject, Role.PLAIN)), tuple(paragraphs))
-
-
-def make_latency_document(state: ScreenState) -> Document:
-    """Return the latency page, with longer bars, all percentiles and an explanation."""
-    paragraphs = [
-        Paragraph(((SCALE_LEGEND, Role.MUTED),)),
-        *_render_query_host_note(state.view),
-        Paragraph(()),
-    ]
-    for row in state.health.members:
-        if row.endpoint is not None:
-            paragraphs += [
-                Paragraph(((sanitize(row.member.label, 100), Role.STRONG),)),
-                *_render_latency(row),
-                Paragraph(()),
-            ]
-    paragraphs += make_heading("What it means")
-    paragraphs += [make_titled_row(title, description) for title, description in LATENCY_EXPLANATIONS]
-    return Document((("Latency", Role.STRONG), (" · linearizable read, ms", Role.PLAIN)), tuple(paragraphs))
-
-
-def _render_query_host_note(view: ClusterView) -> list[Paragraph]:
-    if not view.query_host:
-        return []
-    description = f"Members are queried {describe_query_host(view)}."
-    if any(endpoint.transport is EndpointTransport.ETCDCTL for endpoint in view.endpoints):
-        description += f" etcdctl is used because: {explain_etcdctl_fallback(view)}. {ETCDCTL_LATENCY_NOTE}"
-    return [Paragraph(((description, Role.PLAIN),))]
 
 
 # Labels for faults whose value would sound odd before "for 12 s".

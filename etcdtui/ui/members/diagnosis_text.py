@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from dataclasses import replace
+
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.measurements.profile import AuditSample
@@ -54,6 +57,14 @@ _CONFIDENCE_LABELS = {
 }
 
 
+def apply_next_step(diagnosis: DiagnosisReport, next_step: NextStep) -> DiagnosisReport:
+    """Return the diagnosis. If its usual remedy is not possible now, the next step replaces it."""
+    next_step_is_repair = next_step.kind is NextStepKind.REPAIR
+    if next_step.member_id == diagnosis.member_id and diagnosis.is_repairable == next_step_is_repair:
+        return diagnosis
+    return replace(diagnosis, step=next_step.message, command="")
+
+
 def render_diagnosis(
     diagnosis: DiagnosisReport, next_step: NextStep | None, *, read_only: bool = False
 ) -> list[Paragraph]:
@@ -61,7 +72,7 @@ def render_diagnosis(
     return [
         *render_conclusion(diagnosis, next_step, read_only),
         Paragraph(()),
-        *_render_layers(diagnosis.layers),
+        *render_layers(diagnosis.layers),
         *_render_evidence(diagnosis),
         *_render_host_observations(diagnosis),
     ]
@@ -134,7 +145,8 @@ def render_audit_accounts(audit: AuditSample | None, now: float) -> list[Paragra
     return paragraphs
 
 
-def _render_layers(layers: tuple[Layer, ...]) -> list[Paragraph]:
+def render_layers(layers: Iterable[Layer]) -> list[Paragraph]:
+    """Render each layer with its status and summary."""
     paragraphs = []
     for layer in layers:
         symbol, role = _OUTCOME_SYMBOLS[layer.status]

@@ -11,7 +11,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep
 from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
 from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member
@@ -21,7 +21,7 @@ from etcdtui.ui.background import CallFinished, run_in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
 from etcdtui.ui.finding_text import render_related_alert
 from etcdtui.ui.members.details import make_member_document
-from etcdtui.ui.members.diagnosis_text import render_audit_accounts, render_diagnosis
+from etcdtui.ui.members.diagnosis_text import apply_next_step, render_audit_accounts, render_diagnosis
 from etcdtui.ui.messages import ReplaceRequested
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
@@ -257,12 +257,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         probe = self._probe or MemberProbeResult(started_at=state.view.now)
         diagnosis = diagnose_member(state.view, self.member_id, probe)
         next_step = self._choose_next_step(state)
-        if next_step is None:
-            return diagnosis
-        next_step_is_repair = next_step.kind is NextStepKind.REPAIR
-        if next_step.member_id == self.member_id and diagnosis.is_repairable == next_step_is_repair:
-            return diagnosis
-        return replace(diagnosis, step=next_step.message, command="")
+        return diagnosis if next_step is None else apply_next_step(diagnosis, next_step)
 
     def _describe_progress(self) -> str:
         if self._probe_finished_at is None:

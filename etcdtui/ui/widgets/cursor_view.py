@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from rich.style import Style
+from textual import events
 from textual.binding import Binding, BindingType
 from textual.message import Message
 from textual.scroll_view import ScrollView
@@ -34,6 +35,7 @@ class CursorView(ScrollView, can_focus=True):
 
     keys: Sequence[str] = ()
     cursor_key: str | None = None
+    _had_focus_before_click = True
 
     def show_cursor_move(self, previous_index: int) -> None:
         """Scroll to the cursor and repaint, after it has moved from ``previous_index``."""
@@ -69,12 +71,29 @@ class CursorView(ScrollView, can_focus=True):
         if self.keys:
             self.post_message(self.Chosen(self.keys[self.cursor]))
 
+    def focus_on_click(self) -> bool:
+        """Textual calls this before a click moves the focus here."""
+        self._had_focus_before_click = self.has_focus
+        return super().focus_on_click()
+
     def handle_click_at(self, index: int) -> None:
-        """Move the cursor to the clicked entry, or choose the entry if the cursor is already on it."""
-        if index == self.cursor:
+        """Move the cursor to the clicked entry, or choose the entry if it was already selected."""
+        if index == self.cursor and self._had_focus_before_click:
             self.action_choose()
         else:
             self.action_step(index - self.cursor)
+
+    def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
+        self._step_with_wheel(event, 1)
+
+    def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
+        self._step_with_wheel(event, -1)
+
+    def _step_with_wheel(self, event: events.MouseEvent, distance: int) -> None:
+        """Move the cursor if there is nothing to scroll. Otherwise Textual scrolls the view."""
+        if not self.max_scroll_y:
+            event.stop()
+            self.action_step(distance)
 
     def on_focus(self) -> None:
         self.refresh()

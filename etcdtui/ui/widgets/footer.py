@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, Protocol, runtime_checkable
 
 from rich.cells import cell_len
 from rich.segment import Segment
@@ -20,17 +20,29 @@ KEY_PADDING_WIDTH = 3  # the spaces around a key; for the palette key, its borde
 
 @dataclass(frozen=True, slots=True)
 class KeyHint:
-    """A key as the footer shows it. The palette key is shown on the right, after a border."""
+    """A key as the footer shows it. The palette key is shown on the right, after a border.
+
+    In a narrow footer, the key with the highest ``drop_rank`` is dropped first.
+    """
 
     key: str
     name: str
     label: str
     tooltip: str
     is_palette: bool = False
+    drop_rank: int = 0
+    is_recommended: bool = False
 
     @property
     def width(self) -> int:
         return cell_len(self.name) + cell_len(self.label) + KEY_PADDING_WIDTH
+
+
+@runtime_checkable
+class ChoosesFooterKeys(Protocol):
+    """A screen that chooses the keys in its footer, instead of showing those of its bindings."""
+
+    def list_footer_keys(self) -> Sequence[KeyHint]: ...
 
 
 class KeyFooter(Widget, can_focus=False):
@@ -41,7 +53,7 @@ class KeyFooter(Widget, can_focus=False):
     """
 
     ALLOW_SELECT = False
-    COMPONENT_CLASSES: ClassVar[set[str]] = {"keys--name", "keys--label", "keys--border"}
+    COMPONENT_CLASSES: ClassVar[set[str]] = {"keys--name", "keys--label", "keys--border", "keys--recommended"}
     DEFAULT_CSS = """
     KeyFooter {
         dock: bottom;
@@ -50,6 +62,7 @@ class KeyFooter(Widget, can_focus=False):
 
         & > .keys--name { color: $footer-key-foreground; text-style: bold; }
         & > .keys--label { color: $footer-description-foreground; }
+        & > .keys--recommended { color: $footer-key-foreground; text-style: bold reverse; }
         & > .keys--border { color: $foreground 20%; }
     }
     """
@@ -82,14 +95,16 @@ class KeyFooter(Widget, can_focus=False):
         """Return one key for each action, followed by the palette key."""
         active = self.screen.active_bindings
         palette_key = self.app.COMMAND_PALETTE_BINDING
+        screen = self.screen
+        chosen_keys = screen.list_footer_keys() if isinstance(screen, ChoosesFooterKeys) else ()
         by_action: dict[str, ActiveBinding] = {}
         for active_binding in active.values():
-            if active_binding.binding.show:
+            if active_binding.binding.show and (not chosen_keys or active_binding.node is self.app):
                 by_action.setdefault(active_binding.binding.action, active_binding)
         footer_bindings = list(by_action.values())
         if palette_key in active:
             footer_bindings.append(active[palette_key])
-        return [
+        bound_keys = [
             KeyHint(
                 key=active_binding.binding.key,
                 name=self.app.get_key_display(active_binding.binding),
@@ -99,6 +114,7 @@ class KeyFooter(Widget, can_focus=False):
             )
             for active_binding in footer_bindings
         ]
+        return [*chosen_keys, *bound_keys]
 
     def render_line(self, y: int) -> Strip:
         name_style = self.get_component_rich_style("keys--name")
@@ -113,6 +129,9 @@ class KeyFooter(Widget, can_focus=False):
                     Segment(key.name, name_style),
                     Segment(f" {key.label} ", label_style),
                 ]
+            elif key.is_recommended:
+                recommended_style = self.get_component_rich_style("keys--recommended")
+                left.append(Segment(f" {key.name} {key.label} ", recommended_style))
             else:
                 left += [Segment(f" {key.name} ", name_style), Segment(f"{key.label} ", label_style)]
         base_style = self.rich_style
@@ -144,12 +163,13 @@ class KeyFooter(Widget, can_focus=False):
 def select_fitting_keys(keys: Sequence[KeyHint], width: int) -> tuple[KeyHint, ...]:
     """Return the keys that fit, in order.
 
-    Non-essential keys are dropped from the end, so the palette key goes first. The help mentions it.
+    The palette key goes first, because the help mentions it. Other non-essential keys are dropped by rank,
+    and then from the end.
     """
     remaining = list(keys)
     while sum(key.width for key in remaining) > width + 1:  # the last blank may be cut off
         droppable = [key for key in remaining if key.key not in ESSENTIAL_KEYS]
         if not droppable:
             break
-        remaining.remove(droppable[-1])
+        remaining.remove(max(reversed(droppable), key=lambda key: (key.is_palette, key.drop_rank)))
     return tuple(remaining)

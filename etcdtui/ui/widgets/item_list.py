@@ -43,6 +43,12 @@ class ItemList(WrappedView, CursorView):
     def current(self) -> ListEntry | None:
         return self.items[self.cursor] if self.items else None
 
+    def set_empty_text(self, text: str) -> None:
+        """Set the text that is shown while there are no items."""
+        self._empty_paragraphs = (Paragraph(muted_line(text)),)
+        if not self.items:
+            self.set_paragraphs(self._empty_paragraphs)
+
     def set_items(self, items: Sequence[ListEntry]) -> None:
         """Replace the items. The cursor stays on its item, and stays in view if it was visible."""
         new_items = tuple(items)

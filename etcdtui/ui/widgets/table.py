@@ -18,15 +18,14 @@ from textual.strip import Strip
 
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, get_palette, muted_line, to_strip
 from etcdtui.ui.textual_private import refresh_scrollbars
+from etcdtui.ui.widgets.column_fit import COLUMN_GAP, ColumnLimits, fit_columns
 from etcdtui.ui.widgets.cursor_view import CursorView
 
 T = TypeVar("T")
 FooterBuilder = Callable[[int, int], list[Line]]
 """Builds the fixed lines below the rows, given the width and the maximum number of lines."""
-COLUMN_GAP = 2
 CURSOR_WIDTH = 2  # cells for the cursor symbol and a gap
 HEADER_LINES = 1
-OPTIONAL_DROP_RANK = 5  # columns from this ``drop_rank`` on are shown only if there is spare width
 MAX_MEASURED_ROWS = 200  # rows used to determine column widths
 
 
@@ -45,6 +44,7 @@ class Column(Generic[T]):
     max_width: int = 40
     drop_rank: int = 0
     preferred_width: int = 0  # it shrinks to this before non-optional columns are dropped
+    render_cell: Callable[[Span, int], Line] | None = None  # fits a cell to a width in its own way
 
 
 class SortableTable(CursorView, Generic[T]):
@@ -75,6 +75,7 @@ class SortableTable(CursorView, Generic[T]):
         self._filter = ""
         self._footer_builder: FooterBuilder | None = None
         self._footer_lines: list[Line] = []
+        self._max_choice_width: int | None = None
 
     def row_key(self, row: T) -> str:
         raise NotImplementedError
@@ -112,6 +113,17 @@ class SortableTable(CursorView, Generic[T]):
     @property
     def current(self) -> T | None:
         return self._visible_rows[self.cursor] if self._visible_rows else None
+
+    @property
+    def column_titles(self) -> list[str]:
+        """The titles of the visible columns."""
+        return [self._columns[i].title for i, _ in self._column_widths]
+
+    def limit_columns_to(self, width: int | None) -> None:
+        """Show only the columns that would fit in ``width`` cells, even if the table is wider."""
+        self._max_choice_width = width
+        if self._fit_columns():
+            self.refresh()
 
     def move_cursor_to(self, key: str) -> None:
         """Move the cursor without posting a message; the row may be added later."""
@@ -209,10 +221,26 @@ class SortableTable(CursorView, Generic[T]):
     def on_click(self, event: events.Click) -> None:
         line = event.get_content_offset_capture(self).y
         index = line - HEADER_LINES + self.scroll_offset.y
-        if not 0 < line <= self._rows_height:
-            return  # the header, or the lines below the rows
-        if 0 <= index < len(self.keys):
+        if line == 0:
+            self._sort_by_column_at(event.get_content_offset_capture(self).x)
+        elif 0 < line <= self._rows_height and 0 <= index < len(self.keys):
             self.handle_click_at(index)
+
+    def _sort_by_column_at(self, x: int) -> None:
+        """Sort by a clicked column. The second click reverses the order, and the third restores it."""
+        left = self.prefix_width
+        for i, width in self._column_widths:
+            if left <= x < left + width and self._columns[i].sort_key is not None:
+                if i != self._sort_column:
+                    self._sort_column, self._is_reversed = i, False
+                elif self._is_reversed:
+                    self._sort_column, self._is_reversed = None, False
+                else:
+                    self._is_reversed = True
+                self._filter_and_sort(0)
+                self._update_geometry()
+                return
+            left += width + COLUMN_GAP
 
     def on_resize(self, event: events.Resize) -> None:
         if self._rebuild_footer():
@@ -266,49 +294,18 @@ class SortableTable(CursorView, Generic[T]):
         if not available_width:
             return False
         sample_rows = [self._get_row_cells(row) for row in self._visible_rows[:MAX_MEASURED_ROWS]]
-        widths: list[int] = []
+        limits = []
         for i, column in enumerate(self._columns):
-            column_cells = [cells[i] for cells in sample_rows]
-            text_width = max((cell_len(text) for text, _ in column_cells), default=0)
-            widths.append(min(column.max_width, max(column.min_width, cell_len(column.title), text_width)))
-        preferred_widths = [column.preferred_width or column.max_width for column in self._columns]
-        min_widths = [column.min_width for column in self._columns]
-        visible_columns = list(range(len(self._columns)))
-        # Each stage changes nothing if the columns already fit.
-        self._drop_columns(visible_columns, widths, available_width, min_rank=OPTIONAL_DROP_RANK)
-        self._shrink_columns(visible_columns, widths, available_width, preferred_widths)
-        self._drop_columns(visible_columns, widths, available_width, min_rank=1)
-        self._shrink_columns(visible_columns, widths, available_width, min_widths)
-        layout = [(i, widths[i]) for i in visible_columns]
+            text_width = max((cell_len(cells[i][0]) for cells in sample_rows), default=0)
+            title_width = cell_len(column.title) + (i == self._sort_column)  # with the arrow
+            full_width = min(column.max_width, max(column.min_width, title_width, text_width))
+            preferred_width = column.preferred_width or column.max_width
+            limits.append(ColumnLimits(full_width, preferred_width, column.min_width, column.drop_rank))
+        choice_width = min(available_width, self._max_choice_width or available_width)
+        layout = fit_columns(limits, available_width - self.prefix_width, choice_width - self.prefix_width)
         changed = layout != self._column_widths
         self._column_widths = layout
         return changed
-
-    def _drop_columns(
-        self, visible_columns: list[int], widths: list[int], available_width: int, min_rank: int
-    ) -> None:
-        """Drop columns of at least ``min_rank`` until the rest fit, the least important first."""
-        while self._measure_total_width(visible_columns, widths) > available_width and any(
-            self._columns[i].drop_rank >= min_rank for i in visible_columns
-        ):
-            visible_columns.remove(max(visible_columns, key=lambda i: self._columns[i].drop_rank))
-
-    def _shrink_columns(
-        self, visible_columns: list[int], widths: list[int], available_width: int, min_widths: list[int]
-    ) -> None:
-        """Reduce ``widths`` in place, widest column first, until they fit or have reached ``min_widths``."""
-        excess = self._measure_total_width(visible_columns, widths) - available_width
-        for i in sorted(visible_columns, key=lambda i: -widths[i]):
-            cut = min(max(excess, 0), max(0, widths[i] - min_widths[i]))
-            widths[i] -= cut
-            excess -= cut
-
-    def _measure_total_width(self, visible_columns: list[int], widths: list[int]) -> int:
-        return (
-            self.prefix_width
-            + sum(widths[i] for i in visible_columns)
-            + COLUMN_GAP * (len(visible_columns) - 1)
-        )
 
     def scroll_to_cursor(self) -> None:
         index = self.cursor
@@ -365,7 +362,11 @@ class SortableTable(CursorView, Generic[T]):
             (symbol.ljust(self.prefix_width - 1), role),
         ]
         for i, width in self._column_widths:
+            column = self._columns[i]
+            if column.render_cell is not None:
+                spans += [*column.render_cell(cells[i], width), (" " * COLUMN_GAP, Role.PLAIN)]
+                continue
             text, role = cells[i]
-            fitted_text = fit_to_width(text, width, align_right=self._columns[i].align_right)
+            fitted_text = fit_to_width(text, width, align_right=column.align_right)
             spans.append((fitted_text + " " * COLUMN_GAP, role))
         return tuple(spans)

@@ -1,0 +1,47 @@
+"""Texts in the borders of the panes: titles with tabs for the hidden panes, and clickable keys."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from textual.content import Content
+from textual.style import Style
+
+from etcdtui.ui.dashboard.layout import BACKUPS, FINDINGS, GRAPHS, LATENCY, MEMBERS
+from etcdtui.ui.widgets.footer import KeyHint
+
+PANE_TITLES = {
+    MEMBERS: "1 Members",
+    LATENCY: "2 Latency (ms)",
+    BACKUPS: "3 Backups",
+    FINDINGS: "4 Findings",
+    GRAPHS: "5 Graphs",
+}
+
+
+def make_title_with_tabs(pane: int, hidden_panes: Collection[int]) -> Content:
+    """Return a pane's title among those of the hidden panes, which a click opens."""
+    titles = []
+    for number in sorted({pane, *hidden_panes}):
+        title = Content(PANE_TITLES[number])
+        if number != pane:
+            title = title.stylize(Style(bold=False, dim=True) + _make_click_style(f"app.go_to({number})"))
+        elif hidden_panes:
+            title = Content(f"[{title.plain}]")
+        titles.append(title)
+    return Content("  ").join(titles)
+
+
+def make_key_buttons(hints: Iterable[KeyHint]) -> Content:
+    """Return keys with their labels. A click presses the key."""
+    buttons = (
+        Content.assemble((hint.name, "bold $footer-key-foreground"), f" {hint.label}").stylize(
+            _make_click_style(f"app.simulate_key({hint.key!r})")
+        )
+        for hint in hints
+    )
+    return Content("  ").join(buttons)
+
+
+def _make_click_style(action: str) -> Style:
+    return Style.from_meta({"@click": action})

@@ -1,0 +1,137 @@
+"""The text of the detail pane for each kind of row, fitted to the size of the pane."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from etcdtui.model.backups.locations import Backup
+from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.invariants.checks import InvariantState
+from etcdtui.model.cluster.view import EndpointTransport
+from etcdtui.model.findings.finding import Finding
+from etcdtui.text import sanitize
+from etcdtui.ui.backups.backup_text import render_summary
+from etcdtui.ui.backups.symbols import format_backup_time
+from etcdtui.ui.dashboard.backups import UnavailableLocation
+from etcdtui.ui.dashboard.events import list_recent_events, render_event
+from etcdtui.ui.dashboard.layout import LATENCY
+from etcdtui.ui.dashboard.selection import Selection
+from etcdtui.ui.finding_text import render_full_finding
+from etcdtui.ui.members.summary import render_member_layers, render_member_verdict
+from etcdtui.ui.rendering.document_rows import render_error
+from etcdtui.ui.rendering.latency_bars import ETCDCTL_LATENCY_NOTE
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, truncate_lines, wrap_line
+from etcdtui.ui.rendering.symbols import explain_etcdctl_fallback
+from etcdtui.ui.screen_state import ScreenState
+
+MIN_EVENT_LINES = 2  # the checks are condensed to leave this many
+_BLANK = Paragraph(())
+_LATENCY_COLUMNS = (
+    ("READ", "the last read confirmed by a quorum, like those of the API server"),
+    ("P50 P99", "percentiles of the last 120 reads"),
+    ("LOCAL", "answered by the member alone"),
+    ("FSYNC", "p99; should be below 10 ms"),
+    ("COMMIT", "p99; should be below 25 ms"),
+)
+_LATENCY_ADVICE = (
+    "If READ and LOCAL are both slow, suspect that member. "
+    "If only READ is, suspect the leader or the network."
+)
+_INVARIANT_SYMBOLS = {
+    InvariantState.HOLDS: ("✓ ", Role.GOOD),
+    InvariantState.VIOLATED: ("✗ ", Role.BAD),
+    InvariantState.PENDING: ("○ ", Role.MUTED),
+    InvariantState.NOT_CHECKED: ("· ", Role.MUTED),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Detail:
+    """A title, a text, and checks below it. ``condensed_checks`` replaces those in a low pane."""
+
+    title: str
+    paragraphs: Sequence[Paragraph]
+    checks: Sequence[Paragraph] = ()
+    condensed_checks: Sequence[Paragraph] = ()
+
+
+def describe_selection(state: ScreenState, selection: Selection) -> Detail:
+    """Return the detail of the selected row. Without a row, return the checks of the whole cluster."""
+    row = selection.row
+    if isinstance(row, MemberHealth):
+        verdict = render_member_verdict(state, row)
+        return Detail(sanitize(row.member.label, 200), verdict, *render_member_layers(state, row))
+    if isinstance(row, Backup):
+        return Detail(f"Backup {format_backup_time(row)}", render_summary(state.view, row))
+    if isinstance(row, UnavailableLocation):
+        if row.problem is None:
+            return Detail(row.location, [Paragraph(((row.message, Role.PLAIN),))])
+        return Detail(row.location, render_error(row.problem.message, row.problem.hint))
+    if isinstance(row, Finding):
+        return _describe_finding(state, row)
+    if selection.pane == LATENCY:
+        return _explain_latency(state)
+    return _describe_cluster_checks(state)
+
+
+def render_detail(detail: Detail, state: ScreenState, width: int, height: int) -> list[Line]:
+    """Render the detail as fully as ``height`` allows, and fill the remaining lines with events."""
+    heading: list[Line] = [(), (("Recent events", Role.STRONG),)]
+    lines = _wrap(detail.paragraphs, width)
+    if detail.checks:
+        available_lines = height - len(lines) - 1 - len(heading) - MIN_EVENT_LINES
+        lines += [(), *_fit_checks(detail, width, available_lines)]
+    event_count = height - len(lines) - len(heading)
+    if event_count < 1:
+        if len(lines) <= height:
+            return lines  # a scrollbar only for the events is not worth its width
+        event_count = MIN_EVENT_LINES
+    events = list_recent_events(state, event_count)
+    if events:
+        lines += [*heading, *(render_event(event, state.view.now, width) for event in events)]
+    return lines
+
+
+def _fit_checks(detail: Detail, width: int, max_lines: int) -> list[Line]:
+    """Return the fullest form of the checks that fits: wrapped or on one line each, and all or condensed."""
+    lines: list[Line] = []
+    for checks in (detail.checks, detail.condensed_checks):
+        lines = _wrap(checks, width)
+        if len(lines) > max_lines:
+            lines = [line for check in checks for line in truncate_lines(_wrap([check], width), 1, width)]
+        if len(lines) <= max_lines:
+            break
+    return lines
+
+
+def _wrap(paragraphs: Iterable[Paragraph], width: int) -> list[Line]:
+    return [line for paragraph in paragraphs for line in wrap_line(paragraph.line, width, paragraph.indent)]
+
+
+def _describe_finding(state: ScreenState, finding: Finding) -> Detail:
+    title = f"Finding · {sanitize(finding.subject, 200)}" if finding.subject else "Finding"
+    row = state.health.find_member(finding.member_id) if finding.member_id is not None else None
+    if row is None:
+        return Detail(title, render_full_finding(finding))
+    return Detail(title, render_full_finding(finding), *render_member_layers(state, row))
+
+
+def _explain_latency(state: ScreenState) -> Detail:
+    paragraphs = [
+        Paragraph(((f"{title:<9}", Role.STRONG), (meaning, Role.PLAIN)), 9)
+        for title, meaning in _LATENCY_COLUMNS
+    ]
+    advice = _LATENCY_ADVICE
+    if any(endpoint.transport is EndpointTransport.ETCDCTL for endpoint in state.view.endpoints):
+        advice = f"etcdctl is used because {explain_etcdctl_fallback(state.view)}. {ETCDCTL_LATENCY_NOTE}"
+    return Detail("Latency", [*paragraphs, _BLANK, Paragraph(((advice, Role.PLAIN),))])
+
+
+def _describe_cluster_checks(state: ScreenState) -> Detail:
+    checks = [
+        Paragraph((_INVARIANT_SYMBOLS[check.state], (sanitize(check.summary), Role.PLAIN)), 2)
+        for check in state.health.invariants
+    ]
+    summary = Paragraph(((sanitize(state.health.summary, 1000), Role.STRONG),))
+    return Detail("Cluster", [summary], checks, checks)

@@ -1,0 +1,148 @@
+"""The keys that the dashboard offers for the selected row, with the recommended one first."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.backups.locations import Backup
+from etcdtui.model.cluster.health import HealthLevel, MemberHealth
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import Finding
+from etcdtui.ui import keys
+from etcdtui.ui.dashboard.layout import BACKUPS, GRAPHS, LATENCY, MEMBERS
+from etcdtui.ui.dashboard.selection import Selection
+from etcdtui.ui.read_only import is_write_action
+from etcdtui.ui.screen_state import ScreenState
+from etcdtui.ui.widgets.footer import KeyHint
+
+_BINDINGS = {
+    binding.key.partition(",")[0]: binding for binding in (*keys.DASHBOARD, *keys.MEMBERS, *keys.BACKUPS)
+}
+_WRITE_KEYS = frozenset(key for key, binding in _BINDINGS.items() if is_write_action(binding.action))
+_KEYS_BY_STEP = {NextStepKind.REPAIR: "F", NextStepKind.REPLACE: "X", NextStepKind.RESTORE: "R"}
+_CODES_SOLVED_BY_BACKUP = frozenset(
+    {
+        FindingCode.BACKUP_MISSING,
+        FindingCode.BACKUP_OLD,
+        FindingCode.BACKUP_NOT_OFF_CLUSTER,
+        FindingCode.BACKUP_UNVERIFIED,
+        FindingCode.BACKUP_ON_CLUSTER,
+    }
+)
+
+
+def list_footer_keys(
+    state: ScreenState | None, selection: Selection, *, read_only: bool, upload_pending: bool
+) -> list[KeyHint]:
+    """Return the keys for the selected row, followed by those for the whole cluster."""
+    recommended_key = choose_recommended_key(state, selection) if state is not None else ""
+    hints = [*_list_row_keys(state, selection, recommended_key), _make_hint("b", "Backup", 1)]
+    if upload_pending or recommended_key == "u":
+        hints.append(_make_hint("u", "Upload", 1))
+    hints += [
+        _make_hint("R", "Restore…", 2),
+        _make_hint("colon", "Command", 5),
+        _make_hint("question_mark", "Help"),
+        _make_hint("q", "Quit", 3),
+    ]
+    allowed = [hint for hint in hints if not (read_only and hint.key in _WRITE_KEYS)]
+    recommended = [
+        replace(hint, drop_rank=0, is_recommended=True) for hint in allowed if hint.key == recommended_key
+    ]
+    return [*recommended, *(hint for hint in allowed if hint.key != recommended_key)]
+
+
+def choose_recommended_key(state: ScreenState, selection: Selection) -> str:
+    """Return the key that takes the next step for the selected row, or "" if there is nothing to do."""
+    row = selection.row
+    if isinstance(row, MemberHealth):
+        return _choose_key_for_member(state, row)
+    if not isinstance(row, Finding):
+        return ""
+    if row.action is not None or row.member_id is not None:
+        return _choose_key_for_step(state, row.action, row.member_id)
+    if row.code in _CODES_SOLVED_BY_BACKUP and state.health.level is HealthLevel.HEALTHY:
+        return "b"
+    return "u" if row.code is FindingCode.UPLOAD_MISSING else ""
+
+
+def _choose_key_for_member(state: ScreenState, row: MemberHealth) -> str:
+    member_id = row.member.id
+    if any(mark.member_id == member_id and mark.judgement.allowed for mark in state.marks):
+        return "X"  # the user has already decided
+    if member_id in state.view.probes and not row.is_healthy:
+        from etcdtui.model.advice.next_step import choose_next_step  # not needed for the first frame
+
+        return _choose_key_for_step(state, choose_next_step(state.view, state.health, row), member_id)
+    finding = next((finding for finding in state.findings if finding.member_id == member_id), None)
+    return _choose_key_for_step(state, finding.action, member_id) if finding is not None else ""
+
+
+def _choose_key_for_step(state: ScreenState, step: NextStep | None, member_id: int | None) -> str:
+    """Return the key that plans the step. Enter leads to the diagnosis, which explains any other step."""
+    from etcdtui.model.diagnosis.report import get_diagnosis  # not needed for the first frame
+
+    if step is None or step.kind not in _KEYS_BY_STEP or state.read_only:
+        return "enter"
+    if step.kind is NextStepKind.RESTORE:
+        return _KEYS_BY_STEP[step.kind]
+    if member_id is None or step.member_id != member_id:
+        return "enter"  # the key would act on another member than the step
+    if step.kind is NextStepKind.REPLACE:
+        diagnosis = get_diagnosis(state.view, member_id)
+        is_conditional = diagnosis is not None and bool(diagnosis.conditional_replacement)
+        is_other_marked = bool(state.marks) and state.marks[0].member_id != member_id
+        if is_conditional or is_other_marked:
+            return "enter"
+    return _KEYS_BY_STEP[step.kind]
+
+
+def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_key: str) -> list[KeyHint]:
+    if selection.pane == GRAPHS:
+        return [
+            KeyHint(binding.key, binding.key_display or binding.key, binding.description, binding.tooltip)
+            for binding in keys.GRAPHS
+            if binding.show
+        ]
+    if selection.pane == LATENCY:
+        return [_make_hint("f", "Graphs")]
+    member_id = selection.member_id
+    member = state.health.find_member(member_id) if state is not None and member_id is not None else None
+    if state is not None and member is not None:
+        return _list_member_keys(state, member, recommended_key)
+    if selection.row is None:
+        return []
+    hints = [KeyHint("enter", "⏎", "Details", "Show the details of this row")]
+    if isinstance(selection.row, Backup):
+        hints += [_make_hint("c", "Compare", 1), _make_hint("o", "Find object", 3)]
+    if selection.pane in (MEMBERS, BACKUPS):
+        hints.append(_make_hint("slash", "Filter", 4))
+    return [*hints, _make_hint("y", "Copy", 6)]
+
+
+def _list_member_keys(state: ScreenState, row: MemberHealth, recommended_key: str) -> list[KeyHint]:
+    marked_ids = [mark.member_id for mark in state.marks]
+    hints = [KeyHint("enter", "⏎", "Diagnose", "Find out why this member fails and what to do")]
+    if recommended_key == "F" or _may_need_repair(state, row):
+        hints.append(_make_hint("F", "Repair", 2))
+    hints.append(_make_hint("x", "Unmark" if row.member.id in marked_ids else "Mark"))
+    if marked_ids and marked_ids[0] != row.member.id:
+        hints.append(_make_hint("X", "Replace marked"))
+    elif marked_ids or (not row.is_healthy and state.health.level is not HealthLevel.NO_QUORUM):
+        hints.append(_make_hint("X", "Replace", 0 if marked_ids else 1))
+    hints += [_make_hint("l", "Logs", 1), _make_hint("d", "Details", 6)]
+    if row.is_healthy:
+        hints.append(_make_hint("m", "Maintenance", 4))
+    if row.is_healthy and len(state.health.members) > 1:
+        hints.append(_make_hint("L", "Leadership", 7))
+    return hints
+
+
+def _may_need_repair(state: ScreenState, row: MemberHealth) -> bool:
+    """Return whether the member has failed, and no diagnosis says yet whether a repair can help."""
+    return not (row.is_healthy or row.member.learner or row.member.id in state.view.probes)
+
+
+def _make_hint(key: str, label: str, drop_rank: int = 0) -> KeyHint:
+    return KeyHint(key, keys.KEY_NAMES.get(key, key), label, _BINDINGS[key].tooltip, drop_rank=drop_rank)
