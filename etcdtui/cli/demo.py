@@ -119,8 +119,16 @@ def start_lab(options: argparse.Namespace, nodes: int) -> Iterator[tuple[Lab, Cl
     """
     from etcdtui.config import clusters
     from etcdtui.lab.demo import Lab
+    from etcdtui.lab.paths import DEMO_STORE_NAME
 
     etcd_dir, ssh_server = options.etcd_dir, options.ssh_server
-    with Lab(nodes=nodes, etcd_dir=etcd_dir, ssh=ssh_server, release=options.era, on_progress=print) as lab:
+    with Lab(
+        nodes=nodes,
+        etcd_dir=etcd_dir,
+        ssh=ssh_server,
+        release=options.era,
+        store_name=DEMO_STORE_NAME,
+        on_progress=print,
+    ) as lab:
         os.environ["XDG_STATE_HOME"] = str(lab.directory / "state")
         yield lab, clusters.load_config(lab.config).get_cluster(None)

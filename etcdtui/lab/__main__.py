@@ -13,6 +13,7 @@ from etcdtui.lab import control, releases, up
 from etcdtui.lab.faults import actions
 from etcdtui.lab.faults.nodes import HIGHLY_AVAILABLE, NODE_COUNT_BY_TOPOLOGY
 from etcdtui.lab.hosts import sshd
+from etcdtui.lab.paths import DEFAULT_STORE_NAME, DEMO_STORE_NAME
 
 _INTRODUCTION = """\
 Run a simulated OpenShift control plane with real etcd in a directory, and
@@ -45,6 +46,7 @@ def main(args: Sequence[str] | None = None, program_name: str = "python -m etcdt
             pace=options.pace,
             release=options.era,
             timezone=options.timezone,
+            store_name=options.store_name,
             report=lambda line: print(line, flush=True),
             until_stdin_closes=options.until_stdin_closes,
         )
@@ -133,6 +135,12 @@ def build_lab_parser(program_name: str) -> argparse.ArgumentParser:
         default="",
         metavar="ZONE",
         help="time zone of the hosts, such as Asia/Taipei (default: this machine's)",
+    )
+    up_parser.add_argument(  # for the demo
+        "--store-name",
+        choices=(DEFAULT_STORE_NAME, DEMO_STORE_NAME),
+        default=DEFAULT_STORE_NAME,
+        help=argparse.SUPPRESS,
     )
     up_parser.add_argument("--until-stdin-closes", action="store_true", help="also stop when stdin is closed")
     width = max(map(len, actions.ACTIONS)) + 2

@@ -14,6 +14,7 @@ from typing import IO, Self
 from etcdtui.child_processes import processes
 from etcdtui.errors import CommandFailed, ConfigError
 from etcdtui.lab import control
+from etcdtui.lab.paths import DEFAULT_STORE_NAME
 from etcdtui.lab.releases import DEFAULT_RELEASE, LAB_RELEASES
 
 
@@ -35,6 +36,7 @@ class Lab:
         pace: float = 1.0,
         release: str = DEFAULT_RELEASE.name,
         timezone: str = "",
+        store_name: str = DEFAULT_STORE_NAME,
         directory: Path | None = None,
         on_progress: Callable[[str], None] | None = None,
     ) -> None:
@@ -49,7 +51,7 @@ class Lab:
         if topology:
             self._args += ["--topology", topology]
         self._args += ["--pace", str(pace), "--release", release, "--timezone", timezone]
-        self._args += ["--until-stdin-closes"]
+        self._args += ["--store-name", store_name, "--until-stdin-closes"]
         if etcd_dir is not None:
             self._args += ["--etcd-dir", str(etcd_dir)]
         self._on_progress = on_progress or (lambda line: None)

@@ -14,6 +14,8 @@ from pathlib import Path
 from etcdtui.errors import NotAllowed
 from etcdtui.lab.releases import DEFAULT_RELEASE, LabRelease
 
+DEFAULT_STORE_NAME = "outside"  # scripts that use a lab may name it
+DEMO_STORE_NAME = "nas"
 LOOPBACK = "127.0.0.1"
 # Below the usual ephemeral ranges, so that no outgoing connection can use the port of a stopped member.
 PORT_RANGE = range(20000, 32000)

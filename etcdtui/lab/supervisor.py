@@ -56,7 +56,9 @@ class LabSupervisor:
         pace: LabDelays,
         release: LabRelease = DEFAULT_RELEASE,
         timezone: str = "",
+        store_name: str = paths.DEFAULT_STORE_NAME,
     ) -> None:
+        self._store_name = store_name
         self.report_progress = on_progress
         identity = secrets.token_hex(8)
         reaper.register_marker(identity)
@@ -294,7 +296,7 @@ class LabSupervisor:
             "",
             "[[clusters.lab.stores]]",
             'kind = "directory"',
-            'name = "outside"',
+            f"name = {_quote_toml(self._store_name)}",
             f"path = {_quote_toml(layout.outside_store_dir)}",
         ]
         ssh_nodes = nodes if self.fleet.has_ssh else ()

@@ -18,6 +18,7 @@ from etcdtui.lab import control, paths
 from etcdtui.lab.faults import actions
 from etcdtui.lab.faults.nodes import HIGHLY_AVAILABLE, NODE_COUNT_BY_TOPOLOGY
 from etcdtui.lab.hosts.sshd import NO_SSH, SSH_KINDS
+from etcdtui.lab.paths import DEFAULT_STORE_NAME
 from etcdtui.lab.releases import DEFAULT_RELEASE, LAB_RELEASES
 from etcdtui.lab.supervisor import LabSupervisor
 from etcdtui.lab.timing import LabDelays
@@ -38,6 +39,7 @@ def run_lab(
     pace: float = 1.0,
     release: str = DEFAULT_RELEASE.name,
     timezone: str = "",
+    store_name: str = DEFAULT_STORE_NAME,
     report: Callable[[str], None] = print,
     until_stdin_closes: bool = False,
 ) -> int:
@@ -71,6 +73,7 @@ def run_lab(
                 pace=LabDelays().scale_by(pace),
                 release=LAB_RELEASES[release],
                 timezone=timezone,
+                store_name=store_name,
             )
             supervisor = lab
             server = control.ControlServer(

@@ -91,7 +91,7 @@ async def test_pane_lists_backups_from_all_locations(view: ClusterView, size: tu
 
 async def test_narrow_backups_pane_does_not_truncate_times_locations_or_warnings(view: ClusterView) -> None:
     async with drive_app(view, (120, 36)) as driver:
-        for text in ("2026-11-23 02:00", "masternode1 here nexus", "✗ no resources", "▲ other cluster"):
+        for text in ("11-23 02:00:00", "local, nexus, masternode1", "✗ no resources", "▲ other cluster"):
             assert text in driver.text
 
 
@@ -140,7 +140,7 @@ async def test_backups_from_several_locations_can_be_filtered_and_sorted(view: C
     async with drive_app(view) as driver:
         await driver.press("3", "f", "slash", *"other cluster", "enter")
         assert driver.app.dashboard.backups.row_counts == (1, 8)
-        assert "2026-11-20 02:00" in driver.text
+        assert "11-20 02:00:00" in driver.text
         await driver.press("escape", "escape", *"sssssss", "S")
         assert driver.app.dashboard.backups.row_counts == (8, 8)
 

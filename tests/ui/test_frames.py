@@ -59,12 +59,6 @@ async def test_member_details_match_their_frame(situation: str) -> None:
         assert_frame(driver.app, f"member-{situation}-80x84")
 
 
-async def test_latency_details_match_their_frame() -> None:
-    async with drive_app(fakes.make_slow_disk_view(), (80, 40)) as driver:
-        await driver.press("2", "enter")
-        assert_frame(driver.app, "latency-details-80x40")
-
-
 async def test_backup_details_match_their_frame() -> None:
     async with drive_app() as driver:
         await driver.press("3", "enter")

@@ -24,7 +24,6 @@ from etcdtui.model.cluster.measurements.prometheus_data import (
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from etcdtui.ui.dashboard.layout import GRAPHS, arrange_panes
 from etcdtui.ui.graphs.grid import SPAN_SECONDS, GraphOptions, render_graphs
 from etcdtui.ui.rendering.ascii import to_ascii
 from etcdtui.ui.rendering.styled_text import to_plain_text
@@ -170,22 +169,6 @@ def test_graphs_fit_any_size_with_any_value(size: tuple[int, int], value: float)
         )
         assert "\x1b" not in "".join(lines)
         assert size[0] < 30 or (len(lines) <= size[1] and max(map(len, lines)) <= size[0])
-
-
-def test_graphs_are_hidden_when_urgent_findings_need_the_space() -> None:
-    layouts = [
-        arrange_panes(160, 48, member_lines=3, latency_lines=6, selected=4, urgent_lines=lines).visible_panes
-        for lines in (4, 30)
-    ]
-    assert [GRAPHS in panes for panes in layouts] == [True, False]
-
-
-def test_dashboard_hides_the_graphs_with_more_than_five_members() -> None:
-    layouts = [
-        arrange_panes(160, 60, member_lines=n, latency_lines=n + 2, selected=4, member_count=n).visible_panes
-        for n in (5, 6)
-    ]
-    assert [GRAPHS in panes for panes in layouts] == [True, False]
 
 
 async def test_graphs_open_with_an_hour_of_prometheus_history_and_the_t_key_loads_longer_spans() -> None:

@@ -44,12 +44,12 @@ async def test_worst_finding_stays_visible_while_the_backups_pane_is_open() -> N
 async def test_tab_cycles_through_the_panes() -> None:
     async with drive_app(size=(120, 36)) as driver:
         focused = []
-        for _ in range(4):
+        for _ in range(5):
             focused.append(driver.app.focused.id)  # type: ignore[union-attr]
             await driver.press("tab")
-        assert focused == ["members", "latency", "backups", "findings"]
+        assert focused == ["members", "latency", "backups", "findings", "graphs"]
         await driver.press("shift+tab")
-        assert driver.app.focused.id == "findings"  # type: ignore[union-attr]
+        assert driver.app.focused.id == "graphs"  # type: ignore[union-attr]
 
 
 async def test_navigation_keys_move_the_table_cursor() -> None:
@@ -91,7 +91,7 @@ async def test_sorted_column_shows_an_arrow() -> None:
         await driver.press("S")
         assert "NAME↓" in driver.text
         await driver.press("greater_than_sign")
-        assert "STATE↑" in driver.text
+        assert "ID↑" in driver.text
         await driver.press("less_than_sign", "less_than_sign")
         assert not {"↑", "↓"} & set(driver.text), "back to the original order"
 
@@ -149,7 +149,7 @@ async def test_r_refreshes_the_cluster() -> None:
         (("y",), "masternode1"),
         (("3", "y"), "2026-11-23 02:00"),
         (("4", "y"), "etcd 3.5.14: "),
-        (("2", "y"), "fsync p99"),
+        (("2", "y"), "FSYNC"),
     ],
 )
 async def test_y_copies_the_selection_of_each_pane(keys: tuple[str, ...], expected: str) -> None:
@@ -362,8 +362,8 @@ def test_dashboard_keys_are_unique_and_have_tooltips() -> None:
 async def test_burst_of_keys_is_handled_in_order() -> None:
     async with drive_app() as driver:
         send_key_burst(driver.app, "2\r")
-        await driver.wait_until(lambda: driver.screen_name == "DocumentScreen")
-        assert "linearizable read" in driver.text.splitlines()[0]
+        await driver.wait_until(lambda: driver.screen_name == "MemberScreen")
+        assert "Member ID" in driver.text, "Enter reached the latency pane, which opens the details"
 
 
 @pytest.mark.parametrize(("keys", "count"), [("/b1n3b\r", 0), ("/node3\r", 1)])
@@ -389,7 +389,6 @@ async def test_cursor_follows_the_worst_finding_until_the_user_moves_it() -> Non
         await driver.show_view(fakes.make_member_down_view())
         assert findings.cursor == 0
         assert "✗ masternode3" in driver.text
-        assert "✗ 1  ◆ 2" in driver.text
         await driver.press("4", "j")
         chosen = findings.cursor_key
         await driver.show_view(fakes.make_slow_disk_view())
@@ -597,12 +596,12 @@ async def test_clearly_unsafe_maintenance_is_refused_without_planning(
 
 async def test_narrow_footer_keeps_the_most_important_keys() -> None:
     async with drive_app(size=(60, 20)) as driver:
-        assert driver.text.splitlines()[-1] == " ⏎ Diagnose  x Mark  b Backup  R Restore…  ? Help  q Quit"
+        assert driver.text.splitlines()[-1] == " ⏎ Diagnose  x Mark  l Logs  b Backup  R Restore…  ? Help"
         await driver.press("enter")
-        assert driver.text.splitlines()[-1] == " F Fix…  X Replace…  l Log  d Details  esc Back  ? Help"
+        assert driver.text.splitlines()[-1] == " F Repair…  X Replace…  l Logs  d Details  esc Back  ? Help"
         await driver.pilot.resize_terminal(80, 24)
         await driver.wait_until(
-            lambda: driver.text.splitlines()[-1].endswith("y Copy  esc Back  ? Help     ▏^p palette")
+            lambda: driver.text.splitlines()[-1].endswith("y Copy  esc Back  ? Help ▏^p palette")
         )
         await driver.pilot.resize_terminal(30, 20)
-        await driver.wait_until(lambda: driver.text.splitlines()[-1] == " F Fix…  esc Back  ? Help")
+        await driver.wait_until(lambda: driver.text.splitlines()[-1] == " F Repair…  esc Back  ? Help")

@@ -246,12 +246,11 @@ async def test_replace_command_plans_the_replacement_of_a_member_marked_by_comma
         assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))]
 
 
-async def test_replacement_is_refused_when_no_member_is_marked() -> None:
+async def test_replacement_is_planned_for_the_selected_member_when_none_is_marked() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await driver.press("X")
-        assert "No member is marked." in driver.text
-        assert "Press x on the failed member" in driver.text
-        assert driver.procedures.requests == []
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))]
 
 
 async def test_refusal_from_the_planner_is_shown() -> None:

@@ -46,7 +46,7 @@ async def test_member_page_shows_live_data_while_the_dashboard_is_paused() -> No
 
 async def test_page_with_paused_data_shows_paused_in_its_title() -> None:
     async with drive_app() as driver:
-        await driver.press("p", "2", "enter")
+        await driver.press("p", "4", "enter")
         assert driver.screen_name == "DocumentScreen"
         assert "PAUSED" in driver.text.splitlines()[0]
 
@@ -68,7 +68,7 @@ async def test_latency_pane_is_up_to_date_after_being_hidden() -> None:
         assert not driver.app.dashboard.latency.display
         await driver.show_view(fakes.make_slow_disk_view())
         await driver.press("f")
-        assert "202    180    223" in driver.text
+        assert "202   180   223" in driver.text
 
 
 async def test_click_on_a_table_header_selects_no_row() -> None:

@@ -10,7 +10,7 @@ from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
 from etcdtui.ui.dashboard.latency import render_latency_table
-from etcdtui.ui.members.details import make_latency_document, make_member_document
+from etcdtui.ui.members.details import make_member_document
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.rendering.symbols import describe_query_host
 from etcdtui.ui.screen_state import ScreenState
@@ -70,10 +70,9 @@ def test_details_say_that_the_time_measured_with_etcdctl_includes_connection_set
     state = ScreenState(view, assess_cluster_health(view))
     member = make_member_document(state, 0xA1)
     assert member is not None
-    for document in (member, make_latency_document(state)):
-        text = "\n".join(to_plain_text(p.line) for p in document.paragraphs)
-        assert text.count("43.1") == text.count("etcdctl took 43.1 ms including connection setup") > 0
-        assert "there is no openssl" in text
+    text = "\n".join(to_plain_text(p.line) for p in member.paragraphs)
+    assert text.count("43.1") == text.count("etcdctl took 43.1 ms including connection setup") > 0
+    assert "there is no openssl" in text
 
 
 def _with_operator_report(view: ClusterView, available: int) -> ClusterView:

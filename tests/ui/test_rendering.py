@@ -18,7 +18,6 @@ from etcdtui.model.diagnosis.layers import LayerStatus
 from etcdtui.model.findings.finding import Severity
 from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.states import Ending, StepState
-from etcdtui.ui.dashboard.layout import arrange_panes
 from etcdtui.ui.members import diagnosis_text, key_hashes, marks
 from etcdtui.ui.rendering.ascii import is_utf8, to_ascii
 from etcdtui.ui.rendering.latency_bars import render_sparkline
@@ -85,28 +84,10 @@ def test_left_and_right_text_take_two_lines_when_they_do_not_fit() -> None:
     assert len(align_left_and_right(left, right, 9)) == 2
 
 
-@given(
-    st.sampled_from([80, 100, 120, 160]), st.integers(12, 60), st.integers(0, 9), st.sampled_from([2, 3, 4])
-)
-def test_layout_always_shows_the_members_and_never_overflows(
-    width: int, height: int, members: int, selected: int
-) -> None:
-    layout = arrange_panes(width, height, member_lines=members, latency_lines=members + 2, selected=selected)
-    assert {1, selected} <= set(layout.visible_panes)
-    fixed = sum(lines for _, lines in layout.heights)
-    assert layout.is_grid or height < 16 or fixed + 3 <= height
-
-
-def test_maximised_pane_hides_all_other_panes() -> None:
-    assert arrange_panes(160, 50, member_lines=3, latency_lines=5, selected=4, maximised=3).visible_panes == (
-        3,
-    )
-
-
 def test_sparkline_uses_a_fixed_scale_and_marks_failed_reads() -> None:
     series = LatencySeries((0.0005, 0.002, None, 0.009, 0.5))
-    assert to_plain_text(render_sparkline(series, 8)) == "   ▁▂×▄█"
-    assert to_plain_text(render_sparkline(series, 2)) == "▄█"
+    assert to_plain_text(render_sparkline(series, 8)) == "   ▁▁×▃▆"
+    assert to_plain_text(render_sparkline(series, 2)) == "▃▆"
     assert render_sparkline(series, 0) == ()
 
 

@@ -104,7 +104,10 @@ def format_copy_status(copy: BackupCopy) -> Span:
 
 def format_location_name(location: Location) -> str:
     """Return the name of a host or store, or "local" for this machine."""
-    return LOCAL_LABEL if location.kind is LocationKind.LOCAL else sanitize(location.name, 100)
+    if location.kind is LocationKind.LOCAL:
+        return LOCAL_LABEL
+    name = sanitize(location.name, 100)
+    return f"{location.kind}:{name}" if name == LOCAL_LABEL else name
 
 
 def sort_copies_by_safety(backup: Backup, stale_hosts: Collection[str] = ()) -> list[BackupCopy]:
@@ -123,10 +126,10 @@ def format_backup_locations(
 ) -> Span:
     """List the locations of the copies, as a warning if all of them would be lost with the cluster.
 
-    The safest come first, so that a narrow column does not hide them.
+    The safest come first, so that a narrow column does not hide them. ``format_location`` names the hosts.
     """
     names = (
-        LOCAL_LABEL if copy.location.kind is LocationKind.LOCAL else format_location(copy)
+        format_location(copy) if copy.location.is_host else format_location_name(copy.location)
         for copy in sort_copies_by_safety(backup, stale_hosts)
     )
     locations = ", ".join(dict.fromkeys(names))

@@ -197,12 +197,10 @@ class BackupsPane(SortableTable[BackupRow]):
 
     def _format_locations_cell(self, backup: Backup) -> Span:
         stale_hosts = [name for name, age in self._listing_ages.items() if age]
-        return format_backup_locations(backup, self._format_location, stale_hosts)
+        return format_backup_locations(backup, self._format_host, stale_hosts)
 
-    def _format_location(self, copy: BackupCopy) -> str:
+    def _format_host(self, copy: BackupCopy) -> str:
         name = sanitize(copy.location.label, 100)
-        if copy.location.kind is not LocationKind.HOST:
-            return name
         listing_age = self._listing_ages.get(copy.location.name)
         short_name = fit_name_to_width(self._short_names.get(name, name), MAX_HOST_NAME_WIDTH).rstrip()
         return f"{short_name} (seen {listing_age})" if listing_age else short_name

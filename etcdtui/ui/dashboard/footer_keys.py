@@ -9,6 +9,7 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.health import HealthLevel, MemberHealth
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
+from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.ui import keys
 from etcdtui.ui.dashboard.layout import BACKUPS, GRAPHS, LATENCY, MEMBERS
 from etcdtui.ui.dashboard.selection import Selection
@@ -69,8 +70,9 @@ def choose_recommended_key(state: ScreenState, selection: Selection) -> str:
 
 def _choose_key_for_member(state: ScreenState, row: MemberHealth) -> str:
     member_id = row.member.id
-    if any(mark.member_id == member_id and mark.judgement.allowed for mark in state.marks):
-        return "X"  # the user has already decided
+    next_mark = state.marks[0] if state.marks else None
+    if next_mark and next_mark.member_id == member_id and next_mark.judgement.status is RemovalStatus.ALLOWED:
+        return "X"  # the user has decided, and nothing speaks against it
     if member_id in state.view.probes and not row.is_healthy:
         from etcdtui.model.advice.next_step import choose_next_step  # not needed for the first frame
 

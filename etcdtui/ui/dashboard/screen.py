@@ -166,9 +166,9 @@ class DashboardScreen(BaseScreen):
         self.call_after_refresh(self._rearrange_panes)  # by then, the bars have been wrapped again
 
     def on_click(self, event: events.Click) -> None:
-        if event.widget is self.banner and self._state is not None and self._state.findings:
+        if event.screen_offset in self.banner.region and self._state is not None and self._state.findings:
             self.post_message(FindingChosen(self._state.findings[0].key))
-        elif event.widget is self.worst_finding_bar:
+        elif event.screen_offset in self.worst_finding_bar.region:
             self.action_pane(FINDINGS)
 
     @on(LatencyPane.MemberClicked)

@@ -313,7 +313,7 @@ def test_advice_to_check_first_says_when_to_replace_the_member_only_if_there_is_
         health = assess_cluster_health(view)
         return choose_next_step(view, health, health.find_member(0xA3))
 
-    assert f". {condition}: press x on its row" in advise(replace(NODE3_DOWN, read_only=False)).message
+    assert f". {condition}: press X on masternode3." in advise(replace(NODE3_DOWN, read_only=False)).message
     assert advise(replace(NODE3_DOWN, read_only=True)).message.endswith(f"{condition}: see :help replace")
     conclusion = render_conclusion(diagnose_member(NODE3_DOWN, 0xA3, probe), None, False)
     assert f"{condition}: press " in str(conclusion)

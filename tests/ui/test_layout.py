@@ -1,0 +1,118 @@
+"""The panes fill the screen, and a larger terminal never shows fewer panes or columns."""
+
+from __future__ import annotations
+
+from hypothesis import given
+from hypothesis import strategies as st
+from rich.cells import cell_len
+
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.ui.dashboard import layout
+from etcdtui.ui.dashboard.latency import COLUMN_MIN_PANE_WIDTHS, render_latency_table
+from etcdtui.ui.dashboard.layout import PaneContents, arrange_panes
+from etcdtui.ui.rendering.long_names import fit_name_to_width
+from etcdtui.ui.rendering.styled_text import measure_width, to_plain_text
+from etcdtui.ui.widgets.column_fit import COLUMN_GAP, ColumnLimits, fit_columns
+from tests.support.ui.dashboard_views import LONG_NAMES, make_crowded_view
+
+WIDTHS, HEIGHTS, GROWTH = st.integers(40, 240), st.integers(8, 70), st.integers(0, 40)
+SELECTED = st.sampled_from(layout.STACKED_PANES)
+
+
+@st.composite
+def make_contents(draw: st.DrawFn) -> PaneContents:
+    urgent_lines = draw(st.integers(0, 30))
+    return PaneContents(
+        member_lines=draw(st.integers(0, 14)),
+        latency_lines=draw(st.integers(0, 10)),
+        backup_rows=draw(st.integers(0, 200)),
+        finding_lines=draw(st.integers(urgent_lines // 2, 40)),
+        urgent_lines=urgent_lines,
+    )
+
+
+@st.composite
+def make_column(draw: st.DrawFn) -> ColumnLimits:
+    minimum = draw(st.integers(1, 10))
+    full, preferred = (draw(st.integers(minimum, 60)) for _ in range(2))
+    return ColumnLimits(full, preferred, minimum, draw(st.integers(0, 8)))
+
+
+@given(WIDTHS, HEIGHTS, make_contents(), SELECTED)
+def test_panes_cover_every_cell_exactly_once(
+    width: int, height: int, contents: PaneContents, selected: int
+) -> None:
+    areas = arrange_panes(width, height, contents, selected=selected)
+    assert {layout.MEMBERS, selected} <= set(areas)
+    for y in range(height):
+        row = sorted(
+            (area.x, area.x + area.width) for area in areas.values() if area.y <= y < area.y + area.height
+        )
+        assert [start for start, _ in row] + [width] == [0] + [end for _, end in row]
+    assert max(area.y + area.height for area in areas.values()) == height
+
+
+@given(WIDTHS, HEIGHTS, GROWTH, GROWTH, make_contents(), SELECTED)
+def test_larger_terminal_keeps_every_pane_and_member_row(
+    width: int, height: int, wider: int, taller: int, contents: PaneContents, selected: int
+) -> None:
+    small = arrange_panes(width, height, contents, selected=selected)
+    large = arrange_panes(width + wider, height + taller, contents, selected=selected)
+    assert set(small) <= set(large)
+    assert small[layout.MEMBERS].height <= large[layout.MEMBERS].height
+
+
+@given(WIDTHS, GROWTH)
+def test_guaranteed_width_is_available_on_every_wider_screen(width: int, wider: int) -> None:
+    guaranteed = layout.calculate_guaranteed_width(width)
+    assert (
+        guaranteed
+        <= layout.calculate_guaranteed_width(width + wider)
+        <= layout.calculate_stack_width(width + wider)
+    )
+
+
+@given(WIDTHS, HEIGHTS, make_contents(), SELECTED)
+def test_graphs_never_displace_another_pane_or_an_urgent_finding(
+    width: int, height: int, contents: PaneContents, selected: int
+) -> None:
+    areas = arrange_panes(width, height, contents, selected=selected)
+    if layout.GRAPHS in areas:
+        assert set(layout.STACKED_PANES) <= set(areas)
+        assert areas[layout.GRAPHS].height >= layout.MIN_GRAPH_LINES
+        shown_lines = areas[layout.FINDINGS].height - layout.BORDER_LINES
+        assert shown_lines >= min(contents.urgent_lines, contents.finding_lines)
+
+
+def test_maximised_pane_hides_all_other_panes() -> None:
+    assert arrange_panes(160, 50, PaneContents(), maximised=layout.BACKUPS) == {
+        layout.BACKUPS: (0, 0, 160, 50)
+    }
+
+
+@given(st.lists(make_column(), min_size=1, max_size=11), WIDTHS, GROWTH)
+def test_wider_table_keeps_every_column(columns: list[ColumnLimits], width: int, wider: int) -> None:
+    narrow, wide = (dict(fit_columns(columns, size, size)) for size in (width, width + wider))
+    assert set(narrow) <= set(wide)
+    assert {index for index, column in enumerate(columns) if not column.drop_rank} <= set(narrow)
+    fits = sum(narrow.values()) + COLUMN_GAP * (len(narrow) - 1) <= width
+    assert fits or all(cells == columns[index].minimum for index, cells in narrow.items())
+
+
+def test_latency_table_fits_every_width_and_is_complete_beside_the_detail_pane() -> None:
+    health = assess_cluster_health(make_crowded_view())
+    for width in range(36, 200):
+        assert all(measure_width(line) <= width for line in render_latency_table(health, width))
+    titles, *_ = render_latency_table(
+        health, layout.MIN_STACK_COLUMNS - 5
+    )  # borders, padding and a scrollbar
+    assert to_plain_text(titles).split() == list(COLUMN_MIN_PANE_WIDTHS)
+
+
+@given(st.text("ab-主🦊", max_size=70), st.integers(1, 60))
+def test_shortened_name_has_exactly_the_given_width(name: str, width: int) -> None:
+    assert cell_len(fit_name_to_width(name, width)) == width
+
+
+def test_shortened_names_stay_distinct_when_they_differ_at_the_end() -> None:
+    assert len({fit_name_to_width(name, 8) for name in LONG_NAMES}) == len(LONG_NAMES)
