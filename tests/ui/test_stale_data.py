@@ -34,7 +34,7 @@ async def test_pods_are_dimmed_and_show_their_age_when_the_api_is_down() -> None
 
 
 async def test_backups_on_an_unreachable_host_show_when_they_were_last_listed() -> None:
-    async with drive_app() as driver:
+    async with drive_app(size=(100, 24)) as driver:
         await driver.press("3")
         await driver.show_view(fakes.make_stale_view())
         lines = [line for line in driver.text.splitlines() if "02:00" in line]

@@ -44,13 +44,16 @@ class FindingsPane(ItemList):
         self.set_empty_text(empty_text)
         self.set_items([make_finding_entry(finding) for finding in findings])
 
-    def count_lines(self, width: int, *, only_urgent: bool = False) -> int:
-        """Return the lines that the findings need at this width. Critical ones and warnings are urgent."""
-        return sum(
-            _count_finding_lines(finding, width)
-            for finding in self._findings
-            if not only_urgent or finding.severity in (Severity.CRITICAL, Severity.WARNING)
-        )
+    def count_lines(self, width: int) -> int:
+        """Return the number of lines that all findings need at this width."""
+        return sum(_count_finding_lines(finding, width) for finding in self._findings)
+
+    def count_urgent_lines(self, width: int) -> int:
+        """Return the lines that critical findings and warnings need, or else those of the first finding."""
+        urgent = [
+            finding for finding in self._findings if finding.severity in (Severity.CRITICAL, Severity.WARNING)
+        ]
+        return sum(_count_finding_lines(finding, width) for finding in urgent or self._findings[:1])
 
     @on(ItemList.Chosen)
     def _open_selected_finding(self, event: ItemList.Chosen) -> None:

@@ -22,7 +22,7 @@ MIN_PANE_LINES = 5
 MIN_GRAPH_LINES, PREFERRED_GRAPH_LINES = 8, 12
 PREFERRED_DETAIL_LINES = 22  # a diagnosis with all layers, and some events
 MIN_BACKUP_ROWS, PREFERRED_BACKUP_ROWS = 3, 10
-MIN_FINDING_LINES = 2
+MIN_FINDING_LINES = 1
 MAX_RESERVED_FINDING_LINES = 8  # more urgent lines than these push out the graphs, but no other pane
 
 
@@ -39,14 +39,14 @@ class PaneArea(NamedTuple):
 class PaneContents:
     """The lines that each pane has to show, without borders and column titles.
 
-    ``member_lines`` includes the verdicts on marked members. ``urgent_lines`` are those of the warnings and
-    critical findings, wrapped to ``calculate_guaranteed_width``.
+    ``member_lines`` includes the verdicts on marked members. ``urgent_lines`` are those of the findings that
+    should be visible without scrolling, wrapped to ``calculate_guaranteed_width``.
     """
 
     member_lines: int = 3
     latency_lines: int = 3
     backup_rows: int = MIN_BACKUP_ROWS
-    finding_lines: int = MIN_FINDING_LINES
+    finding_lines: int = 2
     urgent_lines: int = 0
 
 

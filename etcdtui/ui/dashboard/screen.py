@@ -15,6 +15,7 @@ from textual.widgets import Input
 
 from etcdtui.model.cluster.backup_inventory import find_all_pending_uploads
 from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.measurements.history import READ_STEP_SECONDS
 from etcdtui.text import format_count
 from etcdtui.ui import keys
 from etcdtui.ui.base import BaseScreen
@@ -61,6 +62,7 @@ from etcdtui.ui.widgets.table import SortableTable
 TABLE_MARGIN_COLUMNS = 3  # the borders and a scrollbar
 TEXT_MARGIN_COLUMNS = 4  # the borders and the padding
 MAX_WORST_FINDING_LINES = 2
+TICK_JITTER_SECONDS = 0.2  # an update that is this much early counts as on time
 DETAIL_KEYS = ("enter", "l", "c")  # shown below the detail, after the recommended key
 
 
@@ -97,6 +99,7 @@ class DashboardScreen(BaseScreen):
         self._subtitles: dict[Widget, Content] = {}
         self._footer_keys: Sequence[KeyHint] = ()
         self._is_verdict_drawn = False
+        self._graphs_drawn_at = 0.0  # the time of their view
         self._state: ScreenState | None = None
         self._upload_pending = False  # a store lacks a verified backup
         self._filtered_table: SortableTable[object] | None = None
@@ -131,8 +134,7 @@ class DashboardScreen(BaseScreen):
             self.latency.show_latencies(state.health)
             self._rearrange_panes()
             self._follow_selection()
-            if self._is_verdict_drawn or self._maximised_pane:
-                self.graphs.show_graphs(state)
+            self._update_graphs(state)
         if not self._is_verdict_drawn and not state.is_connecting:
             self.call_after_refresh(self._fill_remaining_panes)
 
@@ -141,7 +143,16 @@ class DashboardScreen(BaseScreen):
         self._is_verdict_drawn = True
         if self._state is not None:
             self._follow_selection()
-            self.graphs.show_graphs(self._state)
+            self._update_graphs(self._state)
+
+    def _update_graphs(self, state: ScreenState) -> None:
+        """Redraw the graphs. While they are only in the background, once for each new point is enough."""
+        is_point_due = (
+            not 0 < state.view.now - self._graphs_drawn_at < READ_STEP_SECONDS - TICK_JITTER_SECONDS
+        )
+        if self.selection.pane == GRAPHS or self._maximised_pane or (self._is_verdict_drawn and is_point_due):
+            self._graphs_drawn_at = state.view.now
+            self.graphs.show_graphs(state)
 
     def show_run_progress(self, build: LineBuilder) -> None:
         """Show the progress of the running procedure. The bar is hidden if there is none."""
@@ -166,9 +177,13 @@ class DashboardScreen(BaseScreen):
         self.call_after_refresh(self._rearrange_panes)  # by then, the bars have been wrapped again
 
     def on_click(self, event: events.Click) -> None:
-        if event.screen_offset in self.banner.region and self._state is not None and self._state.findings:
+        if (
+            self.banner.region.contains_point(event.screen_offset)
+            and self._state is not None
+            and self._state.findings
+        ):
             self.post_message(FindingChosen(self._state.findings[0].key))
-        elif event.screen_offset in self.worst_finding_bar.region:
+        elif self.worst_finding_bar.region.contains_point(event.screen_offset):
             self.action_pane(FINDINGS)
 
     @on(LatencyPane.MemberClicked)
@@ -323,7 +338,7 @@ class DashboardScreen(BaseScreen):
             if finding_lines > findings_area.height - BORDER_LINES:
                 findings_subtitle = format_count(len(self.findings.items), "finding")
         detail_keys = [hint for hint in self._footer_keys if hint.is_recommended or hint.key in DETAIL_KEYS]
-        subtitles = {
+        subtitles: dict[Widget, Content] = {
             self.members: Content("  ".join(part for part in members_parts if part)),
             self.backups: Content(backups_subtitle),
             self.findings: Content(findings_subtitle),
@@ -348,7 +363,7 @@ class DashboardScreen(BaseScreen):
             latency_lines=self.latency.count_lines(guaranteed_width),
             backup_rows=self.backups.count_rows(),
             finding_lines=self.findings.count_lines(calculate_stack_width(width) - TEXT_MARGIN_COLUMNS),
-            urgent_lines=self.findings.count_lines(guaranteed_width, only_urgent=True),
+            urgent_lines=self.findings.count_urgent_lines(guaranteed_width),
         )
 
     def _rearrange_panes(self) -> None:
@@ -386,5 +401,5 @@ class DashboardScreen(BaseScreen):
         for number in titled_panes:
             tabs = hidden_panes if number == titled_panes[-1] else ()
             self.panes[number].border_title = make_title_with_tabs(number, tabs)
-        if self.focused is not None and not self.focused.display:
-            self.set_focus(self.panes[min(areas)])
+        if self.focused is None or not self.focused.display:
+            self.set_focus(self.panes[self._active_pane if self._active_pane in areas else min(areas)])
