@@ -235,6 +235,11 @@ async def test_pods_are_unknown_for_a_member_whose_host_is_unreachable() -> None
         assert read_pane(driver, driver.app.dashboard.members).count("4/4") == 2
 
 
+async def test_host_columns_are_empty_for_a_host_whose_facts_are_outdated() -> None:
+    async with drive_app(fakes.make_stale_view(), LARGE) as driver:
+        assert read_pane(driver, driver.app.dashboard.members).count("80G of 120G 900 d left") == 2
+
+
 async def test_good_news_is_left_out_unless_it_is_about_the_last_backup() -> None:
     codes = (FindingCode.HEALTHY, FindingCode.DISK_LATENCY, FindingCode.BACKUP_GOOD)
     findings = tuple(Finding(code, code, Severity.GOOD, f"About {code}.") for code in codes)

@@ -357,7 +357,7 @@ async def test_hostile_member_names_are_shown_as_plain_text(size: tuple[int, int
             await driver.press("x", "j")
         assert "\x1b" not in driver.text
         assert "\u202e" not in driver.text
-        assert "refused" in driver.text
+        assert ("refused" if size == (80, 24) else "Cannot remove [/red]") in driver.text
         await driver.press("colon", *"marks", "enter")
         assert "[/red]" in driver.text
 

@@ -33,7 +33,7 @@ def iter_model_texts() -> Iterator[str]:
 
 
 def test_keys_and_commands_in_findings_and_advice_exist() -> None:
-    all_bindings = [*bindings.DASHBOARD, *bindings.MEMBERS, *bindings.BACKUPS]
+    all_bindings = [*bindings.DASHBOARD, *bindings.MEMBERS, *bindings.MEMBER, *bindings.BACKUPS]
     keys = {key for binding in all_bindings for key in bindings.format_keys(binding).split()} | {"enter"}
     texts = [*iter_model_texts(), *(f"({key.key})" for key in ReadKey)]
     named = {key.replace("Enter", "enter") for text in texts for key in KEY_PATTERN.findall(text)}

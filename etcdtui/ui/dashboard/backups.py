@@ -101,6 +101,7 @@ class BackupsPane(SortableTable[BackupRow]):
         ]
         super().__init__(columns, id="backups", classes="pane", empty="No host has been queried yet.")
         self._backups: tuple[Backup, ...] = ()
+        self._newest_backup: Backup | None = None
         self._unavailable: tuple[UnavailableLocation, ...] = ()
         # What the cells depend on, apart from the backup itself
         self._cell_inputs: tuple[object, ...] = ()
@@ -141,6 +142,7 @@ class BackupsPane(SortableTable[BackupRow]):
     def _update_cell_inputs(self, view: ClusterView, backups: tuple[Backup, ...]) -> None:
         """Store what the cells depend on, and redraw them if any of it changed."""
         self._now = view.now
+        self._newest_backup = backups[0] if backups else None
         self._too_old_before = view.now - view.max_backup_age
         self._listing_ages = {
             host.name: format_age_if_stale(host.facts, view.now, HOST_MAX_AGE_SECONDS) for host in view.hosts
@@ -183,7 +185,10 @@ class BackupsPane(SortableTable[BackupRow]):
             text = f"{hours} h"
         else:
             text = f"{hours // 24} d"
-        return text, Role.MUTED if self._is_too_old(backup) else Role.PLAIN
+        if not self._is_too_old(backup):
+            return text, Role.PLAIN
+        # The limit applies to the newest backup. It is normal for the others to exceed it.
+        return (f"{text}, old", Role.WARN) if backup is self._newest_backup else (text, Role.MUTED)
 
     def _is_too_old(self, backup: Backup) -> bool:
         return (backup.taken_at or 0.0) < self._too_old_before

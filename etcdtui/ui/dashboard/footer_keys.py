@@ -31,6 +31,10 @@ _CODES_SOLVED_BY_BACKUP = frozenset(
         FindingCode.BACKUP_ON_CLUSTER,
     }
 )
+FILTER_KEYS = (
+    KeyHint("enter", "⏎", "Keep", "Keep the filter"),
+    KeyHint("escape", "esc", "Clear", "Show all rows again"),
+)
 
 
 def list_footer_keys(
@@ -108,7 +112,10 @@ def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_
             if binding.show
         ]
     if selection.pane == LATENCY:
-        return [_make_hint("f", "Graphs")]
+        return [
+            KeyHint("enter", "⏎", "Details", "Show all latencies of the selected member"),
+            _make_hint("f", "Graphs"),
+        ]
     member_id = selection.member_id
     member = state.health.find_member(member_id) if state is not None and member_id is not None else None
     if state is not None and member is not None:

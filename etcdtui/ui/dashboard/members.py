@@ -9,8 +9,9 @@ from textual import on
 from textual.binding import Binding, BindingType
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
-from etcdtui.text import format_size, sanitize
+from etcdtui.model.cluster.platform import HostFacts
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView
+from etcdtui.text import format_duration, format_number, format_size, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.members.marks import MARK_SYMBOL, render_mark_verdicts
 from etcdtui.ui.members.quota_meter import format_quota_meter, render_quota_meter
@@ -96,6 +97,9 @@ class MembersPane(SortableTable[MemberHealth]):
                 align_right=True,
                 drop_rank=8,
             ),
+            Column("REVISION", _format_revision_cell, align_right=True, drop_rank=11),
+            Column("DISK FREE", self._format_disk_cell, align_right=True, drop_rank=9),
+            Column("CERTIFICATES", self._format_certificates_cell, drop_rank=10),
         ]
         super().__init__(columns, id="members", classes="pane", empty="No member list yet.")
 
@@ -193,6 +197,25 @@ class MembersPane(SortableTable[MemberHealth]):
         all_ready = row.pod.ready == row.pod.containers and row.pod.containers > 0
         return ready, Role.PLAIN if all_ready else Role.WARN
 
+    def _get_current_host_facts(self, row: MemberHealth) -> HostFacts | None:
+        return row.host.facts.get_if_fresh(self._now, HOST_MAX_AGE_SECONDS) if row.host else None
+
+    def _format_disk_cell(self, row: MemberHealth) -> Span:
+        facts = self._get_current_host_facts(row)
+        if facts is None or facts.data_disk is None:
+            return "–", Role.MUTED
+        return f"{format_size(facts.data_disk.free)} of {format_size(facts.data_disk.total)}", Role.PLAIN
+
+    def _format_certificates_cell(self, row: MemberHealth) -> Span:
+        """Return the time until the first certificate on the member's host expires."""
+        facts = self._get_current_host_facts(row)
+        if facts is None or not facts.certificates:
+            return "–", Role.MUTED
+        seconds_left = min(certificate.not_after for certificate in facts.certificates) - self._now
+        if seconds_left <= 0:
+            return "✗ expired", Role.BAD
+        return f"{format_duration(seconds_left)} left", Role.PLAIN
+
     def _is_pod_status_frozen(self, row: MemberHealth) -> bool:
         """Return whether the kubelet cannot report, in which case the API repeats the pod's last status."""
         is_host_unreachable = row.host is not None and row.host.link.problem is not None
@@ -264,6 +287,12 @@ def _format_version_cell(row: MemberHealth) -> Span:
     return (
         (sanitize(row.status.version, 20), Role.PLAIN) if row.status and row.is_current else ("–", Role.MUTED)
     )
+
+
+def _format_revision_cell(row: MemberHealth) -> Span:
+    if row.status is None or not row.is_current:
+        return "–", Role.MUTED
+    return format_number(row.status.revision), Role.PLAIN
 
 
 def _format_term_cell(row: MemberHealth) -> Span:

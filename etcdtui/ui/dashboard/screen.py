@@ -28,7 +28,7 @@ from etcdtui.ui.dashboard.findings import (
     list_pane_findings,
     render_worst_finding,
 )
-from etcdtui.ui.dashboard.footer_keys import list_footer_keys
+from etcdtui.ui.dashboard.footer_keys import FILTER_KEYS, list_footer_keys
 from etcdtui.ui.dashboard.header import Banner, HeaderBar
 from etcdtui.ui.dashboard.latency import LatencyPane
 from etcdtui.ui.dashboard.layout import (
@@ -223,7 +223,7 @@ class DashboardScreen(BaseScreen):
             self.detail.show_selection(
                 state, selection if has_detail else Selection(MEMBERS, self.members.current)
             )
-        footer_keys: Sequence[KeyHint] = ()  # while the user types, the footer shows the field's keys
+        footer_keys: Sequence[KeyHint] = FILTER_KEYS
         if not self.filter_input.display:
             footer_keys = list_footer_keys(
                 state, selection, read_only=self.app.cluster.read_only, upload_pending=self._upload_pending
@@ -233,7 +233,8 @@ class DashboardScreen(BaseScreen):
             self._footer.update_keys()
         self._update_subtitles()
 
-    def list_footer_keys(self) -> Sequence[KeyHint]:
+    @property
+    def footer_keys(self) -> Sequence[KeyHint]:
         return self._footer_keys
 
     def list_explained_bindings(self) -> list[Binding]:
@@ -338,11 +339,12 @@ class DashboardScreen(BaseScreen):
             if finding_lines > findings_area.height - BORDER_LINES:
                 findings_subtitle = format_count(len(self.findings.items), "finding")
         detail_keys = [hint for hint in self._footer_keys if hint.is_recommended or hint.key in DETAIL_KEYS]
+        has_keys = self.selection.row is not None and not self.filter_input.display
         subtitles: dict[Widget, Content] = {
             self.members: Content("  ".join(part for part in members_parts if part)),
             self.backups: Content(backups_subtitle),
             self.findings: Content(findings_subtitle),
-            self.detail: make_key_buttons(detail_keys if self.selection.row is not None else ()),
+            self.detail: make_key_buttons(detail_keys if has_keys else ()),
         }
         for pane, subtitle in subtitles.items():
             if subtitle != self._subtitles.get(pane):  # setting it repaints the whole pane

@@ -79,7 +79,7 @@ def render_diagnosis(
 
 
 def render_conclusion(
-    diagnosis: DiagnosisReport, next_step: NextStep | None, read_only: bool
+    diagnosis: DiagnosisReport, next_step: NextStep | None, read_only: bool, *, is_narrow: bool = False
 ) -> list[Paragraph]:
     """Render the cause, the next step, its command on a line of its own, and the confidence."""
     plan_key = None  # the key that plans the next step, if that step is for this member
@@ -104,9 +104,11 @@ def render_conclusion(
         command = (
             ("    $ ", Role.MUTED),
             (sanitize(diagnosis.command, 1000), Role.STRONG),
-            (host_note, Role.MUTED),
         )
-        paragraphs.append(Paragraph(command, 6))
+        if is_narrow and host_note:
+            paragraphs += [Paragraph(command, 6), Paragraph(((f"  {host_note}", Role.MUTED),), 6)]
+        else:
+            paragraphs.append(Paragraph((*command, (host_note, Role.MUTED)), 6))
     if diagnosis.conditional_replacement:
         verb, key = (
             ("see", f":help {WriteKey.REPLACE.page}") if read_only else ("press", WriteKey.REPLACE.key)

@@ -22,7 +22,9 @@ def render_member_verdict(state: ScreenState, row: MemberHealth) -> list[Paragra
     diagnosis = get_diagnosis(state.view, row.member.id)
     if diagnosis is not None:
         next_step = choose_next_step(state.view, state.health, row)
-        return render_conclusion(apply_next_step(diagnosis, next_step), next_step, state.read_only)
+        return render_conclusion(
+            apply_next_step(diagnosis, next_step), next_step, state.read_only, is_narrow=True
+        )
     # The finding about a lost quorum names a member too, but the banner shows it already.
     own_findings = (
         finding
@@ -55,7 +57,9 @@ def render_member_layers(state: ScreenState, row: MemberHealth) -> tuple[list[Pa
             layer for layer in check_layers(evidence) if layer.status is not LayerStatus.NOT_CHECKED
         )
     passed = [layer.name for layer in layers if layer.status is LayerStatus.OK]
-    condensed = render_layers([layer for layer in layers if layer.status is LayerStatus.BAD])
+    condensed = render_layers(
+        [layer for layer in layers if layer.status in (LayerStatus.BAD, LayerStatus.UNKNOWN)]
+    )
     if passed:
         condensed.append(Paragraph((("✓ ", Role.GOOD), (", ".join(passed), Role.MUTED)), 2))
     return render_layers(layers), condensed

@@ -42,7 +42,8 @@ class KeyHint:
 class ChoosesFooterKeys(Protocol):
     """A screen that chooses the keys in its footer, instead of showing those of its bindings."""
 
-    def list_footer_keys(self) -> Sequence[KeyHint]: ...
+    @property
+    def footer_keys(self) -> Sequence[KeyHint]: ...
 
 
 class KeyFooter(Widget, can_focus=False):
@@ -96,7 +97,7 @@ class KeyFooter(Widget, can_focus=False):
         active = self.screen.active_bindings
         palette_key = self.app.COMMAND_PALETTE_BINDING
         screen = self.screen
-        chosen_keys = screen.list_footer_keys() if isinstance(screen, ChoosesFooterKeys) else ()
+        chosen_keys = screen.footer_keys if isinstance(screen, ChoosesFooterKeys) else ()
         by_action: dict[str, ActiveBinding] = {}
         for active_binding in active.values():
             if active_binding.binding.show and (not chosen_keys or active_binding.node is self.app):
