@@ -19,6 +19,7 @@ from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
 from etcdtui.ui.app import EtcdTui
+from etcdtui.ui.dashboard.backups import YEARLESS_DATE_MAX_AGE_SECONDS
 from tests.bench.launch import PANE_TITLES, make_environment
 from tests.bench.report import Result, describe_load, format_milliseconds
 from tests.bench.terminal import TerminalProgram
@@ -71,7 +72,9 @@ class _FakeUpdatingCluster(fakes.FakeCluster):
 
 
 def _format_day(day: int) -> str:
-    return (NEWEST - timedelta(days=day)).strftime("%Y-%m-%d %H:%M")
+    """Return a backup's time as the table shows it. Only old backups have a year."""
+    has_year = day * fakes.DAY > YEARLESS_DATE_MAX_AGE_SECONDS
+    return (NEWEST - timedelta(days=day)).strftime("%Y-%m-%d %H:%M" if has_year else "%m-%d %H:%M:%S")
 
 
 def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:

@@ -222,6 +222,12 @@ async def test_backup_cursor_stays_on_the_newest_until_it_is_moved() -> None:
         assert "▸ 11-23 07:00:00" in driver.text
 
 
+async def test_backups_show_their_year_once_they_are_half_a_year_old() -> None:
+    view = dashboard_views.with_regular_backups(fakes.make_healthy_view(), 2, step_seconds=100 * fakes.DAY)
+    async with drive_app(view, MEDIUM) as driver:
+        assert " 08-15 07:00:00" in driver.text and " 2026-05-07 07:00" in driver.text
+
+
 async def test_locations_start_with_the_copies_that_survive_the_cluster(tmp_path: Path) -> None:
     async with drive_app(fake_backups.make_view_with_backups(tmp_path), LARGE) as driver:
         assert "local, nexus, masternode1" in driver.text

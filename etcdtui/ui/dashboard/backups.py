@@ -45,6 +45,7 @@ class UnavailableLocation:
 
 
 BackupRow = Backup | UnavailableLocation
+YEARLESS_DATE_MAX_AGE_SECONDS = 180 * 86400  # older backups show their year, as in ls
 MAX_HOST_NAME_WIDTH = 28  # cells; leaves room for the other locations
 RECENT_BACKUP_COUNT = 40  # the newest backups may show their age in minutes; other ages change hourly
 
@@ -169,9 +170,10 @@ class BackupsPane(SortableTable[BackupRow]):
 
     def _format_taken_cell(self, backup: Backup) -> Span:
         role = Role.MUTED if self._is_too_old(backup) else Role.PLAIN
-        if backup.taken_at is None:
+        age_seconds = backup.age(self._now)
+        if age_seconds is None or age_seconds > YEARLESS_DATE_MAX_AGE_SECONDS:
             return format_backup_time(backup), role
-        # The seconds tell backups of the same minute apart, and the age stands in for the year.
+        # The seconds tell backups of the same minute apart.
         return time.strftime("%m-%d %H:%M:%S", time.localtime(backup.taken_at)), role
 
     def _format_age_cell(self, backup: Backup) -> Span:
