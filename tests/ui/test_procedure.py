@@ -513,10 +513,10 @@ async def test_step_stops_showing_waiting_as_soon_as_it_is_answered() -> None:
     """The checks that follow the answer may take seconds."""
     async with drive_app() as driver:
         await run_to_gate(driver)
-        assert "waiting for you" in driver.text and "⏸ Take the backup" in driver.text
+        assert "waiting for you" in driver.text and "‖ Take the backup" in driver.text
         await driver.press("enter")
         await driver.emit([Progress("take", 5.0, None, "fresh data from every source")])
-        assert "waiting for you" not in driver.text and "⏸" not in driver.text
+        assert "waiting for you" not in driver.text and "‖" not in driver.text
 
 
 async def test_running_step_stays_visible_in_a_long_plan() -> None:

@@ -124,7 +124,7 @@ _STANDING_SYMBOLS = {
     RemovalStatus.ALLOWED: ("●", Role.GOOD),
     RemovalStatus.DISCOURAGED: ("▲", Role.WARN),
     RemovalStatus.DIAGNOSING: ("○", Role.MUTED),
-    RemovalStatus.WAITING: ("⏸", Role.WARN),
+    RemovalStatus.WAITING: ("‖", Role.WARN),
     RemovalStatus.UNNECESSARY: ("▲", Role.WARN),
     RemovalStatus.REFUSED: ("✗", Role.BAD),
 }
