@@ -80,7 +80,11 @@ NEXT_STEP_KEYS = [
 
 _COMPARE = ("c", "compare", "Compare", "Compare it with another backup or with the cluster")
 _FIND = ("o", "find", "Object", "Find an object in the backups")
-BACKUPS = [_make_binding(*_COMPARE), _make_binding(*_FIND)]  # hidden: they do not fit an 80-column footer
+BACKUPS = [
+    _make_binding(*_COMPARE),
+    _make_binding(*_FIND),
+    _make_binding("e", "explore", "Explore", "Explore what fills it"),
+]
 
 GRAPHS = [
     _make_binding("right", "turn_page(1)", "Next", "Show the next graphs", show=True, key_display="→"),

@@ -27,7 +27,13 @@ from etcdtui.ui.backups.symbols import (
     format_backup_time,
     make_backup_row_key,
 )
-from etcdtui.ui.messages import BackupChosen, CompareRequested, ProblemChosen, SearchRequested
+from etcdtui.ui.messages import (
+    BackupChosen,
+    CompareRequested,
+    ExploreRequested,
+    ProblemChosen,
+    SearchRequested,
+)
 from etcdtui.ui.rendering.long_names import fit_name_to_width
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
 from etcdtui.ui.rendering.symbols import format_age_if_stale, shorten_host_names
@@ -240,6 +246,10 @@ class BackupsPane(SortableTable[BackupRow]):
     def action_compare(self) -> None:
         if isinstance(self.current, Backup):
             self.post_message(CompareRequested(self.current))
+
+    def action_explore(self) -> None:
+        if isinstance(self.current, Backup):
+            self.post_message(ExploreRequested(self.current))
 
     def action_find(self) -> None:
         self.post_message(SearchRequested())
