@@ -50,6 +50,14 @@ async def test_crash_loop_diagnosis_shows_the_log_evidence_on_a_large_screen() -
         assert "tocommit(10) is out of range" in driver.text
 
 
+async def test_wide_member_page_shows_the_diagnosis_beside_the_details() -> None:
+    cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
+    async with drive_app(cluster=cluster, size=(160, 50)) as driver:
+        await driver.press("1", "G", "enter")
+        await driver.wait_until(lambda: "data was deleted" in driver.text and "Peer URLs" in driver.text)
+        assert_frame(driver.app, "member-examined-160x50")
+
+
 async def test_healthy_member_diagnosis_matches_its_frame() -> None:
     async with drive_app(cluster=FakeCluster(make_healthy_view(), probe=HEALTHY_PROBE)) as driver:
         await driver.press("1", "G", "enter")

@@ -7,7 +7,9 @@ from dataclasses import replace
 from enum import Enum
 from typing import ClassVar
 
+from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
+from textual.containers import Horizontal
 from textual.screen import ModalScreen
 
 from etcdtui.errors import EtcdTuiError
@@ -26,10 +28,12 @@ from etcdtui.ui.messages import ReplaceRequested
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.clipboard import copy_text
+from etcdtui.ui.widgets.text_view import TextView
 
 PROBE_INTERVAL = 20.0  # seconds between probes
 # after this time, the partial results of a new probe replace the previous diagnosis
 STALE_DIAGNOSIS_SECONDS = 6.0
+MIN_SIDE_BY_SIDE_COLUMNS = 160  # from this width on, the diagnosis and the details are both shown
 
 
 class MemberTab(Enum):
@@ -63,6 +67,14 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self._probe_finished_at: float | None = None  # None while a probe is running
         self._was_responding = self._is_responding(state)  # when the probe started
         self._error: EtcdTuiError | None = None
+        self.side_view = TextView(id="side", classes="text")
+        self.side_view.display = False
+
+    def compose_content(self) -> ComposeResult:
+        yield Horizontal(self.body, self.side_view)
+
+    def on_resize(self) -> None:
+        self._update_page()
 
     def on_mount(self) -> None:
         super().on_mount()
@@ -226,23 +238,28 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             return None
         diagnosis = self._get_diagnosis(state)
         title = details.title if details is not None else ((diagnosis.name, Role.STRONG),)
+        detail_paragraphs = list(details.paragraphs) if details is not None else []
+        side_paragraphs = detail_paragraphs
         match self.tab:
             case MemberTab.ACCOUNTS:
                 paragraphs = render_audit_accounts(state.view.audit, state.view.now)
             case MemberTab.DETAILS if details is not None:
-                paragraphs = list(details.paragraphs)
+                paragraphs, side_paragraphs = detail_paragraphs, self._render_diagnosis(state, diagnosis)
             case _:
-                diagnosis_paragraphs = render_diagnosis(
-                    diagnosis, self._choose_next_step(state), read_only=self.app.cluster.read_only
-                )
-                member_findings = (
-                    finding for finding in state.findings if finding.member_id == self.member_id
-                )
-                alerts = [line for finding in member_findings for line in render_related_alert(finding)]
-                paragraphs = [*self._render_error(), *diagnosis_paragraphs]
-                if alerts:
-                    paragraphs += [Paragraph(()), *alerts]
+                paragraphs = self._render_diagnosis(state, diagnosis)
+        self.side_view.display = bool(side_paragraphs) and self.app.size.width >= MIN_SIDE_BY_SIDE_COLUMNS
+        self.side_view.set_paragraphs(side_paragraphs if self.side_view.display else ())
         return Document((*title, (f"  {self._describe_progress()}", Role.MUTED)), tuple(paragraphs))
+
+    def _render_diagnosis(self, state: ScreenState, diagnosis: DiagnosisReport) -> list[Paragraph]:
+        next_step = self._choose_next_step(state)
+        paragraphs = [
+            *self._render_error(),
+            *render_diagnosis(diagnosis, next_step, read_only=self.app.cluster.read_only),
+        ]
+        member_findings = (finding for finding in state.findings if finding.member_id == self.member_id)
+        alerts = [line for finding in member_findings for line in render_related_alert(finding)]
+        return [*paragraphs, Paragraph(()), *alerts] if alerts else paragraphs
 
     def _choose_next_step(self, state: ScreenState) -> NextStep | None:
         row = state.health.find_member(self.member_id)
