@@ -99,7 +99,7 @@ def _run_demo(options: argparse.Namespace) -> int:
         if vars(options).get("read_only"):
             cluster = replace(cluster, read_only=True)
         usage_notes = format_second_terminal_notes(lab.config)
-        print(*usage_notes, "taking and verifying a backup", sep="\n")
+        print(*usage_notes, "taking a backup; more follow in the background, to fill the list", sep="\n")
         with Demo(lab, cluster, get_state_directory()) as demo:
 
             def make_app(monitored_cluster: Cluster) -> DemoTui:

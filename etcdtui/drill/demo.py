@@ -41,15 +41,15 @@ class DemoFault:
 
 FAULTS = {
     "Heal everything": DemoFault("heal", ""),
-    "Stop a member": DemoFault("stop", "enter: diagnose it; F: repair"),
-    "Switch a host off": DemoFault("power-off", "m on another: safe to reboot?"),
+    "Stop a member": DemoFault("stop", "Diagnose it, then press F"),
+    "Switch a host off": DemoFault("power-off", "Press m on another member"),
     "Damage a member's data": DemoFault("damage-data", "Press X to replace it"),
-    "Expire a certificate": DemoFault("expire-cert", "enter on the member, then F"),
-    "Slow down a disk": DemoFault("slow-disk", "5: graphs; enter on the member"),
+    "Expire a certificate": DemoFault("expire-cert", "Diagnose it, then press F"),
+    "Slow down a disk": DemoFault("slow-disk", "Press 5 for the graphs"),
     "Let a controller run away": DemoFault("runaway", ":space shows what is growing"),
-    "Fill the database": DemoFault("fill-database", "F on a member: free space"),
-    "Delete a namespace": DemoFault("delete-namespace", "R: restore (healing will not)"),
-    "Lose the quorum": DemoFault("quorum-loss", "R: is a restore needed?"),
+    "Fill the database": DemoFault("fill-database", "Press F to free space"),
+    "Delete a namespace": DemoFault("delete-namespace", "Only a backup brings it back"),
+    "Lose the quorum": DemoFault("quorum-loss", "Press R to see your options"),
 }
 FAULT_MENU = tuple(MenuEntry(name, fault.hint) for name, fault in FAULTS.items())
 

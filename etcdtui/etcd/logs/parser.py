@@ -52,7 +52,9 @@ _EXPECTED_DURATION_PATTERN = re.compile(r'"expected-duration": ?"([^"]+)"')
 _HEARTBEAT_INTERVAL_PATTERN = re.compile(r"exceeded the (\S+) timeout for ")
 _JOURNAL_TIME_PATTERN = re.compile(rf"({'|'.join(MONTHS)}) ([ \d]\d) (\d\d:\d\d:\d\d(?:\.\d+)?) ")
 _JOURNAL_SENDER_PATTERN = re.compile(r"([\w.-]+) [\w.@()/-]+\[\d+\]: ?")
-_JOURNAL_BANNER_PATTERN = re.compile(r"-- (?:No entries|(?:Logs|Journal) begins? at .*) --$")
+_JOURNAL_BANNER_PATTERN = re.compile(
+    r"-- (?:No entries|(?:Logs|Journal) begins? at .*) --$|No journal files were found\.$"
+)
 _PANIC_PREFIXES = ("panic: ", "fatal error: ", "unexpected fault address", "SIGQUIT: ", "SIGSEGV: ")
 _VARIABLE_PATTERN = re.compile(r"[A-Z][A-Za-z0-9_]*=")
 

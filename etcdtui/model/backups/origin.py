@@ -127,10 +127,13 @@ def _compare_members(
     if common:
         departed = [stored[member_id].label for member_id in stored if member_id not in current]
         joined = [current[member_id].label for member_id in current if member_id not in stored]
+        replaced = [name for name in departed if name in joined]
         changes: list[str] = []
-        if departed:
+        if replaced:
+            changes.append(f"{join_with_and(replaced)} replaced since")
+        if departed := [name for name in departed if name not in replaced]:
             changes.append(f"now without {join_with_and(departed)}")
-        if joined:
+        if joined := [name for name in joined if name not in replaced]:
             changes.append(f"now with {join_with_and(joined)}")
         return make_own_verdict(f"same IDs ({join_with_and(common)}), {join_with_and(changes)}")
     returned = [current[member_id].label for member_id in current if member_id in set(removed)]
