@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from etcdtui.cli.backup.last_backup import resolve_last_to_path
+from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_path
 from etcdtui.cli.backup.verify import show_progress
 from etcdtui.cli.cluster import list_backup_directories
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
@@ -60,8 +60,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "backup",
         metavar="BACKUP",
-        help="a file, archive, directory or time stamp, or last "
-        "for the newest verified backup on this machine",
+        help=f"a file, archive, directory or time stamp, or {LAST_BACKUP_HELP}",
     )
     command.add_argument(
         "what", nargs="?", default="", metavar="KIND[/NAME]", help="the objects to print (default: all)"

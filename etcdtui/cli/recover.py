@@ -7,7 +7,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from etcdtui.cli import procedure
-from etcdtui.cli.backup.last_backup import resolve_last_to_stamp
+from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_stamp
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT
@@ -40,7 +40,8 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "backup",
         metavar="BACKUP",
-        help="a time stamp, last, or a directory, archive or file to copy into the local backups first",
+        help=f"a time stamp, {LAST_BACKUP_HELP}, or a directory, archive or file to copy into the local "
+        "backups first",
     )
     command.add_argument(
         "wanted",

@@ -8,7 +8,7 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.backup.last_backup import resolve_last_to_stamp
+from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_stamp
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
@@ -49,8 +49,9 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "--backup",
         metavar="STAMP|PATH",
-        help="the backup to restore (default: the newest verified one). A directory, archive or file is "
-        "copied into the local backup directory, even with --read-only",
+        help=f"the backup to restore, or {LAST_BACKUP_HELP} (default: the newest verified one in any "
+        "location). A directory, archive or file is copied into the "
+        "local backup directory, even with --read-only",
     )
     command.add_argument("--host", metavar="NAME", help="restore on this host (default: the best one)")
     command.add_argument(

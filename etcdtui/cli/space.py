@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from typing import Any
 
-from etcdtui.cli.backup.last_backup import resolve_last_to_path
+from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_path
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.session import STORES_GRACE_SECONDS, open_cluster
@@ -43,7 +43,10 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         codes={0: "the report was shown", 2: "the database could not be measured"},
     )
     command.add_argument(
-        "backup", nargs="?", metavar="BACKUP", help="a file, archive, directory or time stamp"
+        "backup",
+        nargs="?",
+        metavar="BACKUP",
+        help=f"a file, archive, directory or time stamp, or {LAST_BACKUP_HELP}",
     )
     command.add_argument(
         "--since",

@@ -15,6 +15,7 @@ import pytest
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.cluster.key_hashes import HashResponse, compare_key_hashes
 from etcdtui.model.cluster.platform import OperatorCondition
+from etcdtui.procedures import registry
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.interruptions import UnclearRun
 from etcdtui.procedures.journal.reader import RunRecord, read_record
@@ -95,6 +96,35 @@ async def test_journal_shows_the_user_on_a_wide_screen_and_the_r_key_reloads_the
         driver.procedures.journal = runs[:1]
         await driver.press("r")
         await driver.wait_until(lambda: "1 run" in driver.text and "4 runs" not in driver.text)
+
+
+async def test_journal_marks_a_run_that_left_something_to_do(tmp_path: Path) -> None:
+    skipped = {"kind": "state", "step": "take", "state": "skipped", "facts": {"skipped": True}}
+    run = write_run_record(tmp_path, 1, "Backup of prod", skipped, {"kind": "finished", "ending": "done"})
+    async with drive_app(procedures=fakes.FakeProcedures(journal=[run])) as driver:
+        await driver.press("J")
+        await driver.wait_until(lambda: "▲ partly done" in driver.text)
+        await driver.press("enter")
+        assert "▲ partly done" in driver.text and "✓" not in driver.text
+
+
+async def test_journal_copies_a_run_without_rebuilding_its_plan_on_the_ui_thread(
+    runs: list[RunRecord], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    threads = set()
+    rebuild_procedure = registry.rebuild_procedure
+
+    def record_thread(run: RunRecord) -> object:
+        threads.add(threading.current_thread())
+        return rebuild_procedure(run)
+
+    monkeypatch.setattr(registry, "rebuild_procedure", record_thread)
+    async with drive_app(procedures=fakes.FakeProcedures(journal=runs)) as driver:
+        await driver.press("J")
+        await driver.wait_until(lambda: "4 runs" in driver.text)
+        await driver.press("y")
+        await driver.wait_until(lambda: "Take the backup" in driver.app.clipboard)
+    assert threads and threading.current_thread() not in threads
 
 
 async def test_unreadable_journal_shows_an_error() -> None:

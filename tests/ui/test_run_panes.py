@@ -6,10 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.procedures.engine.events import Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step
 from etcdtui.procedures.journal.reader import JournalEntry, JournalError, RunRecord
-from etcdtui.procedures.states import GateKind, StepState, UserChoice
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.ui.procedure.banner import render_run_position
+from etcdtui.ui.procedure.run_state import DisplayedRun
+from etcdtui.ui.rendering.styled_text import Role
 from tests.support.records import make_record
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
 from tests.support.ui import fakes
@@ -92,8 +95,8 @@ async def test_running_restore_shows_its_stage_command_output_and_members(size: 
 async def test_plan_shows_the_reason_and_command_of_the_selected_step(size: tuple[int, int]) -> None:
     async with drive_app(size=size) as driver:
         await open_plan(driver)
-        assert "cluster-backup.sh" not in driver.text
         await driver.press("j")
+        assert "Why this plan" not in driver.text
         assert "saves the snapshot" in driver.text and "$ sudo -n /usr/local/bin/cluster-b" in driver.text
 
 
@@ -204,3 +207,67 @@ async def test_step_that_the_plan_confirmed_asks_after_another_question() -> Non
         await driver.press("r")
         await driver.emit([START_QUESTION])
         assert [answer.choice for answer in get_answers(driver)] == [UserChoice.RETRY]
+
+
+@pytest.mark.parametrize("key", ["c", "ctrl+q"])
+async def test_asking_to_stop_or_quit_withdraws_the_confirmation_of_the_plan(key: str) -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
+        await start_plan(driver)
+        await driver.emit([Progress("start", 0.1, None, "checking")])
+        await driver.press(key)
+        await driver.emit([START_QUESTION])
+        assert driver.screen_name == "QuestionScreen" and get_answers(driver) == []
+        await driver.press("escape")
+        assert "waiting for you" in driver.text and get_answers(driver) == []
+
+
+@pytest.mark.parametrize("phrase", ["", "prod"])
+async def test_held_enter_confirms_nothing_until_it_is_released(phrase: str) -> None:
+    plan = fakes.make_backup_plan(phrase=bool(phrase))
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
+        await start_plan(driver)
+        events = fakes.make_events_until_gate()
+        await driver.emit([*events[:2], Progress("take", 0.1, None, "checking")])
+        await driver.press(*phrase)
+        await driver.emit(events[2:])
+        for _ in range(8):
+            driver.time[0] += 0.2
+            await driver.press("enter")
+        assert get_answers(driver) == []
+        driver.time[0] += 1
+        await driver.press("enter")
+        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, phrase, "take")]
+
+
+async def test_enter_is_relabelled_when_a_resize_shows_or_hides_the_whole_command() -> None:
+    plan = make_repair_plan("echo", *["a-long-argument"] * 120)
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
+        await open_plan(driver)
+        assert "⏎ Start the kubelet" not in driver.text
+        await driver.pilot.resize_terminal(200, 55)
+        await driver.wait_until(lambda: "⏎ Start the kubelet" in driver.text)
+        await driver.pilot.resize_terminal(80, 24)
+        await driver.wait_until(lambda: f"⏎ {plan.action}" in driver.text)
+
+
+async def test_short_plan_on_a_large_screen_shows_the_reason_of_every_step() -> None:
+    async with drive_app(size=(200, 55)) as driver:
+        await open_plan(driver)
+        assert all(step.explanation[:40] in driver.text for step in fakes.make_backup_plan().steps)
+        assert "$ sudo -n /usr/local/bin/cluster-b" in driver.text
+
+
+@pytest.mark.parametrize(
+    ("incomplete", "stage", "role"), [("", "✓ Run", Role.GOOD), ("1 step skipped", "▲ Run", Role.WARN)]
+)
+def test_last_stage_and_bar_are_green_only_if_nothing_is_left(
+    incomplete: str, stage: str, role: Role
+) -> None:
+    run = DisplayedRun(make_restore_plan(make_restore_survey(make_backup_copy())), lambda: 0.0)
+    run.start()
+    for step in run.procedure.steps:
+        run.apply_event(StepChanged(step.key, StepState.DONE))
+    run.apply_event(Finished(Ending.DONE, "It has ended.", incomplete))
+    (line,) = render_run_position(run, 120)
+    assert stage in "".join(text for text, _ in line)
+    assert [span_role for text, span_role in line if "━" in text] == [role]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from etcdtui.stores.search import SearchDirectories, SharedDirectory
 
 LAST_BACKUP = "last"
+LAST_BACKUP_HELP = "last for the newest verified backup on this machine"
 
 
 def resolve_last_to_path(argument: str, options: argparse.Namespace) -> str:
@@ -32,12 +33,30 @@ def resolve_last_to_path(argument: str, options: argparse.Namespace) -> str:
 
 
 def resolve_last_to_stamp(argument: str, options: argparse.Namespace) -> str:
-    """Like ``resolve_last_to_path``, but return the time stamp, which names both files of the backup."""
+    """Like ``resolve_last_to_path``, but return the time stamp, for a lookup among one cluster's backups."""
     from etcdtui.stores.search import STAMP_PATTERN
 
     resolved = resolve_last_to_path(argument, options)
     stamp = STAMP_PATTERN.search(Path(resolved).name)
     return stamp[0] if stamp and resolved != argument else resolved
+
+
+def resolve_last_to_search(
+    argument: str, options: argparse.Namespace
+) -> tuple[str, Callable[[], SearchDirectories]]:
+    """Return the arguments of a backup search. For ``last``, it finds both files of that backup and no other.
+
+    Backups of other clusters may have the same time stamp.
+    """
+    from etcdtui.stores.search import STAMP_PATTERN, SharedDirectory
+
+    resolved = resolve_last_to_path(argument, options)
+    snapshot = Path(resolved)
+    stamp = STAMP_PATTERN.search(snapshot.name)
+    if resolved == argument or not stamp:
+        return resolved, lambda: list_backup_directories(options)
+    own_directory = SharedDirectory(snapshot.parent.parent, lambda directory: directory == snapshot.parent)
+    return stamp[0], lambda: [own_directory]
 
 
 def find_search_scope(options: argparse.Namespace) -> tuple[SearchDirectories, str]:
@@ -95,7 +114,7 @@ def _list_reliable_backups(directory: Path | SharedDirectory) -> Iterator[tuple[
     from etcdtui.procedures.backup.manifests import read_manifest
 
     parent = directory if isinstance(directory, Path) else directory.path
-    for path in parent.glob(f"*/*{MANIFEST_SUFFIX}"):
+    for path in parent.glob(f"[!.]*/*{MANIFEST_SUFFIX}"):  # a search skips hidden directories too
         with suppress(EtcdTuiError):
             manifest = read_manifest(path)
             if manifest is None:

@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.backup import verify_text
-from etcdtui.cli.backup.last_backup import resolve_last_to_stamp
+from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_search
 from etcdtui.cli.backup.verify_text import FileVerification
-from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
+from etcdtui.cli.cluster import load_cluster_config, load_saved_inventory
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.current_hints import get_hint_style
@@ -46,7 +46,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "what",
         metavar="FILE|DIR|STAMP",
-        help="a file, an archive, a directory, a time stamp from etcdtui backups, or last",
+        help=f"a file, an archive, a directory, a time stamp from etcdtui backups, or {LAST_BACKUP_HELP}",
     )
     command.add_argument(
         "--hash", action="store_true", help="also compute the hash that etcdctl snapshot status prints"
@@ -59,8 +59,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 def _run_verify_command(options: argparse.Namespace) -> int:
     return verify_backups(
-        resolve_last_to_stamp(options.what, options),
-        lambda: list_backup_directories(options),
+        *resolve_last_to_search(options.what, options),
         as_json=options.json,
         etcd_hash=options.hash,
         contents=options.contents,

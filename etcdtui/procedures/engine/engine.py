@@ -27,7 +27,6 @@ from etcdtui.procedures.engine.job_follower import CommandOutcome, JobBackend, d
 from etcdtui.procedures.engine.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
     ALREADY_DONE_FACT,
-    INCOMPLETE_FACT,
     NEXT_STEPS_FACT,
     ClusterAccess,
     HostCommand,
@@ -35,6 +34,7 @@ from etcdtui.procedures.engine.procedure import (
     LocalWork,
     Procedure,
     Step,
+    describe_remaining_work,
 )
 from etcdtui.procedures.engine.session import CancelRequested, Intervals, LeftRunning, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_outcome import (
@@ -51,7 +51,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import make_read_only_error
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.remote.background_jobs import Job
-from etcdtui.text import format_count, join_with_and, sanitize
+from etcdtui.text import join_with_and, sanitize
 
 __all__ = ["Engine", "Intervals", "JobBackend"]
 
@@ -211,7 +211,9 @@ class _StepSequence:
         """
         procedure = self._procedure
         facts = self._session.history.get_step(procedure.steps[-1].key).facts
-        incomplete = str(facts.get(INCOMPLETE_FACT) or procedure.incomplete)
+        incomplete = describe_remaining_work(
+            self._session.history, [step.key for step in procedure.steps], procedure.incomplete
+        )
         next_steps = tuple(map(str, facts.get(NEXT_STEPS_FACT) or ()))
         skipped = [
             f"“{step.title}”"
@@ -220,7 +222,6 @@ class _StepSequence:
         ]
         if skipped:
             message = f"Not done: {join_with_and(skipped)}. {message}".strip()
-            incomplete = incomplete or f"{format_count(len(skipped), 'step')} skipped"
         return Finished(Ending.DONE, message or f"{procedure.title}: done.", incomplete, next_steps)
 
     def _run_step(self, step: Step) -> None:

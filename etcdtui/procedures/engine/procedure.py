@@ -6,7 +6,7 @@ so that the same steps can be rebuilt from the journal after a crash.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
@@ -24,6 +24,7 @@ from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.runner import Runner
 from etcdtui.stores.backup_locations import BackupLocations
+from etcdtui.text import format_count
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.database_usage import SpaceUsage
@@ -447,3 +448,11 @@ def pass_with_warnings(message: str, *warnings: str) -> CheckResult:
     warning = " ".join(filter(None, warnings))
     facts = {WARNING_FACT: warning} if warning else {}
     return CheckResult(True, f"{message} {warning}".strip(), facts)
+
+
+def describe_remaining_work(history: RunHistory, step_keys: Sequence[str], left_out: str) -> str:
+    """Return a clause about what a run that is done has left to do, or "". Its plan omitted ``left_out``."""
+    if clause := history.get_step(step_keys[-1]).facts.get(INCOMPLETE_FACT) or left_out:
+        return str(clause)
+    skipped_count = sum(bool(history.get_step(key).facts.get("skipped")) for key in step_keys)
+    return f"{format_count(skipped_count, 'step')} skipped" if skipped_count else ""

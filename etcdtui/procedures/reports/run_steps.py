@@ -2,27 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.history import StepHistory, build_history
 from etcdtui.procedures.engine.phases import group_into_phases
-from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, WARNING_FACT, Step
+from etcdtui.procedures.engine.procedure import (
+    ALREADY_DONE_FACT,
+    WARNING_FACT,
+    Procedure,
+    Step,
+    describe_remaining_work,
+)
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.reports.durations import measure_step_seconds
-from etcdtui.procedures.states import StepState, UserChoice
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.text import format_shell_command, sanitize, sanitize_lines
 
 MAX_OUTPUT_LINES = 10  # of a failed command; the raw records have the rest
 MAX_MESSAGE_LENGTH = 2000
+CONTINUED_NOTE = "Continued after the failure."
+STOPPED_NOTE = "The user chose to stop here."
 
 
 @dataclass(frozen=True, slots=True)
 class StepResult:
     """What became of one line of a plan, or of one of its ``parts``. All texts are sanitised.
 
-    ``state`` is PENDING if the step was not reached, and RUNNING if it has no end. ``seconds`` leaves out the
+    ``state`` is PENDING if the step did not run, and RUNNING if it has no end. ``seconds`` leaves out the
     time spent waiting for the user. ``commands`` are pairs of host and command. ``output`` is set only for a
     command that failed.
     """
@@ -39,6 +48,11 @@ class StepResult:
     output: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     parts: tuple[StepResult, ...] = ()
+
+    @property
+    def reached_parts(self) -> tuple[StepResult, ...]:
+        """All its parts, unless the run reached none of them."""
+        return () if self.started_at is None else self.parts
 
     @property
     def summary(self) -> str:
@@ -83,17 +97,33 @@ def list_step_results(run: RunRecord) -> tuple[StepResult, ...]:
     return tuple(results)
 
 
+def describe_incompleteness(run: RunRecord) -> str:
+    """Return what a run that is done has left to do, as its screen showed it at the end, or else ""."""
+    if run.ending is not Ending.DONE or not run.steps:
+        return ""
+    # Only the plan of a restore leaves something out, and rebuilding a plan is slow.
+    procedure = _try_to_rebuild(run) if run.kind in RESTORE_KINDS else None
+    step_keys = [step.key for step in (procedure or run).steps]
+    left_out = procedure.incomplete if procedure else ""
+    return sanitize(describe_remaining_work(build_history(run.entries), step_keys, left_out), 200)
+
+
+def _try_to_rebuild(run: RunRecord) -> Procedure | None:
+    from etcdtui.procedures.registry import rebuild_procedure  # imports the modules of the run's kind
+
+    try:
+        return rebuild_procedure(run)
+    except NotAllowed:
+        return None
+
+
 def _list_planned_steps(run: RunRecord) -> list[Step]:
     """Return the recorded steps with their phases, which a record lacks but its decision yields again.
 
     If the plan cannot be rebuilt, every step gets a line of its own.
     """
-    from etcdtui.procedures.registry import rebuild_procedure  # imports the modules of the run's kind
-
-    try:
-        rebuilt_steps = rebuild_procedure(run).steps
-    except NotAllowed:
-        rebuilt_steps = ()
+    procedure = _try_to_rebuild(run)
+    rebuilt_steps = procedure.steps if procedure else ()
     phases = {step.key: step.phase for step in rebuilt_steps}
     steps = [Step(step.key, step.title, "", phase=phases.get(step.key, "")) for step in run.steps]
     # A later version may have added steps when it resumed the run.
@@ -114,19 +144,60 @@ def _make_step_result(
 ) -> StepResult:
     facts = history.facts
     output = [line for line in sanitize_lines(history.last_output) if line.strip()] if history.status else []
-    state = _choose_state(history, was_reached=bool(entries))
+    state, message = _choose_state(history, was_reached=bool(entries)), history.message
+    if state in (StepState.WAITING, StepState.CANCELLED) and _was_stopped_by_user(entries):
+        state = StepState.CANCELLED if _has_begun(history, entries) else StepState.PENDING
+        if history.state is StepState.WAITING:
+            message = ""  # a question that is no longer open
     was_skipped_by_user = history.state is StepState.SKIPPED and not facts.get("not_needed")
     return StepResult(
         step.key,
         number,
         sanitize(step.title, 200),
         state,
-        has_warning=bool(facts.get(WARNING_FACT)) or was_skipped_by_user,
-        message=sanitize(history.message, MAX_MESSAGE_LENGTH),
+        has_warning=bool(facts.get(WARNING_FACT)) or was_skipped_by_user or _was_failure_accepted(entries),
+        message=sanitize(message, MAX_MESSAGE_LENGTH),
         commands=tuple(dict.fromkeys(_read_command(entry) for entry in entries if entry.kind == "command")),
         output=tuple(output[-MAX_OUTPUT_LINES:]),
-        notes=tuple(filter(None, map(_describe_notable_entry, entries))),
+        notes=tuple(filter(None, (_describe_notable_entry(*pair) for pair in _pair_with_states(entries)))),
     )
+
+
+def _pair_with_states(entries: Sequence[JournalEntry]) -> Iterator[tuple[JournalEntry, str]]:
+    """Yield each entry of a step with the last state that was recorded up to it."""
+    state = ""
+    for entry in entries:
+        if entry.kind == "state":
+            state = entry.get_text("state")
+        yield entry, state
+
+
+def _is_answer(entry: JournalEntry, choice: UserChoice) -> bool:
+    return entry.kind == "answer" and entry.get_text("choice") == choice
+
+
+def _was_failure_accepted(entries: Sequence[JournalEntry]) -> bool:
+    """Return whether the user continued although the last attempt had failed."""
+    was_accepted = False
+    for entry, state in _pair_with_states(entries):
+        if entry.kind == "attempt":
+            was_accepted = False
+        elif state == StepState.FAILED and _is_answer(entry, UserChoice.PROCEED):
+            was_accepted = True
+    return was_accepted
+
+
+def _was_stopped_by_user(entries: Sequence[JournalEntry]) -> bool:
+    """Return whether the last question was answered with "Stop here", and no resumed run has asked again."""
+    for entry in reversed(entries):
+        if entry.kind == "answer" or entry.get_text("state") == StepState.WAITING:
+            return _is_answer(entry, UserChoice.STOP)
+    return False
+
+
+def _has_begun(history: StepHistory, entries: Sequence[JournalEntry]) -> bool:
+    """Return whether a command was announced, or a step without one began to wait for its result."""
+    return history.has_started or any(entry.get_text("state") == StepState.VERIFYING for entry in entries)
 
 
 def _choose_state(history: StepHistory, *, was_reached: bool) -> StepState:
@@ -145,9 +216,13 @@ def _read_command(entry: JournalEntry) -> tuple[str, str]:
     return sanitize(entry.get_text("host"), 200), sanitize(format_shell_command(arguments), 1000)
 
 
-def _describe_notable_entry(entry: JournalEntry) -> str:
+def _describe_notable_entry(entry: JournalEntry, state: str) -> str:
     """Describe an entry that the step's last state does not tell, or return "" for any other."""
-    if entry.kind == "answer" and entry.get_text("choice") == UserChoice.PROCEED:
+    if _is_answer(entry, UserChoice.STOP):
+        return STOPPED_NOTE
+    if _is_answer(entry, UserChoice.PROCEED):
+        if state == StepState.FAILED:
+            return CONTINUED_NOTE
         phrase = sanitize(entry.get_text("text"), 200)
         return f"Confirmed by typing “{phrase}”." if phrase else "Confirmed."
     if entry.kind == "attempt":

@@ -13,8 +13,7 @@ from etcdtui.procedures.journal.former_fields import add_former_fields
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.durations import format_elapsed
-from etcdtui.procedures.reports.run_steps import StepResult, list_step_results
-from etcdtui.procedures.states import StepState
+from etcdtui.procedures.reports.run_steps import StepResult, describe_incompleteness, list_step_results
 from etcdtui.text import format_count, sanitize, sanitize_lines
 
 DETAIL_INDENT = " " * 10  # of the commands and the message below a step
@@ -80,14 +79,17 @@ def format_run_details(run: RunRecord, *, read_only: bool = False) -> list[str]:
         lines += ["", _format_columns("STEP", "STARTED", "TOOK", "RESULT", "TITLE")]
     is_alive = run.is_alive
     for step in steps:
-        parts = () if step.state is StepState.PENDING else step.parts
-        lines += [line for result in (step, *parts) for line in _format_step(result, is_alive=is_alive)]
+        lines += [
+            line for result in (step, *step.reached_parts) for line in _format_step(result, is_alive=is_alive)
+        ]
     return lines
 
 
 def _format_heading(run: RunRecord) -> list[str]:
     state = describe_run_state(run)
     reason = run.abandon_reason if state == "abandoned" else run.last_message
+    if incomplete := describe_incompleteness(run):
+        state = f"{state}, {incomplete}"
     state_text = f"{state}: {sanitize(reason, 2000)}" if reason else state
     return [f"{sanitize(run.title)}  [{run.id}]", f"  {describe_origin(run)}", f"  {state_text}"]
 

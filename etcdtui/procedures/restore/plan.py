@@ -28,6 +28,7 @@ from etcdtui.procedures.restore.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_restore_procedure
 from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
 from etcdtui.procedures.restore.survey import Survey, find_client_url, find_node_name
+from etcdtui.procedures.restore.survey_data import is_host_reachable
 from etcdtui.text import format_number, join_with_and
 
 KIND = "restore"
@@ -166,7 +167,6 @@ def make_control_plane_node(
     """
     view = survey.view
     host_report = survey.reports.get(host.name, "")
-    reached = host.link.problem is None and host.link.read_at is not None
     disabled_manifest_directory = ""
     if use_disable_script and isinstance(host_report, HostReport):
         disabled_manifest_directory = find_disabled_manifest_directory(host_report)
@@ -175,7 +175,7 @@ def make_control_plane_node(
         node=find_node_name(view, host),
         layout=layout_of(host.name),
         client_url=find_client_url(view, host),
-        reached=reached,
+        reached=is_host_reachable(host),
         disabled=disabled_manifest_directory,
     )
 

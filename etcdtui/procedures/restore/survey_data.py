@@ -117,6 +117,11 @@ def _report_host_data(
         on_progress(SurveyProgress(host.name, data.error, failed=not data.absent))
 
 
+def is_host_reachable(host: HostView) -> bool:
+    """Return whether a restore can work on the host. Any other host must be confirmed to be off."""
+    return host.link.problem is None and host.link.read_at is not None
+
+
 def describe_read_failure(host: HostView, error: EtcdTuiError) -> str:
     """Explain why a host could not be read.
 

@@ -59,7 +59,7 @@ class RecordedRunScreen(TextPage):
         view_name = " · raw records" if self._is_raw else ""
         self.title_bar.set_line(
             (
-                (f"{symbol} {row.status}  ", role),
+                (f"{symbol} {row.label}  ", role),
                 (sanitize(row.run.title, 200), Role.STRONG),
                 (view_name, Role.MUTED),
             )

@@ -9,8 +9,13 @@ from itertools import chain
 
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.reports.durations import format_elapsed
-from etcdtui.procedures.reports.run_steps import StepResult, list_step_results
-from etcdtui.procedures.reports.run_text import describe_origin, format_changes, list_interruptions
+from etcdtui.procedures.reports.run_steps import StepResult, describe_incompleteness, list_step_results
+from etcdtui.procedures.reports.run_text import (
+    describe_origin,
+    describe_run_state,
+    format_changes,
+    list_interruptions,
+)
 from etcdtui.procedures.states import Ending, StepState
 from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import (
@@ -44,9 +49,16 @@ class JournalRow:
 
     run: RunRecord
     status: str
+    incomplete: str = ""  # what is left to do although the run is done
+
+    @property
+    def label(self) -> str:
+        return "partly done" if self.incomplete else self.status
 
     @property
     def symbol(self) -> Span:
+        if self.incomplete:
+            return STEP_WARNING_SYMBOL
         if self.status in UNFINISHED_SYMBOLS:
             return UNFINISHED_SYMBOLS[self.status]
         return ENDING_SYMBOLS[Ending(self.status)]
@@ -59,6 +71,11 @@ class RunReport:
     row: JournalRow
     steps: tuple[StepResult, ...]
     changes: tuple[str, ...]
+
+
+def build_journal_row(run: RunRecord) -> JournalRow:
+    """Build the row. This may rebuild the run's plan, which is too slow for the UI thread."""
+    return JournalRow(run, describe_run_state(run), describe_incompleteness(run))
 
 
 def build_run_report(row: JournalRow, *, read_only: bool) -> RunReport:
@@ -135,7 +152,7 @@ class _StepTable:
 
     def render_step(self, step: StepResult, *, has_parts: bool, has_details: bool) -> list[Paragraph]:
         """Render a line of the plan, optionally with the steps within it and their commands and messages."""
-        parts = step.parts if has_parts and step.state is not StepState.PENDING else ()
+        parts = step.reached_parts if has_parts else ()
         paragraphs: list[Paragraph] = []
         for result in (step, *parts):
             paragraphs.append(self._render_row(result, Role.STRONG if result is step else Role.PLAIN))

@@ -11,8 +11,7 @@ from textual.app import ComposeResult
 from textual.binding import BindingType
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.procedures.journal.reader import RunRecord
-from etcdtui.procedures.reports.run_text import describe_run_state, format_run_details
+from etcdtui.procedures.reports.run_text import format_run_details
 from etcdtui.text import format_count, format_duration, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.background import run_in_background
@@ -20,6 +19,7 @@ from etcdtui.ui.journal.run_page import RecordedRunScreen
 from etcdtui.ui.journal.run_text import (
     JournalRow,
     RunReport,
+    build_journal_row,
     build_run_report,
     render_outcome,
     render_run_overview,
@@ -40,7 +40,7 @@ class JournalTable(SortableTable[JournalRow]):
     def __init__(self) -> None:
         columns: list[Column[JournalRow]] = [
             Column("STARTED", _format_started_cell, lambda row: row.run.started_at, min_width=16),
-            Column("STATUS", _format_status_cell, lambda row: row.status, min_width=13),
+            Column("STATUS", _format_status_cell, lambda row: row.label, min_width=13),
             Column(
                 "PROCEDURE",
                 lambda row: (sanitize(row.run.title, 120), Role.PLAIN),
@@ -115,7 +115,7 @@ class JournalScreen(BasePage):
             list_runs = self.app.procedures.list_runs
             run_in_background(
                 self.app,
-                lambda: [JournalRow(run, describe_run_state(run)) for run in list_runs()],
+                lambda: [build_journal_row(run) for run in list_runs()],
                 self._show_rows,
                 self._handle_error,
                 name="journal",
@@ -138,13 +138,18 @@ class JournalScreen(BasePage):
 
     def action_copy(self) -> None:
         row = self.table.current
-        if row:
-            copy_text(self, "\n".join(self._format_run(row.run)), row.run.title)
-        else:
+        if row is None:
             copy_text(self, "")  # reports that there is nothing to copy
-
-    def _format_run(self, run: RunRecord) -> list[str]:
-        return format_run_details(run, read_only=self.app.cluster.read_only)
+            return
+        run, read_only = row.run, self.app.cluster.read_only
+        app = self.app
+        run_in_background(
+            app,
+            lambda: "\n".join(format_run_details(run, read_only=read_only)),  # rebuilds the plan
+            lambda text: copy_text(app.screen, text, run.title),  # this page may be closed by now
+            app.show_error,
+            name="journal-copy",
+        )
 
     def _show_rows(self, rows: list[JournalRow]) -> None:
         self._is_reading = False
@@ -229,7 +234,7 @@ def _format_started_cell(row: JournalRow) -> Span:
 
 def _format_status_cell(row: JournalRow) -> Span:
     symbol, role = row.symbol
-    return f"{symbol} {row.status}", role
+    return f"{symbol} {row.label}", role
 
 
 def _format_duration_cell(row: JournalRow) -> Span:

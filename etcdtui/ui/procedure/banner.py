@@ -33,13 +33,15 @@ def render_run_position(run: DisplayedRun, width: int) -> list[Line]:
     """Render the stages of a restore, and the progress of any run that has started."""
     stages: Line = ()
     if run.procedure.kind in STAGES_BY_KIND:
-        stages = (*render_stages(_find_stage(run), STAGES_BY_KIND[run.procedure.kind]), ("  ", Role.PLAIN))
+        all_stages = STAGES_BY_KIND[run.procedure.kind]
+        stage_spans = render_stages(_find_stage(run), all_stages, has_warning=run.is_done_but_incomplete)
+        stages = (*stage_spans, ("  ", Role.PLAIN))
     progress = render_run_progress(run, width - measure_width(stages)) if run.has_started else ()
     return [(*stages, *progress)] if stages or progress else []
 
 
 def _find_stage(run: DisplayedRun) -> RestoreStage | None:
-    if run.finished is not None and run.finished.ending is Ending.DONE:
+    if run.finished is not None and run.finished.ending is Ending.DONE and not run.finished.incomplete:
         return None
     return RestoreStage.RUN if run.has_started or run.resumed else RestoreStage.PLAN
 

@@ -220,6 +220,7 @@ class ProcedureController:
 
         if self.run is None or isinstance(self.app.screen, QuestionScreen):
             return
+        self.run.withdraw_plan_confirmation()
         self.app.push_screen(
             QuestionScreen(
                 f"{self.run.procedure.title} is still running.",

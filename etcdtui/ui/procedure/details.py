@@ -16,7 +16,7 @@ from etcdtui.ui.page import TextPage
 from etcdtui.ui.procedure.commands import format_exact_command
 from etcdtui.ui.procedure.run_state import FINISHED_STATES, DisplayedRun
 from etcdtui.ui.procedure.steps import choose_step_symbol
-from etcdtui.ui.rendering.styled_text import Paragraph, Role
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line, wrap_line
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, STEP_WARNING_SYMBOL, get_result_symbol
 from etcdtui.ui.widgets.clipboard import copy_text
 
@@ -74,6 +74,24 @@ def render_phase_preview(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]
         ]
         return paragraphs
     return paragraphs[:-1]
+
+
+def render_plan_preview(run: DisplayedRun, index: int, width: int, height: int) -> list[Paragraph]:
+    """Render the phase at ``index``, followed by as many later phases as fit completely."""
+
+    def count_rows(paragraphs: list[Paragraph]) -> int:
+        return sum(len(wrap_line(paragraph.line, width, paragraph.indent)) for paragraph in paragraphs)
+
+    paragraphs = render_phase_preview(run, run.phases[index])
+    spare_rows = height - count_rows(paragraphs)
+    for number, phase in enumerate(run.phases[index + 1 :], index + 2):
+        heading = Paragraph(muted_line(f"─ Step {number} ".ljust(width, "─")))
+        block = [Paragraph(()), heading, *render_phase_preview(run, phase)]
+        spare_rows -= count_rows(block)
+        if spare_rows < 0:
+            break
+        paragraphs += block
+    return paragraphs
 
 
 def _render_step_preview(run: DisplayedRun, step: Step) -> list[Paragraph]:

@@ -9,7 +9,7 @@ from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import sanitize
 from etcdtui.ui.procedure.activity import render_activity
-from etcdtui.ui.procedure.details import render_phase_preview
+from etcdtui.ui.procedure.details import render_phase_preview, render_plan_preview
 from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.procedure.step_list import StepList
 from etcdtui.ui.procedure.steps import MAX_ROW_WIDTH, make_step_entries
@@ -19,6 +19,7 @@ from etcdtui.ui.widgets.text_view import TextView
 MIN_BESIDE_WIDTH = 110  # cells; on a narrower screen the panes are stacked
 STEPS_WIDTH_SHARE = 0.53
 BORDER_SIZE = 2  # cells or rows, for both sides
+OUTPUT_GUTTER_WIDTH = 5  # cells: border, padding and scrollbar
 MIN_STEP_ROWS = 2
 MIN_OUTPUT_ROWS = 3  # its border and two lines
 PREFERRED_OUTPUT_ROWS = 10  # when stacked, only rows beyond these go to the table of members or to the list
@@ -121,16 +122,19 @@ class RunPanes(Container):
         self.steps.styles.height = max(MIN_STEP_ROWS, step_rows)
         self.steps.set_items(entries)
         self.output.display = is_beside or rows - step_rows >= MIN_OUTPUT_ROWS
-        self._show_output(run)
+        if is_beside:
+            self._show_output(run, width - steps_width, rows)
+        else:
+            self._show_output(run, width, rows - step_rows)
 
-    def _show_output(self, run: DisplayedRun) -> None:
-        title, paragraphs = self._choose_output(run)
+    def _show_output(self, run: DisplayedRun, width: int, rows: int) -> None:
+        title, paragraphs = self._choose_output(run, width - OUTPUT_GUTTER_WIDTH, rows - BORDER_SIZE)
         self.output.set_paragraphs(paragraphs)
         if title != self._output_title:
             self._output_title = self.output.border_title = title
             self.output.show_from_start(follow=title == OUTPUT_TITLE)
 
-    def _choose_output(self, run: DisplayedRun) -> tuple[str, list[Paragraph]]:
+    def _choose_output(self, run: DisplayedRun, width: int, rows: int) -> tuple[str, list[Paragraph]]:
         """Return the title and text: the output, or the step that is selected or is asking."""
         is_following = run.has_started and self.steps.cursor_key == self._followed_key
         if is_following and run.remaining_changes:
@@ -140,4 +144,6 @@ class RunPanes(Container):
         if is_following and run.gate.kind is GateKind.NONE:
             return OUTPUT_TITLE, render_activity(run)
         index = max(0, self.steps.cursor)
+        if not run.has_started:
+            return f"Step {index + 1}", render_plan_preview(run, index, max(1, width), rows)
         return f"Step {index + 1}", render_phase_preview(run, run.phases[index])

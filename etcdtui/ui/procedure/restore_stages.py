@@ -22,8 +22,16 @@ STAGES_BY_KIND = {
 }
 
 
-def render_stages(current: RestoreStage | None, stages: Sequence[RestoreStage] = tuple(RestoreStage)) -> Line:
-    """Render the stages, as in "✓ Advice → ● Backup → ○ Host". Without a ``current`` one, all are done."""
+def render_stages(
+    current: RestoreStage | None,
+    stages: Sequence[RestoreStage] = tuple(RestoreStage),
+    *,
+    has_warning: bool = False,
+) -> Line:
+    """Render the stages, as in "✓ Advice → ● Backup → ○ Host". Without a ``current`` one, all are done.
+
+    ``has_warning`` means that the current stage has ended but left something to do.
+    """
     current_index = len(stages) if current is None else stages.index(current)
     spans: list[Span] = []
     for index, stage in enumerate(stages):
@@ -31,6 +39,8 @@ def render_stages(current: RestoreStage | None, stages: Sequence[RestoreStage] =
             spans.append((" → ", Role.MUTED))
         if index < current_index:
             spans += [("✓ ", Role.GOOD), (stage.value, Role.PLAIN)]
+        elif index == current_index and has_warning:
+            spans.append((f"▲ {stage.value}", Role.WARN))
         elif index == current_index:
             spans.append((f"● {stage.value}", Role.KEY))
         else:

@@ -174,8 +174,16 @@ class DisplayedRun:
 
     def record_answer(self, answer: UserAnswer) -> None:
         self.records[answer.step].record_answer(answer.choice)
-        self.confirmed_with_plan = None
+        self.withdraw_plan_confirmation()
         self._last_event_at = self.clock()
+
+    def withdraw_plan_confirmation(self) -> None:
+        """Let the step that was confirmed by starting the plan ask its question after all."""
+        self.confirmed_with_plan = None
+
+    @property
+    def is_done_but_incomplete(self) -> bool:
+        return self.finished is not None and bool(self.finished.incomplete)
 
     @property
     def step_to_confirm_with_plan(self) -> Step | None:

@@ -79,6 +79,7 @@ class ProcedureScreen(BasePage):
         self._typed_before_prompt = False
         self._bindings_state: object = None  # the state that the footer was built from
         self._shown_at = 0.0  # time at which this plan appeared, by the run's clock
+        self._pause_started_at = float("-inf")  # time of the last key that must not answer a question
 
     def compose_content(self) -> ComposeResult:
         return self.position, self.banner, self.facts, self.answer_input, self.panes, self.members
@@ -205,6 +206,7 @@ class ProcedureScreen(BasePage):
             run.list_choices(),
             run.upcoming_gate,
             run.gate,
+            self._find_fully_shown_step(),
         )
         if bindings_state != self._bindings_state:
             self._bindings_state = bindings_state
@@ -320,7 +322,8 @@ class ProcedureScreen(BasePage):
             self._send_answer(UserChoice.PROCEED)
 
     def _explain_ignored_key(self, message: str) -> None:
-        """Explain why a key had no effect. The key is not queued for later."""
+        """Explain why a key had no effect. The key is not queued for later, and it restarts the pause."""
+        self._pause_started_at = self.run.clock()
         self._error_message = message
         self.show_run()
 
@@ -338,8 +341,10 @@ class ProcedureScreen(BasePage):
         """Ask whether to stop the run, with the consequences for the current step."""
         run = self.run
         step = run.current_step
+        run.withdraw_plan_confirmation()
 
         def handle_choice(choice: str | None) -> None:
+            self._pause_started_at = run.clock()  # a question may have appeared behind the dialog
             if choice == "cancel":
                 self.app.controller.cancel(run, step.key if step else "")
 
@@ -403,7 +408,7 @@ class ProcedureScreen(BasePage):
                 self._error_message = "A reason is required. It is recorded in the journal."
         elif required_phrase and typed_text == required_phrase:
             if self._typed_before_prompt and self._is_prompt_too_new():
-                self._error_message = NEW_QUESTION_MESSAGE
+                self._explain_ignored_key(NEW_QUESTION_MESSAGE)
             else:
                 self._send_answer(UserChoice.PROCEED, typed_text)
         else:
@@ -412,11 +417,12 @@ class ProcedureScreen(BasePage):
         self.show_run()
 
     def _is_prompt_too_new(self) -> bool:
-        """Return whether the question is so new that a key may have been meant for the previous state."""
+        """Return whether the user has not paused since the question appeared, as when holding a key down."""
         step = self.run.current_step
-        return (
-            step is not None and self.run.clock() - self.run.records[step.key].prompted_at < DEBOUNCE_SECONDS
-        )
+        if step is None:
+            return False
+        pause_started_at = max(self.run.records[step.key].prompted_at, self._pause_started_at)
+        return self.run.clock() - pause_started_at < DEBOUNCE_SECONDS
 
     def _send_answer(self, choice: UserChoice, text: str = "") -> None:
         step = self.run.current_step

@@ -6,7 +6,7 @@ from math import ceil
 
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step
 from etcdtui.procedures.reports.durations import format_elapsed
-from etcdtui.procedures.states import StepState
+from etcdtui.procedures.states import Ending, StepState
 from etcdtui.text import format_duration, format_size
 from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, measure_width
@@ -118,8 +118,16 @@ def render_run_progress(run: DisplayedRun, width: int) -> Line:
     if bar_width < MIN_RUN_BAR_WIDTH:
         return label if bar_width >= 0 else ()
     filled_cells = int(bar_width * share)
-    filled: Span = ("━" * filled_cells, Role.GOOD if share == 1 else Role.ADVICE)
+    filled: Span = ("━" * filled_cells, _choose_run_bar_role(run))
     return (filled, ("─" * (bar_width - filled_cells), Role.MUTED), *label)
+
+
+def _choose_run_bar_role(run: DisplayedRun) -> Role:
+    """Return the bar's colour. Completed steps alone do not make it green; the run's result does."""
+    if run.is_done_but_incomplete:
+        return Role.WARN
+    is_done = run.finished is not None and run.finished.ending is Ending.DONE
+    return Role.GOOD if is_done else Role.ADVICE
 
 
 def format_estimate(seconds: float) -> str:

@@ -9,7 +9,7 @@ from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind, Re
 from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.backups.revision_bump import includes_revision_bump
 from etcdtui.procedures.restore.options import BackupOption, HostOption, RestoreOptions
-from etcdtui.procedures.restore.survey_data import SurveyProgress
+from etcdtui.procedures.restore.survey_data import SurveyProgress, is_host_reachable
 from etcdtui.procedures.restore.text import TextLine
 from etcdtui.text import (
     format_count,
@@ -246,7 +246,7 @@ def render_host_consequences(offer: RestoreOptions, backup_offer: BackupOption, 
         if host_view.name == host:
             symbol: Span = ("● ", Role.GOOD)
             outcome = "Its data is copied aside. etcd then starts from the backup, as the only member."
-        elif host_view.link.problem is None and host_view.link.read_at is not None:
+        elif is_host_reachable(host_view):
             symbol = ("○ ", Role.MUTED)
             outcome = "etcd is stopped and its data is moved aside. It then joins as a new member."
         else:

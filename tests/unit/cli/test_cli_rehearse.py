@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+from contextlib import suppress
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
@@ -100,6 +102,30 @@ def test_last_names_the_newest_verified_backup_in_every_command_that_reads_one(
     exit_code, output, _ = run("last")
     assert exit_code == run(LATER)[0] != 64
     assert STAMP not in output and (command == "extract" or LATER in output)
+
+
+def test_verify_last_checks_both_its_files_but_no_other_backup_with_the_same_stamp(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    config = tmp_path / "clusters.toml"
+    tables = []
+    for name in ("prod", "stage"):
+        (tmp_path / name).mkdir()
+        tables.append(f'[clusters.{name}]\nhosts = ["{name}"]\nbackups.directory = "{tmp_path / name}"')
+    config.write_text("\n".join(tables))
+    write_local_backup(tmp_path / "prod", STAMP)
+    failed = (Check("structure", CheckOutcome.FAILED, "A page is lost."),)
+    write_local_backup(tmp_path / "stage", STAMP, cluster="stage", checks=failed).write_bytes(b"damaged")
+    assert main.main(["verify", "last", "--config", str(config), "--json"]) == 0
+    output = capsys.readouterr().out
+    assert len(json.loads(output)["files"]) == 2 and str(tmp_path / "stage") not in output
+
+
+@pytest.mark.parametrize("command", ["verify", "rehearse", "extract", "space", "recover", "restore"])
+def test_help_says_what_last_means(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+    with suppress(SystemExit):
+        main.main([command, "--help"])
+    assert "the newest verified backup on this machine" in " ".join(capsys.readouterr().out.split())
 
 
 def test_metrics_record_success_interruption_and_usage_errors(

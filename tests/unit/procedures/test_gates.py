@@ -95,8 +95,7 @@ def test_details_of_the_confirmation_to_stop_etcd_list_every_stop_command(scenar
     plan = make_procedure(*SCENARIO_INSTANCES[scenario_class].steps)
     step = plan.get_step("begin")
     run = wait_at(plan, step, step.gate)
-    assert "$ " in render_gate(run)
-    assert (f"Type {step.gate.phrase} and" in render_gate(run)) == (step.gate.kind is GateKind.PHRASE)
+    assert "$ " in render_gate(run) and f"Type {step.gate.phrase} and" in render_gate(run)
     text = join_lines(part.line for part in render_phase_details(run, run.find_phase(step)))
     stops = [later for later in plan.steps if later.key.startswith("stop ")]
     assert stops and all(
@@ -104,20 +103,9 @@ def test_details_of_the_confirmation_to_stop_etcd_list_every_stop_command(scenar
     )
 
 
-def test_no_restore_reaches_its_first_stop_without_a_typed_phrase(plans):
-    restores = [plan for plan in plans if any(step.key == "begin" for step in plan.steps)]
-    kinds_of_first_gate = set()
-    for plan in restores:
-        first_gate = plan.get_step("begin")
-        steps_so_far = plan.steps[: plan.steps.index(first_gate) + 1]
-        assert any(
-            step.gate.kind is GateKind.PHRASE
-            and not step.skippable
-            and not (step.skip_if or step.already_done)
-            for step in steps_so_far
-        ), plan.title
-        kinds_of_first_gate.add(first_gate.gate.kind)
-    assert kinds_of_first_gate == {GateKind.PHRASE, GateKind.CONFIRM}
+def test_every_restore_needs_a_typed_phrase_to_stop_etcd_whatever_was_typed_before(plans):
+    steps = [step for plan in plans for step in plan.steps if step.key == "begin"]
+    assert steps and all(step.gate.kind is GateKind.PHRASE and not step.skippable for step in steps)
 
 
 def test_command_stays_visible_when_the_confirmation_text_does_not_fit_on_the_screen():

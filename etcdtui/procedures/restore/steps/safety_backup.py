@@ -20,6 +20,7 @@ from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, ProgressFil
 from etcdtui.procedures.restore.decision import ControlPlaneNode, FreshBackup, RestoreDecision
 from etcdtui.procedures.restore.host_state import make_host_identity_check
 from etcdtui.procedures.restore.survey import Survey, fetch_host_report
+from etcdtui.procedures.restore.survey_data import is_host_reachable
 from etcdtui.procedures.states import GateKind
 from etcdtui.shell import load_script
 from etcdtui.text import format_size, sanitize
@@ -38,9 +39,7 @@ _TAKE_BACKUP_SCRIPT = load_script("restore/take_backup")
 def choose_fresh_backup_host(survey: Survey) -> FreshBackup:
     """Choose the reachable, running member with the newest data. The result has no host if there is none."""
     view = survey.view
-    reachable_hosts = {
-        host.name for host in view.hosts if host.link.problem is None and host.link.read_at is not None
-    }
+    reachable_hosts = {host.name for host in view.hosts if is_host_reachable(host)}
     running_members = [
         survivor for survivor in survey.survivors if survivor.running and survivor.host in reachable_hosts
     ]

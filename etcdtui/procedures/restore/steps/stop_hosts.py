@@ -98,21 +98,19 @@ def make_start_confirmation_step(title: str, explanation: str, gate: Gate, *prec
 def make_confirm_stop_step(decision: RestoreTargets, components: str) -> Step:
     """Return the confirmation before anything is stopped, even if only on the recovery host.
 
-    ``components`` names what is stopped. The cluster's name is typed only if no phrase was typed before. A
-    cluster that may have quorum always needs an earlier one, and stopping keeps all data.
+    ``components`` names what is stopped.
     """
     cluster_name = decision.cluster
     if may_have_had_quorum(decision):
         explanation = f"{cluster_name} will be down until the restore is complete."
     else:
         explanation = f"{cluster_name} has already lost quorum."
-    follows_a_phrase = bool(decision.accept or decision.powered_off_others)
     gate = Gate(
-        GateKind.CONFIRM if follows_a_phrase else GateKind.PHRASE,
-        "" if follows_a_phrase else decision.cluster_label,
+        GateKind.PHRASE,
+        decision.cluster_label,
         f"Stop {components} on {format_affected_hosts(decision)}? All data is kept.",
         facts=(("Down", f"until {decision.description} is done"),),
-        action="Stop etcd",
+        action="Stop",
     )
     return make_start_confirmation_step(
         f"Confirm stopping {decision.cluster_label}", explanation, gate, check_quorum_still_lost(decision)

@@ -7,10 +7,12 @@ import pytest
 
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.phases import group_into_phases
+from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT
 from etcdtui.procedures.journal.reader import JournalEntry, PlannedStep
 from etcdtui.procedures.reports.durations import find_earlier_durations, format_elapsed, measure_step_seconds
-from etcdtui.procedures.reports.run_steps import list_step_results
+from etcdtui.procedures.reports.run_steps import describe_incompleteness, list_step_results
 from etcdtui.procedures.reports.run_text import format_raw_records, format_run_details
+from etcdtui.procedures.restore.plan import build
 from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
 from tests.support.records import make_record, record_plan
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
@@ -93,6 +95,55 @@ def test_record_whose_plan_cannot_be_rebuilt_lists_every_recorded_step():
 def test_step_of_an_interrupted_run_is_done_only_if_the_run_did_it(entries, expected):
     first, _ = list_step_results(make_run(*entries, ending=""))
     assert first.describe_state(is_run_alive=False) == expected
+
+
+QUESTION = make_state(1, "take", "waiting for you", "Take it?")
+COMMAND = make_entry(2, "command", "take", host="masternode1", argv=["true"])
+FAILURE = make_state(3, "take", "failed", "It broke.")
+CONTINUE = make_entry(4, "answer", "take", choice="go")
+STOP = make_entry(4, "answer", "take", choice="stop here")
+SUCCESS = make_state(5, "take", "done")
+STOPPED = "The user chose to stop here."
+
+
+@pytest.mark.parametrize(
+    ("entries", "state", "summary"),
+    [
+        ([QUESTION, CONTINUE, COMMAND, SUCCESS], "done", "Confirmed."),
+        ([COMMAND, FAILURE, CONTINUE, SUCCESS], "warning", "Continued after the failure."),
+        ([QUESTION, STOP], "not run", STOPPED),
+        ([QUESTION, STOP, make_state(5, "take", "cancelled")], "not run", STOPPED),
+        ([COMMAND, QUESTION, STOP], "cancelled", STOPPED),
+        ([make_state(1, "take", "verifying"), QUESTION, STOP], "cancelled", STOPPED),
+        ([COMMAND, FAILURE, STOP], "failed", f"{STOPPED} It broke."),
+        ([QUESTION, STOP, QUESTION], "unfinished", f"{STOPPED} Take it?"),
+        ([QUESTION, STOP, QUESTION, CONTINUE, SUCCESS], "done", f"{STOPPED} Confirmed."),
+    ],
+)
+def test_step_tells_whether_the_user_continued_after_a_failure_or_stopped(entries, state, summary):
+    first, _ = list_step_results(make_run(*entries, ending=""))
+    assert (first.describe_state(is_run_alive=False), first.summary) == (state, summary)
+
+
+def test_stop_at_the_first_step_of_a_phase_is_shown(restore_plan):
+    key = [phase for phase in group_into_phases(restore_plan.steps) if len(phase.steps) > 1][-1].steps[0].key
+    run = record_plan(restore_plan, [replace(entry, step=key) for entry in (QUESTION, STOP)])
+    assert STOPPED in "".join(format_run_details(run))
+
+
+def test_finished_run_tells_what_it_left_to_do(restore_plan):
+    skipped = make_state(1, "take", "skipped", skipped=True)
+    assert describe_incompleteness(make_run(SUCCESS)) == ""
+    assert describe_incompleteness(make_run(skipped, ending="failed")) == ""
+    assert "  done, 1 step skipped" in format_run_details(make_run(skipped))
+    last_step = make_state(1, "verify", "done", **{INCOMPLETE_FACT: "1 copy is missing"})
+    assert describe_incompleteness(make_run(last_step)) == "1 copy is missing"
+    end = [make_entry(9, "finished", ending="done")]
+    assert describe_incompleteness(record_plan(restore_plan, end)) == ""
+    decision = restore_plan.decision
+    decision = replace(decision, others=tuple(replace(node, reached=False) for node in decision.others))
+    plan = build(restore_plan.id, "prod", decision)
+    assert describe_incompleteness(record_plan(plan, end)) == plan.incomplete != ""
 
 
 def test_step_time_leaves_out_the_wait_for_the_user_and_an_interruption():

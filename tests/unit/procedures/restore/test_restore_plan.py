@@ -400,7 +400,7 @@ def test_confirmations_name_the_cluster_the_backup_time_and_the_data_loss() -> N
     )
     # It prompts even if everything is already stopped
     assert get_plan_step(restore_plan, "begin").already_done is None
-    assert get_plan_step(restore_plan, "begin").gate.kind is GateKind.CONFIRM, "a risk was accepted by typing"
+    assert get_plan_step(restore_plan, "begin").gate.phrase == "prod"
     when = time.strftime("%Y-%m-%d %H:%M", time.localtime(NOW - 7200))
     gate = get_plan_step(restore_plan, "restore").gate
     assert gate.kind is GateKind.PHRASE and gate.phrase == f"prod {when}"
@@ -503,7 +503,9 @@ def test_plan_puts_the_word_cluster_before_a_cluster_name_that_is_also_a_host_na
     )
     assert restore_plan.title.startswith("Restore cluster masternode1 from")
     first_gate, script = get_plan_step(restore_plan, "begin"), get_plan_step(restore_plan, "restore")
-    assert first_gate.title == "Confirm stopping cluster masternode1"
+    assert (
+        first_gate.gate.phrase == "cluster masternode1" == first_gate.title.removeprefix("Confirm stopping ")
+    )
     assert script.gate.phrase.startswith("cluster masternode1 20")
 
 

@@ -24,7 +24,7 @@ from etcdtui.procedures.restore.steps.stop_hosts import (
     make_confirm_off_steps,
     make_stop_other_hosts_steps,
 )
-from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import lock
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.lock import LockClaim
@@ -201,15 +201,14 @@ def test_no_host_is_stopped_if_the_members_recovered_before_the_run(tmp_path: Pa
     assert hosts.is_unchanged and not hosts.recovery_node.changes and not hosts.other_node.changes
 
 
-def test_confirmation_is_required_even_if_no_other_host_is_reachable(sandbox: RestoreSandbox) -> None:
+def test_typed_confirmation_is_required_even_if_no_other_host_is_reachable(sandbox: RestoreSandbox) -> None:
     """The recovery host's own etcd, the only one left, is stopped too."""
     silent = replace(sandbox.other_node, reached=False)
-    for others, phrase in (((), "prod"), ((silent,), "")):  # a host that is off is confirmed by typing
-        decision = replace(sandbox.decision, others=others, accept=())
+    for others in ((), (silent,)):
+        decision = replace(sandbox.decision, others=others)
         for steps in (make_stop_other_hosts_steps(decision), etcd_only.make_stop_etcd_steps(decision)):
             (first_gate,) = steps
-            assert first_gate.key == "begin" and first_gate.gate.phrase == phrase and not first_gate.skippable
-            assert first_gate.gate.kind is not GateKind.NONE
+            assert first_gate.key == "begin" and first_gate.gate.phrase == "prod" and not first_gate.skippable
             assert "masternode1" in first_gate.gate.prompt and "masternode2" not in first_gate.gate.prompt
 
 
