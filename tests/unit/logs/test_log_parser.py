@@ -156,3 +156,7 @@ def test_damaged_lines_never_raise_and_never_show_control_characters() -> None:
             text = describe_entry(entry, {})
             shown = text.message + text.details + format_log_time(entry.at) + format_took(entry.took)
             assert len(entry.text) <= MAX_LINE_CHARS and not set(shown) & set("\x1b\x00\u202e\ud800")
+
+
+def test_notices_of_journalctl_are_not_log_lines():
+    assert LogParser("m1", AT).parse(["No journal files were found.", "-- No entries --"]) == []

@@ -101,3 +101,9 @@ def test_retention_counts_a_backup_only_if_its_etcd_id_is_known_and_matches() ->
         if _determine_origin(copy, RunningCluster(name, live, etcd_id=running_id)) is Origin.THIS:
             counted.add((backup_id, running_id))
     assert counted == {("c1", "c1")}
+
+
+def test_member_with_the_same_name_and_a_new_id_is_called_replaced() -> None:
+    backup = replace(FACTS, members=(ORIGINAL, Member(2, "m2")))
+    verdict = identify_origin(backup, RunningCluster(members=(ORIGINAL, Member(9, "m2"))))
+    assert verdict.evidence == "Taken from this cluster: same IDs (m1), m2 replaced since."
