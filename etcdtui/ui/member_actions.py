@@ -12,13 +12,19 @@ from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.text import sanitize
+from etcdtui.text import join_with_and, sanitize
 from etcdtui.ui import requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.documents.document import DocumentScreen
-from etcdtui.ui.members.marks import MarkedMembers, describe_waiting_members, make_marks_document
+from etcdtui.ui.members.marks import (
+    MAX_NAME_LENGTH,
+    MarkedMembers,
+    conflicts_with_marks,
+    describe_waiting_members,
+    make_marks_document,
+)
 from etcdtui.ui.messages import ReplaceRequested
 from etcdtui.ui.procedure.controller import ProcedureController
 
@@ -112,15 +118,8 @@ class MemberActions(BaseApp):
             self.push_screen(MemberScreen(row.member.id, self.state, MemberTab(tab)))
 
     @on(ReplaceRequested)
-    def _mark_and_plan_replacement(self, event: ReplaceRequested) -> None:
-        member_id = event.member_id
-        row = self.state.health.find_member(member_id) if self.state is not None else None
-        if row is None:
-            return
-        if not self.marks.is_marked(member_id):
-            self.marks.toggle(member_id, row.member.label)
-            self.update_state()
-        self._plan_replacement(member_id)
+    def _plan_requested_replacement(self, event: ReplaceRequested) -> None:
+        self._plan_replacement(event.member_id)
 
     def action_mark(self, member_name: str = "") -> None:
         if row := self._resolve_listed_member(member_name):
@@ -156,19 +155,41 @@ class MemberActions(BaseApp):
 
     def action_replace(self) -> None:
         """Open the plan for the first marked member that can be replaced, or else for the current member."""
-        marks = self.state.marks if self.state is not None else ()
-        if marks:
-            self._plan_replacement(marks[0].member_id)  # marks are in the order of removal
-        elif row := self._resolve_listed_member(""):
-            # It is not marked, or the next X would act on it instead of the row under the cursor.
-            self.controller.plan(partial(requests.make_replace_request, row.member.id, (row.member.id,)))
+        state = self.state
+        if state is None or not state.marks:
+            if row := self._resolve_listed_member(""):
+                self._plan_replacement(row.member.id)
+            return
+        selected = self._find_default_member(state.health.members)
+        if selected is None or not conflicts_with_marks(selected, state.marks):
+            self._plan_replacement(state.marks[0].member_id)  # marks are in the order of removal
+            return
+        name = sanitize(selected.member.label, MAX_NAME_LENGTH)
+        marked_names = join_with_and([mark.name for mark in state.marks])
+        verb = "is" if len(state.marks) == 1 else "are"
+        self.show_error(
+            NotAllowed(
+                f"It is unclear which member to replace: {name} is selected, "
+                f"but {marked_names} {verb} marked.",
+                f"To replace only {name}, press x on {marked_names} to unmark. To include it, press x on "
+                f"{name}. To leave it out, select {state.marks[0].name}. Then press X again.",
+            )
+        )
 
     def _plan_replacement(self, member_id: int) -> None:
-        """Plan the replacement of this marked member, and of the others after it."""
-        all_marks = self.state.marks if self.state is not None else ()
-        marks = sorted(all_marks, key=lambda mark: mark.member_id != member_id)  # this member first
-        if not marks:
-            return  # the member has left the cluster, and the user was already notified
+        """Plan the replacement of this member, and of the marked ones after it.
+
+        It does not get a mark, or the next X would act on it instead of the row under the cursor.
+        """
+        state = self.state
+        if state is None:
+            return
+        marks = sorted(state.marks, key=lambda mark: mark.member_id != member_id)  # this member first
+        if not self.marks.is_marked(member_id):
+            row = state.health.find_member(member_id)
+            if row is None:
+                return  # the member has left the cluster
+            marks.insert(0, self.marks.judge_unmarked(state.view, member_id, row.member.label))
 
         def add_waiting_note(procedure: Procedure) -> Procedure:
             planned_ids = {decision.target.id for decision in procedure.decision.members}
@@ -196,7 +217,10 @@ class MemberActions(BaseApp):
         rows = self.state.health.members if self.state is not None else ()
         if not member_name:
             default_member = self._find_default_member(rows)
-            if default_member is None:
+            if default_member is None and rows:
+                hint = "Press 1 on the dashboard and select a member, then try again."
+                self.show_error(NotAllowed("No member is selected.", hint))
+            elif default_member is None:
                 self.show_error(NotAllowed("No member is known yet.", "Wait until the members are shown."))
             return default_member
         matches = [

@@ -101,7 +101,7 @@ DetailsRequest = MemberChosen | FindingChosen
 
 @dataclass
 class ReplaceRequested(Message):
-    """Mark this member if necessary and open its replacement plan, even if other members are marked."""
+    """Open this member's replacement plan, even if other members are marked."""
 
     member_id: int
 

@@ -10,7 +10,10 @@ import pytest
 from textual import events
 from textual.widget import Widget
 
+from etcdtui.model.cluster.backup_inventory import find_unavailable_locations
 from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.platform import OperatorMemberReport
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
@@ -18,8 +21,12 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.ui.backups.backup_text import render_summary
 from etcdtui.ui.dashboard.header import MAX_CONNECTING_SECONDS, is_connecting
-from tests.support.ui import dashboard_views, fake_backups, fakes
+from etcdtui.ui.dashboard.latency import render_latency_table
+from etcdtui.ui.graphs.plot import get_member_style
+from etcdtui.ui.rendering.styled_text import to_plain_text
+from tests.support.ui import dashboard_views, fake_backups, fake_probes, fakes
 from tests.support.ui.driver import AppDriver, drive_app
 from tests.support.ui.frames import assert_frame
 
@@ -144,7 +151,7 @@ async def test_replace_key_leaves_no_mark_and_prefers_a_marked_member() -> None:
         await driver.press("x")
         assert "x Unmark" in get_footer(driver)
         await driver.press("g")
-        assert "X Replace marked" in get_footer(driver)
+        assert "X Replace masternode3" in get_footer(driver)
         await driver.press("X")
         await driver.wait_until(lambda: len(driver.procedures.requests) == 2)
         assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))] * 2
@@ -276,3 +283,158 @@ def test_late_readings_mean_connecting_unless_a_source_has_failed(
     now = view.now + 5  # all readings of the members are outdated by then
     view = replace(view, now=now, started=now - waited, hosts=hosts, api=Reading(), api_configured=False)
     assert is_connecting(view, assess_cluster_health(view)) is expected
+
+
+@pytest.mark.parametrize(
+    "pattern",
+    [
+        "master-{}-openshift-production",
+        "prod-x7k2p-master-{0}.us-central{0}.c.acme.internal",
+        "ocp-cp{0}.dc{0}.prod.example.com",
+    ],
+)
+async def test_long_names_keep_the_part_in_which_they_differ(pattern: str) -> None:
+    async with drive_app(fakes.make_healthy_view([pattern.format(n) for n in (7, 8, 9)])) as driver:
+        for pane in (driver.app.dashboard.members, driver.app.dashboard.latency):
+            labels = [word for word in read_pane(driver, pane).split() if "…" in word]
+            assert all(number in label for number, label in zip("789", labels, strict=True))
+
+
+@pytest.mark.parametrize(
+    ("make_before", "make_after"),
+    [
+        (fakes.make_member_down_view, fakes.make_api_only_view),
+        (fakes.make_slow_disk_view, fakes.make_member_down_view),
+    ],
+)
+async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
+    make_before: Callable[[], ClusterView], make_after: Callable[[], ClusterView]
+) -> None:
+    async with drive_app(make_before(), LARGE) as driver:
+        await driver.show_view(replace(make_after(), now=fakes.NOW + 1))
+        assert "○ No longer reported: masternode3" in driver.text and "Cleared" not in driver.text
+        await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
+        assert "07:00:09 ✓ Cleared" in driver.text and "07:00:01 ✓" not in driver.text
+
+
+async def test_replace_key_is_refused_on_a_failed_member_while_another_is_marked() -> None:
+    async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
+        await driver.press("g", "x", "G")
+        assert "Replace" not in get_footer(driver)
+        await driver.press("X")
+        assert driver.screen_name == "ErrorScreen" and not driver.procedures.requests
+        assert "masternode3 is selected" in driver.text and "masternode1" in driver.text
+        await driver.press("escape", "x", "X")
+        await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3, 0xA1))])
+
+
+async def test_replace_key_on_a_member_page_leaves_no_mark() -> None:
+    async with drive_app(dashboard_views.make_wiped_member_view()) as driver:
+        await driver.press("g", "enter", "X")
+        await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA1, (0xA1,))])
+        assert not driver.app.marks.is_marked(0xA1)
+
+
+async def test_focused_finding_keeps_the_cursor_when_another_member_fails() -> None:
+    five = fakes.make_healthy_view([f"masternode{n}" for n in range(1, 6)])
+    view = fakes.with_unresponsive_member(five, 3, fault=Fault.REFUSED)
+    async with drive_app(view, MEDIUM) as driver:
+        await driver.press("4")
+        await driver.show_view(fakes.with_unresponsive_member(view, 1, fault=Fault.REFUSED))
+        await driver.press("X")
+        await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA4, (0xA4,))])
+
+
+async def test_member_keys_are_refused_on_a_finding_without_a_member() -> None:
+    async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
+        await driver.press("4", "G")
+        for key in "XFLx":
+            await driver.press(key)
+            assert "No member is selected." in driver.text
+            await driver.press("escape")
+        assert not driver.procedures.requests
+
+
+async def test_keys_act_on_the_member_that_the_wheel_selects() -> None:
+    async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
+        await driver.press("g", "4")
+        await turn_wheel(driver, driver.app.dashboard.members)
+        await driver.press("F")
+        await driver.wait_until(lambda: driver.procedures.requests == [RepairRequest(0xA2)])
+
+
+async def test_outdated_disk_data_is_unknown_and_shows_its_age() -> None:
+    view = fakes.make_healthy_view()
+    view = fakes.with_endpoint(view, 0, metrics=replace(view.endpoints[0].metrics, read_at=view.now - 3000))
+    async with drive_app(view, LARGE) as driver:
+        dashboard = driver.app.dashboard
+        await driver.press("g")
+        assert "✓ Disk" not in driver.text and "(50 min ago)" in read_pane(driver, dashboard.detail)
+        assert "– –" in read_pane(driver, dashboard.latency) and "last read 50 min ago" in driver.text
+        await driver.show_view(fakes.make_stale_view())
+        assert "✓ Disk" not in driver.text and "free (4 min ago)" in read_pane(driver, dashboard.detail)
+
+
+async def test_footer_does_not_recommend_a_conditional_replacement_of_a_marked_member() -> None:
+    view = fakes.with_unresponsive_member(fakes.make_healthy_view(), 2, seconds=1800)
+    problem, api = Problem(Fault.UNREACHABLE, "no route to host"), view.api.value
+    assert api is not None
+    host = replace(view.hosts[2], link=Reading(0.01, view.now - 1800, problem, view.now - 1800))
+    report = OperatorMemberReport(
+        2, 3, "2 of 3 members are available, masternode3 is unhealthy", view.now - 1000
+    )
+    api = replace(api, nodes=(*api.nodes[:2], replace(api.nodes[2], ready=False)), member_report=report)
+    attempts = fake_probes.make_attempts(fake_probes.HOSTS[:2], problem)
+    probe = MemberProbeResult(started_at=view.now, attempts=attempts, own_host_problem=problem, duration=0.4)
+    view = replace(view, hosts=(*view.hosts[:2], host), api=Reading(api, view.now - 1), probes={0xA3: probe})
+    async with drive_app(cluster=fakes.FakeCluster(view, probe=probe), size=MEDIUM) as driver:
+        await driver.press("x")
+        await driver.wait_until(
+            lambda: driver.app.state and driver.app.state.marks[0].verdict_label == "allowed"
+        )
+        assert get_footer(driver).startswith(" ⏎ Diagnose") and "X Replace" in get_footer(driver)
+
+
+async def test_footer_recommends_the_repair_of_a_disk_and_of_a_clock() -> None:
+    view = fakes.make_healthy_view()
+    first, host, last = view.hosts
+    facts = host.facts.value
+    assert facts is not None and facts.data_disk is not None
+    facts = replace(facts, data_disk=replace(facts.data_disk, free=1 << 30), clock_offset=90.0)
+    hosts = (first, replace(host, facts=Reading(facts, view.now - 1)), last)
+    async with drive_app(replace(view, hosts=hosts), MEDIUM) as driver:
+        for key in "4j":
+            await driver.press(key)
+            assert get_footer(driver).startswith(" F Repair")
+
+
+async def test_footer_offers_a_repair_and_no_replacement_during_a_nospace_alarm() -> None:
+    view = fakes.make_healthy_view()
+    for index in range(3):
+        status = replace(fakes.make_status(0xA1 + index), errors=("memberID:163 alarm:NOSPACE ",))
+        view = fakes.with_endpoint(view, index, status=Reading(status, view.now - 0.4))
+    async with drive_app(view, MEDIUM) as driver:
+        assert get_footer(driver).startswith(" F Repair") and "Replace" not in get_footer(driver)
+
+
+def test_backup_summary_warns_of_another_release_and_of_an_unlisted_copy(tmp_path: Path) -> None:
+    view = fake_backups.make_view_with_backups(tmp_path)
+    backup = next(backup for backup in view.known_backups if backup.is_off_cluster)
+    copy = next(copy for copy in backup.copies if copy.is_verified)
+    store = next(location for location in find_unavailable_locations(view) if not location.is_host)
+    assert backup.manifest is not None
+    for variant, expected in (
+        (backup, "✓ Verified, with a copy off the cluster"),
+        (replace(backup, manifest=replace(backup.manifest, openshift_version="4.15.9")), "the same z-stream"),
+        (replace(backup, copies=(replace(copy, location=store),)), "▲ No verified off-cluster copy"),
+    ):
+        assert expected in to_plain_text(render_summary(view, variant)[0].line)
+
+
+def test_latency_bars_have_the_colours_of_the_graphs() -> None:
+    health = assess_cluster_health(dashboard_views.make_crowded_view())
+    _, *rows = render_latency_table(health, fakes.NOW, 120)
+    assert len(rows) == 5
+    for index, row in enumerate(rows):
+        _, role = get_member_style(index)
+        assert role in {role for _, role in row}

@@ -10,10 +10,11 @@ from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.ui.dashboard import layout
 from etcdtui.ui.dashboard.latency import COLUMN_MIN_PANE_WIDTHS, render_latency_table
 from etcdtui.ui.dashboard.layout import PaneContents, arrange_panes
-from etcdtui.ui.rendering.long_names import fit_name_to_width
+from etcdtui.ui.rendering.long_names import fit_name_to_width, shorten_names
 from etcdtui.ui.rendering.styled_text import measure_width, to_plain_text
 from etcdtui.ui.widgets.column_fit import COLUMN_GAP, ColumnLimits, fit_columns
 from tests.support.ui.dashboard_views import LONG_NAMES, make_crowded_view
+from tests.support.ui.fakes import NOW
 
 WIDTHS, HEIGHTS, GROWTH = st.integers(40, 240), st.integers(8, 70), st.integers(0, 40)
 SELECTED = st.sampled_from(layout.STACKED_PANES)
@@ -102,9 +103,9 @@ def test_wider_table_keeps_every_column(columns: list[ColumnLimits], width: int,
 def test_latency_table_fits_every_width_and_is_complete_beside_the_detail_pane() -> None:
     health = assess_cluster_health(make_crowded_view())
     for width in range(36, 200):
-        assert all(measure_width(line) <= width for line in render_latency_table(health, width))
+        assert all(measure_width(line) <= width for line in render_latency_table(health, NOW, width))
     titles, *_ = render_latency_table(
-        health, layout.MIN_STACK_COLUMNS - 5
+        health, NOW, layout.MIN_STACK_COLUMNS - 5
     )  # borders, padding and a scrollbar
     assert to_plain_text(titles).split() == list(COLUMN_MIN_PANE_WIDTHS)
 
@@ -112,6 +113,21 @@ def test_latency_table_fits_every_width_and_is_complete_beside_the_detail_pane()
 @given(st.text("ab-主🦊", max_size=70), st.integers(1, 60))
 def test_shortened_name_has_exactly_the_given_width(name: str, width: int) -> None:
     assert cell_len(fit_name_to_width(name, width)) == width
+
+
+@given(
+    st.text("ab-.1主", max_size=25),
+    st.lists(st.text("ab-.012主", max_size=30), min_size=1, max_size=9, unique=True),
+    st.text("ab-.1", max_size=25),
+    st.integers(3, 40),
+)
+def test_names_shortened_as_a_set_fit_and_stay_distinct(
+    prefix: str, middles: list[str], suffix: str, width: int
+) -> None:
+    names = tuple(f"{prefix}{middle}{suffix}" for middle in middles)
+    labels = shorten_names(names, width)
+    assert len(set(labels)) == len(names)
+    assert max(map(cell_len, labels)) <= width
 
 
 def test_shortened_names_stay_distinct_when_they_differ_at_the_end() -> None:

@@ -53,7 +53,9 @@ async def test_dashboard_shows_the_current_query_host(size: tuple[int, int]) -> 
 def test_latency_table_shows_no_numbers_for_a_member_queried_by_etcdctl(width: int) -> None:
     lines = [
         to_plain_text(line)
-        for line in render_latency_table(assess_cluster_health(fakes.make_etcdctl_view((1,))), width)
+        for line in render_latency_table(
+            assess_cluster_health(fakes.make_etcdctl_view((1,))), fakes.NOW, width
+        )
     ]
     member_line = next(line for line in lines if line.startswith("masternode2"))
     assert "via etcdctl" in member_line
@@ -61,7 +63,7 @@ def test_latency_table_shows_no_numbers_for_a_member_queried_by_etcdctl(width: i
     assert "latency is not measured" in " ".join(" ".join(lines).split())
     assert not any(
         "reconnects" in to_plain_text(line)
-        for line in render_latency_table(assess_cluster_health(fakes.make_healthy_view()), width)
+        for line in render_latency_table(assess_cluster_health(fakes.make_healthy_view()), fakes.NOW, width)
     )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import Any
 
 from etcdtui.model.cluster.health import MemberState
 from etcdtui.model.cluster.measurements.latency import COMMIT_RECOMMENDED_SECONDS, FSYNC_RECOMMENDED_SECONDS
@@ -12,8 +13,10 @@ from etcdtui.model.cluster.measurements.slowness import has_slow_fsyncs, is_cpu_
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
 from etcdtui.model.cluster.probe import ConnectionAttempt
+from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, METRICS_MAX_AGE_SECONDS
 from etcdtui.model.diagnosis.evidence import FATAL_LOG_WEIGHT, Evidence, format_source_hosts
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.readings import Reading
 from etcdtui.text import (
     format_count,
     format_duration,
@@ -264,24 +267,40 @@ def _check_raft(evidence: Evidence) -> _LayerResult:
     return LayerStatus.BAD if is_bad else LayerStatus.OK, summary, details
 
 
+def _format_outdated_age(reading: Reading[Any], now: float, max_age: float) -> str:
+    """Return a suffix such as " (5 min ago)", or an empty string if the reading is current."""
+    return (
+        ""
+        if reading.get_if_fresh(now, max_age) is not None
+        else f" ({format_duration(reading.age(now))} ago)"
+    )
+
+
 def _check_disk(evidence: Evidence) -> _LayerResult:
     """Check the member's fsync latency, its free disk space and its data directory."""
-    metrics = evidence.row.endpoint.metrics.value if evidence.row.endpoint else None
-    own_host = evidence.probe.own_host
-    facts = evidence.row.host.facts.value if evidence.row.host else None
-    probed_disk = own_host.disk if own_host else None
-    disk = probed_disk or (facts.data_disk if facts else None)
+    row, own_host, now = evidence.row, evidence.probe.own_host, evidence.view.now
+    metrics = row.endpoint.metrics.value if row.endpoint else None
+    disk = own_host.disk if own_host else None
+    disk_age = ""
+    if disk is None and row.host is not None and row.host.facts.value is not None:
+        disk = row.host.facts.value.data_disk
+        disk_age = _format_outdated_age(row.host.facts, now, HOST_MAX_AGE_SECONDS)
     summary_parts = []
-    is_bad = False
-    if metrics is not None and metrics.fsync_p99 is not None:
-        is_bad = evidence.row.is_current and has_slow_fsyncs(metrics) and not is_cpu_starved(evidence.row)
+    is_bad = is_outdated = False
+    if row.endpoint is not None and metrics is not None and metrics.fsync_p99 is not None:
+        metrics_age = _format_outdated_age(row.endpoint.metrics, now, METRICS_MAX_AGE_SECONDS)
+        is_current = row.is_current and not metrics_age
+        is_bad = is_current and has_slow_fsyncs(metrics) and not is_cpu_starved(row)
+        # A stopped member writes nothing, so its free space alone decides.
+        is_outdated = not is_current and (row.is_current or disk is None)
         fsync, commit = format_milliseconds(metrics.fsync_p99), format_milliseconds(metrics.commit_p99)
-        prefix = "" if evidence.row.is_current else "last known "
-        summary_parts.append(f"{prefix}fsync p99 {fsync} ms")
+        prefix = "" if is_current else "last known "
+        summary_parts.append(f"{prefix}fsync p99 {fsync} ms{metrics_age}")
         summary_parts.append(f"commit {commit} ms")
     if disk is not None:
-        is_bad = is_bad or disk.is_full
-        summary_parts.append(f"{format_size(disk.free)} of {format_size(disk.total)} free")
+        is_bad = is_bad or (disk.is_full and not disk_age)
+        is_outdated = is_outdated or bool(disk_age)
+        summary_parts.append(f"{format_size(disk.free)} of {format_size(disk.total)} free{disk_age}")
     details = []
     if is_bad and metrics is not None:
         details.append(
@@ -304,6 +323,8 @@ def _check_disk(evidence: Evidence) -> _LayerResult:
     if not summary_parts and not details:
         return _make_unchecked_result(evidence, _explain_missing_host_data(evidence, "no data"))
     summary = "; ".join(summary_parts) if summary_parts else details[0]
+    if is_outdated and not is_bad:
+        return LayerStatus.UNKNOWN, summary, details
     return LayerStatus.BAD if is_bad else LayerStatus.OK, summary, details
 
 

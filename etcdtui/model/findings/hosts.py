@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
 from etcdtui import text
+from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.certificate_expiry import (
     SIGNER_CRITICAL_DAYS,
@@ -174,6 +175,11 @@ def _advise_host_repair(view: ClusterView, members: Sequence[Member], goal: str,
     return view.hints.advise_repair(goal, view.read_only, members[0].label) if members else fallback
 
 
+def _make_repair_action(members: Sequence[Member], step: str) -> NextStep | None:
+    """Return ``step`` as a repair of the member on this host, or None if there is no member on it."""
+    return NextStep(NextStepKind.REPAIR, step, members[0].id) if members else None
+
+
 def _check_disks(
     view: ClusterView, host: HostView, facts: HostFacts, members: Sequence[Member]
 ) -> Iterator[Finding]:
@@ -192,6 +198,7 @@ def _check_disks(
             repair = view.hints.advise_repair("free space", view.read_only, members[0].label)
             warning = "Do not delete etcd's own files."
             step = view.hints.choose_wording(f"{repair} {warning}", f"{warning} {repair}")
+        action = _make_repair_action(members, step) if is_data_disk else None
         impact = " etcd stops when it cannot write its log." if is_data_disk else ""
         if is_data_disk and disk.is_full:
             inode_note = ", no inodes left" if disk.inodes_free == 0 else ""
@@ -204,6 +211,7 @@ def _check_disks(
                 step,
                 host.name,
                 member_id=member_id,
+                action=action,
             )
         elif forecast is not None and forecast.is_nearly_full:
             disk_name = "the etcd" if is_data_disk else "the backup"
@@ -217,6 +225,7 @@ def _check_disks(
                 step,
                 host.name,
                 member_id=member_id,
+                action=action,
             )
         elif forecast is not None and forecast.seconds_until_full is not None:
             hourly_growth = text.format_size(int(forecast.growth.rate * 3600))
@@ -232,6 +241,7 @@ def _check_disks(
                 step,
                 host.name,
                 member_id=member_id,
+                action=action,
             )
 
 
@@ -272,6 +282,7 @@ def _check_clock(
             "Compared with this machine. Certificates and leases depend on the time.",
             ptp_step or sync_step,
             host.name,
+            action=None if ptp_step else _make_repair_action(members, sync_step),
             member_id=members[0].id if members else None,
         )
     elif source is not None and source.is_unsynchronized:
@@ -290,6 +301,7 @@ def _check_clock(
             "It drifts by about a second every day or two, and etcd warns from one second on.",
             ptp_step or chrony_step,
             host.name,
+            action=None if ptp_step else _make_repair_action(members, chrony_step),
             member_id=members[0].id if members else None,
         )
 
@@ -378,6 +390,7 @@ def _make_expiry_finding(
         host.name,
         member_id=members[0].id if members and (expired or affected_members) else None,
         effect_of=failed_member_keys,
+        action=None if expired else _make_repair_action(affected_members, step),
     )
 
 

@@ -73,6 +73,8 @@ def render_summary(view: ClusterView, backup: Backup) -> list[Paragraph]:
         return Paragraph(((label, Role.MUTED), (text, role)), SUMMARY_TITLE_WIDTH)
 
     paragraphs = list(_render_warnings(view, backup, verify_hint=""))  # its keys work only on the page
+    if backup.manifest is not None and (mismatch := _describe_version_mismatch(view, backup.manifest)):
+        paragraphs.append(Paragraph((("▲ ", Role.WARN), (mismatch, Role.PLAIN)), 2))
     if not paragraphs:
         paragraphs = [
             Paragraph((("✓ ", Role.GOOD), ("Verified, with a copy off the cluster", Role.STRONG)), 2)
@@ -205,6 +207,8 @@ def _render_warnings(view: ClusterView, backup: Backup, verify_hint: str) -> Ite
         yield make_warning("It is stored only on the cluster and would be lost with it.")
     elif is_verified and not backup.is_off_cluster:
         yield make_warning("No off-cluster copy has been verified.")
+    elif is_verified and not _has_listed_off_cluster_copy(view, backup):
+        yield make_warning("No verified off-cluster copy can be listed now.")
     taken = backup.taken_at
     if taken is not None and view.now - taken > view.max_backup_age:
         yield make_warning(
@@ -213,6 +217,22 @@ def _render_warnings(view: ClusterView, backup: Backup, verify_hint: str) -> Ite
     for copy in backup.copies:
         if copy.manifest_error:
             yield make_warning(sanitize(copy.manifest_error), Role.BAD)
+
+
+def _has_listed_off_cluster_copy(view: ClusterView, backup: Backup) -> bool:
+    unavailable_locations = find_unavailable_locations(view)
+    return any(
+        copy.is_verified and not copy.location.is_on_cluster and copy.location not in unavailable_locations
+        for copy in backup.copies
+    )
+
+
+def _describe_version_mismatch(view: ClusterView, manifest: Manifest) -> str:
+    """Say that the backup is from another z-stream than the cluster has now, or return an empty string."""
+    current_version = view.openshift.version
+    if current_version and manifest.z_stream and current_version != manifest.z_stream:
+        return f"The cluster has {sanitize(current_version, 40)} now; a restore needs the same z-stream."
+    return ""
 
 
 def _render_time_and_size(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
@@ -270,10 +290,8 @@ def _format_versions(manifest: Manifest) -> str:
 
 def _render_versions(view: ClusterView, manifest: Manifest) -> Iterator[Paragraph]:
     yield make_titled_row("Versions", _format_versions(manifest))
-    current_version = view.openshift.version
-    if current_version and manifest.z_stream and current_version != manifest.z_stream:
-        warning = f"▲ The cluster has {sanitize(current_version, 40)} now; a restore needs the same z-stream."
-        yield make_titled_row("", warning, Role.WARN)
+    if mismatch := _describe_version_mismatch(view, manifest):
+        yield make_titled_row("", f"▲ {mismatch}", Role.WARN)
     if manifest.resource_revisions:
         pods = [f"{sanitize(pod, 60)} {revision}" for pod, revision in manifest.resource_revisions]
         yield make_titled_row("Static pods", f"revisions {join_with_and(pods)}")

@@ -34,7 +34,7 @@ from etcdtui.ui.messages import (
     ProblemChosen,
     SearchRequested,
 )
-from etcdtui.ui.rendering.long_names import fit_name_to_width
+from etcdtui.ui.rendering.long_names import fit_name_to_width, shorten_names
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
 from etcdtui.ui.rendering.symbols import format_age_if_stale, shorten_host_names
 from etcdtui.ui.widgets.column_fit import OPTIONAL_DROP_RANK
@@ -154,7 +154,9 @@ class BackupsPane(SortableTable[BackupRow]):
         self._listing_ages = {
             host.name: format_age_if_stale(host.facts, view.now, HOST_MAX_AGE_SECONDS) for host in view.hosts
         }
-        self._short_names = shorten_host_names([sanitize(host.name, 100) for host in view.hosts])
+        names = shorten_host_names([sanitize(host.name, 100) for host in view.hosts])
+        labels = shorten_names(tuple(names.values()), MAX_HOST_NAME_WIDTH)
+        self._short_names = dict(zip(names, labels, strict=True))
         self._cluster = get_cluster_identity(view)
         # Backups are sorted newest first, so this count changes whenever one of them becomes too old.
         recent_count = bisect_left(

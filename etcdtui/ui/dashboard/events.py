@@ -8,8 +8,8 @@ from itertools import islice
 
 from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.measurements.metric_display import describe_event
-from etcdtui.model.findings.finding import Severity
 from etcdtui.text import sanitize
+from etcdtui.ui.dashboard.cleared_findings import URGENT_SEVERITIES, list_solved_findings
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
 from etcdtui.ui.screen_state import ScreenState
@@ -53,17 +53,19 @@ def render_event(event: RecentEvent, now: float, width: int) -> Line:
 def _list_finding_events(state: ScreenState, limit: int) -> list[RecentEvent]:
     """Return the warnings and critical findings that appeared or cleared, newest first."""
     urgent_changes = (
-        change
-        for change in reversed(state.finding_events)
-        if change.finding.severity in (Severity.CRITICAL, Severity.WARNING)
+        change for change in reversed(state.finding_events) if change.finding.severity in URGENT_SEVERITIES
     )
+    changes = list(islice(urgent_changes, limit))
+    solved = set(list_solved_findings(state, since=changes[-1].at)) if changes else set()
     events = []
-    for change in islice(urgent_changes, limit):
+    for change in changes:
         finding = change.finding
         if change.appeared:
             events.append(RecentEvent(change.at, SEVERITY_SYMBOLS[finding.severity], finding.summary))
-        else:
+        elif (change.at, finding.key) in solved:
             events.append(RecentEvent(change.at, ("✓", Role.GOOD), f"Cleared: {finding.summary}"))
+        else:
+            events.append(RecentEvent(change.at, ("○", Role.MUTED), f"No longer reported: {finding.summary}"))
     return events
 
 

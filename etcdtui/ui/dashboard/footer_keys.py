@@ -6,14 +6,18 @@ from dataclasses import replace
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.health import HealthLevel, MemberHealth
+from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
 from etcdtui.procedures.replace.judgement import RemovalStatus
+from etcdtui.text import sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.dashboard.layout import BACKUPS, GRAPHS, LATENCY, MEMBERS
 from etcdtui.ui.dashboard.selection import Selection
+from etcdtui.ui.members.marks import conflicts_with_marks
 from etcdtui.ui.read_only import is_write_action
+from etcdtui.ui.rendering.long_names import shorten_names
+from etcdtui.ui.rendering.symbols import shorten_host_names
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.footer import KeyHint
 
@@ -31,6 +35,8 @@ _CODES_SOLVED_BY_BACKUP = frozenset(
         FindingCode.BACKUP_ON_CLUSTER,
     }
 )
+MAX_NAME_WIDTH = 16  # cells
+_DETAILS_KEY = KeyHint("enter", "⏎", "Details", "Show the details of this row")
 FILTER_KEYS = (
     KeyHint("enter", "⏎", "Keep", "Keep the filter"),
     KeyHint("escape", "esc", "Clear", "Show all rows again"),
@@ -66,7 +72,7 @@ def choose_recommended_key(state: ScreenState, selection: Selection) -> str:
     if not isinstance(row, Finding):
         return ""
     if row.action is not None or row.member_id is not None:
-        return _choose_key_for_step(state, row.action, row.member_id)
+        return _choose_key_for_step(state, row.action, selection.member_id)
     if row.code in _CODES_SOLVED_BY_BACKUP and state.health.level is HealthLevel.HEALTHY:
         return "b"
     return "u" if row.code is FindingCode.UPLOAD_MISSING else ""
@@ -76,19 +82,19 @@ def _choose_key_for_member(state: ScreenState, row: MemberHealth) -> str:
     member_id = row.member.id
     next_mark = state.marks[0] if state.marks else None
     if next_mark and next_mark.member_id == member_id and next_mark.judgement.status is RemovalStatus.ALLOWED:
-        return "X"  # the user has decided, and nothing speaks against it
+        return "enter" if _is_replacement_conditional(state, member_id) else "X"
     if member_id in state.view.probes and not row.is_healthy:
         from etcdtui.model.advice.next_step import choose_next_step  # not needed for the first frame
 
         return _choose_key_for_step(state, choose_next_step(state.view, state.health, row), member_id)
+    if _lacks_only_space(row):
+        return "enter" if state.read_only else "F"  # the alarm's finding names no member
     finding = next((finding for finding in state.findings if finding.member_id == member_id), None)
     return _choose_key_for_step(state, finding.action, member_id) if finding is not None else ""
 
 
 def _choose_key_for_step(state: ScreenState, step: NextStep | None, member_id: int | None) -> str:
     """Return the key that plans the step. Enter leads to the diagnosis, which explains any other step."""
-    from etcdtui.model.diagnosis.report import get_diagnosis  # not needed for the first frame
-
     if step is None or step.kind not in _KEYS_BY_STEP or state.read_only:
         return "enter"
     if step.kind is NextStepKind.RESTORE:
@@ -96,12 +102,26 @@ def _choose_key_for_step(state: ScreenState, step: NextStep | None, member_id: i
     if member_id is None or step.member_id != member_id:
         return "enter"  # the key would act on another member than the step
     if step.kind is NextStepKind.REPLACE:
-        diagnosis = get_diagnosis(state.view, member_id)
-        is_conditional = diagnosis is not None and bool(diagnosis.conditional_replacement)
         is_other_marked = bool(state.marks) and state.marks[0].member_id != member_id
-        if is_conditional or is_other_marked:
+        if is_other_marked or _is_replacement_conditional(state, member_id):
             return "enter"
     return _KEYS_BY_STEP[step.kind]
+
+
+def _is_replacement_conditional(state: ScreenState, member_id: int) -> bool:
+    """Return whether the diagnosis asks the user to try or check something before a replacement."""
+    from etcdtui.model.diagnosis.report import get_diagnosis  # not needed for the first frame
+
+    diagnosis = get_diagnosis(state.view, member_id)
+    return diagnosis is not None and bool(diagnosis.conditional_replacement)
+
+
+def _lacks_only_space(row: MemberHealth) -> bool:
+    if row.state is not MemberState.ALARM:
+        return False
+    from etcdtui.model.advice.defragmentation import has_only_nospace_alarm  # not needed for the first frame
+
+    return has_only_nospace_alarm(row)
 
 
 def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_key: str) -> list[KeyHint]:
@@ -119,10 +139,12 @@ def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_
     member_id = selection.member_id
     member = state.health.find_member(member_id) if state is not None and member_id is not None else None
     if state is not None and member is not None:
-        return _list_member_keys(state, member, recommended_key)
+        enter_key, *other_keys = _list_member_keys(state, member, recommended_key)
+        opens_finding = isinstance(selection.row, Finding) and selection.row.member_id is None
+        return [_DETAILS_KEY if opens_finding else enter_key, *other_keys]
     if selection.row is None:
         return []
-    hints = [KeyHint("enter", "⏎", "Details", "Show the details of this row")]
+    hints = [_DETAILS_KEY]
     if isinstance(selection.row, Backup):
         hints += [_make_hint("c", "Compare", 1), _make_hint("o", "Find object", 3)]
     if selection.pane in (MEMBERS, BACKUPS):
@@ -132,13 +154,17 @@ def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_
 
 def _list_member_keys(state: ScreenState, row: MemberHealth, recommended_key: str) -> list[KeyHint]:
     marked_ids = [mark.member_id for mark in state.marks]
-    hints = [KeyHint("enter", "⏎", "Diagnose", "Find out why this member fails and what to do")]
+    tooltip = "Find out why this member fails and what to do"
+    hints = [
+        KeyHint("enter", "⏎", "Diagnose", "Check this member from every host" if row.is_healthy else tooltip)
+    ]
     if recommended_key == "F" or _may_need_repair(state, row):
         hints.append(_make_hint("F", "Repair", 2))
     hints.append(_make_hint("x", "Unmark" if row.member.id in marked_ids else "Mark"))
     if marked_ids and marked_ids[0] != row.member.id:
-        hints.append(_make_hint("X", "Replace marked"))
-    elif marked_ids or (not row.is_healthy and state.health.level is not HealthLevel.NO_QUORUM):
+        if not conflicts_with_marks(row, state.marks):  # otherwise X is refused
+            hints.append(_make_hint("X", f"Replace {_shorten_first_marked_name(state)}"))
+    elif marked_ids or _may_need_replacement(state, row):
         hints.append(_make_hint("X", "Replace", 0 if marked_ids else 1))
     hints += [_make_hint("l", "Logs", 1), _make_hint("d", "Details", 6)]
     if row.is_healthy:
@@ -146,6 +172,17 @@ def _list_member_keys(state: ScreenState, row: MemberHealth, recommended_key: st
     if row.is_healthy and len(state.health.members) > 1:
         hints.append(_make_hint("L", "Leadership", 7))
     return hints
+
+
+def _shorten_first_marked_name(state: ScreenState) -> str:
+    names = {row.member.id: sanitize(row.member.label, 200) for row in state.health.members}
+    short_names = shorten_host_names(list(names.values()))
+    labels = shorten_names(tuple(short_names[name] for name in names.values()), MAX_NAME_WIDTH)
+    return dict(zip(names, labels, strict=True)).get(state.marks[0].member_id, state.marks[0].name)
+
+
+def _may_need_replacement(state: ScreenState, row: MemberHealth) -> bool:
+    return not (row.is_healthy or state.health.level is HealthLevel.NO_QUORUM or _lacks_only_space(row))
 
 
 def _may_need_repair(state: ScreenState, row: MemberHealth) -> bool:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from itertools import cycle
 from math import inf
 from typing import ClassVar
 
@@ -20,12 +19,13 @@ from etcdtui.model.cluster.measurements.latency import (
     FSYNC_RECOMMENDED_SECONDS,
 )
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
-from etcdtui.model.cluster.view import EndpointTransport, EndpointView
+from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS, EndpointTransport, EndpointView
 from etcdtui.text import format_milliseconds, sanitize
 from etcdtui.ui.messages import LatencyChosen
 from etcdtui.ui.rendering.latency_bars import ETCDCTL_LATENCY_NOTE, SCALE_LEGEND, render_sparkline
-from etcdtui.ui.rendering.long_names import fit_name_to_width
+from etcdtui.ui.rendering.long_names import shorten_names
 from etcdtui.ui.rendering.styled_text import (
+    LINE_ROLES,
     Line,
     Paragraph,
     Role,
@@ -34,14 +34,13 @@ from etcdtui.ui.rendering.styled_text import (
     muted_line,
     wrap_line,
 )
-from etcdtui.ui.rendering.symbols import shorten_host_names
+from etcdtui.ui.rendering.symbols import format_age_if_stale, shorten_host_names
 from etcdtui.ui.widgets.text_view import TextView
 
 NUMBER_WIDTH = 5
 MIN_NAME_WIDTH, MIN_BARS_WIDTH = 11, 10
 # Each column with the narrowest pane that shows it.
 COLUMN_MIN_PANE_WIDTHS = {"READ": 0, "P50": 60, "P99": 0, "LOCAL": 54, "FSYNC": 0, "COMMIT": 48}
-BAR_COLOURS = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE)  # as in the graphs
 ETCDCTL_LABEL = "via etcdctl"
 
 
@@ -58,9 +57,10 @@ class LatencyPane(TextView):
         super().__init__(id="latency", classes="pane")
         self.border_subtitle = SCALE_LEGEND
         self._health: ClusterHealth | None = None
+        self._now = 0.0
 
-    def show_latencies(self, health: ClusterHealth) -> None:
-        self._health = health
+    def show_latencies(self, health: ClusterHealth, now: float) -> None:
+        self._health, self._now = health, now
         if self.display:
             self._rewrap()
 
@@ -71,11 +71,11 @@ class LatencyPane(TextView):
     def count_lines(self, width: int) -> int:
         """Return the number of lines that the pane needs below its column titles at this width."""
         rows = _list_queried_members(self._health) if self._health else []
-        return len(rows) + sum(len(wrap_line(note, width)) for note in _render_notes(rows))
+        return len(rows) + sum(len(wrap_line(note, width)) for note in _render_notes(rows, self._now))
 
     def _wrap_paragraphs(self, width: int) -> list[tuple[int, Line]]:
         """Render the lines for this width instead of wrapping them, so that the bars fill the free space."""
-        lines = render_latency_table(self._health, width) if self._health else []
+        lines = render_latency_table(self._health, self._now, width) if self._health else []
         self._paragraphs = tuple(Paragraph(line) for line in lines)
         return super()._wrap_paragraphs(width)
 
@@ -90,12 +90,12 @@ class LatencyPane(TextView):
             self.post_message(self.MemberClicked(rows[index].member.id))
 
 
-def render_latency_table(health: ClusterHealth, width: int) -> list[Line]:
+def render_latency_table(health: ClusterHealth, now: float, width: int) -> list[Line]:
     """Render the column titles, and one row for each member."""
     rows = _list_queried_members(health)
     if not rows:
         return [muted_line("No member has responded yet.")]
-    short_labels = shorten_host_names([sanitize(row.member.label, 200) for row in rows])
+    short_labels = shorten_host_names([sanitize(row.member.label, 200) for row in health.members])
     titles = [title for title, min_width in COLUMN_MIN_PANE_WIDTHS.items() if width >= min_width]
     number_titles = "".join(_align_number(title, title) for title in titles)
     free_width = width - len(number_titles) - 2
@@ -103,38 +103,49 @@ def render_latency_table(health: ClusterHealth, width: int) -> list[Line]:
     name_width = min(longest_label, max(MIN_NAME_WIDTH, (free_width - MIN_BARS_WIDTH) * 4 // 5))
     bars_width = max(0, free_width - name_width)
     lines = [muted_line(" " * (name_width + 1 + bars_width + 1) + number_titles)]
-    for row, colour in zip(rows, cycle(BAR_COLOURS)):
+    labels = dict(zip(short_labels, shorten_names(tuple(short_labels.values()), name_width), strict=True))
+    member_ids = [row.member.id for row in health.members]
+    for row in rows:
+        colour = LINE_ROLES[member_ids.index(row.member.id) % len(LINE_ROLES)]  # as in the graphs
         assert row.endpoint is not None
         quorum_reads = row.endpoint.linearizable
-        label = fit_name_to_width(short_labels[sanitize(row.member.label, 200)], name_width)
+        label = fit_to_width(labels[sanitize(row.member.label, 200)], name_width)
         label_role = Role.WARN if is_latency_slow(row.endpoint.serializable) else Role.PLAIN
         if row.endpoint.transport is EndpointTransport.ETCDCTL and not quorum_reads.samples:
             bars = muted_line(fit_to_width(ETCDCTL_LABEL, bars_width))  # the reason why there are none
         else:
             bars = render_sparkline(quorum_reads, bars_width, colour)
-        cells = _format_cells(row.endpoint, is_current=row.is_current)
+        cells = _format_cells(row.endpoint, now, is_current=row.is_current)
         numbers = ((_align_number(cells[title][0], title), cells[title][1]) for title in titles)
         lines.append(((f"{label} ", label_role), *bars, (" ", Role.PLAIN), *numbers))
-    return [*lines, *_render_notes(rows)]
+    return [*lines, *_render_notes(rows, now)]
 
 
 def _list_queried_members(health: ClusterHealth) -> list[MemberHealth]:
     return [row for row in health.members if row.endpoint is not None]
 
 
-def _render_notes(rows: list[MemberHealth]) -> list[Line]:
+def _render_notes(rows: list[MemberHealth], now: float) -> list[Line]:
     uses_etcdctl = any(row.endpoint and row.endpoint.transport is EndpointTransport.ETCDCTL for row in rows)
-    return [muted_line(ETCDCTL_LATENCY_NOTE)] if uses_etcdctl else []
+    notes = [muted_line(ETCDCTL_LATENCY_NOTE)] if uses_etcdctl else []
+    ages = [
+        format_age_if_stale(row.endpoint.metrics, now, METRICS_MAX_AGE_SECONDS)
+        for row in rows
+        if row.endpoint and row.is_current  # for the others, the failed reads are the reason
+    ]
+    if outdated_ages := dict.fromkeys(filter(None, ages)):
+        notes.append(muted_line(f"– disk latency last read {', '.join(outdated_ages)}"))
+    return notes
 
 
 def _align_number(text: str, title: str) -> str:
     return " " + fit_to_width(text, max(NUMBER_WIDTH, len(title)), align_right=True)
 
 
-def _format_cells(endpoint: EndpointView, *, is_current: bool) -> dict[str, Span]:
+def _format_cells(endpoint: EndpointView, now: float, *, is_current: bool) -> dict[str, Span]:
     """Return a member's latencies by column title."""
     reads = endpoint.linearizable
-    disk = endpoint.metrics.value if is_current else None
+    disk = endpoint.metrics.get_if_fresh(now, METRICS_MAX_AGE_SECONDS) if is_current else None
     fsync, commit = (disk.fsync_p99, disk.commit_p99) if disk else (None, None)
     return {
         "READ": _format_latency(reads.last, SLOW_READ_SECONDS, normal_role=Role.STRONG),

@@ -16,8 +16,8 @@ from etcdtui.ui import keys
 from etcdtui.ui.members.marks import MARK_SYMBOL, render_mark_verdicts
 from etcdtui.ui.members.quota_meter import format_quota_meter, render_quota_meter
 from etcdtui.ui.messages import MemberChosen
-from etcdtui.ui.rendering.long_names import fit_name_to_width
-from etcdtui.ui.rendering.styled_text import Line, Role, Span
+from etcdtui.ui.rendering.long_names import shorten_names
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width
 from etcdtui.ui.rendering.symbols import (
     MEMBER_STATE_SYMBOLS,
     describe_member_state,
@@ -54,7 +54,7 @@ class MembersPane(SortableTable[MemberHealth]):
                 min_width=8,
                 max_width=MAX_NAME_WIDTH,
                 preferred_width=PREFERRED_NAME_WIDTH,
-                render_cell=_render_name_cell,
+                render_cell=self._render_name_cell,
             ),
             Column("ID", _format_id_cell, lambda row: row.member.id, drop_rank=5),
             Column("ENDPOINT", _format_endpoint_cell, _format_endpoint_cell, max_width=48, drop_rank=6),
@@ -184,6 +184,12 @@ class MembersPane(SortableTable[MemberHealth]):
         name = sanitize(row.member.label, 200)
         return self._short_names.get(name, name), Role.STRONG if row.role == "leader" else Role.PLAIN
 
+    def _render_name_cell(self, cell: Span, width: int) -> Line:
+        name, role = cell
+        names = tuple(self._short_names.values())
+        labels = dict(zip(names, shorten_names(names, width), strict=True))
+        return ((fit_to_width(labels.get(name, name), width), role),)
+
     def _format_state_cell(self, row: MemberHealth) -> Span:
         symbol, role = MEMBER_STATE_SYMBOLS[row.state]
         return f"{symbol} {describe_member_state(row, self._now)}", role
@@ -236,11 +242,6 @@ def _rank_by_urgency(row: MemberHealth) -> int:
     if not host_responds:
         return 2
     return 0 if row.state is MemberState.DOWN else 1
-
-
-def _render_name_cell(cell: Span, width: int) -> Line:
-    name, role = cell
-    return ((fit_name_to_width(name, width), role),)
 
 
 def _format_id_cell(row: MemberHealth) -> Span:

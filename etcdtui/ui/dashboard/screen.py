@@ -130,8 +130,10 @@ class DashboardScreen(BaseScreen):
             self.banner.show_banner(state)
             self.members.show_members(state.view, state.health, state.marks)
             self.backups.show_view(state.view)
+            # While keys act on the selected finding, a worse one must not take the cursor from it.
+            self.findings.stick_to_top = self._get_focused_pane_number() != FINDINGS
             self.findings.show_findings(list_pane_findings(state), choose_empty_text(state))
-            self.latency.show_latencies(state.health)
+            self.latency.show_latencies(state.health, state.view.now)
             self._rearrange_panes()
             self._follow_selection()
             self._update_graphs(state)
@@ -205,9 +207,12 @@ class DashboardScreen(BaseScreen):
     def claim_selected_member(self) -> MemberHealth | None:
         """Return the member that a key acts on: that of the selected finding, or the one under the cursor.
 
-        The cursor then stays on that member, so that the next key acts on the same one.
+        The cursor then stays on that member, so that the next key acts on the same one. Return None if the
+        findings are active and the selected one has no member.
         """
         member_id = self.selection.member_id
+        if member_id is None and self.selection.pane == FINDINGS:
+            return None
         self.members.pin_cursor()
         if member_id is None or self._state is None:
             return self.members.current

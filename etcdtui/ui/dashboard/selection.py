@@ -19,7 +19,11 @@ class Selection:
 
     @property
     def member_id(self) -> int | None:
-        """The selected member, or the member that the selected finding is about."""
+        """The selected member, or the member that the selected finding is about or asks to act on."""
         if isinstance(self.row, MemberHealth):
             return self.row.member.id
-        return self.row.member_id if isinstance(self.row, Finding) else None
+        if not isinstance(self.row, Finding):
+            return None
+        if self.row.member_id is None and self.row.action is not None:
+            return self.row.action.member_id
+        return self.row.member_id

@@ -16,6 +16,7 @@ from etcdtui.ui.rendering.styled_text import (
     Span,
     align_left_and_right,
     measure_width,
+    pack_lines,
     truncate_lines,
     wrap_line,
 )
@@ -23,6 +24,7 @@ from etcdtui.ui.rendering.styled_text import (
 LINE_SAMPLE = "━"
 MAX_VALUE_CELLS = len("failed")
 ENTRY_GAP = "  "
+_SEPARATOR: Span = (ENTRY_GAP, Role.PLAIN)
 NAME_LENGTHS = (24, 20, 16, 12, 10, 8, 6, 5, 4, 2)  # tried in turn, until the legend fits
 
 
@@ -42,7 +44,7 @@ def render_heading(
         return title_lines
     names = [entry.name for entry in entries]
     full_entries = _render_entries(entries, names, use_braille, has_samples=True)
-    (full_legend, *_) = _pack_entries(full_entries, width)
+    (full_legend, *_) = pack_lines(full_entries, width, _SEPARATOR)
     # Room is kept for the longest values, so that the graph does not jump when a value changes.
     longest_legend = sum(cell_len(f"{ENTRY_GAP}{LINE_SAMPLE} {name} ") + MAX_VALUE_CELLS for name in names)
     if measure_width(title) + longest_legend <= width:
@@ -51,7 +53,7 @@ def render_heading(
     forms = [(names, True, 1), (names, False, 1), (names, True, max_lines - 1), (names, False, max_lines - 1)]
     shortened_forms = ((abbreviate_names(names, length), False, max_lines - 1) for length in NAME_LENGTHS)
     for labels, has_samples, legend_lines in chain(forms, shortened_forms):
-        lines = _pack_entries(_render_entries(entries, labels, use_braille, has_samples), width)
+        lines = pack_lines(_render_entries(entries, labels, use_braille, has_samples), width, _SEPARATOR)
         if len(lines) <= legend_lines and all(measure_width(line) <= width for line in lines):
             return [*title_lines, *lines]
     wrapped_lines = [part for line in lines for part in wrap_line(line, width)]
@@ -90,16 +92,4 @@ def _render_entries(
         elif has_samples:
             label = f"{LINE_SAMPLE} {label}"
         lines.append(((f"{label} ", role), entry.value))
-    return lines
-
-
-def _pack_entries(entries: Sequence[Line], width: int) -> list[Line]:
-    """Put as many entries on each line as fit, without splitting one."""
-    lines = [entries[0]]
-    for entry in entries[1:]:
-        joined = (*lines[-1], (ENTRY_GAP, Role.PLAIN), *entry)
-        if measure_width(joined) <= width:
-            lines[-1] = joined
-        else:
-            lines.append(entry)
     return lines

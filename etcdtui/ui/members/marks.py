@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
@@ -65,6 +66,11 @@ class MarkedMembers:
             marks.append(Mark(member_id, self._names[member_id], judgement))
         return tuple(marks)
 
+    def judge_unmarked(self, view: ClusterView, member_id: int, name: str) -> Mark:
+        """Return the verdict that this member would get if it were marked too."""
+        judgement = self._judge_removal(view, member_id, (member_id, *self._names), view.now)
+        return Mark(member_id, sanitize(name, MAX_NAME_LENGTH), judgement)
+
     def claim_due_probes(self, marks: Sequence[Mark], monotonic_now: float) -> Sequence[int]:
         """Return the IDs of the members that are due for a probe, and record those probes as started."""
         due_ids = [mark.member_id for mark in marks if self._is_probe_due(mark, monotonic_now)]
@@ -107,6 +113,11 @@ class MarkedMembers:
         from etcdtui.procedures.replace.verdict import judge_removal
 
         return judge_removal(view, member_id, marked, now=now, probe=self._probes.get(member_id))
+
+
+def conflicts_with_marks(row: MemberHealth, marks: Sequence[Mark]) -> bool:
+    """Return whether a replacement could mean either this selected member or the marked ones."""
+    return bool(marks) and not row.is_healthy and all(mark.member_id != row.member.id for mark in marks)
 
 
 def describe_waiting_members(marks: Sequence[Mark]) -> str:

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
+from etcdtui.model.findings.performance import QUOTA_CRITICAL_FRACTION, QUOTA_WARNING_FRACTION
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width
 
 METER_WIDTH = 6
 FILLED, UNFILLED = "━", "─"  # lines, because blocks in neighbouring rows would merge
-WARNING_SHARE, CRITICAL_SHARE = 0.75, 0.85  # the same limits as in the findings
 
 
 def choose_quota_role(share: float) -> Role:
-    if share > CRITICAL_SHARE:
+    if share > QUOTA_CRITICAL_FRACTION:
         return Role.BAD
-    return Role.WARN if share > WARNING_SHARE else Role.ADVICE
+    return Role.WARN if share > QUOTA_WARNING_FRACTION else Role.ADVICE
 
 
 def format_quota_meter(share: float) -> Span:

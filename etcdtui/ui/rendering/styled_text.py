@@ -185,6 +185,17 @@ def align_left_and_right(left: Line, right: Line, width: int, *, gap: int = 2) -
     return [left, right]
 
 
+def pack_lines(parts: Iterable[Line], width: int, separator: Span) -> list[Line]:
+    """Put as many parts on each line as fit, without splitting one."""
+    lines: list[Line] = []
+    for part in parts:
+        if lines and measure_width(joined := (*lines[-1], separator, *part)) <= width:
+            lines[-1] = joined
+        else:
+            lines.append(part)
+    return lines
+
+
 def to_strip(line: Line, width: int, styles: Palette, base: Style) -> Strip:
     """Convert a line to a Textual strip of exactly ``width`` cells."""
     segments = [Segment(text, base + styles[role]) for text, role in line]

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from itertools import accumulate, pairwise
 
-from etcdtui.model.advice.space_advice import TARGET_QUOTA_RATIO, describe_reclaimable_space
+from etcdtui.model.advice.space_advice import describe_reclaimable_space
 from etcdtui.model.advice.space_report import DELETION_HEADING, SECONDS_PER_DAY, SpaceReport
 from etcdtui.model.cluster.database_usage import SpaceUsage
 from etcdtui.text import format_count, format_duration, format_size
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, measure_width, wrap_line
+from etcdtui.ui.members.quota_meter import choose_quota_role
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, measure_width, pack_lines, wrap_line
 
 LIVE_CELL: Span = ("▇", Role.FIRST_LINE)  # not the full block, which would join the bars of all rows
 HISTORY_CELL: Span = ("▒", Role.SECOND_LINE)
@@ -25,9 +25,10 @@ def render_size(report: SpaceReport) -> Line:
         return ((size, Role.STRONG),)
     share = report.space.file / report.quota
     text = f"{size} of {format_size(report.quota)} quota ({int(share * 100)} %)"
-    if share >= 1:
-        return ((f"✗ {text}", Role.BAD),)
-    return ((f"▲ {text}", Role.WARN),) if share >= TARGET_QUOTA_RATIO else ((text, Role.STRONG),)
+    role = choose_quota_role(share)
+    if role is Role.BAD:
+        return ((f"✗ {text}", role),)
+    return ((f"▲ {text}", role),) if role is Role.WARN else ((text, Role.STRONG),)
 
 
 def render_parts(space: SpaceUsage, width: int) -> list[Line]:
@@ -59,17 +60,7 @@ def render_outlook(report: SpaceReport, growth: Line, width: int) -> list[Line]:
     if report.days_left:
         time_left = format_duration(report.days_left * SECONDS_PER_DAY)
         facts.append((("Quota reached: ", Role.MUTED), (f"in about {time_left}", Role.PLAIN)))
-    return _pack_lines(facts, width)
-
-
-def _pack_lines(facts: Sequence[Line], width: int) -> list[Line]:
-    lines: list[Line] = []
-    for fact in facts:
-        if lines and measure_width((*lines[-1], _SEPARATOR, *fact)) <= width:
-            lines[-1] = (*lines[-1], _SEPARATOR, *fact)
-        else:
-            lines += wrap_line(fact, width, 2)
-    return lines
+    return [line for packed in pack_lines(facts, width, _SEPARATOR) for line in wrap_line(packed, width, 2)]
 
 
 def render_deletions(report: SpaceReport, width: int, max_lines: int) -> list[Line]:

@@ -12,6 +12,7 @@ from etcdtui.model.space.nodes import NodeSelection, NodeType, SortOrder, SpaceN
 from etcdtui.model.space.position import TreePosition
 from etcdtui.model.space.tree import Grouping
 from etcdtui.text import format_large_count, format_number, format_size, sanitize
+from etcdtui.ui.rendering.long_names import cut_middle
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, measure_width
 from etcdtui.ui.space.header_text import HISTORY_CELL, LIVE_CELL
 
@@ -157,12 +158,7 @@ def _list_location_labels(group: KeyGroup) -> list[str]:
 
 def shorten(text: str, width: int) -> str:
     """Cut out the middle of a text that is too long, because similar names differ at their ends."""
-    if cell_len(text) <= width:
-        return text
-    if width < 4 or not text.isascii():
-        return fit_to_width(text, max(0, width))
-    tail_length = (width - 1) // 2
-    return f"{text[: width - 1 - tail_length]}…{text[-tail_length:]}"
+    return cut_middle(text, width, width // 2)
 
 
 def render_path(position: TreePosition, width: int) -> list[tuple[Span, int]]:

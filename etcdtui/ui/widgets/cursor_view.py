@@ -93,6 +93,8 @@ class CursorView(ScrollView, can_focus=True):
         """Move the cursor if there is nothing to scroll. Otherwise Textual scrolls the view."""
         if not self.max_scroll_y:
             event.stop()
+            if self.keys and self.focusable:
+                self.screen.set_focus(self, scroll_visible=False)  # keys must act on the row that it selects
             self.action_step(distance)
 
     def on_focus(self) -> None:

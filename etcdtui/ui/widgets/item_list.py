@@ -32,7 +32,7 @@ class ItemList(WrappedView, CursorView):
 
     def __init__(self, *, empty: str = "", stick_to_top: bool = False, **kwargs: Any) -> None:
         super().__init__(**kwargs)
-        self._stick_to_top = stick_to_top
+        self.stick_to_top = stick_to_top
         self._empty_paragraphs = (Paragraph(muted_line(empty)),) if empty else ()
         self.items: tuple[ListEntry, ...] = ()
         self._item_indexes: tuple[int, ...] = (NO_ITEM_INDEX,)  # the item that each paragraph belongs to
@@ -57,7 +57,7 @@ class ItemList(WrappedView, CursorView):
         previous_index = self.cursor
         was_visible = self._is_selection_visible()
         self.items = new_items
-        if self._stick_to_top and previous_index <= 0:
+        if self.stick_to_top and previous_index <= 0:
             self.cursor_key = None
         self.set_keys([item.key for item in new_items], previous_index)
         item_indexes = tuple(index for index, item in enumerate(new_items) for _ in item.paragraphs)
