@@ -324,8 +324,8 @@ async def test_replace_key_is_refused_on_a_failed_member_while_another_is_marked
         await driver.press("X")
         assert driver.screen_name == "ErrorScreen" and not driver.procedures.requests
         assert "masternode3 is selected" in driver.text and "masternode1" in driver.text
-        await driver.press("escape", "x", "X")
-        await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3, 0xA1))])
+        await driver.press("escape", "g", "x", "G", "X")
+        await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))])
 
 
 async def test_replace_key_on_a_member_page_leaves_no_mark() -> None:

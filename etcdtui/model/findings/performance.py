@@ -20,6 +20,7 @@ from etcdtui.model.cluster.measurements.latency import (
     FSYNC_ALERT_SECONDS,
     FSYNC_RECOMMENDED_SECONDS,
 )
+from etcdtui.model.cluster.measurements.quota import QUOTA_CRITICAL_FRACTION, QUOTA_WARNING_FRACTION
 from etcdtui.model.cluster.measurements.slowness import (
     get_recent_metrics,
     has_slow_disk,
@@ -42,7 +43,6 @@ from etcdtui.model.findings.finding import (
 from etcdtui.model.membership.members import DiskMetrics
 
 # The thresholds of OpenShift's etcdDatabaseQuotaLowSpace alert.
-QUOTA_WARNING_FRACTION, QUOTA_CRITICAL_FRACTION = 0.75, 0.85
 # The thresholds of the etcdDatabaseHighFragmentationRatio alert.
 FRAGMENTED_IN_USE_FRACTION, MIN_FRAGMENTED_BYTES = 0.5, 104_857_600
 QUOTA_WARNING_DAYS = 14  # warn if growth reaches the quota sooner than this

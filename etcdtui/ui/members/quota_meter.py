@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdtui.model.findings.performance import QUOTA_CRITICAL_FRACTION, QUOTA_WARNING_FRACTION
+from etcdtui.model.cluster.measurements.quota import QUOTA_CRITICAL_FRACTION, QUOTA_WARNING_FRACTION
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width
 
 METER_WIDTH = 6

@@ -1,0 +1,3 @@
+"""The shares of its quota above which the size of a database is a problem."""
+
+QUOTA_WARNING_FRACTION, QUOTA_CRITICAL_FRACTION = 0.75, 0.85
