@@ -42,7 +42,6 @@ from etcdtui.model.findings.finding import (
 )
 from etcdtui.model.membership.members import DiskMetrics
 
-# The thresholds of OpenShift's etcdDatabaseQuotaLowSpace alert.
 # The thresholds of the etcdDatabaseHighFragmentationRatio alert.
 FRAGMENTED_IN_USE_FRACTION, MIN_FRAGMENTED_BYTES = 0.5, 104_857_600
 QUOTA_WARNING_DAYS = 14  # warn if growth reaches the quota sooner than this
