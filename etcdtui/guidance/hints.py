@@ -81,7 +81,7 @@ class HintStyle:
     def advise_diagnosis(self, node: str, warning: str = "") -> str:
         """Return a complete instruction to diagnose a node. A command comes last so that it can be copied."""
         return self.choose_wording(
-            f"Press Enter to diagnose {node}. {warning}",
+            f"Press Enter on {node} to diagnose it. {warning}",
             f"{warning} To see why, run: {self.format_cli_command('diagnose', node)}",
         ).strip()
 

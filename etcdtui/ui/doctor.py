@@ -92,7 +92,11 @@ class DoctorScreen(ReadingPage, TextPage):
             title = (*title, (" · ", Role.PLAIN), *_render_verdict(checkup.results))
         self.title_bar.set_line((*title, *(READ_ONLY_NOTICE if read_only else ())))
         paragraphs = [*(task.render_failure() or [Paragraph(muted_line(INTRODUCTION))]), Paragraph(())]
-        for result in checkup.results:
+        # A finished report starts with its failures, which would otherwise be below the first screen.
+        results = list(checkup.results)
+        if task.result:
+            results.sort(key=lambda result: result.state is not DoctorState.FAILED)
+        for result in results:
             paragraphs += _render_result(result, checkup.hosts, read_only=read_only)
         state = "checking…" if task.running else "not checked"
         paragraphs += [Paragraph(muted_line(f"○ {topic:<10}{state}")) for topic in checkup.pending]

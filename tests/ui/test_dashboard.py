@@ -201,6 +201,11 @@ async def test_click_on_a_latency_row_selects_its_member() -> None:
         assert "▸ masternode2" in driver.text
 
 
+async def test_footer_keeps_the_restore_key_in_a_narrow_terminal_without_quorum() -> None:
+    async with drive_app(fakes.make_no_quorum_view(), (60, 24)) as driver:
+        await driver.wait_until(lambda: "R Restore…" in driver.text)
+
+
 async def test_click_on_the_banner_opens_its_finding() -> None:
     async with drive_app(fakes.make_no_quorum_view()) as driver:
         await click_text(driver, "Quorum lost")

@@ -579,7 +579,7 @@ async def test_empty_table_is_repainted_when_its_placeholder_changes() -> None:
             fakes.make_member_down_view(),
             "Gm",
             "masternode3 is already down. Do not take another node down until",
-            "Press Enter to diagnose",
+            "Press Enter on",
         ),
     ],
 )

@@ -77,7 +77,7 @@ def check_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Find
         if diagnosis.cause in CLIENT_LOAD_CAUSES and not diagnosis.step:
             audit_command = view.hints.format_cli_command("diagnose --audit", name)
             step = view.hints.choose_wording(
-                f"Press Enter to diagnose {name}, then a to find the account.",
+                f"Press Enter on {name}, then press a to find the account.",
                 f"Identify the account: {audit_command}",
             )
         summary = capitalize_summary(diagnosis.summary, name)

@@ -56,4 +56,7 @@ def _affects_cluster_status(finding: Finding) -> bool:
         return False
     is_member_warning = finding.member_id is not None and finding.severity is Severity.WARNING
     is_visible_to_clients = finding.harms_clients or finding.code in _CLIENT_VISIBLE_CODES
-    return is_member_warning or is_visible_to_clients or finding.severity is Severity.CRITICAL
+    cannot_restart = finding.code is FindingCode.RESTORE_POD
+    return (
+        is_member_warning or is_visible_to_clients or cannot_restart or finding.severity is Severity.CRITICAL
+    )

@@ -51,8 +51,10 @@ def list_footer_keys(
     hints = [*_list_row_keys(state, selection, recommended_key), _make_hint("b", "Backup", 1)]
     if upload_pending or recommended_key == "u":
         hints.append(_make_hint("u", "Upload", 1))
+    # Without quorum the banner names the restore, so its key stays however narrow the footer is.
+    lacks_quorum = state is not None and state.health.level is HealthLevel.NO_QUORUM
     hints += [
-        _make_hint("R", "Restore…", 2),
+        _make_hint("R", "Restore…", 0 if lacks_quorum else 2),
         _make_hint("colon", "Command", 5),
         _make_hint("question_mark", "Help"),
         _make_hint("q", "Quit", 3),
@@ -146,7 +148,11 @@ def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_
         return []
     hints = [_DETAILS_KEY]
     if isinstance(selection.row, Backup):
-        hints += [_make_hint("c", "Compare", 1), _make_hint("o", "Find object", 3)]
+        hints += [
+            _make_hint("c", "Compare", 1),
+            _make_hint("e", "Explore", 3),
+            _make_hint("o", "Find object", 3),
+        ]
     if selection.pane in (MEMBERS, BACKUPS):
         hints.append(_make_hint("slash", "Filter", 4))
     return [*hints, _make_hint("y", "Copy", 6)]

@@ -16,6 +16,7 @@ from textual.binding import Binding, BindingType
 from textual.geometry import Size
 from textual.strip import Strip
 
+from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, get_palette, muted_line, to_strip
 from etcdtui.ui.textual_private import refresh_scrollbars
 from etcdtui.ui.widgets.column_fit import COLUMN_GAP, ColumnLimits, fit_columns
@@ -333,7 +334,7 @@ class SortableTable(CursorView, Generic[T]):
         if not self._visible_rows:
             text = self.empty_text
             if self._filter:
-                text = f"No row matches {self._filter!r}. Press Esc to show all."
+                text = f"No row matches “{sanitize(self._filter)}”. Press Esc to show all."
             line = muted_line("  " + text) if y == HEADER_LINES else ()
             return to_strip(line, width, styles, base_style)
         if index >= len(self._visible_rows):

@@ -166,12 +166,12 @@ def test_default_next_steps_name_no_dashboard_key_on_the_command_line() -> None:
         ),
         (
             lambda: get_hint_style().advise_diagnosis("m2", "Do not remove it."),
-            "Press Enter to diagnose m2. Do not remove it.",
+            "Press Enter on m2 to diagnose it. Do not remove it.",
             "Do not remove it. To see why, run: etcdtui diagnose m2",
         ),
         (
             lambda: get_hint_style().advise_diagnosis("m2 (10.0.0.2)"),
-            "Press Enter to diagnose m2 (10.0.0.2).",
+            "Press Enter on m2 (10.0.0.2) to diagnose it.",
             "To see why, run: etcdtui diagnose 'm2 (10.0.0.2)'",
         ),
         (

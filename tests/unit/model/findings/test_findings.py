@@ -223,7 +223,7 @@ def test_slow_disks_of_several_members_give_a_single_finding() -> None:
     (reported,) = [f for f in list_findings(view) if f.severity is Severity.WARNING]
     assert reported.summary == "Slow disks (up to 812 ms): masternode1, masternode2 and masternode3."
     assert reported.member_id == 0xA2 and reported.next_step.startswith(
-        "Press Enter to diagnose masternode2. It is the"
+        "Press Enter on masternode2 to diagnose it. It is the"
     )
     assert (
         "masternode3: WAL fsync p99 600 ms" in reported.evidence

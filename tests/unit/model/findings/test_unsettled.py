@@ -9,6 +9,7 @@ from etcdtui.model.cluster.platform import OperatorMemberReport
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.readings import Reading
 from tests.support.clusters.views import (
@@ -62,3 +63,12 @@ def test_restore_pod_in_the_api_is_ignored_once_the_host_has_the_usual_manifest(
     assert FindingCode.RESTORE_POD in list_findings(
         make_healthy_view(api=make_api_reading(pods=pods), hosts=())
     )
+
+
+def test_cluster_with_a_restore_pod_is_not_labelled_healthy():
+    hosts = (change_facts(1, restore_pod=RestorePod.BACKUP), make_host_view(2), make_host_view(3))
+    view = make_healthy_view(hosts=hosts, api=Reading())
+    label, _ = choose_status_label(
+        assess_cluster_health(view), [list_findings(view)[FindingCode.RESTORE_POD]]
+    )
+    assert label == "WARNING"
