@@ -20,7 +20,7 @@ from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.etcd.snapshot.key_inventory import take_inventory
 from etcdtui.etcd.snapshot.space_usage import measure_space
 from etcdtui.etcd.snapshot_stream import SNAPSHOT_REQUEST, decode_snapshot
-from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import translate_os_errors
 from etcdtui.model.cluster.database_usage import SpaceUsage
@@ -56,7 +56,10 @@ def take_live_inventory(
     query_host: QueryHost, view: ClusterView, progress: LiveReadProgress, cancelled: Callable[[], bool]
 ) -> KeyInventory:
     """Measure the running cluster and list its keys. Raises the same errors as ``measure_live_space``."""
-    fallback_hint = "Explore a backup instead: open it from :backups, then press e."
+    fallback_hint = get_hint_style().choose_wording(
+        "Explore a backup instead: open it from :backups, then press e.",
+        f"Measure a backup instead: {format_cli_command('space BACKUP')}",
+    )
     with _open_temporary_snapshot(query_host, view, progress, cancelled, fallback_hint) as path:
         return take_inventory(path, partial(progress, KEYS_PHASE), cancelled)
 
