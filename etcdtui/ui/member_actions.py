@@ -205,7 +205,8 @@ class MemberActions(BaseApp):
         if len(matches) == 1:
             return matches[0]
         names = ", ".join(sanitize(row.member.label, 60) for row in rows)
-        hint = f"The members are {names}." if names else ""
+        subject = "The only member is" if len(rows) == 1 else "The members are"
+        hint = f"{subject} {names}." if names else ""
         self.show_error(NotAllowed(f"No member is called {member_name[:100]!r}.", hint))
         return None
 

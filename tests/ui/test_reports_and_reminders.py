@@ -274,6 +274,25 @@ async def test_dismissed_quorum_guard_reminder_can_be_reopened_by_command() -> N
         await driver.wait_until(lambda: "The quorum guard is on" in driver.text)
 
 
+async def test_quorum_guard_left_off_by_a_restore_is_prompted_once_when_all_members_vote() -> None:
+    reminder = replace(GUARD_REMINDER, since=fakes.NOW, awaited_voters=3)
+    one_member = fakes.make_healthy_view(("masternode1",))  # the other nodes have been deleted
+    async with drive_app(one_member, procedures=fakes.FakeProcedures(guard_reminders=[reminder])) as driver:
+        await driver.show_view(one_member)
+        assert driver.screen_name == "DashboardScreen"
+        await driver.press("colon", *"guard", "enter")
+        await driver.wait_until(lambda: "Members are still missing. Only 1 of 3" in driver.text)
+        assert "ended before" not in " ".join(driver.text.split())
+        driver.time[0] += 2
+        await driver.press("escape")
+        await driver.show_view(fakes.make_healthy_view())
+        await driver.wait_until(lambda: "All members are voting now." in driver.text)
+        driver.time[0] += 2
+        await driver.press("escape")
+        await driver.show_view(fakes.make_healthy_view())
+        assert driver.screen_name == "DashboardScreen"
+
+
 async def test_quorum_guard_turned_off_by_someone_else_can_be_turned_on_by_command() -> None:
     view = fakes.make_healthy_view()
     assert view.api.value is not None

@@ -6,9 +6,13 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.events import Finished, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step
 from etcdtui.procedures.journal.reader import JournalEntry, JournalError, RunRecord
+from etcdtui.procedures.restore.plan import build
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.ui.procedure.banner import render_run_position
 from etcdtui.ui.procedure.run_state import DisplayedRun
@@ -271,3 +275,80 @@ def test_last_stage_and_bar_are_green_only_if_nothing_is_left(
     (line,) = render_run_position(run, 120)
     assert stage in "".join(text for text, _ in line)
     assert [span_role for text, span_role in line if "━" in text] == [role]
+
+
+def make_plan_with_hosts_off() -> Procedure:
+    plan = make_restore_plan(make_restore_survey(make_backup_copy()))
+    others = tuple(replace(node, reached=False) for node in plan.decision.others)
+    return build(plan.id, "prod", replace(plan.decision, others=others))
+
+
+NEXT_STEPS = (
+    "Do not restart masternode1 or its etcd: it is still running the restore pod, which would restore the "
+    "backup again.",
+    *(
+        f"Delete {name} before rebuilding it, or the operator will wait for it: oc delete node {name}"
+        for name in ("masternode2", "masternode3")
+    ),
+    "Rebuild masternode2 and masternode3 with empty disks, one at a time. Keep them off until then.",
+    "Approve the certificate requests, twice for each node: :csr",
+    "When all members vote, turn the quorum guard on: :guard",
+    "Take a backup: b",
+    "Have application owners check what was written after the backup. The report is in "
+    "/home/alice/.local/state/etcdtui/reports/restore-prod-20260921-143000.md.",
+    "After a few days of healthy operation, delete the old data: "
+    "/var/lib/etcd-backup/etcdtui-20260921-143000 on masternode1",
+)
+
+
+async def finish_restore(driver: AppDriver, plan: Procedure) -> None:
+    await start_plan(driver)
+    for phase in group_into_phases(plan.steps):
+        await driver.emit([StepChanged(step.key, StepState.DONE) for step in phase.steps])
+    message = (
+        "prod is restored to 2026-09-21 13:13. 1 of 1 members healthy, but there are 3 control plane nodes."
+    )
+    await driver.emit([Finished(Ending.DONE, message, plan.incomplete, NEXT_STEPS)])
+
+
+@pytest.mark.parametrize("size", [(80, 24), (160, 50)])
+async def test_result_of_a_restore_with_hosts_off_is_shown_in_full(size: tuple[int, int]) -> None:
+    plan = make_plan_with_hosts_off()
+    async with drive_app(size=size, procedures=fakes.FakeProcedures(plan)) as driver:
+        await finish_restore(driver, plan)
+        assert NEXT_STEPS[-1] in " ".join(driver.text.split()) and "for the rest" not in driver.text
+        if size == (160, 50):
+            assert "Redeploy with 1 of 3 members" in driver.text
+            assert "1  Check hosts and scripts" in driver.text
+        await driver.press("d")
+        assert driver.screen_name == "StepDetailsScreen"
+
+
+async def test_step_that_asks_before_its_usual_time_does_not_call_that_a_time_limit() -> None:
+    plan = make_restore_plan(make_restore_survey(make_backup_copy()))
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
+        await start_plan(driver)
+        await driver.emit([StepChanged("no rollout", StepState.VERIFYING)])
+        assert "asks after 1 min whether" in driver.text and "time limit" not in driver.text
+
+
+async def test_footer_names_the_action_of_a_question_whose_checks_are_running() -> None:
+    plan = make_repair_plan()
+    plan = replace(plan, steps=(replace(plan.steps[0], confirmed_with_plan=False),))
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
+        await start_plan(driver)
+        await driver.emit([Progress("start", 1.0, awaiting="Checking")])
+        assert "Checking first…" in driver.text and "⏎ Start the kubelet" in driver.text
+
+
+async def test_plan_that_is_refused_until_the_operator_notices_can_be_tried_again() -> None:
+    procedures = fakes.FakeProcedures()
+    procedures.refusal = NotAllowed("Cannot remove masternode3 yet.", code=Refusal.OPERATOR_LAGGING)
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press("b")
+        await driver.wait_until(lambda: "Press X to try again." in driver.text)
+        procedures.refusal = None
+        driver.time[0] += 2
+        await driver.press("X")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert len(procedures.requests) == 2 and procedures.started == []

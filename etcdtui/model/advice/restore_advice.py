@@ -93,6 +93,7 @@ class RestoreAdvice:
 
     ``reason`` explains ``need``. ``facts`` are labelled lines about etcd, the API and SSH.
     ``survivor_descriptions`` and ``backup_descriptions`` correspond to ``ranked_survivors`` and ``gaps``.
+    ``unusable_data_reason`` says why the cluster cannot continue with the data of a surviving member.
     """
 
     need: RestoreNeed
@@ -103,6 +104,7 @@ class RestoreAdvice:
     backup_descriptions: tuple[str, ...]
     ranked_survivors: tuple[Survivor, ...] = ()
     gaps: tuple[BackupGap, ...] = ()
+    unusable_data_reason: str = ""
 
     @property
     def answer(self) -> str:
@@ -147,6 +149,13 @@ def advise_restore(
     may_have_script = quorum_hosts is None or bool(quorum_hosts)
     if quorum_lost and best_startable is not None and may_have_script:
         alternatives = (*alternatives, _make_quorum_restore_alternative(best_startable, quorum_hosts))
+    unusable_data_reason = ""
+    needs_restore = need in (RestoreNeed.YES, RestoreNeed.ONLY_IF)
+    if quorum_lost and needs_restore and best_startable is not None and not may_have_script:
+        unusable_data_reason = (
+            f"Continuing with the data of {best_startable.name} alone needs quorum-restore.sh "
+            "(OpenShift 4.18 and later), which was not found on any reachable host."
+        )
     has_quorum = health.level in LEVELS_WITH_QUORUM
     return RestoreAdvice(
         need,
@@ -161,6 +170,7 @@ def advise_restore(
         backup_descriptions=tuple(backup_gap.description for backup_gap in gaps) or ("No backup is known.",),
         ranked_survivors=ranked,
         gaps=gaps,
+        unusable_data_reason=unusable_data_reason,
     )
 
 

@@ -28,7 +28,9 @@ from etcdtui.text import join_with_and
 MIN_SOURCES = 2
 # The operator caches the members' health for a minute, and has been seen to take 100 s.
 MAX_OPERATOR_LAG_SECONDS = 180.0
-OPERATOR_LAG_MESSAGE = "the etcd operator has not noticed the failure. Try again within about two minutes."
+OPERATOR_LAG_MESSAGE = (
+    "the etcd operator has not noticed the failure. That usually takes up to two minutes, so try again then."
+)
 _ALIVE_STATES = frozenset(
     {
         MemberState.HEALTHY,

@@ -18,7 +18,7 @@ from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY, GUARD_ON_KEY, make_enable_guard_step
-from etcdtui.procedures.states import StepState
+from etcdtui.procedures.states import Ending, StepState
 from etcdtui.text import format_duration, sanitize
 
 KIND = "debt"
@@ -28,7 +28,8 @@ KIND = "debt"
 class GuardReminder:
     """The guard is off, or may be. ``since`` is epoch seconds, ``overrides`` the previous value.
 
-    ``run`` is empty if no run of this machine turned it off.
+    ``run`` is empty if no run of this machine turned it off. ``awaited_voters`` is the cluster's full size if
+    a restore left the guard off on purpose because hosts were off, and otherwise 0.
     """
 
     run: str
@@ -37,6 +38,7 @@ class GuardReminder:
     who: str
     since: float
     overrides: Any = None
+    awaited_voters: int = 0
 
     def describe(self, now: float) -> str:
         if not self.run:
@@ -44,10 +46,13 @@ class GuardReminder:
                 f"The quorum guard of {sanitize(self.cluster)} is off, but no run on this machine turned it "
                 "off. First find out whether somebody is replacing a member."
             )
+        cause = "ended before turning it on again"
+        if self.awaited_voters:
+            cause = "left it off so that the missing members could join"
         return (
             f"The quorum guard of {sanitize(self.cluster)} has been off for "
             f"{format_duration(now - self.since)}: "
-            f"“{sanitize(self.title)}” by {sanitize(self.who)} ended before turning it on again."
+            f"“{sanitize(self.title)}” by {sanitize(self.who)} {cause}."
         )
 
 
@@ -66,20 +71,31 @@ class GuardRequest:
     def plan(self, context: PlanContext) -> Procedure:
         procedure = plan_enable_guard(self.reminder, procedure_id=context.make_run_id(KIND))
         return add_debug_pod_steps(
-            replace(procedure, warning=_describe_missing_members(context.view)), context.view
+            replace(procedure, warning=describe_missing_members(self.reminder, context.view)), context.view
         )
 
 
-def _describe_missing_members(view: ClusterView) -> str:
+def describe_missing_members(reminder: GuardReminder, view: ClusterView) -> str:
     """Return a warning if the cluster still lacks members, which the quorum guard could keep from joining."""
     health = assess_cluster_health(view)
-    if not health.expected_members:  # It is only set while there are fewer voters than nodes.
+    # The number of nodes is not enough, because the user deletes those that are off before rebuilding them.
+    expected_voters = max(health.expected_members, reminder.awaited_voters)
+    if not 0 < health.quorum.voters < expected_voters:
         return ""
     return (
-        f"Only {health.quorum.voters} of {health.expected_members} members are voting. "
+        f"Only {health.quorum.voters} of {expected_voters} members are voting. "
         "With the quorum guard on, the etcd operator might not add the others. "
         "Turn it on after they have joined."
     )
+
+
+def is_reminder_due(reminder: GuardReminder, view: ClusterView) -> bool:
+    """Return whether to prompt unasked. A guard that is off on purpose stays off until all members vote."""
+    if not reminder.awaited_voters:
+        return True
+    health = assess_cluster_health(view)
+    expected_voters = max(health.expected_members, reminder.awaited_voters)
+    return health.all_voters_healthy and health.quorum.voters >= expected_voters
 
 
 def find_guard_reminders(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]:
@@ -97,9 +113,20 @@ def find_guard_reminders(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]
             or any(_has_enabled_guard_since(other, since) for other in ordered if other is not run)
         ):
             continue
-        overrides = getattr(read_decision(run), "overrides", None)
-        reminders.append(GuardReminder(run.id, run.cluster, run.title, str(run.who), since, overrides))
+        decision = read_decision(run)
+        overrides = getattr(decision, "overrides", None)
+        awaited_voters = _count_awaited_voters(decision) if run.ending is Ending.DONE else 0
+        reminders.append(
+            GuardReminder(run.id, run.cluster, run.title, str(run.who), since, overrides, awaited_voters)
+        )
     return tuple(reminders)
+
+
+def _count_awaited_voters(decision: object) -> int:
+    """Return the cluster's full size if this is the decision of a restore with hosts off, or else 0."""
+    if not getattr(decision, "powered_off_others", ()):
+        return 0
+    return 1 + len(getattr(decision, "others", ()))
 
 
 def is_guard_back_on(reminder: GuardReminder, view: ClusterView) -> bool:

@@ -18,6 +18,8 @@ from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK, ChosenBackup
 
+NEWER_DATA_RISK = "newer"
+
 
 def list_restore_risks(
     view: ClusterView, backup: Backup, chosen_backup: ChosenBackup, survivors: tuple[Survivor, ...]
@@ -163,7 +165,7 @@ def _find_data_loss_risk(
             f"You will lose {lost_text} that {newest_survivor.name} has and the {backup_label} does not."
         )
     return AcceptableRisk(
-        "newer",
+        NEWER_DATA_RISK,
         "Accept the loss of newer data",
         f"{loss_message} Kubernetes itself writes new revisions every second.",
         f"lose {lost_revisions} revisions" if lost_revisions else "lose newer data",

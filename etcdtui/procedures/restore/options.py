@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore_advice import RestoreAdvice, advise_restore
@@ -11,7 +11,7 @@ from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.advice.surviving_data import BackupGap, Survivor
 from etcdtui.model.backups.locations import Backup
 from etcdtui.procedures.restore import selection
-from etcdtui.procedures.restore.acceptance import list_restore_risks
+from etcdtui.procedures.restore.acceptance import NEWER_DATA_RISK, list_restore_risks
 from etcdtui.procedures.restore.survey import Survey
 
 
@@ -20,7 +20,7 @@ class BackupOption:
     """A backup that the user can choose.
 
     ``refusal`` is the reason against it, ``risks`` are the risks to accept, and ``gap`` is how far it is
-    behind the newest known data.
+    behind the newest known data. ``is_only_older`` means that only its age speaks against it.
     """
 
     backup: Backup
@@ -28,6 +28,7 @@ class BackupOption:
     refusal: NotAllowed | None = None
     risks: tuple[AcceptableRisk, ...] = ()
     proposed: bool = False
+    is_only_older: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +74,18 @@ def build_restore_options(survey: Survey, unfinished_message: str = "") -> Resto
         _make_backup_option(survey, backup, gap, backup == proposed_backup)
         for backup, gap in zip(view.known_backups, advice.gaps, strict=True)
     ]
+    if proposed := next((option for option in backups if option.proposed), None):
+        backups = [replace(option, is_only_older=_is_only_older(option, proposed)) for option in backups]
     return RestoreOptions(survey, advice, backups, unfinished_message)
+
+
+def _is_only_older(option: BackupOption, proposed: BackupOption) -> bool:
+    """Return whether the backup is older than the proposed one, and has no further risk but a larger loss."""
+    taken_at, proposed_taken_at = option.backup.taken_at, proposed.backup.taken_at
+    if option.refusal is not None or taken_at is None or proposed_taken_at is None:
+        return False
+    shared_risks = {NEWER_DATA_RISK, *(risk.key for risk in proposed.risks)}
+    return taken_at < proposed_taken_at and all(risk.key in shared_risks for risk in option.risks)
 
 
 def _make_backup_option(survey: Survey, backup: Backup, gap: BackupGap, proposed: bool) -> BackupOption:

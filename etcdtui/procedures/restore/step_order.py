@@ -16,10 +16,10 @@ from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision,
 from etcdtui.procedures.restore.phases import (
     BRING_UP_PHASE,
     CHECK_PHASE,
-    REDEPLOY_PHASE,
     STOP_PHASE,
     VERIFY_PHASE,
     assign_phase,
+    format_redeploy_phase,
 )
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
@@ -69,7 +69,7 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
         ),
         assign_phase(f"Restore etcd on {recovery_host}", *make_restore_script_steps(decision)),
         assign_phase(BRING_UP_PHASE, *bring_up_steps, *make_ovn_restart_steps(decision)),
-        assign_phase(REDEPLOY_PHASE, *rollout_steps),
+        assign_phase(format_redeploy_phase(decision), *rollout_steps),
         assign_phase(
             VERIFY_PHASE,
             *make_final_check_steps(decision),
@@ -99,7 +99,7 @@ def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         ),
         assign_phase(f"Restore the quorum on {decision.recovery.host}", *make_quorum_script_steps(decision)),
         assign_phase(BRING_UP_PHASE, *etcd_only.make_api_and_node_steps(decision)),
-        assign_phase(REDEPLOY_PHASE, *etcd_only.make_etcd_rollout_steps(decision)),
+        assign_phase(format_redeploy_phase(decision), *etcd_only.make_etcd_rollout_steps(decision)),
         assign_phase(VERIFY_PHASE, *make_final_check_steps(decision, ends_run=True)),
     )
     return tuple(chain.from_iterable(phases))

@@ -45,9 +45,9 @@ def render_title(view: ClusterView, backup: Backup) -> Line:
     return (f"Backup {format_backup_time(backup)}", Role.STRONG), (f"  {text}", role)
 
 
-def render_details(view: ClusterView, backup: Backup) -> list[Paragraph]:
+def render_details(view: ClusterView, backup: Backup, *, has_key_hints: bool = True) -> list[Paragraph]:
     """Render what is known about a backup without opening its files."""
-    warnings = _render_warnings(view, backup, _format_verify_hint(view, backup))
+    warnings = _render_warnings(view, backup, _format_verify_hint(view, backup) if has_key_hints else "")
     paragraphs = [*warnings, *_render_time_and_size(view, backup)]
     manifest = backup.manifest
     if manifest is not None:

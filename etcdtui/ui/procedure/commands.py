@@ -9,7 +9,7 @@ from etcdtui.procedures.engine.procedure import Gate, LocalWork, ManualCommand, 
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, format_shell_command, sanitize
 from etcdtui.ui.procedure.banner import render_command_lines
-from etcdtui.ui.rendering.styled_text import Line, Role, truncate_lines, wrap_line
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, truncate_lines, wrap_line
 
 MAX_COMMAND_LINES = 3  # of one command; the details page has it in full
 MAX_LIST_LINES = 7  # of several commands
@@ -34,11 +34,18 @@ def render_gate_commands(procedure: Procedure, step: Step, gate: Gate, width: in
     lines: list[Line] = []
     for position, confirmed in enumerate(confirmed_steps):
         command = _render_command(confirmed, width, details_key)
+        is_only_own_step = len(confirmed_steps) == 1 and confirmed is step
+        if (confirmed.argv or confirmed.manual_commands) and not is_only_own_step:
+            command = [*wrap_line((_format_title(confirmed),), width, 4), *command]
         if lines and len(lines) + len(command) > MAX_LIST_LINES:
             remaining = format_count(len(confirmed_steps) - position, "more step")
             return [*lines, ((f"  and {remaining} · {details_key}: all commands", Role.MUTED),)]
         lines += command
     return lines
+
+
+def _format_title(step: Step) -> Span:
+    return f"  {sanitize(step.title, 200)}", Role.PLAIN
 
 
 def _render_command(step: Step, width: int, details_key: str) -> list[Line]:
@@ -48,8 +55,9 @@ def _render_command(step: Step, width: int, details_key: str) -> list[Line]:
     if not step.argv:
         if not isinstance(step.action, LocalWork):
             return []
-        title = (f"  {sanitize(step.title, 200)}", Role.STRONG)
-        return wrap_line((title, ("  done by etcdtui itself, without a command", Role.MUTED)), width, 4)
+        return wrap_line(
+            (_format_title(step), ("  done by etcdtui itself, without a command", Role.MUTED)), width, 4
+        )
     short_command = format_shell_command(step.argv)
     lines = render_command_lines(ManualCommand(short_command, step.host), width)
     # One more line than the command's, because the host may be on a line of its own.

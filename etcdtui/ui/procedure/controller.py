@@ -10,7 +10,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from etcdtui.errors import EtcdTuiError
+from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.measurements import history
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
@@ -114,7 +115,9 @@ class ProcedureController:
             if self.app.screen is not self.dashboard:
                 self.app.set_timer(PLANNING_NOTICE_DELAY_SECONDS, self._show_planning_notice)
             show_plan = partial(self._show_plan, completed_steps=completed_steps)
-            run_in_background(self.app, make_plan, show_plan, self._handle_planning_error, name=name)
+            plan_again = partial(self._start_planning, make_plan, name, completed_steps=completed_steps)
+            show_error = partial(self._handle_planning_error, plan_again=plan_again)
+            run_in_background(self.app, make_plan, show_plan, show_error, name=name)
 
     def _show_planning_notice(self) -> None:
         """Show a "Planning…" notification, for screens that hide the dashboard's status line."""
@@ -281,10 +284,22 @@ class ProcedureController:
                 self.run.apply_event(event)
         self.show_screen()
 
-    def _handle_planning_error(self, error: EtcdTuiError) -> None:
+    def _handle_planning_error(self, error: EtcdTuiError, plan_again: Callable[[], None]) -> None:
+        """Show why there is no plan. If waiting is all that it takes, offer to plan again."""
+        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
+
         self._finish_planning()
         self._update_screens()
-        self.app.show_error(error)
+        if not (isinstance(error, NotAllowed) and error.code is Refusal.OPERATOR_LAGGING):
+            self.app.show_error(error)
+            return
+        question = QuestionScreen(
+            error.message,
+            (f"{error.hint} Press X to try again.".lstrip(),),
+            (AnswerOption("close", "c", "Close"), AnswerOption("again", "X", "Try again")),
+            title="Not possible yet",
+        )
+        self.app.push_screen(question, lambda choice: plan_again() if choice == "again" else None)
 
     def _handle_start_error(self, run: DisplayedRun, error: EtcdTuiError) -> None:
         if run is self.run:

@@ -9,19 +9,19 @@ from textual.binding import BindingType
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.phases import PlanPhase
 from etcdtui.procedures.engine.procedure import HostJob, Step
-from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.text import format_duration, format_shell_command, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.page import TextPage
 from etcdtui.ui.procedure.commands import format_exact_command
-from etcdtui.ui.procedure.run_state import FINISHED_STATES, DisplayedRun
+from etcdtui.ui.procedure.run_state import FINISHED_STATES, DisplayedRun, DisplayedStep
 from etcdtui.ui.procedure.steps import choose_step_symbol
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line, wrap_line
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, STEP_WARNING_SYMBOL, get_result_symbol
 from etcdtui.ui.widgets.clipboard import copy_text
 
 MAX_OUTPUT_LINES = 200
-LABEL_WIDTH = 9  # cells
+LABEL_WIDTH = 11  # cells
 
 
 def render_phase_details(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]:
@@ -112,7 +112,7 @@ def _render_step_preview(run: DisplayedRun, step: Step) -> list[Paragraph]:
     elif step.gate.kind is GateKind.PHRASE:
         paragraphs.append(_make_labelled_row("you type", sanitize(step.gate.phrase)))
     paragraphs += [
-        _make_labelled_row("changes", sanitize(change.clause, 1000), Role.MUTED)
+        _make_labelled_row(_choose_change_label(record), sanitize(change.clause, 1000), Role.MUTED)
         for change in step.changes or ()
     ]
     return [*paragraphs, *render_step_output(run, step)]
@@ -154,7 +154,7 @@ def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:
             for confirmed_step in list_confirmed_steps(run.procedure, step)
         ]
     for change in step.changes or ():
-        paragraphs.append(_make_labelled_row("changes", sanitize(change.clause, 1000)))
+        paragraphs.append(_make_labelled_row(_choose_change_label(record), sanitize(change.clause, 1000)))
         if change.undo:
             paragraphs.append(_make_labelled_row("undo", sanitize(change.undo, 1000), Role.STRONG))
     if step.cancel_note:
@@ -167,6 +167,11 @@ def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:
             *render_step_output(run, step),
         ]
     return paragraphs
+
+
+def _choose_change_label(record: DisplayedStep) -> str:
+    """Return the label of a change. Its text is in the past tense, which is true only of a finished step."""
+    return "changes" if record.state is StepState.DONE else "afterwards"
 
 
 def _describe_action(step: Step) -> str:

@@ -51,6 +51,8 @@ def render_facts(
         lines = [*wrap_line(((error_message, Role.BAD),), width), *lines]
     margin = [()] if lines and not has_input else []
     confirmation = _render_confirmation(run, width) if reason_for is None else []
+    if run.finished is not None and len(lines) + 1 >= height:
+        margin = []  # the result needs the row
     available_lines = height - 1 - len(margin)
     # The command and the prompt are at the end, and are the last to be cut
     if len(lines) > available_lines:
@@ -156,13 +158,19 @@ def _render_confirmation(run: DisplayedRun, width: int) -> list[Line]:
     if gate.kind is GateKind.PHRASE:
         prompt: Line = (
             ("Type ", Role.PLAIN),
-            (sanitize(gate.phrase), Role.KEY),
+            *_render_phrase(gate.phrase),
             (" and press Enter:", Role.PLAIN),
         )
         if lines:
             lines.append(())
         lines.append(prompt)
     return lines
+
+
+def _render_phrase(phrase: str) -> Line:
+    """Render a phrase to type. Quotation marks show where one of several words begins and ends."""
+    text = (sanitize(phrase), Role.KEY)
+    return (("“", Role.PLAIN), text, ("”", Role.PLAIN)) if " " in phrase else (text,)
 
 
 def render_plan_command(run: DisplayedRun, width: int) -> list[Line]:
@@ -196,7 +204,7 @@ def _render_upcoming_gate(gate: Gate, width: int) -> list[Line]:
     if gate.kind is GateKind.PHRASE:
         line: Line = (
             ("Checking. You can type ", Role.PLAIN),
-            (sanitize(gate.phrase), Role.KEY),
+            *_render_phrase(gate.phrase),
             (" now, and press Enter when prompted.", Role.PLAIN),
         )
     else:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.monitoring.readiness import is_startup_finished
 from etcdtui.ui import requests
 from etcdtui.ui.background import run_in_background
@@ -26,6 +26,7 @@ class QuorumGuardPrompts:
         self.app, self.controller = app, controller
         self._check_due = True
         self._user_requested = False  # if so, also report that the quorum guard is on
+        self._postponed_reminder: GuardReminder | None = None  # shown once all members vote
 
     def schedule_check(self) -> None:
         """Check again later, because a run has finished and may have left the quorum guard off."""
@@ -39,11 +40,22 @@ class QuorumGuardPrompts:
     def prompt_if_due(self) -> None:
         """Check once nothing else is active and the API has had time to report the quorum guard's state."""
         idle = self.controller.is_idle and not self.app.is_user_busy
-        if self._check_due and idle and is_startup_finished(self.app.cluster.view()):
+        if not idle:
+            return
+        view = self.app.cluster.view()
+        if (self._check_due or self._is_postponed_reminder_due(view)) and is_startup_finished(view):
             self._load_reminders()
+
+    def _is_postponed_reminder_due(self, view: ClusterView) -> bool:
+        if self._postponed_reminder is None:
+            return False
+        from etcdtui.procedures.replace.guard_reminder import is_reminder_due
+
+        return is_reminder_due(self._postponed_reminder, view)
 
     def _load_reminders(self) -> None:
         self._check_due = False
+        self._postponed_reminder = None
         run_in_background(
             self.app,
             self.app.procedures.list_guard_reminders,
@@ -54,7 +66,12 @@ class QuorumGuardPrompts:
 
     def _show_prompt(self, reminders: Sequence[GuardReminder]) -> None:
         """Offer to turn the quorum guard on if it is still off. If the user asked, also say when it is on."""
-        from etcdtui.procedures.replace.guard_reminder import find_external_reminders, is_guard_back_on
+        from etcdtui.procedures.replace.guard_reminder import (
+            describe_missing_members,
+            find_external_reminders,
+            is_guard_back_on,
+            is_reminder_due,
+        )
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 
         user_requested = self._user_requested
@@ -73,7 +90,15 @@ class QuorumGuardPrompts:
             self._check_due = True  # try again later
             return
         reminder = reminders[0]  # turning the quorum guard on resolves all of them
+        if not is_reminder_due(reminder, view):
+            self._postponed_reminder = reminder
+            if not user_requested:
+                return
         messages = ["Until it is back on, a rollout can break quorum."]
+        if reminder.awaited_voters and self._postponed_reminder is None:
+            messages.insert(0, "All members are voting now.")
+        elif reminder.awaited_voters and (warning := describe_missing_members(reminder, view)):
+            messages = [f"Members are still missing. {warning}"]
         options = [AnswerOption("later", "l", "Later")]
         if self.app.cluster.read_only:
             messages = [

@@ -6,7 +6,7 @@ from textual import events
 from textual.containers import Container
 
 from etcdtui.procedures.engine.procedure import Step
-from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.states import Ending, GateKind
 from etcdtui.text import sanitize
 from etcdtui.ui.procedure.activity import render_activity
 from etcdtui.ui.procedure.details import render_phase_preview, render_plan_preview
@@ -29,6 +29,16 @@ OUTPUT_TITLE = "Output"
 
 def count_reserved_rows(run: DisplayedRun, width: int) -> int:
     """Return the rows that the panes keep, however long the question or the message above them is."""
+    if _is_done(run):
+        return 0  # the result matters more than steps that are all finished
+    return _count_minimum_rows(run, width)
+
+
+def _is_done(run: DisplayedRun) -> bool:
+    return run.finished is not None and run.finished.ending is Ending.DONE
+
+
+def _count_minimum_rows(run: DisplayedRun, width: int) -> int:
     if width >= MIN_BESIDE_WIDTH:
         return MIN_STEP_ROWS + BORDER_SIZE
     return MIN_STEP_ROWS + (MIN_OUTPUT_ROWS if _needs_output(run) else 0)
@@ -43,7 +53,7 @@ def count_spare_member_rows(run: DisplayedRun, width: int, rows: int) -> int:
         spare_rows = rows - max(len(run.phases) + BORDER_SIZE, PREFERRED_OUTPUT_ROWS)
     else:
         spare_rows = rows - len(run.phases) - PREFERRED_OUTPUT_ROWS
-    kept_rows = count_reserved_rows(run, width)
+    kept_rows = _count_minimum_rows(run, width)
     if not run.has_started:
         kept_rows += len(run.phases) - MIN_STEP_ROWS
     return max(spare_rows, min(MAX_SUMMARY_ROWS, rows - kept_rows))
@@ -102,6 +112,8 @@ class RunPanes(Container):
         """Show the run in this many cells and rows."""
         is_beside = width >= MIN_BESIDE_WIDTH
         self.set_class(is_beside, "-beside")
+        # They are collapsed instead of hidden, so that the list keeps the focus.
+        self.set_class(_is_done(run) and rows < _count_minimum_rows(run, width), "-collapsed")
         phase_count = len(run.phases)
         if is_beside:
             steps_width = min(int(width * STEPS_WIDTH_SHARE), MAX_ROW_WIDTH + BORDER_SIZE)

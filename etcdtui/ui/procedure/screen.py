@@ -177,6 +177,8 @@ class ProcedureScreen(BasePage):
         fact_lines = render_facts(
             self.run, width, free_rows, reason_for=self._reason_for, error_message=self._error_message
         )
+        if self.run.finished is not None and not fact_lines[-1]:
+            fact_lines.pop()  # the blank line below a result is dropped if the row is needed
         return shorten_to_height(
             render_run_banner(self.run, width), max(MIN_BANNER_ROWS, free_rows - len(fact_lines))
         )
@@ -274,6 +276,8 @@ class ProcedureScreen(BasePage):
             labels["enter"] = run.gate.action
         elif UserChoice.PROCEED in run.list_choices():
             labels["enter"] = "Continue"
+        elif run.upcoming_gate.kind is not GateKind.NONE:
+            labels["enter"] = run.upcoming_gate.action
         return labels
 
     def _find_fully_shown_step(self) -> Step | None:

@@ -41,6 +41,8 @@ def _describe_time_limit(run: DisplayedRun, step: Step) -> str:
     state = run.records[step.key].state
     if state is StepState.VERIFYING and step.goal is not None:
         limit_seconds = step.goal.timeout
+        if limit_seconds < step.goal.usual_seconds:  # a "limit" below the usual time would be misleading
+            return f"asks after {format_duration(limit_seconds)} whether to keep waiting"
     elif state is StepState.RUNNING and isinstance(step.action, HostCommand):
         limit_seconds = step.action.timeout
     else:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from typing import ClassVar
 
@@ -15,13 +16,18 @@ from etcdtui.procedures.restore.options import BackupOption, build_restore_optio
 from etcdtui.text import format_number, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.backups import backup_text
-from etcdtui.ui.backups.symbols import format_backup_locations, format_backup_time, make_backup_row_key
+from etcdtui.ui.backups.symbols import format_backup_locations, make_backup_row_key
 from etcdtui.ui.messages import BackupChosen, CompareRequested
 from etcdtui.ui.procedure.restore_stages import RestoreStage
 from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
 from etcdtui.ui.restore.choice import ChoiceWithDetails
-from etcdtui.ui.restore.text import format_loss_cell, format_restorability_cell, render_backup_offer
+from etcdtui.ui.restore.text import (
+    format_distinct_time,
+    format_loss_cell,
+    format_restorability_cell,
+    render_backup_offer,
+)
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.table import Column, SortableTable
 from etcdtui.ui.widgets.text_view import TextView
@@ -30,11 +36,11 @@ from etcdtui.ui.widgets.text_view import TextView
 class BackupOfferTable(SortableTable[BackupOption]):
     BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "choose", "Choose a host", show=True)]
 
-    def __init__(self) -> None:
+    def __init__(self, format_time: Callable[[BackupOption], str]) -> None:
         columns: list[Column[BackupOption]] = [
             Column(
                 "TAKEN",
-                lambda backup_offer: (format_backup_time(backup_offer.backup), Role.PLAIN),
+                lambda backup_offer: (format_time(backup_offer), Role.PLAIN),
                 lambda backup_offer: backup_offer.backup.taken_at or 0.0,
                 min_width=16,
             ),
@@ -77,7 +83,7 @@ class RestoreBackupScreen(RestorePage):
         super().__init__(result)
         self.offer = result.offer
         self._last_listings: list[tuple[BackupCopy, ...] | None] | None = None  # one for each location
-        self.table = BackupOfferTable()
+        self.table = BackupOfferTable(lambda backup_offer: format_distinct_time(backup_offer, self.offer))
         self.details_pane = TextView(id="beside")
         self.choice = ChoiceWithDetails(self.table, self.details_pane, lambda _: len(self.offer.backups) + 1)
 
@@ -130,9 +136,9 @@ class RestoreBackupScreen(RestorePage):
             self.show_refusal(NotAllowed("No backup is known.", hint))
             return
         self.message_bar.set_builder(lambda width: render_backup_offer(backup_offer, width))
-        self.details_pane.border_title = f"Backup {format_backup_time(backup_offer.backup)}"
+        self.details_pane.border_title = f"Backup {format_distinct_time(backup_offer, self.offer)}"
         self.details_pane.set_paragraphs(
-            backup_text.render_details(self.offer.survey.view, backup_offer.backup)
+            backup_text.render_details(self.offer.survey.view, backup_offer.backup, has_key_hints=False)
         )
         self.details_pane.scroll_home(animate=False)
 

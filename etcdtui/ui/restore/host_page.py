@@ -17,12 +17,16 @@ from etcdtui.procedures.restore.text import format_full_plan_lines
 from etcdtui.text import sanitize
 from etcdtui.ui import keys, requests
 from etcdtui.ui.background import run_in_background
-from etcdtui.ui.backups.symbols import format_backup_time
 from etcdtui.ui.procedure.restore_stages import RestoreStage
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line, plain_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
 from etcdtui.ui.restore.choice import ChoiceWithDetails
-from etcdtui.ui.restore.text import join_text_lines, render_host_consequences, render_host_offer
+from etcdtui.ui.restore.text import (
+    format_distinct_time,
+    join_text_lines,
+    render_host_consequences,
+    render_host_offer,
+)
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList, ListEntry
 from etcdtui.ui.widgets.text_view import TextView
@@ -42,6 +46,7 @@ class RestoreHostScreen(RestorePage):
     def __init__(self, survey_result: FinishedSurvey, backup_offer: BackupOption) -> None:
         super().__init__(survey_result)
         self.backup_offer = backup_offer
+        self._backup_time = format_distinct_time(backup_offer, survey_result.offer)
         self.hosts: dict[str, HostOption] = {
             host.name: host for host in list_host_options(survey_result.offer.survey, backup_offer.backup)
         }
@@ -66,10 +71,7 @@ class RestoreHostScreen(RestorePage):
 
     @on(ItemList.Moved)
     def _show_explanation(self) -> None:
-        message = (
-            f"Backup {format_backup_time(self.backup_offer.backup)} is restored on one host. "
-            "The others then join it."
-        )
+        message = f"Backup {self._backup_time} is restored on one host. The others then join it."
         self.message_bar.set_lines([plain_line(message)], indent=0)
         host = self._selected_host
         if host is None or self.survey_result is None:

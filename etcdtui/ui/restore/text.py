@@ -57,6 +57,18 @@ def render_restore_title(question: str, survey_age: float | None) -> Line:
     return title, (f"  hosts checked {age_text}", Role.MUTED)
 
 
+def format_distinct_time(backup_offer: BackupOption, offer: RestoreOptions) -> str:
+    """Format the backup's time, with seconds if another backup was taken in the same minute."""
+    backup = backup_offer.backup
+    text = format_backup_time(backup)
+    if backup.taken_at is None:
+        return text
+    minute = backup.taken_at // 60
+    times = (other.backup.taken_at for other in offer.backups)
+    is_ambiguous = sum(taken_at is not None and taken_at // 60 == minute for taken_at in times) > 1
+    return f"{text}:{int(backup.taken_at % 60):02}" if is_ambiguous else text
+
+
 def render_wrapped_error(error: EtcdTuiError, width: int) -> list[Line]:
     """Render an error and its next step, wrapped to this width."""
     return [
@@ -110,6 +122,8 @@ def render_advice(offer: RestoreOptions, *, has_member_data: bool, max_backups: 
     advice = offer.advice
     paragraphs = _render_unfinished_restore(offer.unfinished_message) if offer.unfinished_message else []
     paragraphs.append(Paragraph((NEED_SYMBOLS[advice.need], (sanitize(advice.answer, 1000), Role.STRONG)), 2))
+    if advice.unusable_data_reason:
+        paragraphs.append(Paragraph(plain_line(f"  {sanitize(advice.unusable_data_reason, 1000)}"), 2))
     for alternative in advice.alternatives:
         paragraphs += [Paragraph(()), *_render_alternative(alternative)]
     paragraphs.append(Paragraph(()))
@@ -167,7 +181,7 @@ def _render_backup_losses(offer: RestoreOptions, max_rows: int) -> list[Paragrap
         else:
             loss = backup_offer.gap.loss
             role = Role.PLAIN
-        backup_time = fit_to_width(f"  {format_backup_time(backup_offer.backup)}", LOSS_COLUMN_OFFSET)
+        backup_time = fit_to_width(f"  {format_distinct_time(backup_offer, offer)}", LOSS_COLUMN_OFFSET)
         paragraphs.append(Paragraph(((backup_time, role), (sanitize(loss), role)), LOSS_COLUMN_OFFSET))
     omitted_count = len(ordered) - max_rows
     if omitted_count > 0:
@@ -192,6 +206,8 @@ def format_restorability_cell(backup_offer: BackupOption) -> Span:
         return ("✗ not local", Role.WARN) if role is Role.GOOD else (text, role)
     if backup_offer.proposed:
         return "✓ proposed", Role.GOOD
+    if backup_offer.is_only_older:
+        return "○ older", Role.PLAIN
     return ("▲ needs confirmation", Role.WARN) if backup_offer.risks else ("✓ verified", Role.GOOD)
 
 

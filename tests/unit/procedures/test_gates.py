@@ -6,7 +6,7 @@ import pytest
 
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.events import StepChanged
-from etcdtui.procedures.engine.procedure import Gate, LocalWork, ManualTask
+from etcdtui.procedures.engine.procedure import Gate, LocalWork, ManualTask, Step
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_shell_command
@@ -140,3 +140,21 @@ def test_member_removal_confirmation_keeps_the_age_of_the_backup_up_to_date():
     assert "3 min old" in render_gate(run)
     cluster.now = lambda: NOW + 420
     assert "10 min old" in render_gate(run)
+
+
+def test_commands_of_later_steps_are_labelled_and_a_phrase_of_several_words_is_quoted():
+    gate = Gate(GateKind.PHRASE, "lose 873 revisions", "Sure?")
+    question = Step("ask", "Accept the loss", "", gate=gate)
+    command = make_command_step()
+    text = render_gate(wait_at(make_procedure(question, command), question, gate))
+    assert f"{command.title} $ short-thing" in text
+    assert "Type “lose 873 revisions” and press Enter:" in text
+
+
+def test_change_is_labelled_as_a_later_state_until_its_step_is_done():
+    plan = make_restore_plan(make_restore_survey(make_backup_copy()))
+    step = next(step for step in plan.steps if step.key.startswith("stop etcd"))
+    for state, label in ((StepState.RUNNING, "afterwards"), (StepState.DONE, "changes")):
+        run = replay_events(plan, [StepChanged(step.key, state)])
+        text = join_lines(part.line for part in render_phase_details(run, run.find_phase(step)))
+        assert f"{label} {step.changes[0].clause}" in text

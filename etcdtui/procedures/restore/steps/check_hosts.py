@@ -32,7 +32,8 @@ def make_host_check_step(decision: RestoreTargets, recovery_host_check: Check) -
 
 @precheck(Refusal.NO_HOST)
 def _check_hosts_reachable(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    for node in (decision.recovery, *decision.reachable_others):
+    nodes = (decision.recovery, *decision.reachable_others)
+    for node in nodes:
         try:
             context.runner(node.host).run(("true",), timeout=selection.HOST_TIMEOUT)
         except EtcdTuiError as exc:
@@ -41,7 +42,10 @@ def _check_hosts_reachable(context: StepContext, decision: RestoreTargets) -> Ch
                 f"{node.host} is unreachable by SSH: {exc.message} Restore access, or plan again.",
                 code=Refusal.NEEDS_SSH,
             )
-    return CheckResult(True, "SSH works on every host.")
+    message = f"SSH works on {join_with_and([node.host for node in nodes])}."
+    if unreachable_hosts := [node.host for node in decision.powered_off_others]:
+        message += f" The plan leaves out {join_with_and(unreachable_hosts)}, which did not respond."
+    return CheckResult(True, message)
 
 
 def make_recovery_host_check(decision: RestoreDecision) -> Check:

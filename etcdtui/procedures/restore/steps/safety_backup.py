@@ -122,7 +122,9 @@ def _make_continue_without_backup_step() -> Step:
         was_impossible = context.get_fact(FRESH_BACKUP_STEP_KEY, "not_needed") is True
         if was_impossible:
             return CheckResult(False, "none was tried.")
-        return CheckResult(True, "it was taken, or skipped with a reason.")
+        if context.get_fact(FRESH_BACKUP_STEP_KEY, "skipped") is True:
+            return CheckResult(True, "you have already chosen to continue without it.")
+        return CheckResult(True, "a fresh backup was possible, so there is nothing to confirm.")
 
     def make_gate(context: StepContext) -> Gate:
         return Gate(

@@ -9,10 +9,13 @@ from etcdtui.procedures import registry
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT
 from etcdtui.procedures.journal.reader import JournalEntry, PlannedStep
+from etcdtui.procedures.replace.guard_reminder import find_guard_reminders
+from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY
 from etcdtui.procedures.reports.durations import find_earlier_durations, format_elapsed, measure_step_seconds
 from etcdtui.procedures.reports.run_steps import describe_incompleteness, list_step_results
 from etcdtui.procedures.reports.run_text import format_raw_records, format_run_details
 from etcdtui.procedures.restore.plan import build
+from etcdtui.ui.journal.run_text import build_journal_row
 from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
 from tests.support.records import make_record, record_plan
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
@@ -144,6 +147,20 @@ def test_finished_run_tells_what_it_left_to_do(restore_plan):
     decision = replace(decision, others=tuple(replace(node, reached=False) for node in decision.others))
     plan = build(restore_plan.id, "prod", decision)
     assert describe_incompleteness(record_plan(plan, end)) == plan.incomplete != ""
+    row = build_journal_row(record_plan(plan, end))
+    assert (row.symbol[0], row.label) == ("▲", "partly done")
+    assert row.incomplete == "2 control plane nodes are missing"
+
+
+@pytest.mark.parametrize(("ending", "awaited_voters"), [("done", 3), ("failed", 0)])
+def test_only_a_completed_restore_with_hosts_off_leaves_the_guard_off_on_purpose(
+    restore_plan, ending, awaited_voters
+):
+    others = tuple(replace(node, reached=False) for node in restore_plan.decision.others)
+    plan = build(restore_plan.id, "prod", replace(restore_plan.decision, others=others))
+    entries = [replace(make_entry(1, "work"), step=GUARD_OFF_KEY), make_entry(9, "finished", ending=ending)]
+    (reminder,) = find_guard_reminders([record_plan(plan, entries)])
+    assert reminder.awaited_voters == awaited_voters
 
 
 def test_step_time_leaves_out_the_wait_for_the_user_and_an_interruption():

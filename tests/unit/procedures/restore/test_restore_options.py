@@ -15,6 +15,7 @@ from etcdtui.procedures.restore.options import RestoreOptions, build_restore_opt
 from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.service import Operations
 from etcdtui.remote.etcd_data import DatabaseOnDisk
+from etcdtui.ui.restore.text import format_distinct_time, format_restorability_cell
 from tests.support.clusters.views import NOW
 from tests.support.procedures.fakes import FakeContext, FakeRunner
 from tests.support.restore.builders import (
@@ -116,3 +117,17 @@ def test_host_scan_before_a_restore_reports_progress_for_each_host(
     assert any("revision 900" in update.message for update in by_host["masternode1"])
     assert by_host["masternode1"][-1].finished and not by_host["masternode1"][-1].failed
     assert by_host["masternode2"][-1].failed and "does not answer" in by_host["masternode2"][-1].message
+
+
+def test_backups_of_one_minute_show_seconds_and_only_a_further_risk_needs_confirmation() -> None:
+    minute_start = 7200 + NOW % 60
+    copies = (
+        make_backup_copy(ago=minute_start - 40),
+        make_backup_copy(ago=minute_start - 5, revision=700),
+        make_backup_copy(ago=minute_start + 3600, revision=600, dirty=True),
+    )
+    offer = build_restore_options(make_restore_survey(*copies))
+    times = [format_distinct_time(option, offer) for option in offer.backups]
+    assert [time[16:] for time in times] == [":40", ":05", ""]
+    labels = [format_restorability_cell(option)[0] for option in offer.backups]
+    assert labels == ["✓ proposed", "○ older", "▲ needs confirmation"]

@@ -22,7 +22,13 @@ from etcdtui.procedures.restore.steps import quorum_script
 from etcdtui.procedures.restore.steps.run_script import make_safety_copy_steps
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.states import GateKind
-from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_healthy_view, make_host_view
+from tests.support.clusters.views import (
+    NOW,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+)
 from tests.support.procedures.fakes import FakeContext, FakeRunner
 from tests.support.records import rebuild_from_record, serialize_decision
 from tests.support.restore.builders import list_step_keys, make_view_without_quorum
@@ -330,3 +336,15 @@ def test_undo_before_the_script_ran_leaves_the_original_data_in_place(
     assert_original_state(etcd_only_sandbox.recovery_host)
     assert_original_state(etcd_only_sandbox.other_host)
     assert make_safety_copy_steps(make_sandbox_decision(etcd_only_sandbox))[1].already_done is not None
+
+
+def test_advice_says_why_surviving_data_cannot_be_used_only_if_no_host_has_the_script() -> None:
+    survey = make_quorum_survey(900, 950, 900)
+    silent = Reading[float](None, None, Problem(Fault.SILENT, "No answer."), NOW - 60)
+    hosts_off = (replace(make_host_view(number), link=silent) for number in (1, 2))
+    view = make_view_without_quorum(hosts=(*hosts_off, make_host_view(3)))
+    survivors = [survivor for survivor in survey.survivors if survivor.name == "masternode3"]
+    reason = advise_restore(view, survivors, (), frozenset()).unusable_data_reason
+    assert "data of masternode3 alone needs quorum-restore.sh" in reason
+    for hosts in (None, frozenset({"masternode3"})):
+        assert not advise_restore(view, survivors, (), hosts).unusable_data_reason
