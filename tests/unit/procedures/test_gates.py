@@ -95,7 +95,8 @@ def test_details_of_the_confirmation_to_stop_etcd_list_every_stop_command(scenar
     plan = make_procedure(*SCENARIO_INSTANCES[scenario_class].steps)
     step = plan.get_step("begin")
     run = wait_at(plan, step, step.gate)
-    assert "$ " in render_gate(run) and f"Type {step.gate.phrase} and" in render_gate(run)
+    phrase = f"“{step.gate.phrase}”" if " " in step.gate.phrase else step.gate.phrase
+    assert "$ " in render_gate(run) and f"Type {phrase} and" in render_gate(run)
     text = join_lines(part.line for part in render_phase_details(run, run.find_phase(step)))
     stops = [later for later in plan.steps if later.key.startswith("stop ")]
     assert stops and all(

@@ -127,7 +127,8 @@ def test_backups_of_one_minute_show_seconds_and_only_a_further_risk_needs_confir
         make_backup_copy(ago=minute_start + 3600, revision=600, dirty=True),
     )
     offer = build_restore_options(make_restore_survey(*copies))
-    times = [format_distinct_time(option, offer) for option in offer.backups]
+    options = [option for option in offer.backups if option.refusal is None]
+    times = [format_distinct_time(option, offer) for option in options]
     assert [time[16:] for time in times] == [":40", ":05", ""]
-    labels = [format_restorability_cell(option)[0] for option in offer.backups]
+    labels = [format_restorability_cell(option)[0] for option in options]
     assert labels == ["✓ proposed", "○ older", "▲ needs confirmation"]
