@@ -478,7 +478,8 @@ async def test_hostile_text_is_shown_as_plain_text_on_every_restore_page() -> No
         unfinished_restore=hostile,
     )
     async with drive_app(procedures=procedures) as driver:
-        await open_advice(driver)
+        await driver.press("R")
+        await driver.wait_until(lambda: "hosts checked" in driver.text)  # the long names fill the page
         pages = [driver.text]
         for key in ("enter", "enter", "enter"):
             await driver.press(key)
