@@ -24,6 +24,7 @@ from etcdtui.config import clusters
 from etcdtui.drill.demo import INITIAL_BACKUP_COUNT, Demo, collect_demo_findings
 from etcdtui.lab.demo import Lab
 from etcdtui.lab.faults.load import NAMESPACE
+from etcdtui.lab.paths import DEMO_STORE_NAME
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.procedure import Gate
@@ -250,7 +251,7 @@ def main() -> None:
     directory.mkdir(parents=True, exist_ok=True)
     os.environ["TEXTUAL_THEME"] = DARK_THEME.name
     os.environ.pop("NO_COLOR", None)
-    with Lab(on_progress=print) as lab:
+    with Lab(store_name=DEMO_STORE_NAME, on_progress=print) as lab:
         is_complete = asyncio.run(run_app_and_capture(lab, directory))
     if not is_complete:
         raise SystemExit(f"The screen did not reach the expected state. See {directory / 'stuck.svg'}.")
