@@ -201,8 +201,10 @@ def test_hosts_with_merely_similar_names_are_not_merged(
 
 
 def test_duplicate_host_is_no_longer_queried_or_watched_after_it_is_merged(
-    start_cluster: StartCluster,
+    start_cluster: StartCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # A poll would fail and remove the candidates that this test adds.
+    monkeypatch.setattr("etcdtui.monitoring.watchers.watcher.Watcher.start", lambda _: None)
     cluster = start_with_duplicate_host(start_cluster)
     access = HostAccess(hostname="masternode1.example.com", etcdctl="etcdctl", certificate="/c")
     for name in ("masternode1.example.com", "masternode1"):
