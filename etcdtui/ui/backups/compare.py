@@ -306,6 +306,7 @@ class CompareScreen(RecoveryPage):
         self.groups.display = shows_both or self._open_group is None
         self.objects.display = shows_both or self._open_group is not None
         self.split_view.fit_table(len(self.groups.keys))
+        self.message_bar.set_builder(self._render_summary)
         if group is not None and self.objects.display:
             self.objects.empty_text = self._describe_empty_result()
             self.objects.set_rows(self._listed_by_group.get(_get_group_key(group), ()))
@@ -372,9 +373,11 @@ class CompareScreen(RecoveryPage):
                     (" to show all.", Role.MUTED),
                 )
             )
-        if self._deleted_namespaces and self._open_group is None:
+        # While both tables are shown, the summary keeps its height, or the rows would move under a click.
+        shows_both = self.groups.display and self.objects.display
+        if self._deleted_namespaces and (self._open_group is None or shows_both):
             recover_hint: Line = ()
-            if not self.app.is_action_disabled("recover"):
+            if self._open_group is None and not self.app.is_action_disabled("recover"):
                 recover_hint = (
                     ("  Press ", Role.PLAIN),
                     ("n", Role.KEY),
@@ -394,6 +397,8 @@ class CompareScreen(RecoveryPage):
                     ("  Enter: show the object · o: find it in backups", Role.MUTED),
                 )
             )
+        elif shows_both:
+            lines.append(muted_line("Press Enter to choose one of its objects."))
         return [part for line in lines for part in wrap_line(line, width)]
 
 
