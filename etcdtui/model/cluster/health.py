@@ -111,7 +111,7 @@ class ClusterHealth:
     def is_stalled_with_leader(self) -> bool:
         """Whether reads time out although a majority follows the leader, as in an overloaded cluster.
 
-        A leader that does not hear from a majority steps down within seconds, so this is not a partition.
+        A leader that loses contact with a majority steps down within seconds, so this is not a partition.
         """
         leader = self.leader
         if self.level is not HealthLevel.NO_QUORUM or leader is None or not leader.is_running:
