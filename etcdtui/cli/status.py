@@ -102,13 +102,15 @@ def _run_status_command(options: argparse.Namespace) -> int:
         cluster.wait(are_locations_listed, stores_timeout)
         cluster.wait(has_enough_metrics, min(METRICS_WAIT_TIMEOUT, timeout))
         cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, etcd_timeout))
-        view = cluster.wait(
+        wait_for_verdict = partial(
+            cluster.wait,
             lambda latest_view: (
                 is_verdict_confirmed(latest_view)
                 and not assess_cluster_health(latest_view).needs_second_opinion
             ),
             CONFIRMATION_SECONDS,
         )
+        view = wait_for_verdict()
         # For an unhealthy cluster, the probes take the profile.
         if (
             log_check is not None
@@ -117,7 +119,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
         ):
             cluster.collect_profile()
             # The reads that were made meanwhile show whether the slowness lasts.
-            view = cluster.wait(is_verdict_confirmed, CONFIRMATION_SECONDS)
+            view = wait_for_verdict()
         latest_view = diagnose_members(
             cluster, options.timeout or DIAGNOSIS_TIMEOUT, on_error=print_probe_error
         )

@@ -27,7 +27,7 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.client_rules import diagnose_client_load
 from etcdtui.model.diagnosis.link_rules import diagnose_slow_link
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
-from etcdtui.model.diagnosis.resource_rules import REMOVE_CPU_LIMIT_STEP, list_host_causes
+from etcdtui.model.diagnosis.resource_rules import list_host_causes
 from etcdtui.model.diagnosis.unexplained_slowness import (
     diagnose_from_history,
     list_local_signs,
@@ -84,8 +84,9 @@ def _find_cached(view: IdentityKey[ClusterView]) -> Mapping[int, Diagnosis]:
 def _get_shared_cause(diagnoses: Mapping[int, Diagnosis], member_count: int) -> Cause | None:
     causes = {diagnosis.cause for diagnosis in diagnoses.values()}
     is_shared = len(diagnoses) == member_count > 1 and len(causes) == 1
-    if all(diagnosis.step == REMOVE_CPU_LIMIT_STEP for diagnosis in diagnoses.values()):
-        return None  # there is nothing left to look for
+    is_certain = all(diagnosis.confidence is Confidence.CERTAIN for diagnosis in diagnoses.values())
+    if is_certain and causes == {Cause.SHORT_OF_CPU}:
+        return None  # only a CPU limit makes that certain, and it leaves nothing to look for
     return causes.pop() if is_shared and causes <= _SHARED_PARTS_BY_CAUSE.keys() else None
 
 

@@ -29,7 +29,6 @@ IDLE_DEVICE_FRACTION, SATURATED_DEVICE_FRACTION = 0.2, 0.8  # of the time with a
 # A process is named only if it uses at least this much, and this share of what all others use.
 HEAVY_PROCESS_CORES, HEAVY_IO_BYTES_PER_SECOND, MIN_PROCESS_SHARE = 0.5, 512 << 10, 0.25
 HEAVY_PROCESS_MEMORY_FRACTION = 0.1  # of the host's memory
-REMOVE_CPU_LIMIT_STEP = "Remove etcd's CPU limit"
 
 
 def list_host_causes(member: ProfiledMember) -> list[Diagnosis]:
@@ -133,7 +132,7 @@ def _diagnose_cpu_shortage(member: ProfiledMember) -> Diagnosis | None:
             f"{summary}: it has a CPU limit",
             (reason, *delay_reasons),
             Confidence.CERTAIN,
-            REMOVE_CPU_LIMIT_STEP,
+            "Remove etcd's CPU limit",
         )
     # Steal time delays responses, but does not explain getting none at all, as from a frozen process.
     has_responded = delay is not None or member.profile.metrics is not None

@@ -128,11 +128,7 @@ def test_ordinary_load_has_no_bottleneck():
             ["buildah (pod ci/build-1)"],
         ),
         (make_member_profile(requests=0.02, traffic=Traffic(compacting=0.7)), Cause.COMPACTING, []),
-        (
-            make_member_profile(fsync=0.2, requests=0.02, traffic=Traffic(compacting=0.7)),
-            Cause.SLOW_DISK,
-            ["vda4"],
-        ),
+        (make_member_profile(fsync=0.2, traffic=Traffic(compacting=0.7)), Cause.SLOW_DISK, ["vda4"]),
         (make_member_profile(fsync=0.2, traffic=Traffic(defragmenting=True)), Cause.DEFRAGMENTING, []),
         (make_member_profile(requests=0.05, traffic=Traffic(60 * MIB)), Cause.LARGE_READS, []),
         (
