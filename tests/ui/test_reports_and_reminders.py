@@ -274,6 +274,17 @@ async def test_dismissed_quorum_guard_reminder_can_be_reopened_by_command() -> N
         await driver.wait_until(lambda: "The quorum guard is on" in driver.text)
 
 
+async def test_enter_in_the_dialog_of_the_guard_command_opens_the_plan() -> None:
+    async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.press("escape", "colon", *"guard", "enter")
+        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        driver.time[0] += 2
+        await driver.press("enter")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        assert driver.procedures.started == []
+
+
 async def test_quorum_guard_left_off_by_a_restore_is_prompted_once_when_all_members_vote() -> None:
     reminder = replace(GUARD_REMINDER, since=fakes.NOW, awaited_voters=3)
     one_member = fakes.make_healthy_view(("masternode1",))  # the other nodes have been deleted

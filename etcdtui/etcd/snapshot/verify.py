@@ -335,7 +335,7 @@ def _check_cluster(structure: StructureReport, snapshot_facts: SnapshotFacts, pr
                 name, CheckOutcome.NOT_APPLICABLE, "Not readable: the structure is broken.", tuple(problems)
             )
         return Check(name, CheckOutcome.FAILED, problems[0], tuple(problems[1:]))
-    members = join_with_and([f"{member.label} ({member.hex_id})" for member in snapshot_facts.members])
+    members = join_with_and([f"{member.stored_label} ({member.hex_id})" for member in snapshot_facts.members])
     version = f", cluster version {snapshot_facts.cluster_version}" if snapshot_facts.cluster_version else ""
     text = f"Members {members}{version}, revision {format_number(snapshot_facts.revision)}."
     active = tuple(

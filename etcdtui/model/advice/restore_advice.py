@@ -108,8 +108,9 @@ class RestoreAdvice:
 
     @property
     def answer(self) -> str:
-        separator = " " if self.need is RestoreNeed.ONLY_IF else ". "  # its reason completes the sentence
-        return f"{self.need.value}{separator}{self.reason}"
+        if self.need is RestoreNeed.ONLY_IF:  # its reason completes the sentence
+            return f"Restore {self.need.value} {self.reason}"
+        return f"{self.need.value}. {self.reason}"
 
     @property
     def recommends_restore(self) -> bool:
@@ -153,8 +154,8 @@ def advise_restore(
     needs_restore = need in (RestoreNeed.YES, RestoreNeed.ONLY_IF)
     if quorum_lost and needs_restore and best_startable is not None and not may_have_script:
         unusable_data_reason = (
-            f"Continuing with the data of {best_startable.name} alone needs quorum-restore.sh "
-            "(OpenShift 4.18 and later), which was not found on any reachable host."
+            f"A restore here uses a backup. To use the data of {best_startable.name} instead, a reachable "
+            "host would need quorum-restore.sh (OpenShift 4.18 and later)."
         )
     has_quorum = health.level in LEVELS_WITH_QUORUM
     return RestoreAdvice(

@@ -141,7 +141,7 @@ def _compare_member_lists(recorded: Iterable[Member], actual: Iterable[Member]) 
 
 
 def _format_members(members: Iterable[Member]) -> str:
-    return join_with_and([f"{member.label} ({member.hex_id})" for member in members]) or "none"
+    return join_with_and([f"{member.stored_label} ({member.hex_id})" for member in members]) or "none"
 
 
 def _compare_member(recorded: Member, actual: Member) -> Iterator[Mismatch]:

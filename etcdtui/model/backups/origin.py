@@ -125,7 +125,7 @@ def _compare_members(
     if len(common) == len(current) == len(stored):
         return make_own_verdict(f"same names and IDs ({join_with_and(common)})")
     if common:
-        departed = [stored[member_id].label for member_id in stored if member_id not in current]
+        departed = [stored[member_id].stored_label for member_id in stored if member_id not in current]
         joined = [current[member_id].label for member_id in current if member_id not in stored]
         replaced = [name for name in departed if name in joined]
         changes: list[str] = []
@@ -156,7 +156,9 @@ def _compare_members(
     if shared_names:
         reason = f"only the names match ({join_with_and(shared_names)}), but no ID or address does"
     else:
-        its_members = join_with_and([f"{member.label} ({member.hex_id})" for member in stored.values()])
+        its_members = join_with_and(
+            [f"{member.stored_label} ({member.hex_id})" for member in stored.values()]
+        )
         reason = f"its members are {its_members}, and none of them is in this cluster"
     return OriginVerdict(Origin.OTHER, f"Taken from another cluster: {reason}.")
 

@@ -168,7 +168,7 @@ class SnapshotFacts:
         return tuple(f"{alarm.kind} on {self._format_members((alarm.member_id,))}" for alarm in self.alarms)
 
     def _format_members(self, ids: Iterable[int]) -> str:
-        labels = {member.id: member.label for member in self.members}
+        labels = {member.id: member.stored_label for member in self.members}
         return join_with_and([labels.get(member_id, f"{member_id:x}") for member_id in ids])
 
 
@@ -209,7 +209,7 @@ class SnapshotVerification:
                 f"{self.name} is good: checksum and structure are valid, "
                 f"revision {format_number(facts.revision)}, "
                 f"{format_large_count(facts.live_keys, 'live key')}, members "
-                f"{join_with_and([member.label for member in facts.members])}."
+                f"{join_with_and([member.stored_label for member in facts.members])}."
             )
         if self.lacks_only_digest:
             qualifier, subject = "not a snapshot", "It"

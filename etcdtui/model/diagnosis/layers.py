@@ -154,7 +154,7 @@ def _check_tls(evidence: Evidence) -> _LayerResult:
     )
     if rejected:
         ports = join_with_and(sorted({attempt.port.value for attempt in rejected}))
-        return LayerStatus.BAD, f"{ports} certificate: {rejected[0].verify_message}", details
+        return LayerStatus.BAD, f"{ports} port: {rejected[0].verify_message}", details
     failed_handshakes = [
         attempt for attempt in attempts if attempt.problem is not None and attempt.problem.fault is Fault.TLS
     ]

@@ -12,7 +12,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.etcd_versions import list_known_defects
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.report import Cause, get_diagnosis
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
@@ -49,6 +49,9 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             summary = f"{report.headline}."
             if report.reasons:
                 evidence.append(f"Evidence: {report.reasons[0].rstrip('.')}.")
+        if _is_being_updated(view, row):
+            summary = f"{summary.rstrip('.')}. The etcd operator is updating it."
+            evidence.append("A rollout restarts every member in turn.")
         is_mild = row.state is MemberState.UNSTARTED or (
             report is not None and report.cause is Cause.DEFRAGMENTING
         )
@@ -66,6 +69,15 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             action=action,
             alert=Alert.NO_LEADER if row.state in NO_QUORUM_STATES else Alert.MEMBERS_DOWN,
         )
+
+
+def _is_being_updated(view: ClusterView, row: MemberHealth) -> bool:
+    """Return whether the member is stopped while the etcd operator installs a revision on its Ready node."""
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    if facts is None or row.state is not MemberState.DOWN or facts.installing_node != row.member.name:
+        return False
+    node = facts.find_node(facts.installing_node)
+    return node is not None and bool(node.ready)
 
 
 def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep, hints: HintStyle) -> str:

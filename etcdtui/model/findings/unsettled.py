@@ -19,9 +19,11 @@ from etcdtui.model.findings.finding import Finding, Rule, Severity
 
 def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report each node that still runs a restore pod instead of the regular etcd pod."""
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     requirements = ""
     if health.expected_members:
-        requirements = " This requires deleting any nodes that are gone and turning the quorum guard off."
+        guard_clause = "" if facts and facts.quorum_guard_off else " and turning the quorum guard off"
+        requirements = f" This requires deleting any nodes that are gone{guard_clause}."
     for node, kind in find_restore_pods(view).items():
         status = describe_restore_pod(node, kind)
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1

@@ -61,6 +61,13 @@ class Member:
             return self.name
         return f"unstarted {self.peer_urls[0] if self.peer_urls else self.hex_id}"
 
+    @property
+    def stored_label(self) -> str:
+        """Display name of a member in a snapshot. One that joined recently may run without a stored name."""
+        if self.name:
+            return self.label
+        return f"the member at {self.peer_urls[0]}" if self.peer_urls else f"member {self.hex_id}"
+
 
 def parse_url_host(url: str) -> str:
     """Return the host name or address of a URL, without port and brackets."""

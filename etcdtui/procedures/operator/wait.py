@@ -115,7 +115,7 @@ class OperatorWait:
             return CheckResult(False, _join_messages(message, _quote_conditions(resource), advice))
         if self._steady and not self._has_held_long_enough(context.now()):
             hold_message = (
-                f"This must hold for about {format_duration(STEADY_SECONDS)}, "
+                f"This must hold for up to {format_duration(STEADY_SECONDS)}, "
                 "in case another rollout follows."
             )
             return CheckResult(False, _join_messages(message, hold_message))

@@ -37,9 +37,12 @@ def build_summary(
     """Return the plan's summary: why each member is replaced, and the effect on quorum, host and backup."""
     first = decisions[0]
     new_backup = "taken first" if offers_backup else "not possible from here (press d on step 2)"
+    quorum = checks.describe_quorum_after_removal(view, first.target.id)
+    if not first.is_removal_only:
+        quorum += "; later, all restart in turn"
     return (
         *(("Member", f"{decision.name}: {_CAUSE_SUMMARIES[decision.case]}") for decision in decisions),
-        ("Quorum", checks.describe_quorum_after_removal(view, first.target.id)),
+        ("Quorum", quorum),
         ("Host", "not touched" if first.is_removal_only else _HOST_SUMMARIES[first.platform.rebuild]),
         ("Backup", describe_reused_backup(view) or new_backup),
     )

@@ -194,7 +194,7 @@ def _describe_other_cluster(manifest: Manifest, view: ClusterView) -> str:
     backup_cluster, current_cluster = manifest.openshift, view.openshift
     if backup_cluster.is_different_cluster(current_cluster):
         return f"{backup_cluster}; {view.name} has the ID {current_cluster.cluster_id}"
-    member_names = join_with_and([member.label for member in manifest.members])
+    member_names = join_with_and([member.stored_label for member in manifest.members])
     if not manifest.cluster:
         return f"with the members {member_names}"
     return f"{manifest.cluster}, with the members {member_names}"

@@ -105,7 +105,8 @@ class QuorumGuardPrompts:
                 f"{self.app.cluster.name} is open read-only, so the quorum guard cannot be turned on here."
             ]
         else:
-            options.append(AnswerOption("pay", "p", "Turn on now…"))
+            is_default = user_requested and is_reminder_due(reminder, view)  # Enter chooses the first option
+            options.insert(0 if is_default else 1, AnswerOption("pay", "p", "Turn on now…"))
         question = QuestionScreen(reminder.describe(view.now), messages, options, title="Quorum guard")
 
         def handle_choice(choice: str | None) -> None:

@@ -51,6 +51,7 @@ class DisplayedStep:
     prompted_at: float = 0.0  # when the wait for an answer started, by the app's clock
     answered: bool = False
     skipped_by_user: bool = False  # skipped or declined
+    already_done: bool = False  # skipped because its goal was already reached
 
     @property
     def is_prechecking(self) -> bool:
@@ -249,6 +250,7 @@ class DisplayedRun:
     def _apply_step_change(self, record: DisplayedStep, event: StepChanged) -> None:
         self._update_step_timer(record, event.state)
         record.state = StepState.SKIPPED if event.already_done else event.state
+        record.already_done = event.already_done
         record.skipped_by_user = event.state is StepState.SKIPPED and not event.not_needed
         record.has_run = record.has_run or event.state is StepState.RUNNING
         record.message = event.message

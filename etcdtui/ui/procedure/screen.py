@@ -277,7 +277,7 @@ class ProcedureScreen(BasePage):
         elif UserChoice.PROCEED in run.list_choices():
             labels["enter"] = "Continue"
         elif run.upcoming_gate.kind is not GateKind.NONE:
-            labels["enter"] = run.upcoming_gate.action
+            labels["enter"] = f"{run.upcoming_gate.action} (after the checks)"
         return labels
 
     def _find_fully_shown_step(self) -> Step | None:

@@ -140,7 +140,8 @@ def _format_phase_note(run: DisplayedRun, phase: PlanPhase, state: StepState) ->
         confirmed_step = run.step_to_confirm_with_plan or run.confirmed_with_plan
         return describe_user_input(tuple(step for step in phase.steps if step is not confirmed_step))
     if state is StepState.SKIPPED:
-        return state.value
+        was_needed = not all(run.records[step.key].already_done for step in phase.steps)
+        return state.value if was_needed else f"{state.value}, not needed"
     state_label = "" if state in {StepState.DONE, StepState.RUNNING, StepState.VERIFYING} else state.value
     if state is StepState.WAITING:
         waiting_steps = (step for step in phase.steps if run.records[step.key].state is state)

@@ -107,3 +107,8 @@ def test_member_with_the_same_name_and_a_new_id_is_called_replaced() -> None:
     backup = replace(FACTS, members=(ORIGINAL, Member(2, "m2")))
     verdict = identify_origin(backup, RunningCluster(members=(ORIGINAL, Member(9, "m2"))))
     assert verdict.evidence == "Taken from this cluster: same IDs (m1), m2 replaced since."
+
+
+def test_member_without_a_name_in_a_snapshot_is_described_by_its_address():
+    assert ORIGINAL.stored_label == "m1"
+    assert replace(ORIGINAL, name="").stored_label == "the member at https://10.0.0.1:2380"

@@ -90,6 +90,14 @@ def test_failed_member_finding_warns_that_another_failure_would_lose_quorum() ->
     assert step == "Do not reboot other nodes. To see why, run: etcdtui diagnose masternode3"
 
 
+@pytest.mark.parametrize(("updated_node", "is_mentioned"), [("masternode3", True), ("masternode1", False)])
+def test_stopped_member_finding_mentions_a_rollout_only_on_its_own_node(updated_node, is_mentioned):
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
+    finding = get_finding(replace(view, api=make_api_reading(installing_node=updated_node)), "member-a3")
+    assert finding.severity is Severity.CRITICAL
+    assert finding.summary.endswith("The etcd operator is updating it.") == is_mentioned
+
+
 def test_missing_voters_are_reported_before_unreachable_hosts_and_unready_nodes() -> None:
     nodes = tuple(NodeFacts(f"masternode{n}", f"192.168.50.1{n}", n == 1) for n in (1, 2, 3))
     no_answer = Problem(Fault.SILENT, "It does not answer.")
