@@ -181,5 +181,5 @@ def build_parser(args: Collection[str] = COMMANDS) -> Parser:
             import_module(f"etcdtui.cli.{module}").register(commands, shared_options)
         else:
             for name in names:
-                commands.add_parser(name)
+                commands.add_summary(name)
     return parser

@@ -165,6 +165,10 @@ class Commands:
         add_log_option(command)
         return command
 
+    def add_summary(self, name: str) -> None:
+        """Add a command that only has to appear in the help, because it is not the one being run."""
+        self._parsers.add_parser(name, help=self._summaries[name], add_help=False)
+
 
 def add_log_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(

@@ -10,10 +10,8 @@ from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, HostKeyUnknown
-from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.cluster.measurements.profile import PROFILE_REUSE_SECONDS
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog, CommandRecord
@@ -34,6 +32,7 @@ from etcdtui.stores.factory import open_backup_locations
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
+    from etcdtui.etcd.commands import ClientAccess
     from etcdtui.etcd.snapshot.contents import SnapshotReader
     from etcdtui.model.cluster.database_usage import SpaceUsage
     from etcdtui.model.cluster.probe import MemberProbeResult
@@ -201,6 +200,7 @@ class Cluster:
 
     def collect_profile(self) -> None:
         """Take a profile and add it to the view. Blocks. Callers at about the same time share one profile."""
+        from etcdtui.model.cluster.measurements.profile import PROFILE_REUSE_SECONDS
         from etcdtui.monitoring.profiler import take_profile
 
         requested_at = self._clock()

@@ -11,21 +11,24 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
-from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.platform import ApiFacts
-from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import DEFAULT_MAX_BACKUP_AGE_SECONDS, ClusterView, EndpointView, HostView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.metric_recording import record_endpoint_metrics
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
+    from etcdtui.model.cluster.probe import MemberProbeResult
 
 MAX_ROUND_TRIP_SAMPLES = 10  # kept for each host
 

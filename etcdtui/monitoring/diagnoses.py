@@ -8,17 +8,19 @@ import time
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.measurements.slowness import needs_profiling
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
-from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import are_hosts_inspected
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.parallel import BackgroundCall, Failure, Value, call_for_each
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.probe import MemberProbeResult
 
 PROBE_WAIT_TIMEOUT = 30.0  # seconds; a probe times out by itself before this
 # An etcd that is shutting down looks hung, so the first probe waits a little after a failure.
@@ -128,11 +130,11 @@ class ProfileWatcher(Watcher):
     def poll(self) -> None:
         """Start a profile if the cluster looks slow and the next one is due."""
         elapsed = time.monotonic() - self._last_finished_at
-        if elapsed < REPROBE_INTERVAL:
+        view = self.state.view()
+        if elapsed < REPROBE_INTERVAL or not are_hosts_inspected(view):
             return
         from etcdtui.model.cluster.measurements.harm import assess_harm  # keeps startup fast
 
-        view = self.state.view()
         harms = [harm for harm in assess_harm(view).values() if harm.is_clear]
         if not (self._found_bottleneck or harms or needs_profiling(view, include_early_signs=True)):
             self._profile_interval = REPROBE_INTERVAL
@@ -144,7 +146,7 @@ class ProfileWatcher(Watcher):
             or elapsed >= self._profile_interval
             or (elapsed >= MAX_SLOW_PROFILE_INTERVAL and (bool(harms) or needs_profiling(view)))
         )
-        if is_due and are_hosts_inspected(view) and self._running.acquire(blocking=False):
+        if is_due and self._running.acquire(blocking=False):
             # Use a separate thread, because a refresh waits for the poll of every watcher.
             BackgroundCall("taking a profile", self._run_profile)
 

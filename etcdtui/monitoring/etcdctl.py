@@ -9,7 +9,6 @@ from etcdtui.errors import (
     UnexpectedOutput,
 )
 from etcdtui.etcd import commands, etcdctl_output
-from etcdtui.etcd.stderr_causes import choose_error_class, find_cause
 from etcdtui.model.membership.members import EndpointStatus, MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring.hosts.query_host import QueryHost
@@ -36,6 +35,8 @@ def query_with_etcdctl(query_host: QueryHost, url: str) -> EtcdctlReading:
     Raises the error that matches etcdctl's failure, such as ConnectionRefused or TlsFailed, and the errors of
     ``Runner.run``.
     """
+    from etcdtui.etcd.stderr_causes import choose_error_class
+
     # Avoid the container ID: a rollout changes it minutes before the access details are read again.
     access = query_host.access.make_client_access(query_host.sudo).with_container_lookup
     etcdctl = EtcdctlClient(query_host.runner, access, ETCDCTL_TIMEOUT)
@@ -63,6 +64,8 @@ def query_with_etcdctl(query_host: QueryHost, url: str) -> EtcdctlReading:
 
 def _check_endpoint_health(etcdctl: EtcdctlClient, url: str) -> tuple[float | None, Problem | None]:
     """Run ``etcdctl endpoint health``. Return its duration in seconds if it passed, or else the problem."""
+    from etcdtui.etcd.stderr_causes import find_cause
+
     completed = etcdctl.run_unchecked(commands.make_endpoint_health_command(etcdctl.access, [url]))
     try:
         entries = etcdctl_output.parse_endpoint_health(completed.stdout_text())

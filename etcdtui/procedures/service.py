@@ -7,14 +7,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
+from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import is_view_complete
-from etcdtui.procedures.journal.ownership import ClusterJournal
-from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.procedures.restore.service import RestoreOperations
 
 if TYPE_CHECKING:
@@ -23,6 +22,8 @@ if TYPE_CHECKING:
     from etcdtui.procedures.engine.handle import RunHandle
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.interruptions import Interruption, Interruptions, UnclearRun
+    from etcdtui.procedures.journal.ownership import ClusterJournal
+    from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_reminder import GuardReminder
     from etcdtui.procedures.reports.incident import Incident
@@ -37,10 +38,14 @@ class Operations(RestoreOperations):
     def __init__(self, cluster: Cluster, state_directory: Path) -> None:
         self._cluster = cluster
         self._state = state_directory
-        self._journal = ClusterJournal(
-            state_directory / "journal", cluster.config, lambda: cluster.view().members.value
-        )
         self._handles: list[RunHandle] = []
+
+    @cached_property
+    def _journal(self) -> ClusterJournal:
+        from etcdtui.procedures.journal.ownership import ClusterJournal
+
+        cluster = self._cluster
+        return ClusterJournal(self._state / "journal", cluster.config, lambda: cluster.view().members.value)
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
         """Make a plan for ``view`` (default: the current one). Raises NotAllowed."""
@@ -123,6 +128,8 @@ class Operations(RestoreOperations):
 
     def can_resume(self, run_id: str) -> bool:
         """Return whether the run can be resumed or retried."""
+        from etcdtui.procedures.journal.reader import JournalError
+
         try:
             run = self._journal.read_run(run_id)
         except JournalError:

@@ -22,7 +22,6 @@ from etcdtui.errors import (
     Unreachable,
 )
 from etcdtui.etcd.http1 import HttpRequest, HttpResponse, NoGateway, ResponseParser, encode_requests
-from etcdtui.etcd.stderr_causes import choose_error_class, find_cause, find_last_error_line
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.remote.command_wrapping import wrap_to_exit_on_eof
 from etcdtui.remote.runner import Runner, Stream
@@ -239,6 +238,8 @@ class GatewayPipe:
 
     def _diagnose_exit(self, error: EtcdTuiError | None) -> EtcdTuiError:
         """Wait briefly for the command's exit code and standard error, and return the error they show."""
+        from etcdtui.etcd.stderr_causes import find_cause, find_last_error_line
+
         stream = self._stream
         deadline = self._clock() + STDERR_TIMEOUT
         # Standard error arrives with the output: a command that ended early has already printed its reason.
@@ -269,6 +270,8 @@ class GatewayPipe:
         return ConnectionDropped(f"{self._label} closed the connection{detail}.")
 
     def _make_problem_error(self, problem: Problem, stderr: str, status: int | None) -> EtcdTuiError:
+        from etcdtui.etcd.stderr_causes import choose_error_class
+
         is_host_problem = problem.fault in (Fault.LOGIN, Fault.NO_TOOLS)
         prefix = f"On {self._host}" if is_host_problem else f"{self._label}:"
         message = f"{prefix} {problem.message}."

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from etcdtui.errors import CommandFailed
-from etcdtui.etcd import commands, etcdctl_output, json_fields, stderr_causes
+from etcdtui.etcd import commands, etcdctl_output, json_fields
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.etcd.etcdctl_output import EndpointHash
 from etcdtui.etcd.json_fields import MemberAlarm
@@ -31,6 +31,8 @@ class EtcdctlFailed(CommandFailed):
     """
 
     def __init__(self, host: str, action: str, result: CommandResult) -> None:
+        from etcdtui.etcd import stderr_causes  # slow to import
+
         self.cause = stderr_causes.find_cause(result.stderr_text())
         if self.cause is not None:
             self.reason = self.cause.message

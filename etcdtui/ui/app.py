@@ -26,7 +26,6 @@ from etcdtui.ui.background import CallFinished, close_with_timeout
 from etcdtui.ui.dashboard.header import is_connecting
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts, add_host_key_steps, find_host_key
-from etcdtui.ui.documents.document import DocumentScreen
 from etcdtui.ui.members.marks import MarkedMembers
 from etcdtui.ui.messages import (
     DetailsRequest,
@@ -252,6 +251,7 @@ class EtcdTui(AppActions, TerminalApp):
     @on(FindingChosen)
     def _open_details(self, event: DetailsRequest) -> None:
         """Open the page for the chosen member or finding, or the prompt for a host key."""
+        from etcdtui.ui.documents.document import DocumentScreen
         from etcdtui.ui.members.details import make_finding_document
         from etcdtui.ui.members.screen import MemberScreen
 

@@ -5,19 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from typing import TYPE_CHECKING
 
 from textual import on
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.health import MemberHealth
-from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
-from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.text import join_with_and, sanitize
 from etcdtui.ui import requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.dashboard.screen import DashboardScreen
-from etcdtui.ui.documents.document import DocumentScreen
 from etcdtui.ui.members.marks import (
     MAX_NAME_LENGTH,
     MarkedMembers,
@@ -27,6 +25,10 @@ from etcdtui.ui.members.marks import (
 )
 from etcdtui.ui.messages import ReplaceRequested
 from etcdtui.ui.procedure.controller import ProcedureController
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
+    from etcdtui.procedures.engine.procedure import Procedure
 
 
 class MemberActions(BaseApp):
@@ -148,9 +150,13 @@ class MemberActions(BaseApp):
 
     def _record_failed_probe(self, member_id: int, error: EtcdTuiError) -> None:
         """Record an empty result, so that the verdict uses only what the view shows."""
+        from etcdtui.model.cluster.probe import MemberProbeResult
+
         self._record_probe(member_id, MemberProbeResult(duration=0.0))
 
     def action_marks(self) -> None:
+        from etcdtui.ui.documents.document import DocumentScreen
+
         self.push_screen(DocumentScreen(make_marks_document))
 
     def action_replace(self) -> None:

@@ -10,8 +10,6 @@ from etcdtui.errors import HostKeyUnknown
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
-from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
-from etcdtui.procedures.engine.procedure import Procedure
 
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
@@ -24,7 +22,8 @@ if TYPE_CHECKING:
     from etcdtui.monitoring.command_log import CommandRecord
     from etcdtui.monitoring.logs.collector import LogReader
     from etcdtui.procedures.backup.local_backups import LiveKeys
-    from etcdtui.procedures.engine.procedure import KubernetesApi
+    from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
+    from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure
     from etcdtui.procedures.interruptions import UnclearRun
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest

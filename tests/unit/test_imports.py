@@ -66,6 +66,10 @@ AFTER_THE_FIRST_FRAME = (
     *("etcdtui.monitoring.live_snapshot", "etcdtui.procedures.engine.engine", "etcdtui.procedures.registry"),
     *("etcdtui.monitoring.watchers.endpoint_watcher", "etcdtui.monitoring.watchers.api_watcher"),
     *("etcdtui.openshift.host.host_output", "etcdtui.etcd.stderr_causes"),
+    *("msgspec", "etcdtui.procedures.engine", "etcdtui.procedures.journal", "etcdtui.ui.page"),
+)
+AFTER_THE_FIRST_VERDICT = (
+    *("msgspec", "etcdtui.procedures.journal", "etcdtui.etcd.logs", "etcdtui.etcd.stderr_causes"),
 )
 
 
@@ -87,6 +91,11 @@ AFTER_THE_FIRST_FRAME = (
         (
             "import etcdtui.cli.main, etcdtui.monitoring, etcdtui.procedures.service, etcdtui.ui.app",
             AFTER_THE_FIRST_FRAME,
+        ),
+        (
+            "import etcdtui.monitoring.watchers.endpoint_watcher, etcdtui.monitoring.watchers.host_watchers, "
+            "etcdtui.model.findings.all_rules, etcdtui.procedures.reports.incident",
+            AFTER_THE_FIRST_VERDICT,
         ),
         ("import etcdtui.remote.ssh.ssh_runner", ("textual", "rich", "kubernetes")),
         ("import etcdtui.remote.kubernetes.api_client", ("textual", "paramiko")),

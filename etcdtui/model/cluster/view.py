@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import lru_cache
+from typing import TYPE_CHECKING
 
 from etcdtui.guidance.hints import DASHBOARD_HINTS, HintStyle
 from etcdtui.model.backups.grouping import group_copies_into_backups
@@ -18,13 +19,15 @@ from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.invariants.observations import MemberProgress, NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.latency import SLOW_FSYNC_SECONDS, LatencySeries, ReadTimes
-from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
-from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList
 from etcdtui.model.sources.readings import Reading
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
+    from etcdtui.model.cluster.probe import MemberProbeResult
 
 READING_MAX_AGE_SECONDS = 3.5  # how long a reading from a 1 Hz source stays current
 ETCDCTL_MAX_AGE_SECONDS = 16.0  # the same for endpoints that etcdctl queries every 5 s

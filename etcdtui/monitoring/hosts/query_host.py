@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
 from etcdtui.errors import Unreachable
-from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.remote.runner import Runner
 
 if TYPE_CHECKING:
+    from etcdtui.etcd.commands import ClientAccess
     from etcdtui.openshift.host.host_output import HostAccess
 
 

@@ -14,7 +14,6 @@ from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient,
 from etcdtui.monitoring.hosts.discovery import is_loopback
 from etcdtui.monitoring.hosts.host_transport import ApiHostRunner, HostTransport
 from etcdtui.openshift import etcd_pod
-from etcdtui.remote.kubernetes.node_runner import NodeRunner
 from etcdtui.remote.runner import Runner
 
 
@@ -46,6 +45,8 @@ class TransportPool:
 
         It does not connect yet. If SSH is the only method, this raises the errors of ``connect``.
         """
+        from etcdtui.remote.kubernetes.node_runner import NodeRunner
+
         can_use_api = (
             self._config.kubeconfig is not None and self._config.reach != "ssh" and not is_local(host)
         )

@@ -36,11 +36,6 @@ from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.connections import is_local
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.openshift.host.backup_manifests import (
-    MANIFESTS_PER_COMMAND,
-    build_manifests_script,
-    parse_manifests,
-)
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import Runner
 from etcdtui.stores.backup_locations import BackupLocations
@@ -279,6 +274,12 @@ class HostManifestsWatcher(Watcher):
 
     def _fetch_manifests(self, host: str, files: Sequence[ListedFile]) -> bool:
         """Read manifests from a host. If that fails, record the problem and return False."""
+        from etcdtui.openshift.host.backup_manifests import (
+            MANIFESTS_PER_COMMAND,
+            build_manifests_script,
+            parse_manifests,
+        )
+
         location = Location(LocationKind.HOST, host)
         layout = self._get_layout(host)
         for start in range(0, len(files), MANIFESTS_PER_COMMAND):

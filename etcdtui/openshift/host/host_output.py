@@ -10,7 +10,6 @@ from types import MappingProxyType
 
 from etcdtui.errors import CommandFailed, EtcdTuiError, SudoRefused, UnexpectedOutput
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.etcd.stderr_causes import find_cause, find_last_error_line
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, HostFacts, TimeSource
 from etcdtui.model.cluster.restore_pod import recognize_restore_pod
@@ -77,6 +76,8 @@ class HostAccess:
 
 def make_script_error(host: str, status: int, output: str) -> EtcdTuiError:
     """Return the error for a script that failed because sudo refused or there is no shell."""
+    from etcdtui.etcd.stderr_causes import find_cause, find_last_error_line
+
     problem = find_cause(output)
     if problem is not None and problem.fault is Fault.LOGIN:
         return SudoRefused(f"On {host} {problem.message}.", problem.hint)

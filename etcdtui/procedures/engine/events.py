@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.states import Ending, StepState, UserChoice
+
+if TYPE_CHECKING:
+    from etcdtui.procedures.engine.procedure import Gate
 
 
 @dataclass(frozen=True, slots=True)

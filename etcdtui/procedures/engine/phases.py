@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import groupby
+from typing import TYPE_CHECKING
 
-from etcdtui.procedures.engine.procedure import Step
+if TYPE_CHECKING:
+    from etcdtui.procedures.engine.procedure import Step
 
 
 @dataclass(frozen=True, slots=True)

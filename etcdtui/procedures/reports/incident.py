@@ -14,7 +14,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from etcdtui import __version__
-from etcdtui.etcd.logs.entry_text import describe_entry
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.history import GraphMetric, find_peaks
 from etcdtui.model.cluster.measurements.metric_display import (
@@ -26,18 +25,14 @@ from etcdtui.model.cluster.measurements.metric_display import (
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.findings.headline import choose_status_label
-from etcdtui.model.logs.formatting import format_line_count, format_took
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS
-from etcdtui.procedures.journal.reader import RunRecord
-from etcdtui.procedures.journal.writer import redact_secrets
 from etcdtui.procedures.reports.incident_chart import FindingEvent, draw_chart
-from etcdtui.procedures.reports.run_steps import list_step_results
-from etcdtui.procedures.reports.run_text import format_raw_records, format_run_details
 from etcdtui.text import format_count, format_duration, format_number, format_size, sanitize, sanitize_lines
 
 if TYPE_CHECKING:
     from etcdtui.monitoring.command_log import CommandRecord
     from etcdtui.monitoring.logs.session import LogSnapshot
+    from etcdtui.procedures.journal.reader import RunRecord
 
 MAX_TIMELINE_EVENTS = 1000
 LOOKBACK_SECONDS = 24 * 3600.0  # procedures that were active this recently are included
@@ -181,6 +176,9 @@ def _format_timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[
 
 def _format_logs(logs: LogSnapshot, span_seconds: float) -> Iterator[str]:
     """Yield the section with the logs' warnings, their marks, and what could not be read."""
+    from etcdtui.etcd.logs.entry_text import describe_entry
+    from etcdtui.model.logs.formatting import format_line_count, format_took
+
     yield from ("## etcd's logs", "")
     line_count = format_line_count(logs.total_count)
     yield from (f"The request for the last {format_duration(span_seconds)} returned {line_count}.", "")
@@ -263,6 +261,9 @@ def _choose_metric_period(duration: float) -> int:
 
 
 def _format_procedures(runs: Sequence[RunRecord], now: float) -> Iterator[str]:
+    from etcdtui.procedures.reports.run_steps import list_step_results
+    from etcdtui.procedures.reports.run_text import format_raw_records, format_run_details
+
     yield from ("## What was done", "")
     if not runs:
         yield from (f"No procedure ran in the last {format_duration(LOOKBACK_SECONDS)}.", "")
@@ -294,6 +295,8 @@ def _format_command(command: CommandRecord) -> str:
 
 def _make_code_block(lines: Iterable[str]) -> list[str]:
     """Return a fenced code block without secrets. The fence is longer than any run of backticks in it."""
+    from etcdtui.procedures.journal.writer import redact_secrets
+
     clean_text = sanitize_lines(redact_secrets("\n".join(lines)), 4000)
     longest = max((len(backticks) for line in clean_text for backticks in re.findall("`+", line)), default=0)
     fence = "`" * max(3, longest + 1)
@@ -302,6 +305,8 @@ def _make_code_block(lines: Iterable[str]) -> list[str]:
 
 def _escape_markdown(text: str, limit: int = MAX_TEXT_CHARS) -> str:
     """Escape untrusted text for a line of Markdown, and remove its secrets."""
+    from etcdtui.procedures.journal.writer import redact_secrets
+
     return re.sub(r"([\\`*_{}\[\]<>#|~!&])", r"\\\1", sanitize(redact_secrets(text), limit))
 
 

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.journal.ownership import ClusterJournal
-from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
+    from etcdtui.procedures.journal.ownership import ClusterJournal
+    from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.restore.options import RestoreOptions
     from etcdtui.procedures.restore.survey import Survey
     from etcdtui.procedures.restore.survey_data import SurveyProgressCallback
@@ -95,6 +95,7 @@ class RestoreOperations:
 
         The result is empty if the run is not a restore, or has no record.
         """
+        from etcdtui.procedures.journal.reader import JournalError
         from etcdtui.procedures.restore.change_report import format_change_report
 
         try:

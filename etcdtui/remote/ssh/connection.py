@@ -29,6 +29,7 @@ from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.host_key import HostKeyCheck
 from etcdtui.remote.ssh.paramiko_internals import PatchedTransport
 from etcdtui.remote.ssh.proxy_command import ProxyCommand
+from etcdtui.remote.ssh.quick_ack import QuickAckSocket
 from etcdtui.remote.watchdog import Watchdog
 from etcdtui.text import describe_exception
 
@@ -234,7 +235,7 @@ def _choose_most_telling_failure(failures: Sequence[OSError]) -> OSError | None:
 def _connect_to_address(
     family: int, address: tuple[object, ...], bind_address: str, timeout: float
 ) -> socket.socket:
-    sock = socket.socket(family, socket.SOCK_STREAM)  # fails where this machine has no IPv6
+    sock = QuickAckSocket(family, socket.SOCK_STREAM)  # fails where this machine has no IPv6
     try:
         sock.settimeout(timeout)
         if bind_address:

@@ -9,12 +9,12 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.text import sanitize, sanitize_lines
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
-from etcdtui.ui.documents.document import Document, DocumentScreen
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, plain_line
 
 if TYPE_CHECKING:
     from etcdtui.model.findings.finding import Finding
     from etcdtui.procedures.reports.incident import Timeline
+    from etcdtui.ui.documents.document import Document
 
 
 class JournalActions(BaseApp):
@@ -73,6 +73,8 @@ class JournalActions(BaseApp):
         )
 
     def _show_exported_report(self, path_and_text: tuple[Path, str]) -> None:
+        from etcdtui.ui.documents.document import DocumentScreen
+
         self._exporting = False
         document = make_incident_document(*path_and_text)
         self.push_screen(DocumentScreen(lambda _: document))
@@ -90,6 +92,8 @@ def _read_back_report(path: Path) -> tuple[Path, str]:
 
 
 def make_incident_document(path: Path, text: str) -> Document:
+    from etcdtui.ui.documents.document import Document
+
     intro = [
         Paragraph((("✓ ", Role.GOOD), (f"Written to {sanitize(str(path), 1000)}", Role.STRONG)), 2),
         Paragraph(

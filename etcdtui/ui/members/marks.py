@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.health import MemberHealth
-from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
 from etcdtui.text import join_with_and, sanitize
-from etcdtui.ui.documents.document import Document
 from etcdtui.ui.read_only import READ_ONLY_HINT
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, wrap_line
 from etcdtui.ui.screen_state import Mark, ScreenState
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.ui.documents.document import Document
 
 MARK_SYMBOL = "x"  # before a marked member's name
 MAX_NAME_LENGTH = 60
@@ -192,6 +195,8 @@ def _group_by_verdict(marks: Sequence[Mark]) -> dict[str, list[Mark]]:
 
 def make_marks_document(state: ScreenState) -> Document:
     """Return a document with all verdicts in full."""
+    from etcdtui.ui.documents.document import Document
+
     paragraphs: list[Paragraph] = []
     for mark in state.marks:
         judgement = mark.judgement

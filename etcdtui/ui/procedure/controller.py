@@ -13,21 +13,21 @@ from typing import TYPE_CHECKING
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.measurements import history
-from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
-from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.messages import ProcedureUpdated, UndoRequested
 from etcdtui.ui.ports import EngineHandle, InterruptedRun
-from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.rendering.styled_text import Line, Role
 
 if TYPE_CHECKING:
     from etcdtui.model.findings.finding import Finding
+    from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
+    from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.interruptions import UnclearRun
     from etcdtui.procedures.planning import PlanRequest
+    from etcdtui.ui.procedure.run_state import DisplayedRun
     from etcdtui.ui.procedure.screen import ProcedureScreen
 
 
@@ -261,12 +261,16 @@ class ProcedureController:
 
     def _pass_on_plan_confirmation(self) -> None:
         """Answer the question of the step whose command the user confirmed by starting the plan."""
+        from etcdtui.procedures.engine.events import UserAnswer
+
         run = self.run
         if run is not None and run.confirmed_with_plan is not None and run.is_question_already_confirmed:
             self.answer(UserAnswer(UserChoice.PROCEED, "", run.confirmed_with_plan.key))
 
     def _auto_confirm_cancellation(self, run: DisplayedRun, event: Event) -> None:
         """Answer the engine's question whether to stop, since the user has already confirmed that."""
+        from etcdtui.procedures.engine.events import StepChanged, UserAnswer
+
         if run is not self.run or not run.cancelling or not isinstance(event, StepChanged):
             return
         offers_stop_or_wait = set(event.choices) == {UserChoice.STOP, UserChoice.WAIT}
@@ -277,6 +281,8 @@ class ProcedureController:
     def _show_plan(
         self, procedure: Procedure, *, completed_steps: Sequence[StepChanged] | None = None
     ) -> None:
+        from etcdtui.ui.procedure.run_state import DisplayedRun
+
         self._finish_planning()
         if not self.is_running:
             self.run = DisplayedRun(procedure, self.app.clock, resumed=completed_steps is not None)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from etcdtui import text
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -11,9 +11,11 @@ from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.states import Ending, StepState
 from etcdtui.ui.rendering.styled_text import Role
+
+if TYPE_CHECKING:
+    from etcdtui.procedures.engine.events import Finished
 
 LEVEL_SYMBOLS = {
     HealthLevel.HEALTHY: ("●", Role.GOOD),

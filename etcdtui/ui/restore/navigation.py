@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from textual import on
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.ui import requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.messages import UndoRequested
 from etcdtui.ui.procedure.controller import ProcedureController
+
+if TYPE_CHECKING:
+    from etcdtui.procedures.journal.reader import RunRecord
 
 
 class RestoreActions(BaseApp):
