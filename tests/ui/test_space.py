@@ -187,3 +187,23 @@ async def test_damaged_backup_leaves_the_growth_unknown_and_says_why(
     async with open_explorer(make_ci_cluster(), view=view) as driver:
         assert "Growth: unknown (" in driver.text and stamp in driver.text
         assert get_selected_name(driver) == "secrets" and "GROWTH" not in driver.text
+
+
+async def test_filter_that_is_wider_than_its_field_scrolls_to_its_end() -> None:
+    async with open_explorer(make_ci_cluster(10)) as driver:
+        await driver.press("slash")
+        send_key_burst(driver.app, "x" * 90 + "tail")
+        await driver.wait_until(lambda: "xtail" in driver.text and "Nothing in this list" in driver.text)
+
+
+@pytest.mark.parametrize("size", [(80, 24), (120, 36), (200, 55)])
+async def test_partly_repainted_screen_equals_a_fresh_one_after_keys_and_a_resize(
+    size: tuple[int, int],
+) -> None:
+    async with open_explorer(make_ci_cluster(10), size) as driver:
+        await driver.press("j", "enter")
+        expected = driver.text
+    async with open_explorer(make_ci_cluster(10), (130, 50)) as driver:
+        await driver.press("G", "slash", "e", "q", "escape", "g", "j", "enter")
+        await driver.pilot.resize_terminal(*size)
+        await driver.wait_until(lambda: driver.text.splitlines()[1:] == expected.splitlines()[1:])

@@ -7,14 +7,16 @@ from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
-from itertools import chain, compress, repeat
-from operator import and_, attrgetter, contains, not_
+from functools import cached_property
+from itertools import chain, compress, islice, repeat
+from operator import and_, attrgetter, contains, getitem, indexOf, not_
 from typing import Final, NamedTuple
 
 from etcdtui.model.cluster.database_usage import KeyGroup
 
 MIN_PRESORTED_NODES: Final = 2000  # sorting a longer list on a key press would be noticeable
 MAX_LARGEST_OBJECTS: Final = 60  # enough to fill a tall terminal
+MAX_TOP_ROWS: Final = 200  # more than any terminal shows
 
 
 class NodeType(Enum):
@@ -91,14 +93,10 @@ class NodeList:
         Of nodes that are equal in this order, the largest comes first.
         """
         indexes = self.presorted.get(order) or _sort_indexes(self.nodes, order)
-        mask = self._match_filter(filter_text)
-        if mask is not None:
-            is_wanted = mask if order is SortOrder.SIZE else map(mask.__getitem__, indexes)
-            indexes = list(compress(indexes, is_wanted))
-        return NodeSelection(self, indexes[::-1] if is_reversed else indexes, mask)
+        return NodeSelection(self, indexes[::-1] if is_reversed else indexes, self._match_filter(filter_text))
 
-    def _match_filter(self, filter_text: str) -> list[bool] | None:
-        """Return whether each node passes the filter, or None if there is nothing to filter."""
+    def _match_filter(self, filter_text: str) -> bytes | None:
+        """Return 1 for each node that passes the filter and 0 for the others, or None without a filter."""
         mask: Iterator[bool] | None = None
         for word in filter_text.lower().split():
             if word == "!":
@@ -107,7 +105,7 @@ class NodeList:
             if word.startswith("!"):
                 passes = map(not_, passes)
             mask = passes if mask is None else map(and_, mask, passes)
-        return None if mask is None else list(mask)
+        return None if mask is None else bytes(mask)
 
     def find_index(self, wanted: SpaceNode) -> int | None:
         """Return the index of the node that stands for ``wanted``, which may be from another tree."""
@@ -121,22 +119,27 @@ class NodeList:
             return None
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, eq=False)
 class NodeSelection:
-    """Some nodes of a list, in some order. ``mask`` says which, unless it is all of them."""
+    """Some nodes of a list, in some order. ``mask`` says which, unless it is all of them.
+
+    Each key of a filter makes a new selection, of which only the top is shown. The other rows are therefore
+    not listed until they are needed.
+    """
 
     source: NodeList
-    indexes: Sequence[int]
-    mask: Sequence[bool] | None = None
+    sorted_indexes: Sequence[int]  # of all nodes
+    mask: bytes | None = None
 
     def __len__(self) -> int:
-        return len(self.indexes)
+        return self._row_count
 
     def __getitem__(self, row: int) -> SpaceNode:
-        return self.source.nodes[self.indexes[row]]
+        indexes = self._top_indexes if 0 <= row < MAX_TOP_ROWS else self._indexes
+        return self.source.nodes[indexes[row]]
 
     def __iter__(self) -> Iterator[SpaceNode]:
-        return map(self.source.nodes.__getitem__, self.indexes)
+        return map(self.source.nodes.__getitem__, self._iter_indexes())
 
     @property
     def size(self) -> int:
@@ -147,7 +150,26 @@ class NodeSelection:
         index = self.source.find_index(wanted)
         if index is None or (self.mask is not None and not self.mask[index]):
             return None
-        return self.indexes.index(index)
+        return indexOf(self._iter_indexes(), index)
+
+    @cached_property
+    def _row_count(self) -> int:
+        return len(self.sorted_indexes) if self.mask is None else self.mask.count(1)
+
+    @cached_property
+    def _top_indexes(self) -> Sequence[int]:
+        return list(islice(self._iter_indexes(), min(MAX_TOP_ROWS, len(self))))
+
+    @cached_property
+    def _indexes(self) -> Sequence[int]:
+        return self.sorted_indexes if self.mask is None else list(self._iter_indexes())
+
+    def _iter_indexes(self) -> Iterator[int]:
+        if self.mask is None:
+            return iter(self.sorted_indexes)
+        if self.sorted_indexes == range(len(self.mask)):  # by size, like the mask
+            return compress(self.sorted_indexes, self.mask)
+        return compress(self.sorted_indexes, map(getitem, repeat(self.mask), self.sorted_indexes))
 
 
 def make_node_list(

@@ -20,6 +20,7 @@ MAX_NAME_LENGTH = 1200  # characters; more than a listed key has
 MIN_ALL_COLUMNS_WIDTH = 92  # below it, the rewrites only appear while the rows are sorted by them
 _SIZE_WIDTH = 7  # with the cursor
 _SHARE_WIDTH = 5
+_SHARE_TITLE = "% OF LIST"  # the preview shows the share of all data instead
 _MIN_BAR_WIDTH, _MAX_BAR_WIDTH = 10, 24
 _ZERO: Span = ("–", Role.MUTED)
 
@@ -93,7 +94,7 @@ def render_titles(position: TreePosition, layout: ColumnLayout) -> list[tuple[Sp
 
     return [
         (render_title(SortOrder.SIZE, _SIZE_WIDTH), SortOrder.SIZE),
-        ((" " * (1 + layout.bar_width + _SHARE_WIDTH), Role.PLAIN), SortOrder.SIZE),
+        ((_SHARE_TITLE.rjust(1 + layout.bar_width + _SHARE_WIDTH), Role.MUTED), SortOrder.SIZE),
         *((render_title(column.order, column.width), column.order) for column in layout.columns),
         (render_title(SortOrder.NAME, len("  NAME")), SortOrder.NAME),
     ]

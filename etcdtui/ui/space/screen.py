@@ -36,7 +36,7 @@ from etcdtui.ui.space import header_text
 from etcdtui.ui.space.preview_text import LinkedLine, Ranking, rank_whole_database, render_preview
 from etcdtui.ui.space.report_page import SpaceReportScreen
 from etcdtui.ui.space.row_text import format_growth
-from etcdtui.ui.space.widgets import LinesView, ListHeading, NodeClicked, NodeRows
+from etcdtui.ui.space.widgets import FilterInput, LinesView, ListHeading, NodeClicked, NodeRows
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.row_list import RowList, truncate_line
@@ -75,14 +75,10 @@ class ExplorerScreen(ReadingPage):
         self.position: TreePosition | None = None
         self.summary_bar = Bar(id="summary", max_lines=24)
         self.heading = ListHeading()
-        self.row_list = NodeRows()
+        self.row_list = NodeRows(self._show_selection)
         self.preview = LinesView(self._render_preview, id="preview")
         self.command_bar = LinesView(self._render_command, id="command")
-        self.filter_input = Input(
-            compact=True,
-            select_on_focus=False,
-            placeholder="filter by part of the name; !word hides (Enter to keep, Esc to clear)",
-        )
+        self.filter_input = FilterInput(self._apply_filter)
         self.filter_input.display = False
 
     def compose_content(self) -> ComposeResult:
@@ -96,12 +92,19 @@ class ExplorerScreen(ReadingPage):
 
     def on_resize(self, event: events.Resize) -> None:
         self._fit_preview(event.size.width)
+        self._share_rankings(event.size.height)
+        self.row_list.lay_out_rows()
+        self._show_selection()
         self.summary_bar.set_builder(self._render_summary)
 
     def _fit_preview(self, screen_width: int) -> None:
         width = min(screen_width - MIN_LIST_COLUMNS, int(screen_width * PREVIEW_WIDTH_RATIO))
         self.preview.display = width >= MIN_PREVIEW_COLUMNS
         self.preview.styles.width = max(0, width)
+
+    def _share_rankings(self, screen_height: int) -> None:
+        leaves_some_to_preview = self.preview.display and screen_height < MIN_ALL_RANKINGS_LINES
+        self.row_list.spare_rankings = self._rankings[:1] if leaves_some_to_preview else self._rankings
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         position, node = self.position, self.row_list.current
@@ -204,13 +207,11 @@ class ExplorerScreen(ReadingPage):
         del self._parent_tops[len(position.path) - 1 :]
         rows = position.list_rows()
         cursor = rows.find_row(selected) if selected else None
-        leaves_some_to_preview = self.preview.display and self.app.size.height < MIN_ALL_RANKINGS_LINES
-        self.row_list.spare_rankings = self._rankings[:1] if leaves_some_to_preview else self._rankings
+        self._share_rankings(self.app.size.height)
         self.row_list.set_rows(position, rows, cursor or 0, top)
         self.heading.show_position(position, rows)
         self._show_selection()
 
-    @on(RowList.CursorMoved)
     def _show_selection(self) -> None:
         self.preview.rebuild()
         self.command_bar.rebuild()
@@ -302,15 +303,12 @@ class ExplorerScreen(ReadingPage):
             self.filter_input.display, self.command_bar.display = True, False
             self.set_focus(self.filter_input)
 
-    @on(Input.Changed)
-    @on(Input.Submitted)
-    def _apply_filter(self, event: Input.Changed | Input.Submitted) -> None:
-        text = self.filter_input.value  # of several keys in a burst, only the last one filters
+    def _apply_filter(self) -> None:
+        text = self.filter_input.value
         if self.filter_input.display and self.position is not None and text != self.position.filter_text:
             self._show_position(self.position.with_filter(text))
-        if isinstance(event, Input.Submitted):
-            self._close_filter()
 
+    @on(Input.Submitted)
     def _close_filter(self) -> None:
         if self.filter_input.display:
             self.set_focus(self.row_list)

@@ -5,14 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
+from itertools import zip_longest
 from typing import Any
 
 from rich.cells import cell_len
 from textual import events
-from textual.geometry import Region
+from textual.geometry import Region, Size
 from textual.message import Message
+from textual.reactive import Reactive
 from textual.strip import Strip
 from textual.widget import Widget
+from textual.widgets import Input
 
 from etcdtui.model.advice.space_advice import SuggestedDeletion
 from etcdtui.model.space.commands import leads_to_deletion
@@ -39,16 +42,24 @@ class NodeClicked(Message):
 
 
 class NodeRows(RowList):
-    """The children of the open node. Below a short list, it shows the largest objects at any depth."""
+    """The children of the open node. Below a short list, it shows the largest objects at any depth.
 
-    def __init__(self) -> None:
+    ``on_change`` is called when the cursor moves or the size changes. A message would reach the screen only
+    after the next frame.
+    """
+
+    def __init__(self, on_change: Callable[[], None]) -> None:
         super().__init__()
+        self._on_change = on_change
         self.rows = make_node_list(()).select(SortOrder.SIZE)
         self.deletions: Sequence[SuggestedDeletion] = ()
         self.spare_rankings: Sequence[Ranking] = ()  # for the room that is still left
         self._position: TreePosition | None = None
         self._columns: ColumnLayout | None = None
         self._lines_below: list[LinkedLine] = []
+        self._line_width = 0
+        self._strips: list[Strip] = []
+        self._drawn_from: tuple[object, ...] = ()  # everything that the strips depend on
 
     @property
     def current(self) -> SpaceNode | None:
@@ -66,8 +77,16 @@ class NodeRows(RowList):
         self.scroll_to_row(top)
         self.lay_out_rows()
 
+    def move_to(self, index: int, *, centre: bool = False) -> None:
+        super().move_to(index, centre=centre)
+        self._on_change()
+
+    def watch_has_focus(self, _has_focus: bool) -> None:
+        """Skip the slow update of the styles, because none of them depends on the focus."""
+
     def on_resize(self, event: events.Resize) -> None:
         self.lay_out_rows()
+        self._on_change()
 
     def lay_out_rows(self) -> None:
         position, width = self._position, self.size.width - 1  # without the scrollbar
@@ -92,6 +111,15 @@ class NodeRows(RowList):
         if 0 <= index < len(self._lines_below) and (target := self._lines_below[index].target):
             self.post_message(NodeClicked(target))
 
+    def render_lines(self, crop: Region) -> list[Strip]:
+        """Reuse the last strips if nothing has changed, as when the focus moves to the filter and back."""
+        self._line_width = self.scrollable_content_region.width  # It is slow to look up for each line.
+        content = (self.rows, self._columns, self._lines_below, self.deletions, self.cursor)
+        look = (crop, self.size, self._line_width, self.scroll_offset, get_palette(self), self.rich_style)
+        if (content, look) != self._drawn_from:
+            self._strips, self._drawn_from = super().render_lines(crop), (content, look)
+        return self._strips
+
     def render_line(self, y: int) -> Strip:
         index, palette, style = self.scroll_offset.y + y, get_palette(self), self.base_style
         line: Line = ()
@@ -102,7 +130,7 @@ class NodeRows(RowList):
             style = style + palette.cursor if has_cursor else style
         elif 0 <= index - len(self.rows) < len(self._lines_below):
             line = ((" ", Role.PLAIN), *self._lines_below[index - len(self.rows)].line)
-        return to_strip(line, self.scrollable_content_region.width, palette, style)
+        return to_strip(line, self._line_width, palette, style)
 
 
 class LinesView(Widget):
@@ -113,31 +141,54 @@ class LinesView(Widget):
     def __init__(self, build: Callable[[int, int], Sequence[LinkedLine]], **kwargs: Any) -> None:
         super().__init__(**kwargs)
         self._build = build
-        self._lines: Sequence[LinkedLine] | None = None  # None until they are needed
+        self._lines: Sequence[LinkedLine] = ()
+        self._built_size = Size()
 
     def rebuild(self) -> None:
-        self._lines = None
-        self.refresh()
+        """Build the lines again, and repaint those that have changed."""
+        self._built_size = self.size
+        width, height = self._built_size
+        old_lines, self._lines = self._lines, self._build(width, height) if width else ()
+        pairs = enumerate(zip_longest(old_lines, self._lines, fillvalue=LinkedLine(())))
+        changed = [Region(0, y, width, 1) for y, (old, new) in pairs if old.line != new.line]
+        if changed:
+            self.refresh(*changed)
 
     def on_resize(self, event: events.Resize) -> None:
         self.rebuild()
 
     def on_click(self, event: events.Click) -> None:
-        y, lines = event.get_content_offset_capture(self).y, self._lines or ()
+        y, lines = event.get_content_offset_capture(self).y, self._lines
         if 0 <= y < len(lines) and (target := lines[y].target):
             self.post_message(NodeClicked(target))
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        if self._lines is None:
-            self._lines = self._build(self.size.width, self.size.height)
+        if self.size != self._built_size:
+            self.rebuild()
         self._line_style = self.rich_style
         return super().render_lines(crop)
 
     def render_line(self, y: int) -> Strip:
-        lines = self._lines or ()
-        return to_strip(
-            lines[y].line if y < len(lines) else (), self.size.width, get_palette(self), self._line_style
+        line = self._lines[y].line if y < len(self._lines) else ()
+        return to_strip(line, self._built_size.width, get_palette(self), self._line_style)
+
+
+class FilterInput(Input):
+    """The field of the filter. It calls ``on_change`` itself, so that a key and its rows take one frame."""
+
+    # Otherwise the whole screen is laid out whenever the text changes its length.
+    virtual_size = Reactive(Size(0, 0), layout=False)
+
+    def __init__(self, on_change: Callable[[], None]) -> None:
+        super().__init__(
+            compact=True,
+            select_on_focus=False,
+            placeholder="filter by part of the name; !word hides (Enter to keep, Esc to clear)",
         )
+        self._on_change = on_change
+
+    def watch_value(self) -> None:
+        self._on_change()
 
 
 class ListHeading(LinesView):

@@ -124,7 +124,10 @@ def test_presorted_rows_equal_those_sorted_on_demand(seed: int, monkeypatch: pyt
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_filtered_rows_are_the_matching_ones_in_the_same_order_and_can_be_found(seed: int) -> None:
+def test_filtered_rows_are_the_matching_ones_in_the_same_order_and_can_be_found(
+    seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(nodes, "MAX_TOP_ROWS", 10)
     rng = random.Random(seed)
     objects = build_tree(make_inventory(make_random_revisions(rng), 300)).roots[Grouping.NONE].children
     assert objects is not None
@@ -132,6 +135,7 @@ def test_filtered_rows_are_the_matching_ones_in_the_same_order_and_can_be_found(
     all_rows = list(objects.select(order, is_reversed=is_reversed))
     rows = objects.select(order, "E !api", is_reversed=is_reversed)
     assert list(rows) == [node for node in all_rows if "e" in node.key and "api" not in node.key]
+    assert [rows[row] for row in range(len(rows))] == list(rows)
     assert rows.size == sum(node.size for node in rows)
     row_numbers = {id(node): number for number, node in enumerate(rows)}
     assert [rows.find_row(node) for node in all_rows] == [row_numbers.get(id(node)) for node in all_rows]
