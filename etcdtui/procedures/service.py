@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
-from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -22,7 +21,6 @@ if TYPE_CHECKING:
     from etcdtui.procedures.engine.handle import RunHandle
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.interruptions import Interruption, Interruptions, UnclearRun
-    from etcdtui.procedures.journal.ownership import ClusterJournal
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_reminder import GuardReminder
@@ -39,13 +37,6 @@ class Operations(RestoreOperations):
         self._cluster = cluster
         self._state = state_directory
         self._handles: list[RunHandle] = []
-
-    @cached_property
-    def _journal(self) -> ClusterJournal:
-        from etcdtui.procedures.journal.ownership import ClusterJournal
-
-        cluster = self._cluster
-        return ClusterJournal(self._state / "journal", cluster.config, lambda: cluster.view().members.value)
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
         """Make a plan for ``view`` (default: the current one). Raises NotAllowed."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -26,7 +27,13 @@ class RestoreOperations:
 
     _cluster: Cluster
     _state: Path
-    _journal: ClusterJournal
+
+    @cached_property
+    def _journal(self) -> ClusterJournal:
+        from etcdtui.procedures.journal.ownership import ClusterJournal  # not needed for the first frame
+
+        cluster = self._cluster
+        return ClusterJournal(self._state / "journal", cluster.config, lambda: cluster.view().members.value)
 
     def survey_for_restore(self, on_progress: SurveyProgressCallback | None = None) -> Survey:
         """Collect all facts needed for a restore.
