@@ -21,7 +21,7 @@ from etcdtui.monitoring.diagnoses import DiagnosisWatcher, ProfileWatcher
 from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient, create_host_runner
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
-from etcdtui.monitoring.readiness import are_locations_listed, is_startup_finished
+from etcdtui.monitoring.readiness import are_locations_listed, is_api_down_without_quorum, is_startup_finished
 from etcdtui.monitoring.saved_inventory import SavedClusterState, get_inventory_path
 from etcdtui.monitoring.watch_list import HOST_NAMES_TIMEOUT, WatchList
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
@@ -154,12 +154,23 @@ class Cluster:
         }
 
     def refresh_view(self, timeout: float) -> ClusterView:
-        """Poll every source except the backup locations, and wait up to ``timeout`` seconds for them."""
+        """Poll every source except the backup locations, and wait up to ``timeout`` seconds for them.
+
+        The API is not waited for if it is already failing and the members have just confirmed that there is
+        no quorum. Its request would only run into a timeout.
+        """
+        from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
+
         deadline = time.monotonic() + timeout
         self._watchers.wait_for_host_names(min(HOST_NAMES_TIMEOUT, timeout / 2))
         self.wait(is_startup_finished, timeout / 2)
         requested_at = self._trigger_polls(lambda watcher: not self._backup_watchers.includes(watcher))
-        self._state.wait_for_polls(requested_at, deadline - time.monotonic())
+        without_api = {
+            source: at for source, at in requested_at.items() if not isinstance(source, ApiWatcher)
+        }
+        self._state.wait_for_polls(without_api, deadline - time.monotonic())
+        if not is_api_down_without_quorum(self.view()):
+            self._state.wait_for_polls(requested_at, deadline - time.monotonic())
         return self.view()
 
     def refresh_backup_listings(self, timeout: float = 0.0) -> ClusterView:

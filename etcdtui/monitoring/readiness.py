@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.measurements.slowness import MIN_WINDOW_SECONDS, has_signs_of_slowness
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
@@ -109,6 +109,11 @@ def are_hosts_inspected(view: ClusterView) -> bool:
 def is_startup_finished(view: ClusterView) -> bool:
     """Return whether the first view is complete, or there is no host through which to query the members."""
     return not view.hosts or is_view_complete(view)
+
+
+def is_api_down_without_quorum(view: ClusterView) -> bool:
+    """Return whether the API is failing, and cannot recover because etcd is known to have no quorum."""
+    return view.api.problem is not None and assess_cluster_health(view).level is HealthLevel.NO_QUORUM
 
 
 def are_locations_listed(view: ClusterView) -> bool:
