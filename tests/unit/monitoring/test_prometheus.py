@@ -202,6 +202,16 @@ def test_failure_of_both_replicas_is_reported_and_clears_the_alerts(
     assert not recorded.list_firing_alerts(NOW)
 
 
+def test_missing_prometheus_is_explained_in_one_line_that_clears_etcd(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    harness = WatcherHarness(monkeypatch)
+    harness.errors = dict.fromkeys(PODS, PodMissing("no"))
+    message = harness.poll().alerts.problem.message
+    assert "graphs begin" in message and "etcd is unaffected" in message
+    assert len(message) <= 76  # the line below the graphs on a terminal of 80 columns
+
+
 @pytest.mark.parametrize("config", [replace(CONFIG, kubeconfig=None), replace(CONFIG, reach="ssh"), CONFIG])
 def test_prometheus_is_not_queried_without_a_working_api(
     config: ClusterConfig, monkeypatch: pytest.MonkeyPatch
