@@ -87,7 +87,7 @@ def _run_demo(options: argparse.Namespace) -> int:
     from dataclasses import replace
 
     from etcdtui.config.user import get_state_directory
-    from etcdtui.drill.demo import FAULT_MENU, Demo, collect_demo_findings
+    from etcdtui.drill.demo import Demo, collect_demo_findings
     from etcdtui.ui.demo import DemoTui
 
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
@@ -107,7 +107,7 @@ def _run_demo(options: argparse.Namespace) -> int:
                     monitored_cluster,
                     demo.create_operations(monitored_cluster),
                     collect_demo_findings,
-                    FAULT_MENU,
+                    demo.list_faults,
                     demo.apply_fault,
                     usage_notes,
                 )

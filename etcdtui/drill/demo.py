@@ -6,16 +6,14 @@ import json
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.drill.backups import LOCATION_POLL_TIMEOUT, open_backup_session
-from etcdtui.errors import CommandFailed, EtcdTuiError
-from etcdtui.lab.action_registry import ActionTarget
+from etcdtui.drill.fault_menu import DemoFault, plan_faults
+from etcdtui.errors import EtcdTuiError
 from etcdtui.lab.demo import Lab
-from etcdtui.lab.faults.actions import ACTIONS
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings
@@ -29,29 +27,6 @@ from etcdtui.ui.ports import MenuEntry
 
 INITIAL_BACKUP_COUNT = 3
 FAULT_TIMEOUT = 300.0  # seconds; changing the quota restarts every member
-
-
-@dataclass(frozen=True, slots=True)
-class DemoFault:
-    """A lab action in the demo's menu, with a hint about what to try next."""
-
-    action: str
-    hint: str
-
-
-FAULTS = {
-    "Heal everything": DemoFault("heal", ""),
-    "Stop a member": DemoFault("stop", "Diagnose it, then press F"),
-    "Switch a host off": DemoFault("power-off", "Press m on another member"),
-    "Damage a member's data": DemoFault("damage-data", "Press X to replace it"),
-    "Expire a certificate": DemoFault("expire-cert", "Diagnose it, then press F"),
-    "Slow down a disk": DemoFault("slow-disk", "Press 5 for the graphs"),
-    "Let a controller run away": DemoFault("runaway", ":space shows what is growing"),
-    "Fill the database": DemoFault("fill-database", "Press F to free space"),
-    "Delete a namespace": DemoFault("delete-namespace", "Only a backup brings it back"),
-    "Lose the quorum": DemoFault("quorum-loss", "Press R to see your options"),
-}
-FAULT_MENU = tuple(MenuEntry(name, fault.hint) for name, fault in FAULTS.items())
 
 
 class Demo:
@@ -72,6 +47,7 @@ class Demo:
         self._stop_requested = threading.Event()
         self._backup_thread = threading.Thread(target=self._take_backups, name="demo-backups", daemon=True)
         self._refresh_dashboard: Callable[[], None] = lambda: None
+        self._offered_faults: dict[str, DemoFault] = {}
 
     def __enter__(self) -> Self:
         self._backup_thread.start()
@@ -93,20 +69,20 @@ class Demo:
         self._refresh_dashboard = cluster.refresh
         return _DemoOperations(cluster, self._state_dir, self.stop_backups)
 
-    def apply_fault(self, name: str) -> str:
-        """Run the lab action of a menu entry, and return its output.
+    def list_faults(self) -> tuple[MenuEntry, ...]:
+        """Return the fault menu for the lab's current state. Blocks, and raises EtcdTuiError."""
+        faults = plan_faults(json.loads(self._lab.run_action("status"))["nodes"])
+        self._offered_faults = {fault.name: fault for fault in faults}
+        return tuple(MenuEntry(fault.name, fault.hint) for fault in faults)
 
-        An action that needs a node runs on the last healthy member. Raises EtcdTuiError.
+    def apply_fault(self, name: str) -> str:
+        """Run an entry of the last menu on the node that it names, and return the lab's output.
+
+        Raises EtcdTuiError.
         """
         self.stop_backups()
-        action = FAULTS[name].action
-        if ACTIONS[action].target is ActionTarget.LAB:
-            return self._lab.run_action(action, timeout=FAULT_TIMEOUT)
-        nodes = json.loads(self._lab.run_action("status"))["nodes"]
-        healthy = [node for node, node_status in nodes.items() if node_status["etcd"] == "healthy"]
-        if not healthy:
-            raise CommandFailed("No member is healthy.", "Press ! and heal the lab first.")
-        return self._lab.run_action(action, healthy[-1], timeout=FAULT_TIMEOUT)
+        fault = self._offered_faults[name]
+        return self._lab.run_action(fault.action, fault.node, timeout=FAULT_TIMEOUT)
 
     def stop_backups(self) -> None:
         """Start no more backups, and wait for the one that is running."""

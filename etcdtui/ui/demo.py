@@ -19,7 +19,11 @@ FAULT_MENU_BINDING = Binding(
 
 
 class DemoTui(EtcdTui):
-    """The app with a fault menu. ``apply_entry`` takes an entry's name, blocks, and returns what it did."""
+    """The app with a fault menu.
+
+    ``list_entries`` is called whenever the menu opens. ``apply_entry`` takes an entry's name and returns what
+    it did. Both block.
+    """
 
     BINDINGS: ClassVar[list[BindingType]] = [FAULT_MENU_BINDING]
     EXTRA_HELP_KEYS = (("!", FAULT_MENU_BINDING.tooltip),)
@@ -29,23 +33,33 @@ class DemoTui(EtcdTui):
         cluster: ClusterPort,
         procedures: ProcedurePort[Any],
         findings: FindingsCollector,
-        entries: Sequence[MenuEntry],
+        list_entries: Callable[[], Sequence[MenuEntry]],
         apply_entry: Callable[[str], str],
         menu_notes: Sequence[str] = (),
     ) -> None:
         super().__init__(cluster, procedures, findings)
-        self._entries, self._apply_entry = entries, apply_entry
+        self._list_entries, self._apply_entry = list_entries, apply_entry
+        self._is_listing = False
         self._menu_notes = menu_notes
         self._entry_in_progress = ""
 
     def action_faults(self) -> None:
         if self._entry_in_progress:
             self.notify(f"Wait: “{self._entry_in_progress}” is still in progress.", markup=False)
-        else:
-            menu = MenuScreen(
-                "Break or heal the lab", ("ACTION", "THEN TRY"), self._entries, self._menu_notes
+        elif not self._is_listing:
+            self._is_listing = True
+            run_in_background(
+                self, self._list_entries, self._open_menu, self._report_listing_failure, name="fault menu"
             )
-            self.push_screen(menu, self._start_entry)
+
+    def _open_menu(self, entries: Sequence[MenuEntry]) -> None:
+        self._is_listing = False
+        menu = MenuScreen("Break or heal the lab", ("ACTION", "THEN TRY"), entries, self._menu_notes)
+        self.push_screen(menu, self._start_entry)
+
+    def _report_listing_failure(self, error: EtcdTuiError) -> None:
+        self._is_listing = False
+        self.show_error(error)
 
     def _start_entry(self, name: str | None) -> None:
         if name is not None:

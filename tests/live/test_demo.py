@@ -58,7 +58,8 @@ def test_demo_starts_with_a_backup_and_its_menu_injects_and_heals_faults(tmp_pat
             demo.stop_backups()
             assert not any(run.is_unfinished for run in Journal(tmp_path / "journal").list_runs(config.name))
             poll_until(lambda: not list_unhealthy())
-            demo.apply_fault("Damage a member's data")
-            poll_until(list_unhealthy)
+            assert "Damage the data of masternode3" in [entry.name for entry in demo.list_faults()]
+            demo.apply_fault("Damage the data of masternode3")
+            poll_until(lambda: list_unhealthy() == ["masternode3"])
             demo.apply_fault("Heal everything")
             poll_until(lambda: not list_unhealthy())

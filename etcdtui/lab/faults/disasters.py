@@ -51,12 +51,17 @@ def power_on(lab: LabSupervisor, host: LabHost) -> str:
 @register_action("quorum-loss", ActionTarget.LAB)
 def break_quorum(lab: LabSupervisor) -> str:
     """Power off the last nodes, just enough of them to lose quorum."""
-    hosts = [host for host in lab.fleet.hosts if host.power is PowerState.ON]
-    survivor_count = len(lab.operator.get_layout().nodes) // 2  # one fewer than a quorum
-    names_to_power_off = [host.node.name for host in hosts[survivor_count:]]
+    running = [host.node.name for host in lab.fleet.hosts if host.power is PowerState.ON]
+    names_to_power_off = choose_hosts_for_quorum_loss(running, len(lab.operator.get_layout().nodes))
     for name in names_to_power_off:
         lab.fleet.power_off(name)
     return f"Powered off: {', '.join(names_to_power_off) or 'none'}."
+
+
+def choose_hosts_for_quorum_loss(running_hosts: list[str], node_count: int) -> list[str]:
+    """Return the hosts that quorum-loss powers off."""
+    survivor_count = node_count // 2  # one fewer than a quorum
+    return running_hosts[survivor_count:]
 
 
 @register_action("quorum-back", ActionTarget.LAB)
