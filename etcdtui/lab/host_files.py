@@ -232,6 +232,8 @@ def _get_template_values(layout: LabLayout, node: LabNode) -> dict[str, str]:
         "CLIENT_PORT": str(node.client_port),
         "PYTHON": sys.executable,
         "CRICTL": str(_TEMPLATES_DIR / "crictl.py"),
+        "JOURNALCTL": str(_TEMPLATES_DIR / "journalctl.py"),
+        "JOURNAL": str(node.local_path(paths.KUBELET_JOURNAL_FILE)),
     }
 
 

@@ -21,6 +21,7 @@ from etcdtui.child_processes.reaper import Reaper
 from etcdtui.lab import paths
 from etcdtui.lab.hosts.certificates import write_private_file
 from etcdtui.lab.hosts.database_lock import DatabaseLock
+from etcdtui.lab.hosts.kubelet_journal import KubeletJournal
 from etcdtui.lab.hosts.pod import ParsedStaticPod, StaticPodContainer, parse_manifest
 from etcdtui.lab.metadata import format_timestamp
 from etcdtui.lab.paths import LabNode
@@ -98,6 +99,7 @@ class Kubelet:
         self._published: tuple[dict[str, ParsedStaticPod], tuple[ContainerState, ...]] = ({}, ())
         self._published_previous: dict[tuple[str, str], ContainerState] = {}
         self._stopped_marker = node.local_path(paths.KUBELET_STOPPED_MARKER)
+        self._journal = KubeletJournal(node.local_path(paths.KUBELET_JOURNAL_FILE))
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._sync_loop, name=f"kubelet-{node.name}", daemon=True)
 
@@ -220,6 +222,7 @@ class Kubelet:
 
     def _sync(self) -> None:
         """Start, stop or restart etcd to match the manifests, and publish the state of all containers."""
+        self._log_unit_changes()
         self._read_manifests()
         etcd = self._etcd
         pod = self._find_etcd_pod()
@@ -232,6 +235,25 @@ class Kubelet:
         if etcd is not None:
             self._keep_running(etcd)
         self._publish_state()
+
+    def _log_unit_changes(self) -> None:
+        """Write to the journal if the unit has been stopped, started or restarted."""
+        restart_marker = self.node.local_path(paths.KUBELET_RESTART_MARKER)
+        is_restarted, is_stopped = restart_marker.exists(), self.is_stopped
+        if is_restarted:
+            restart_marker.unlink(missing_ok=True)
+        if self._journal.is_unit_running and (is_stopped or is_restarted):
+            self._journal.record_unit_stop()
+        if not self._journal.is_unit_running and not is_stopped:
+            self._journal.record_unit_start()
+            self._journal.log("I", "Watching for static pod manifests", path=paths.MANIFESTS_DIR)
+
+    def _format_pod_name(self, pod: ParsedStaticPod) -> str:
+        """Return the name that a static pod has in the API."""
+        return f"{pod.namespace}/{pod.name}-{self.node.name}"
+
+    def _log_pod_event(self, message: str, pod: ParsedStaticPod, **fields: str | int) -> None:
+        self._journal.log("I", message, pod=self._format_pod_name(pod), **fields)
 
     def _find_etcd_pod(self) -> ParsedStaticPod | None:
         for pod in self._pods.values():
@@ -255,10 +277,15 @@ class Kubelet:
                 pod = parse_manifest(path.read_text(encoding="utf-8"), self.node.root)
                 pods[pod.name] = pod
         for name in self._pods.keys() - pods.keys():
+            self._log_pod_event("Stopping a static pod whose manifest is gone", self._pods[name])
             self._remove_pod(name)
         for name, pod in pods.items():
             existing = self._pods.get(name)
             if existing is None or existing.manifest != pod.manifest:
+                if existing is None:
+                    self._log_pod_event("Starting a static pod", pod)
+                else:
+                    self._log_pod_event("Replacing a static pod whose manifest has changed", pod)
                 self._remove_pod(name)
                 for container in pod.containers:
                     self._states[name, container.name] = self._make_initial_state(pod, container)
@@ -337,6 +364,7 @@ class Kubelet:
             message="",
             log=str(log),
         )
+        self._log_pod_event("Container started", etcd.pod, container=etcd.spec.name, restartCount=restarts)
 
     def _get_start_variables(self, restarts: int, now: float) -> dict[str, str]:
         """Return the environment variables for the script in ``etcd_start``."""
@@ -354,6 +382,14 @@ class Kubelet:
         etcd.failures += 1
         etcd.process = None
         self._record_exit(etcd, process, "CrashLoopBackOff")
+        self._journal.log(
+            "E",
+            "Waiting before restarting a container that exited",
+            pod=self._format_pod_name(etcd.pod),
+            container=etcd.spec.name,
+            reason="CrashLoopBackOff",
+            backOff=f"{RESTART_BACKOFF_SECONDS[backoff_index]:g}s",
+        )
 
     def _stop_process(self, grace: float) -> None:
         etcd = self._etcd
@@ -374,6 +410,8 @@ class Kubelet:
         # A negative code is the signal that killed the process. Containers report that as 128 + signal.
         code = process.returncode
         exit_code = 128 - code if code < 0 else code
+        if not self._stopping.is_set():  # a host that loses power logs nothing
+            self._log_pod_event("Container exited", etcd.pod, container=etcd.spec.name, exitCode=exit_code)
         key = (etcd.pod.name, etcd.spec.name)
         if key in self._states:
             self._states[key] = replace(
