@@ -12,10 +12,11 @@ from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.current_hints import choose_wording, format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.node_maintenance import check_take_down_any
+from etcdtui.model.advice.rehearsals import RehearsalState, assess_rehearsals
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.backups.locations import LocationKind
 from etcdtui.model.cluster.view import ClusterView
@@ -35,6 +36,7 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, get_debug_pod_node
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import (
+    NEXT_STEPS_FACT,
     Gate,
     Goal,
     HostJob,
@@ -429,7 +431,10 @@ def _make_final_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...
 
 @deferred_work
 def _report_verdict(context: StepContext, report: Reporter, decision: BackupDecision) -> CheckResult:
-    """Report where the copies of the backup are, and whether a node can safely be taken down now."""
+    """Report where the copies of the backup are, and whether a node can safely be taken down now.
+
+    If the doctor would ask for a rehearsal, that is the next step.
+    """
     context.refresh_backup_listings(LISTING_TIMEOUT)
     view = context.refresh_view(REFRESH_TIMEOUT)
     safety = check_take_down_any(view)
@@ -442,4 +447,13 @@ def _report_verdict(context: StepContext, report: Reporter, decision: BackupDeci
     )
     missing_copy_note = explain_missing_copy(decision, context)
     message = f"The backup is verified and {locations_text} {missing_copy_note}".rstrip()
-    return CheckResult(True, f"{message} {safety.message}")
+    is_rehearsal_due = assess_rehearsals(view) is not RehearsalState.CURRENT
+    facts = {NEXT_STEPS_FACT: [_advise_rehearsal()]} if is_rehearsal_due else {}
+    return CheckResult(True, f"{message} {safety.message}", facts)
+
+
+def _advise_rehearsal() -> str:
+    return choose_wording(
+        "Rehearse it to test that it restores: run :backups, open it and press h.",
+        f"To test that it restores, rehearse it: {format_cli_command('rehearse', 'last')}",
+    )

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from etcdtui.model.advice.rehearsals import RehearsalState, assess_rehearsals, find_last_rehearsed_backup
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, LocationKind
-from etcdtui.model.backups.verification import REHEARSAL_CHECK
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
+from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.backup_copies import check_latest_verified_backup
@@ -12,8 +12,8 @@ from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic
 from etcdtui.text import format_duration
 
-MAX_REHEARSED_AGE_SECONDS = 31 * 86400.0  # of the last backup that was rehearsed
 _BACKUP_COMMANDS = (("etcdtui", "backup"),)
+_REHEARSAL_EXPLANATION = "That restores it into a temporary etcd on this machine"
 
 
 def find_backup_finding(view: ClusterView) -> Finding | None:
@@ -46,10 +46,7 @@ def check_backups(view: ClusterView) -> list[DoctorResult]:
 
 def _check_rehearsal(view: ClusterView, last_verified: Backup) -> DoctorResult:
     """Check that the most recently taken backup with a rehearsal passed it and is not too old."""
-    own_backups = (backup for backup in view.known_backups if is_from_other_cluster(view, backup) is False)
-    rehearsed = next(
-        (backup for backup in own_backups if backup.failed_rehearsal or _has_passed_rehearsal(backup)), None
-    )
+    rehearsed = find_last_rehearsed_backup(view)
     local_copy = last_verified.find_copy(LOCAL_MACHINE)
     is_in_store = any(
         copy.is_verified and copy.location.kind is LocationKind.STORE for copy in last_verified.copies
@@ -60,8 +57,9 @@ def _check_rehearsal(view: ClusterView, last_verified: Backup) -> DoctorResult:
     rehearse_command = ("etcdtui", "rehearse", "last")
     commands = (*preparation, rehearse_command)
     if rehearsed is None:
-        message = "None of the existing backups has been rehearsed."
-        return DoctorResult(Topic.REHEARSAL, DoctorCode.REHEARSAL_MISSING, message, "Rehearse one:", commands)
+        message = "No backup has been rehearsed, so none is known to restore."
+        remedy = f"Rehearse one. {_REHEARSAL_EXPLANATION}:"
+        return DoctorResult(Topic.REHEARSAL, DoctorCode.REHEARSAL_MISSING, message, remedy, commands)
     if failed_check := rehearsed.failed_rehearsal:
         message = f"Backup {rehearsed.stamp} failed its rehearsal."
         retry_commands = (*_BACKUP_COMMANDS, rehearse_command)
@@ -77,15 +75,12 @@ def _check_rehearsal(view: ClusterView, last_verified: Backup) -> DoctorResult:
     backup_age = rehearsed.age(view.now)
     age_text = "of unknown age" if backup_age is None else f"{format_duration(backup_age)} old"
     message = f"Last rehearsed backup: {age_text}."
-    # If the last backup is itself that old, the backup check already reports it.
-    is_too_old = backup_age is None or backup_age > MAX_REHEARSED_AGE_SECONDS
-    if is_too_old and rehearsed.stamp != last_verified.stamp:
+    if assess_rehearsals(view) is RehearsalState.OLD:
         return DoctorResult(
-            Topic.REHEARSAL, DoctorCode.REHEARSAL_OLD, message, "Rehearse a newer one:", commands
+            Topic.REHEARSAL,
+            DoctorCode.REHEARSAL_OLD,
+            message,
+            f"Rehearse a newer one. {_REHEARSAL_EXPLANATION}:",
+            commands,
         )
     return DoctorResult(Topic.REHEARSAL, DoctorCode.OK, message)
-
-
-def _has_passed_rehearsal(backup: Backup) -> bool:
-    checks = (check for copy in backup.copies if copy.manifest for check in copy.manifest.checks)
-    return any(check.name == REHEARSAL_CHECK and check.ok for check in checks)

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import Unreachable
+from etcdtui.guidance.current_hints import use_hint_style
 from etcdtui.local_files import PART_SUFFIX
 from etcdtui.model.backups.host_files import BackupSet, ListedFile
 from etcdtui.model.backups.locations import LOCAL_MACHINE
@@ -239,6 +240,23 @@ def test_writing_the_manifest_to_an_unreachable_host_can_be_skipped(sandbox: Bac
     assert finished.ending is Ending.DONE
     assert "masternode2 does not answer" in human.questions[0].message
     assert hash_backup_files(sandbox.local_copy) == hash_backup_files(sandbox.store_copy)
+
+
+@pytest.mark.parametrize(
+    ("cluster_options", "ending"),
+    [
+        (None, "run :backups, open it and press h."),
+        (("--cluster", "prod"), ": etcdtui --cluster prod rehearse last"),
+    ],
+)
+def test_backup_names_a_rehearsal_as_the_next_step_if_there_has_been_none(
+    sandbox: BackupSandbox, cluster_options: tuple[str, ...] | None, ending: str
+) -> None:
+    with use_hint_style(cluster_options):
+        finished, _ = sandbox.take_backup()
+    (next_step,) = finished.next_steps
+    assert next_step.endswith(ending)
+    assert (finished.ending, finished.incomplete) == (Ending.DONE, "")
 
 
 def test_download_fails_when_the_backup_was_deleted_from_the_host(sandbox: BackupSandbox) -> None:

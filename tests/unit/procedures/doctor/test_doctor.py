@@ -13,6 +13,7 @@ from etcdtui import errors
 from etcdtui.cli.doctor import format_results
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
 from etcdtui.manual.pages import find_page
+from etcdtui.model.advice.rehearsals import RehearsalState, assess_rehearsals
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.verification import REHEARSAL_CHECK, Check, CheckOutcome
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -235,7 +236,16 @@ def make_local_copy(directory, stamp, rehearsal=None):
 )
 def test_backup_results_depend_on_age_and_rehearsal_outcome(rehearsals, codes, tmp_path):
     copies = (make_local_copy(tmp_path, stamp, rehearsal) for stamp, rehearsal in rehearsals.items())
-    assert list_codes(check_backups(make_view(*copies))) == codes
+    view = make_view(*copies)
+    assert list_codes(check_backups(view)) == codes
+    # The result of a backup asks for a rehearsal unless the state is CURRENT.
+    assert (assess_rehearsals(view) is RehearsalState.CURRENT) == (codes[-1] is DoctorCode.OK)
+
+
+def test_missing_rehearsal_says_why_it_matters_and_how_to_rehearse(tmp_path):
+    _backup, result = check_backups(make_view(make_local_copy(tmp_path, JULY)))
+    assert "none is known to restore" in result.message and "temporary etcd" in result.remedy
+    assert result.commands == (("etcdtui", "rehearse", "last"),)
 
 
 def test_last_backup_is_unknown_when_a_store_cannot_be_listed(tmp_path):
