@@ -20,6 +20,8 @@ class StepChange:
 
     ``path`` is a file or directory that undoing a restore moves back, from the first of ``undo_sources`` that
     exists.
+
+    A ``description`` in the past tense needs ``planned``, the same clause for a step that has not finished.
     """
 
     description: str
@@ -30,6 +32,7 @@ class StepChange:
     undo_order: int = 0
     path: str = ""
     undo_sources: tuple[str, ...] = ()
+    planned: str = ""
 
     @property
     def needs_undo(self) -> bool:
@@ -41,6 +44,13 @@ class StepChange:
         """The change as a clause, for use inside a sentence."""
         text = f"{self.description} was moved to {self.moved_to}" if self.moved_to else self.description
         return text if self.is_certain else f"perhaps {text}"
+
+    @property
+    def planned_clause(self) -> str:
+        """The change as a clause in the present tense, for a step that has not finished."""
+        if self.moved_to:
+            return f"{self.description} is moved to {self.moved_to}"
+        return self.planned or self.description
 
     @property
     def message(self) -> str:

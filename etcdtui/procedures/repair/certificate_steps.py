@@ -173,7 +173,12 @@ def _make_delete_secrets_step(decision: RepairDecision, secrets: Mapping[str, st
         ),
         already_done=check_secrets_deleted(secrets),
         cancel_note="The run stops. The operator recreates the secrets that were already deleted.",
-        changes=(StepChange(f"secrets of {decision.name} were deleted; the etcd operator recreates them"),),
+        changes=(
+            StepChange(
+                f"secrets of {decision.name} were deleted; the etcd operator recreates them",
+                planned=f"secrets of {decision.name} are deleted; the etcd operator recreates them",
+            ),
+        ),
         skippable=False,
     )
 

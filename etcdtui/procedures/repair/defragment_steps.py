@@ -162,7 +162,9 @@ def _make_leadership_step(target: DefragmentTarget, transfer: LeadershipTransfer
         cancel_note=f"The run stops. {target.name} stays leader unless the command has already run.",
         skippable=False,
         phase=f"Defragment {target.name}",
-        changes=(StepChange(f"{transfer.name} was made the leader"),),
+        changes=(
+            StepChange(f"{transfer.name} was made the leader", planned=f"{transfer.name} is the leader"),
+        ),
     )
 
 
@@ -185,7 +187,7 @@ def _make_defragment_step(target: DefragmentTarget, out_of_space: bool) -> Step:
         skippable=False,
         phase=f"Defragment {target.name}",
         estimate=10.0 + 10.0 * target.used / (1 << 30),  # 10 seconds, plus 10 for each GiB in use
-        changes=(StepChange(f"{target.name} was defragmented"),),
+        changes=(StepChange(f"{target.name} was defragmented", planned=f"{target.name} is defragmented"),),
     )
 
 

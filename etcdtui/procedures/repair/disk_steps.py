@@ -132,7 +132,11 @@ def _make_delete_step(decision: RepairDecision, deletable: Sequence[PathSize]) -
         ),
         already_done=_check_disk_has_space(decision),
         cancel_note="The run stops. Files that were already deleted are gone; the rest are kept.",
-        changes=(StepChange("superseded data was deleted", host=decision.host),),
+        changes=(
+            StepChange(
+                "superseded data was deleted", host=decision.host, planned="superseded data is deleted"
+            ),
+        ),
     )
 
 

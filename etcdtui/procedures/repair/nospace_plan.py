@@ -296,7 +296,12 @@ def _make_compaction_steps(
         cancel_note="etcdctl is stopped, but etcd still finishes the compaction. No key is lost.",
         skippable=False,
         estimate=30.0,
-        changes=(StepChange(f"values older than revision {revision} were discarded"),),
+        changes=(
+            StepChange(
+                f"values older than revision {revision} were discarded",
+                planned=f"values older than revision {revision} are discarded",
+            ),
+        ),
     )
     # A compaction that appears to be done, for example after a lost connection, may still be freeing pages.
     wait_step = Step(
@@ -327,7 +332,7 @@ def _make_disarm_step(decision: NospaceDecision) -> Step:
         goal=Goal(nospace_checks.check_no_alarms),
         cancel_note="The run stops. The alarm stays raised, and nothing can be written.",
         skippable=False,
-        changes=(StepChange("the alarm was disarmed"),),
+        changes=(StepChange("the alarm was disarmed", planned="the alarm is disarmed"),),
     )
 
 

@@ -40,7 +40,7 @@ def make_kubelet_steps(decision: RepairDecision) -> tuple[Step, ...]:
         "The kubelet starts etcd's container from the static pod manifest. Running containers are not "
         "affected.",
         _make_confirm_gate(decision, f"Start the kubelet on {decision.host}?", "Start the kubelet"),
-        "its kubelet was started",
+        StepChange("the kubelet was started", planned="the kubelet is running"),
         confirmed_with_plan=True,
     )
 
@@ -79,7 +79,7 @@ def make_container_steps(decision: RepairDecision) -> tuple[Step, ...]:
             f"Stop etcd's container on {decision.host}? The kubelet restarts it.",
             "Stop the container",
         ),
-        "etcd's container was stopped",
+        StepChange("etcd's container was stopped", planned="etcd runs in a new container"),
         member_checks.check_quorum_holds_without_member(decision),
         confirmed_with_plan=True,
     )
@@ -143,7 +143,9 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
         f"The kubelet runs every manifest in its manifests directory. {decision.source} is copied "
         "there, and the original is kept.",
         gate,
-        "etcd's static pod manifest was copied back",
+        StepChange(
+            "etcd's static pod manifest was copied back", planned="etcd's static pod manifest is back"
+        ),
         *membership_checks,
     )
 
@@ -158,7 +160,7 @@ def _make_command_steps(
     title: str,
     explanation: str,
     gate: Gate,
-    change: str,
+    change: StepChange,
     *extra_checks: Check,
     confirmed_with_plan: bool = False,
 ) -> tuple[Step, ...]:
@@ -181,7 +183,7 @@ def _make_command_steps(
         ),
         skippable=False,
         estimate=30.0,
-        changes=(StepChange(change, host=decision.host),),
+        changes=(replace(change, host=decision.host),),
         confirmed_with_plan=confirmed_with_plan,
     )
     return (step,)

@@ -6,6 +6,7 @@ from typing import ClassVar
 
 from textual.binding import BindingType
 
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.phases import PlanPhase
 from etcdtui.procedures.engine.procedure import HostJob, Step
@@ -112,8 +113,7 @@ def _render_step_preview(run: DisplayedRun, step: Step) -> list[Paragraph]:
     elif step.gate.kind is GateKind.PHRASE:
         paragraphs.append(_make_labelled_row("you type", sanitize(step.gate.phrase)))
     paragraphs += [
-        _make_labelled_row(_choose_change_label(record), sanitize(change.clause, 1000), Role.MUTED)
-        for change in step.changes or ()
+        _make_labelled_row(*_describe_change(change, record), Role.MUTED) for change in step.changes or ()
     ]
     return [*paragraphs, *render_step_output(run, step)]
 
@@ -154,7 +154,7 @@ def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:
             for confirmed_step in list_confirmed_steps(run.procedure, step)
         ]
     for change in step.changes or ():
-        paragraphs.append(_make_labelled_row(_choose_change_label(record), sanitize(change.clause, 1000)))
+        paragraphs.append(_make_labelled_row(*_describe_change(change, record)))
         if change.undo:
             paragraphs.append(_make_labelled_row("undo", sanitize(change.undo, 1000), Role.STRONG))
     if step.cancel_note:
@@ -169,9 +169,11 @@ def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:
     return paragraphs
 
 
-def _choose_change_label(record: DisplayedStep) -> str:
-    """Return the label of a change. Its text is in the past tense, which is true only of a finished step."""
-    return "changes" if record.state is StepState.DONE else "afterwards"
+def _describe_change(change: StepChange, record: DisplayedStep) -> tuple[str, str]:
+    """Return the label and the text of a change. The past tense is true only of a finished step."""
+    if record.state is StepState.DONE:
+        return "changes", sanitize(change.clause, 1000)
+    return "afterwards", sanitize(change.planned_clause, 1000)
 
 
 def _describe_action(step: Step) -> str:

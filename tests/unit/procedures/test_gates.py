@@ -155,7 +155,15 @@ def test_commands_of_later_steps_are_labelled_and_a_phrase_of_several_words_is_q
 def test_change_is_labelled_as_a_later_state_until_its_step_is_done():
     plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     step = next(step for step in plan.steps if step.key.startswith("stop etcd"))
-    for state, label in ((StepState.RUNNING, "afterwards"), (StepState.DONE, "changes")):
+    moved_to = step.changes[0].moved_to
+    for state, label, verb in ((StepState.RUNNING, "afterwards", "is"), (StepState.DONE, "changes", "was")):
         run = replay_events(plan, [StepChanged(step.key, state)])
         text = join_lines(part.line for part in render_phase_details(run, run.find_phase(step)))
-        assert f"{label} {step.changes[0].clause}" in text
+        assert f"{label} {step.changes[0].description} {verb} moved to {moved_to}" in text
+
+
+def test_no_planned_change_is_described_in_the_past_tense():
+    steps = [step for scenario in SCENARIO_INSTANCES.values() for step in scenario.steps]
+    clauses = {change.planned_clause for step in steps for change in step.changes or ()}
+    assert "the kubelet is running" in clauses
+    assert not [clause for clause in clauses if {"was", "were"} & set(clause.split())]

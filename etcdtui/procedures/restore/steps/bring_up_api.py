@@ -145,5 +145,7 @@ def _make_kubelet_restart_step(node: ControlPlaneNode) -> Step:
             alternatives=f"Read its log on {node.host} (sudo journalctl -u {unit}), or skip this.",
         ),
         estimate=15.0,
-        changes=(StepChange("its kubelet was restarted", host=node.host),),
+        changes=(
+            StepChange("its kubelet was restarted", host=node.host, planned="the kubelet is running again"),
+        ),
     )

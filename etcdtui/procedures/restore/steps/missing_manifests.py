@@ -63,7 +63,13 @@ def make_start_pods_step(decision: RestoreTargets) -> Step:
             "and copy what is missing.",
         ),
         estimate=5.0,
-        changes=(StepChange(f"missing manifests were copied back to {manifests_directory}", host=host),),
+        changes=(
+            StepChange(
+                f"missing manifests were copied back to {manifests_directory}",
+                host=host,
+                planned=f"missing manifests are back in {manifests_directory}",
+            ),
+        ),
     )
 
 

@@ -75,7 +75,9 @@ def make_move_back_step(
         cancel_note="What was moved back stays there; the rest can be moved back later.",
         skippable=False,
         estimate=10.0 if large else 5.0,
-        changes=(StepChange(f"{target} was moved back", host=node.host),),
+        changes=(
+            StepChange(f"{target} was moved back", host=node.host, planned=f"{target} is back in place"),
+        ),
     )
 
 
@@ -109,7 +111,7 @@ def make_return_file_step(
         already_done=returned_check,
         goal=Goal(returned_check),
         skippable=False,
-        changes=(StepChange(f"{path} was moved back", host=node.host),),
+        changes=(StepChange(f"{path} was moved back", host=node.host, planned=f"{path} is back in place"),),
         estimate=5.0,
         added_later=True,
     )

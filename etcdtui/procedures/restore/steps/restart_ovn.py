@@ -40,6 +40,7 @@ NODE_RESET_TIMEOUT = 120.0  # seconds for the services of one node to restart
 POD_READY_TIMEOUT = 600.0
 POLL_INTERVAL = 2.0
 RESTARTED_MESSAGE = "OVN-Kubernetes was restarted"
+RESTART_PLANNED_MESSAGE = "OVN-Kubernetes is restarted"
 OPENSHIFT_DOC_TITLE = "“Restoring to a previous cluster state”"
 _RESTART_REASON = "Its databases are newer than the backup."
 
@@ -88,7 +89,7 @@ def _make_ovn_control_plane_step(decision: RestoreDecision) -> Step:
         already_done=check_network_is_not_ovn(decision),
         cancel_note="The new pods start anyway.",
         estimate=60.0,
-        changes=(StepChange(RESTARTED_MESSAGE),),
+        changes=(StepChange(RESTARTED_MESSAGE, planned=RESTART_PLANNED_MESSAGE),),
     )
 
 
@@ -109,7 +110,7 @@ def _make_ovn_node_step(decision: RestoreDecision, node: ControlPlaneNode) -> St
         prechecks=(make_host_identity_check(node),),
         already_done=check_network_is_not_ovn(decision),
         estimate=60.0,
-        changes=(StepChange(RESTARTED_MESSAGE, host=host),),
+        changes=(StepChange(RESTARTED_MESSAGE, host=host, planned=RESTART_PLANNED_MESSAGE),),
     )
 
 

@@ -123,6 +123,7 @@ def _make_guard_off_step(decision: RestoreTargets) -> Step:
             StepChange(
                 "the quorum guard was turned off",
                 f"{format_key(WriteKey.QUORUM_GUARD)} turns it on again, as does a later start",
+                planned="the quorum guard is off",
             ),
         ),
     )
@@ -165,7 +166,9 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
 
 
 def make_redeploy_change(name: str) -> StepChange:
-    return StepChange(f"{name} was told to redeploy, and continues on its own")
+    return StepChange(
+        f"{name} was told to redeploy, and continues on its own", planned=f"{name} redeploys on its own"
+    )
 
 
 @deferred_work
