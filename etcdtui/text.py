@@ -11,6 +11,7 @@ import unicodedata
 from collections.abc import Sequence
 
 MAX_TEXT_LENGTH = 400  # characters of untrusted text
+MAX_DAYS_WITH_HOURS = 9  # longer durations are shown in whole days
 
 
 def sanitize(text: str, limit: int = MAX_TEXT_LENGTH) -> str:
@@ -65,7 +66,7 @@ def format_milliseconds(seconds: float | None) -> str:
 
 
 def format_duration(seconds: float | None) -> str:
-    """Format a duration in at most two units: 3 s, 14 min, 1 h 12 m, 3 d 4 h.
+    """Format a duration in at most two units: 3 s, 14 min, 1 h 12 m, 3 d 4 h, 1094 d.
 
     The formats of humanize are too long for tables.
     """
@@ -79,7 +80,9 @@ def format_duration(seconds: float | None) -> str:
         return f"{minutes} min"
     if hours < 48:
         return f"{hours} h {minutes % 60} m" if minutes % 60 else f"{hours} h"
-    return f"{days} d {hours % 24} h" if hours % 24 else f"{days} d"
+    if days <= MAX_DAYS_WITH_HOURS and hours % 24:
+        return f"{days} d {hours % 24} h"
+    return f"{days} d"
 
 
 def format_number(number: int | None) -> str:

@@ -84,6 +84,9 @@ def test_seconds_are_formatted_as_milliseconds(seconds: float | None, expected: 
         (47 * 3600 + 59 * 60, "47 h 59 m"),
         (48 * 3600, "2 d"),
         (76 * 3600, "3 d 4 h"),
+        (239 * 3600, "9 d 23 h"),
+        (241 * 3600, "10 d"),
+        (1095 * 86400 - 1, "1094 d"),
     ],
 )
 def test_durations_are_formatted_with_at_most_two_units(seconds: float | None, expected: str) -> None:
