@@ -295,6 +295,15 @@ class ApiFacts:
         return tuple(map(int, match.groups())) if match else ()
 
     @property
+    def progressing_operators(self) -> tuple[str, ...]:
+        """The control plane operators that are rolling out. cluster-backup.sh refuses while there is one."""
+        return tuple(
+            operator.name
+            for operator in self.operators
+            if operator.progressing and operator.name in CONTROL_PLANE_OPERATORS
+        )
+
+    @property
     def has_auto_defrag(self) -> bool:
         """Whether the etcd operator defragments automatically by default."""
         return self.has_etcd_operator and self.release >= (4, 9) and self.topology != "SingleReplica"

@@ -77,17 +77,18 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
                 operator.name,
                 effect_of=_list_degraded_operator_causes(facts, health, operator.name),
             )
-        elif operator.progressing and operator.name in CONTROL_PLANE_OPERATORS:
+        elif operator.name in facts.progressing_operators:
             yield Finding(
                 FindingCode.OPERATOR_PROGRESSING,
                 f"rolling-{operator.name}",
                 Severity.ADVICE,
-                f"Operator {name} is rolling out.",
+                f"Operator {name} is rolling out. Backups have to wait.",
                 f"{text.sanitize(operator.message)} cluster-backup.sh refuses to run during a rollout, "
                 "because the parts of a backup might not match.".strip(),
                 "Wait until it has finished before you back up or reboot.",
                 operator.name,
             )
+    yield from _check_rollouts_of_degraded_operators(facts)
     if facts.quorum_guard_off:
         yield Finding(
             FindingCode.QUORUM_GUARD_OFF,
@@ -102,6 +103,27 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
         yield from _check_operator_report(view, health, facts.member_report)
     for missing in facts.unreadable_parts:
         yield Finding(FindingCode.API_INCOMPLETE, f"api-{missing}", Severity.ADVICE, text.sanitize(missing))
+
+
+def _check_rollouts_of_degraded_operators(facts: ApiFacts) -> Iterator[Finding]:
+    """Report in one finding the rollouts of degraded operators, whose own findings merge into their cause."""
+    names = [
+        operator.name
+        for operator in facts.operators
+        if operator.name in facts.progressing_operators and (operator.degraded or not operator.available)
+    ]
+    if not names:
+        return
+    subject = f"Operator {names[0]} is" if len(names) == 1 else f"{len(names)} operators are"
+    yield Finding(
+        FindingCode.OPERATOR_PROGRESSING,
+        "rolling-degraded",
+        Severity.ADVICE,
+        f"{subject} rolling out. Backups have to wait.",
+        f"Progressing, but also degraded or not available: {text.join_with_and(names)}. "
+        "cluster-backup.sh refuses to run during a rollout.",
+        "The rollout may not finish until the other findings are resolved.",
+    )
 
 
 def _list_degraded_operator_causes(facts: ApiFacts, health: ClusterHealth, name: str) -> tuple[str, ...]:

@@ -15,6 +15,7 @@ from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.text import join_with_and, sanitize
 
 
 def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -37,7 +38,7 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 
 
 def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report an etcd rollout that is stuck, or that is due but has not started."""
+    """Report an etcd rollout that is stuck, that is due, or that the ClusterOperator does not show."""
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return
@@ -51,6 +52,19 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             status.next_step,
             facts.installing_node,
             effect_of=("voters",),
+        )
+    elif facts.nodes_behind and "etcd" not in facts.progressing_operators:
+        # The ClusterOperator is updated after the operator's own status, and this login may not read it.
+        nodes = join_with_and([sanitize(node, 100) for node in facts.nodes_behind])
+        yield Finding(
+            FindingCode.OPERATOR_PROGRESSING,
+            "rolling-etcd",
+            Severity.ADVICE,
+            "Operator etcd is rolling out. Backups have to wait.",
+            f"etcd has yet to be restarted on {nodes}.",
+            "Wait until it has finished before you back up or reboot.",
+            "etcd",
+            effect_of=("operator-etcd",),
         )
     elif not facts.nodes_behind and is_revision_pending(view, facts.revision_voters):
         yield Finding(

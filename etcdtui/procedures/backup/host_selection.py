@@ -389,15 +389,9 @@ def _list_hosts_taking_backup(view: ClusterView) -> list[str]:
     return [label_by_host[name] for name in sorted(label_by_host)]
 
 
-def _list_progressing_operators(view: ClusterView) -> list[str]:
+def _list_progressing_operators(view: ClusterView) -> tuple[str, ...]:
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    if facts is None:
-        return []
-    return [
-        operator.name
-        for operator in facts.operators
-        if operator.name in CONTROL_PLANE_OPERATORS and operator.progressing
-    ]
+    return facts.progressing_operators if facts else ()
 
 
 def _list_unreported_operators(facts: ApiFacts) -> tuple[str, ...]:

@@ -8,7 +8,6 @@ from typing import Any
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.advice.open_items import find_restore_pods, is_revision_pending, list_open_items
-from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.openshift import operator_activity
 from etcdtui.openshift.operators import (
@@ -31,12 +30,7 @@ def check_control_plane_settled(
     """
     result = check_etcd_settled(context, resource, deleted_secrets)
     view = context.view()
-    operators = view.api.value.operators if view.api.value else ()
-    progressing = [
-        operator.name
-        for operator in operators
-        if operator.name in CONTROL_PLANE_OPERATORS and operator.progressing
-    ]
+    progressing = view.api.value.progressing_operators if view.api.value else ()
     if result.allowed and progressing:
         return CheckResult(False, f"Still rolling out: {join_with_and(progressing)}.")
     return result

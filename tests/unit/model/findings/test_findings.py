@@ -13,6 +13,7 @@ from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import (
+    CONTROL_PLANE_OPERATORS,
     Certificate,
     DiskSpace,
     NodeFacts,
@@ -528,6 +529,34 @@ def test_member_certificate_is_reported_half_a_year_before_it_expires() -> None:
 def test_rollout_is_reported_only_for_control_plane_operators(name: str, count: int) -> None:
     view = make_healthy_view(api=make_api_reading(operators=(OperatorFacts(name, True, True, False),)))
     assert len(list_codes(view, FindingCode.OPERATOR_PROGRESSING)) == count
+
+
+@pytest.mark.parametrize(
+    "api_facts",
+    [
+        {"operators": (OperatorFacts("etcd", True, True, False),)},
+        {"operators": (OperatorFacts("etcd", True, True, False),), "nodes_behind": ("masternode2",)},
+        {"operators": (OperatorFacts("etcd", True, False, False),), "nodes_behind": ("masternode2",)},
+        {"operators": (), "nodes_behind": ("masternode2",)},
+    ],
+    ids=["progressing", "both sources", "the ClusterOperator lags", "the ClusterOperator is unreadable"],
+)
+def test_rollout_gives_one_piece_of_advice_and_leaves_the_cluster_healthy(
+    api_facts: dict[str, object],
+) -> None:
+    view = make_healthy_view(api=make_api_reading(**api_facts))
+    finding, health = get_finding(view, "rolling-etcd"), assess_cluster_health(view)
+    assert finding.severity is Severity.ADVICE and "Backups have to wait" in finding.summary
+    assert len(list_codes(view, FindingCode.OPERATOR_PROGRESSING)) == 1
+    assert choose_status_label(health, collect_findings(view, health)) == ("HEALTHY", HealthLevel.HEALTHY)
+
+
+@pytest.mark.parametrize(("count", "subject"), [(1, "Operator etcd is"), (4, "4 operators are")])
+def test_rollouts_of_degraded_operators_give_one_finding_of_their_own(count: int, subject: str) -> None:
+    operators = tuple(OperatorFacts(name, True, True, True) for name in CONTROL_PLANE_OPERATORS[:count])
+    view = make_healthy_view(api=make_api_reading(operators=operators))
+    assert get_finding(view, "rolling-degraded").summary == f"{subject} rolling out. Backups have to wait."
+    assert len(list_codes(view, FindingCode.OPERATOR_PROGRESSING)) == 1
 
 
 @pytest.mark.parametrize(("commit", "code"), [(0.3, FindingCode.DISK_LATENCY), (0.6, FindingCode.DISK_SLOW)])
