@@ -303,7 +303,7 @@ def test_changes_through_the_api_are_reported_separately(tmp_path: Path) -> None
 
 def test_quorum_guard_is_reported_as_off_until_it_is_turned_on_again(tmp_path: Path) -> None:
     (off,) = list_changes(make_run(tmp_path, *make_work_entries("guard off", "Off.")))
-    assert off == StepChange("the quorum guard was turned off", off.undo) and ":guard" in off.undo
+    assert (off.clause, off.host) == ("the quorum guard was turned off", "") and ":guard" in off.undo
     (perhaps,) = list_changes(make_run(tmp_path / "2", *make_work_entries("guard off")))
     assert perhaps.clause == f"perhaps {off.description}"
     trying = [*make_work_entries("guard off", "Off."), *make_work_entries("guard on")]
