@@ -81,8 +81,10 @@ async def test_plan_fits_80x24_without_scrolling(name: str) -> None:
         assert all(len(title.split()) <= 6 for title in titles), "a verb and few words"
 
 
-@pytest.mark.parametrize("size", [(60, 24), (80, 24)])
-async def test_each_step_takes_a_single_line(size: tuple[int, int]) -> None:
+@pytest.mark.parametrize(("size", "wrapped_count"), [((60, 24), 1), ((80, 24), 0)])
+async def test_step_takes_a_second_line_only_if_its_title_needs_it(
+    size: tuple[int, int], wrapped_count: int
+) -> None:
     procedure = make_replacement_plan(crashing=True)
     async with drive_app(size=size, procedures=fakes.FakeProcedures(procedure)) as driver:
         await driver.press("b")
@@ -95,7 +97,7 @@ async def test_each_step_takes_a_single_line(size: tuple[int, int]) -> None:
         driver.app.screen.show_run()  # type: ignore[attr-defined]
         await driver.settle()
         steps = driver.app.screen.query_one(ItemList)
-        assert len(steps._wrapped_lines) == len(steps.items)
+        assert len(steps._wrapped_lines) == len(steps.items) + wrapped_count
         assert "waiting for you  59 s" in driver.text, driver.text
 
 

@@ -72,7 +72,7 @@ class ProcedureController:
         if self.run is None or not (self.run.is_running or self._result_unseen):
             return []
         # Read-only mode disables b, and maintenance (m) is the only procedure that it can run.
-        return [self.run.render_status_line(width, "m" if self.app.cluster.read_only else "b")]
+        return self.run.render_status_lines(width, "m" if self.app.cluster.read_only else "b")
 
     def is_own_lock_finding(self, finding: Finding) -> bool:
         """Return whether the finding is about the lock of our own run, which already has its own line."""

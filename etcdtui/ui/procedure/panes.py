@@ -12,12 +12,13 @@ from etcdtui.ui.procedure.activity import render_activity
 from etcdtui.ui.procedure.details import render_phase_preview, render_plan_preview
 from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.procedure.step_list import StepList
-from etcdtui.ui.procedure.steps import MAX_ROW_WIDTH, make_step_entries
+from etcdtui.ui.procedure.steps import MAX_ROW_WIDTH, make_step_entries, measure_step_rows
 from etcdtui.ui.rendering.styled_text import Paragraph, plain_line
 from etcdtui.ui.widgets.text_view import TextView
 
 MIN_BESIDE_WIDTH = 110  # cells; on a narrower screen the panes are stacked
 STEPS_WIDTH_SHARE = 0.53
+MIN_OUTPUT_WIDTH = 50  # cells, beside the steps
 BORDER_SIZE = 2  # cells or rows, for both sides
 OUTPUT_GUTTER_WIDTH = 5  # cells: border, padding and scrollbar
 MIN_STEP_ROWS = 2
@@ -57,6 +58,13 @@ def count_spare_member_rows(run: DisplayedRun, width: int, rows: int) -> int:
     if not run.has_started:
         kept_rows += len(run.phases) - MIN_STEP_ROWS
     return max(spare_rows, min(MAX_SUMMARY_ROWS, rows - kept_rows))
+
+
+def _choose_steps_width(run: DisplayedRun, width: int) -> int:
+    """Return the width of the list beside the output: its share, or more if its titles need it."""
+    share = min(int(width * STEPS_WIDTH_SHARE), MAX_ROW_WIDTH + BORDER_SIZE)
+    needed_width = measure_step_rows(run) + BORDER_SIZE + 1  # and a scrollbar
+    return max(share, min(needed_width, width - MIN_OUTPUT_WIDTH))
 
 
 def _needs_output(run: DisplayedRun) -> bool:
@@ -116,7 +124,7 @@ class RunPanes(Container):
         self.set_class(_is_done(run) and rows < _count_minimum_rows(run, width), "-collapsed")
         phase_count = len(run.phases)
         if is_beside:
-            steps_width = min(int(width * STEPS_WIDTH_SHARE), MAX_ROW_WIDTH + BORDER_SIZE)
+            steps_width = _choose_steps_width(run, width)
             row_width = steps_width - BORDER_SIZE
             spare_rows = rows - BORDER_SIZE - phase_count
         else:

@@ -14,7 +14,15 @@ from etcdtui.procedures.engine.procedure import Gate, Procedure, Step
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
 from etcdtui.ui.ports import EngineHandle
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, measure_width, plain_line
+from etcdtui.ui.rendering.styled_text import (
+    Line,
+    Role,
+    Span,
+    fit_to_width,
+    measure_width,
+    plain_line,
+    wrap_line,
+)
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, get_result_symbol
 
 if TYPE_CHECKING:
@@ -291,8 +299,8 @@ class DisplayedRun:
         record.last_line_incomplete = not ends_with_newline
         del record.output[:-MAX_OUTPUT_LINES]
 
-    def render_status_line(self, width: int, key: str = "b") -> Line:
-        """Render the run on one line of at most ``width`` cells, dropping the least important parts.
+    def render_status_lines(self, width: int, key: str = "b") -> list[Line]:
+        """Render the run in ``width`` cells: on one line, unless the title of its step needs more.
 
         ``key`` is the key that opens the run's screen.
         """
@@ -312,9 +320,9 @@ class DisplayedRun:
         else:
             record = self.records[step.key]
             symbol, symbol_role = STEP_SYMBOLS[StepState.RUNNING if record.is_prechecking else record.state]
-            step_title = f"{sanitize(step.title)} · "
+            step_title = sanitize(step.title, 200)
             status = self._render_step_status(step)
-        return self._fit_status_line((f"{symbol} ", symbol_role), step_title, status, hint, width)
+        return self._fit_status((f"{symbol} ", symbol_role), step_title, status, hint, width)
 
     def _render_step_status(self, step: Step) -> Line:
         """Render the step's number, state, duration and bytes, as in "step 2 of 5 · running  12 s  4.0M"."""
@@ -329,16 +337,17 @@ class DisplayedRun:
         position = f"step {self.get_phase_number(step)} of {len(self.phases)} · "
         return (position, Role.PLAIN), ("  ".join(facts), facts_role)
 
-    def _fit_status_line(self, symbol: Span, step_title: str, status: Line, hint: str, width: int) -> Line:
-        """Join the parts, dropping the step's title, the run's title and the hint until the line fits."""
-        run_title_span: Span = (f"{sanitize(self.procedure.title, 60)} · ", Role.PLAIN)
-        step_title_spans = plain_line(step_title) if step_title else ()
-        hint_span: Span = (hint, Role.MUTED)
-        for line in (
-            (symbol, run_title_span, *step_title_spans, *status, hint_span),
-            (symbol, run_title_span, *status, hint_span),
-            (symbol, *status, hint_span),
-        ):
+    def _fit_status(self, symbol: Span, step_title: str, status: Line, hint: str, width: int) -> list[Line]:
+        """Join the parts. The run's title may be shortened or dropped, but never that of the step."""
+        run_title = plain_line(f"{sanitize(self.procedure.title, 60)} · ")
+        noun = self.procedure.noun
+        short_title = plain_line(f"{noun[:1].upper()}{noun[1:]} · ")
+        step_spans = plain_line(f"{step_title} · ") if step_title else ()
+        ending: Line = (*status, (hint, Role.MUTED))
+        for title in (run_title, short_title) if step_title else (run_title,):
+            line = (symbol, *title, *step_spans, *ending)
             if measure_width(line) <= width:
-                return line
-        return symbol, *status
+                return [line]
+        lines = [(symbol, *title, *ending) for title in (run_title, short_title if step_title else (), ())]
+        first_line = next((line for line in lines if measure_width(line) <= width), (symbol, *status))
+        return [first_line, *(wrap_line(plain_line(f"  {step_title}"), width, 2) if step_title else ())]

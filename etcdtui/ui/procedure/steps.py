@@ -1,4 +1,4 @@
-"""The steps of a run as a list: one line for each phase."""
+"""The steps of a run as a list: one entry for each phase."""
 
 from __future__ import annotations
 
@@ -18,13 +18,18 @@ from etcdtui.ui.rendering.styled_text import (
     fit_to_width,
     measure_width,
     muted_line,
+    to_plain_text,
+    wrap_line,
 )
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, STEP_WARNING_SYMBOL
 from etcdtui.ui.widgets.item_list import ListEntry
 
-MAX_ROW_WIDTH = 78  # cells; further right, a note would be too far from its title
+MAX_ROW_WIDTH = 78  # cells; unless a title needs more, a note further right would be too far from it
 MAX_PHRASE_LENGTH = 16  # longer phrases are not shown in the list
 PREFIX_WIDTH = 7  # cells before a title: symbol and number
+PART_PREFIX_WIDTH = PREFIX_WIDTH + 2
+MIN_TITLE_WIDTH = 12  # cells
+USUAL_NOTE_WIDTH = 12  # cells, as in "2 of 3  14 s"
 NOTE_GAP = 2  # cells between a title and its note
 MIN_PART_ROWS = 3  # with fewer spare rows, no parts are shown
 
@@ -36,13 +41,41 @@ def make_step_entries(
 
     ``spare_rows`` are used for the steps within the phases, starting with the selected phase.
     """
-    width = min(width, MAX_ROW_WIDTH)
-    parts_by_phase = _choose_visible_parts(run, spare_rows, selected_key)
+    width = min(width, max(MAX_ROW_WIDTH, measure_step_rows(run)))
+    entries = _make_entries(run, width, _choose_visible_parts(run, spare_rows, selected_key))
+    excess_rows = sum(len(entry.paragraphs) for entry in entries) - len(run.phases) - spare_rows
+    if spare_rows > 0 and excess_rows > 0:  # some titles were wrapped
+        return _make_entries(run, width, _choose_visible_parts(run, spare_rows - excess_rows, selected_key))
+    return entries
+
+
+def measure_step_rows(run: DisplayedRun) -> int:
+    """Return the width that every title needs with a usual note. It does not change during a run."""
+    rows = [(PREFIX_WIDTH, phase.title, phase.steps) for phase in run.phases]
+    rows += [
+        (PART_PREFIX_WIDTH, step.title, (step,))
+        for phase in run.phases
+        if len(phase.steps) > 1
+        for step in phase.steps
+    ]
+    return max(
+        prefix_width
+        + cell_len(title)
+        + NOTE_GAP
+        + max(USUAL_NOTE_WIDTH, cell_len(describe_user_input(steps)))
+        for prefix_width, title, steps in rows
+    )
+
+
+def _make_entries(
+    run: DisplayedRun, width: int, parts_by_phase: dict[str, tuple[Step, ...]]
+) -> list[ListEntry]:
     entries: list[ListEntry] = []
     for number, phase in enumerate(run.phases, 1):
-        rows = [_render_row(run, phase, width, number)]
+        rows = _render_row(run, phase, width, number)
         parts = parts_by_phase.get(phase.key, ())
-        rows += [_render_row(run, PlanPhase(step.title, (step,)), width) for step in parts]
+        for step in parts:
+            rows += _render_row(run, PlanPhase(step.title, (step,)), width)
         if parts and len(parts) < len(phase.steps):
             rows.append(muted_line(f"{' ' * PREFIX_WIDTH}… {len(parts)} of {len(phase.steps)} shown"))
         entries.append(ListEntry(phase.key, tuple(Paragraph(row, PREFIX_WIDTH) for row in rows)))
@@ -94,24 +127,28 @@ def _describe_phase(run: DisplayedRun, phase: PlanPhase) -> tuple[Span, str, boo
     return symbol, note, state in ACTIVE_STATES and not was_not_run
 
 
-def _render_row(run: DisplayedRun, phase: PlanPhase, width: int, number: int | None = None) -> Line:
-    """Render a line of the plan or, without a ``number``, a step within one. A long title is truncated."""
+def _render_row(run: DisplayedRun, phase: PlanPhase, width: int, number: int | None = None) -> list[Line]:
+    """Render a line of the plan or, without a ``number``, a step within one. A long title is wrapped."""
     symbol, note, is_active = _describe_phase(run, phase)
     symbol_text, symbol_role = symbol
     title_role = Role.MUTED if number is None else Role.PLAIN
+    if is_active:
+        title_role = Role.STRONG
     prefix: Line = ((f"{' ' * PREFIX_WIDTH}{symbol_text} ", symbol_role),)
     if number is not None:
         if not run.has_started and symbol == STEP_SYMBOLS[StepState.PENDING]:
             symbol_text = " "
         prefix = ((f" {symbol_text} ", symbol_role), (f"{number:>2}  ", Role.MUTED))
     note = f"{' ' * NOTE_GAP}{note}" if note else ""
-    title = fit_to_width(sanitize(phase.title, 200), width - measure_width(prefix) - cell_len(note))
+    prefix_width = measure_width(prefix)
+    title_width = max(MIN_TITLE_WIDTH, width - prefix_width - cell_len(note))
+    first_line, *other_lines = wrap_line(((sanitize(phase.title, 200), title_role),), title_width)
+    title = fit_to_width(to_plain_text(first_line).rstrip(), title_width)
     is_waiting = symbol == STEP_SYMBOLS[StepState.WAITING]
-    return (
-        *prefix,
-        (title, Role.STRONG if is_active else title_role),
-        (note, Role.WARN if is_waiting else Role.MUTED),
-    )
+    return [
+        (*prefix, (title, title_role), (note, Role.WARN if is_waiting else Role.MUTED)),
+        *(((" " * prefix_width, Role.PLAIN), *line) for line in other_lines),
+    ]
 
 
 def _combine_step_states(run: DisplayedRun, phase: PlanPhase) -> tuple[StepState, bool]:
