@@ -17,7 +17,7 @@ from textual.widgets import Input
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.ui.read_only import is_write_action, make_read_only_error
-from etcdtui.ui.textual_private import QuietApp
+from etcdtui.ui.textual_private import QuietApp, count_toast_rows
 
 if TYPE_CHECKING:
     from etcdtui.procedures.engine.events import UserAnswer
@@ -98,9 +98,27 @@ class BaseApp(QuietApp):
 
 
 class BaseScreen(Screen[None]):
-    """A screen that fills the terminal."""
+    """A screen that fills the terminal. Notices take ``notice_rows`` of it, above the footer."""
 
     app = getters.app(BaseApp)
+    notice_rows = 0
+
+    def on_mount(self) -> None:  # Textual also calls the subclass's own on_mount
+        self.screen_layout_refresh_signal.subscribe(self, lambda _: self._measure_notices())
+
+    def _measure_notices(self) -> None:
+        rows = count_toast_rows(self)
+        if rows != self.notice_rows:
+            self.notice_rows = rows
+            self.make_room_for_notices()
+
+    def make_room_for_notices(self) -> None:
+        """React to a change of ``notice_rows``. Screens that calculate their own heights override this."""
+
+    @property
+    def is_question_cut_off(self) -> bool:
+        """Whether the terminal is too small for what the screen asks. Only Esc works then."""
+        return False
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         return not self.app.is_action_disabled(action)

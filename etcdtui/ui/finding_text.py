@@ -23,11 +23,16 @@ def make_finding_entry(finding: Finding) -> ListEntry:
 
 def render_full_finding(finding: Finding) -> list[Paragraph]:
     """Render a finding with its evidence and related alert, followed by the next step."""
-    summary, *next_step = make_finding_entry(finding).paragraphs
-    paragraphs = [summary]
+    _, *next_step = make_finding_entry(finding).paragraphs
+    return [*render_finding_facts(finding), *next_step]
+
+
+def render_finding_facts(finding: Finding) -> list[Paragraph]:
+    """Render a finding with its evidence and related alert, but without the next step."""
+    paragraphs = [make_finding_entry(finding).paragraphs[0]]
     if finding.evidence:
         paragraphs.append(Paragraph((("  ", Role.PLAIN), (sanitize(finding.evidence, 2000), Role.MUTED)), 2))
-    return [*paragraphs, *render_related_alert(finding), *next_step]
+    return [*paragraphs, *render_related_alert(finding)]
 
 
 def render_related_alert(finding: Finding) -> list[Paragraph]:

@@ -18,6 +18,7 @@ from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 from etcdtui.ui.widgets.type_ahead import TypeAhead
 
 GIL_SWITCH_INTERVAL = 0.0005  # the longest that a busy thread may delay a key press, in seconds
+LEAVING_KEYS = ("escape", "ctrl+c", "ctrl+q")
 
 
 class TerminalApp(BaseApp):
@@ -51,11 +52,19 @@ class TerminalApp(BaseApp):
                 and self.screen.should_drop_key()
             ):
                 return
+            if self._is_answer_blocked(event):
+                return
             if isinstance(event, events.Key):
                 self._type_ahead.record_target(event, self.focused)
             else:  # fields have one line, and control characters would reach the terminal
                 event.text = next((line for line in sanitize_lines(event.text) if line.strip()), "")
         await super().on_event(event)
+
+    def _is_answer_blocked(self, event: events.Key | events.Paste) -> bool:
+        """Return whether this input could answer a question that the terminal is too small to show."""
+        if not self.screen_stack or (isinstance(event, events.Key) and event.key in LEAVING_KEYS):
+            return False
+        return isinstance(self.screen, BaseScreen | DebouncedDialog) and self.screen.is_question_cut_off
 
     def on_key(self, event: events.Key) -> None:
         """Forward a key that was typed ahead to its input field, or explain why the key is disabled."""

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from textual import events
 from textual.app import App
+from textual.screen import Screen
 from textual.scroll_view import ScrollView
+
+MAX_TOAST_ROWS = 4  # must match max-height in app.tcss
 
 
 class QuietApp(App[None]):
@@ -38,3 +43,11 @@ def refresh_scrollbars(view: ScrollView) -> None:
     Textual does so only when a widget is resized.
     """
     view._refresh_scrollbars()
+
+
+def count_toast_rows(screen: Screen[Any]) -> int:
+    """Return the rows that the notifications take. Textual does not export their container."""
+    racks = (child for child in screen.children if child.id == "textual-toastrack" and child.display)
+    # The container is invisible, and so has no size.
+    rows = sum(toast.outer_size.height for rack in racks for toast in rack.query("Toast"))
+    return min(rows, MAX_TOAST_ROWS)

@@ -74,7 +74,7 @@ async def test_growing_the_terminal_removes_no_pane_or_column(make_view: Callabl
     shown: set[str] = set()
     async with drive_app(make_view(), (60, 24)) as driver:
         dashboard = driver.app.dashboard
-        for size in ((80, 24), (80, 36), (115, 36), (116, 36), MEDIUM, (150, 40), LARGE):
+        for size in ((80, 24), (80, 36), (119, 36), MEDIUM, (150, 40), LARGE):
             await driver.pilot.resize_terminal(*size)
             await driver.settle()
             before = shown

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from itertools import combinations
+
 from hypothesis import given
 from hypothesis import strategies as st
 from rich.cells import cell_len
+from textual.geometry import Size
 
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.ui.dashboard import layout
@@ -12,6 +15,7 @@ from etcdtui.ui.dashboard.latency import COLUMN_MIN_PANE_WIDTHS, render_latency_
 from etcdtui.ui.dashboard.layout import PaneContents, arrange_panes
 from etcdtui.ui.rendering.long_names import fit_name_to_width, shorten_names
 from etcdtui.ui.rendering.styled_text import measure_width, to_plain_text
+from etcdtui.ui.restore.choice import arrange_areas
 from etcdtui.ui.widgets.column_fit import COLUMN_GAP, ColumnLimits, fit_columns
 from tests.support.ui.dashboard_views import LONG_NAMES, make_crowded_view
 from tests.support.ui.fakes import NOW
@@ -29,6 +33,7 @@ def make_contents(draw: st.DrawFn) -> PaneContents:
         backup_rows=draw(st.integers(0, 200)),
         finding_lines=draw(st.integers(urgent_lines // 2, 40)),
         urgent_lines=urgent_lines,
+        backup_columns=draw(st.integers(0, 180)),
     )
 
 
@@ -83,6 +88,34 @@ def test_graphs_never_displace_another_pane_or_an_urgent_finding(
         assert areas[layout.GRAPHS].height >= layout.MIN_GRAPH_LINES
         shown_lines = areas[layout.FINDINGS].height - layout.BORDER_LINES
         assert shown_lines >= min(contents.urgent_lines, contents.finding_lines)
+
+
+@given(st.integers(80, 240), st.integers(0, 180))
+def test_backups_have_at_least_the_room_that_they_use_at_80_columns(width: int, backup_columns: int) -> None:
+    stack_width = layout.calculate_stack_width(width, backup_columns)
+    assert stack_width >= min(backup_columns, 80)
+    assert stack_width == width or width - stack_width >= layout.MIN_DETAIL_COLUMNS
+
+
+@given(WIDTHS, HEIGHTS, make_contents(), SELECTED, st.integers(1, 3))
+def test_notice_gets_free_lines_and_moves_only_the_graphs_if_they_are_shown(
+    width: int, height: int, contents: PaneContents, selected: int, notice_lines: int
+) -> None:
+    before = arrange_panes(width, height, contents, selected=selected)
+    areas = arrange_panes(width, height, contents, selected=selected, notice_lines=notice_lines)
+    assert max(area.y + area.height for area in areas.values()) == height - notice_lines
+    if layout.GRAPHS in before:
+        assert [pane for pane in before if before[pane] != areas[pane]] == [layout.GRAPHS]
+
+
+@given(WIDTHS, HEIGHTS, st.lists(st.integers(0, 60), max_size=4), st.integers(1, 200), st.booleans())
+def test_panes_of_a_restore_page_cover_it_without_overlapping(
+    width: int, height: int, pane_rows: list[int], list_size: int, may_scroll: bool
+) -> None:
+    counters = [lambda _, rows=rows: rows for rows in (list_size, *pane_rows)]
+    areas = arrange_areas(Size(width, height), counters, list_size, may_scroll=may_scroll)
+    assert 0 in areas and sum(area.area for area in areas.values()) == width * height
+    assert not any(first.intersection(second).area for first, second in combinations(areas.values(), 2))
 
 
 def test_maximised_pane_hides_all_other_panes() -> None:

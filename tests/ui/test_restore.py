@@ -119,6 +119,27 @@ async def test_wide_screen_shows_details_of_the_selected_backup_next_to_the_list
         assert "behind: revision 300, live 900" in driver.text, "it follows the cursor"
 
 
+async def test_large_screen_shows_the_evidence_for_each_choice() -> None:
+    procedures = fakes.FakeProcedures(survey_result=make_no_quorum_survey())
+    async with drive_app(fakes.make_no_quorum_view(), (200, 55), procedures=procedures) as driver:
+        await open_advice(driver)
+        assert_frame(driver.app, "restore-advice-evidence-200x55")
+        for text in ("─ Findings", "─ Recent events", "A restore would use the backup 2026-09-21 12:13"):
+            assert text in driver.text
+        await driver.show_view(fakes.make_healthy_view())
+        assert "─ Findings" not in driver.text, "they are live"
+        await driver.press("enter")
+        assert "Hosts for this backup" in driver.text and "revision 850" in driver.text
+        await driver.press("enter")
+        await driver.wait_until(lambda: "4  Restore etcd on masternode1" in driver.text)
+        assert_frame(driver.app, "restore-host-evidence-200x55")
+        await driver.press("j")
+        await driver.wait_until(lambda: "4  Restore etcd on masternode2" in driver.text)
+        await driver.press("j")
+        assert "This host cannot be used" in driver.text and "Steps to come" not in driver.text
+        assert procedures.handle is None and driver.app.controller.run is None
+
+
 async def test_host_scan_shows_its_progress_and_escape_returns_to_the_dashboard() -> None:
     hang = threading.Event()
     progress = [

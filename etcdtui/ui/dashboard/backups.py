@@ -19,7 +19,7 @@ from etcdtui.model.cluster.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Problem
 from etcdtui.model.sources.readings import Reading
-from etcdtui.text import format_number, format_size, sanitize
+from etcdtui.text import format_duration, format_number, format_size, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.backups.symbols import (
     format_backup_locations,
@@ -53,7 +53,7 @@ class UnavailableLocation:
 BackupRow = Backup | UnavailableLocation
 YEARLESS_DATE_MAX_AGE_SECONDS = 180 * 86400  # older backups show their year, as in ls
 MAX_HOST_NAME_WIDTH = 28  # cells; leaves room for the other locations
-RECENT_BACKUP_COUNT = 40  # the newest backups may show their age in minutes; other ages change hourly
+RECENT_BACKUP_COUNT = 40  # the newest backups may show their age in seconds or minutes; others change hourly
 
 
 class BackupsPane(SortableTable[BackupRow]):
@@ -116,6 +116,7 @@ class BackupsPane(SortableTable[BackupRow]):
         self._listing_ages: dict[str, str] = {}  # the age of each host's listing, if it is stale
         self._now = self._too_old_before = 0.0
         self._cluster = RunningCluster()
+        self.uncut_width = 0  # stored, because the layout asks for it on every update
 
     @property
     def row_counts(self) -> tuple[int, int]:
@@ -141,6 +142,7 @@ class BackupsPane(SortableTable[BackupRow]):
         if self.cursor <= 0:
             self.cursor_key = None  # it stays at the top when newer backups arrive
         self.set_rows((*unavailable, *backups))
+        self.uncut_width = self.measure_uncut_width()
 
     def count_rows(self) -> int:
         """Return the number of rows without a filter, so that typing one does not resize the pane."""
@@ -175,6 +177,7 @@ class BackupsPane(SortableTable[BackupRow]):
         if cell_inputs != self._cell_inputs:
             self._cell_inputs = cell_inputs
             self.reformat()
+            self.uncut_width = self.measure_uncut_width()
 
     def _format_taken_cell(self, backup: Backup) -> Span:
         role = Role.MUTED if self._is_too_old(backup) else Role.PLAIN
@@ -188,9 +191,9 @@ class BackupsPane(SortableTable[BackupRow]):
         age_seconds = backup.age(self._now)
         if age_seconds is None:
             return "–", Role.MUTED
-        hours, minutes = int(age_seconds) // 3600, int(age_seconds) // 60
+        hours = int(age_seconds) // 3600
         if not hours:
-            text = f"{minutes} min"
+            text = format_duration(age_seconds)
         elif hours < 48:
             text = f"{hours} h"
         else:

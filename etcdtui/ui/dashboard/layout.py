@@ -12,9 +12,12 @@ from typing import NamedTuple
 MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS, DETAIL = 1, 2, 3, 4, 5, 6
 STACKED_PANES = (LATENCY, BACKUPS, FINDINGS)  # from top to bottom, to the left of the detail pane
 
-DETAIL_MIN_SCREEN_COLUMNS = 116
+STANDARD_SCREEN_COLUMNS = 80  # beside the detail pane, the backups can always have this many
+MIN_DETAIL_COLUMNS, PREFERRED_DETAIL_COLUMNS = 40, 50
+DETAIL_MIN_SCREEN_COLUMNS = STANDARD_SCREEN_COLUMNS + MIN_DETAIL_COLUMNS
 MIN_STACK_COLUMNS = 70  # beside the detail pane
 STACK_WIDTH_PERCENT = 55
+STACK_STEP_COLUMNS = 5  # so that the panes do not move whenever an age gains a digit
 
 BORDER_LINES = 2
 TABLE_FRAME_LINES = BORDER_LINES + 1  # with the column titles
@@ -40,7 +43,8 @@ class PaneContents:
     """The lines that each pane has to show, without borders and column titles.
 
     ``member_lines`` includes the verdicts on marked members. ``urgent_lines`` are those of the findings that
-    should be visible without scrolling, wrapped to ``calculate_guaranteed_width``.
+    should be visible without scrolling, wrapped to ``calculate_guaranteed_width``. ``backup_columns`` is the
+    width of a backups pane that cuts nothing.
     """
 
     member_lines: int = 3
@@ -48,13 +52,16 @@ class PaneContents:
     backup_rows: int = MIN_BACKUP_ROWS
     finding_lines: int = 2
     urgent_lines: int = 0
+    backup_columns: int = 0
 
 
-def calculate_stack_width(screen_width: int) -> int:
-    """Return the width of the latency, backups and findings panes."""
+def calculate_stack_width(screen_width: int, backup_columns: int = 0) -> int:
+    """Return the width of the latency, backups and findings panes. It grows if the backups need more."""
     if screen_width < DETAIL_MIN_SCREEN_COLUMNS:
         return screen_width
-    return max(MIN_STACK_COLUMNS, screen_width * STACK_WIDTH_PERCENT // 100)
+    wanted_width = -(-backup_columns // STACK_STEP_COLUMNS) * STACK_STEP_COLUMNS
+    max_width = max(STANDARD_SCREEN_COLUMNS, screen_width - PREFERRED_DETAIL_COLUMNS)
+    return max(MIN_STACK_COLUMNS, screen_width * STACK_WIDTH_PERCENT // 100, min(wanted_width, max_width))
 
 
 def calculate_guaranteed_width(screen_width: int) -> int:
@@ -66,16 +73,30 @@ def calculate_guaranteed_width(screen_width: int) -> int:
 
 
 def arrange_panes(
-    width: int, height: int, contents: PaneContents, *, selected: int = FINDINGS, maximised: int = 0
+    width: int,
+    height: int,
+    contents: PaneContents,
+    *,
+    selected: int = FINDINGS,
+    maximised: int = 0,
+    notice_lines: int = 0,
 ) -> dict[int, PaneArea]:
     """Return the area of each visible pane. Together they cover ``width`` by ``height`` cells.
 
     The members and the ``selected`` one of the stacked panes are always visible, unless a pane is maximised.
+    ``notice_lines`` at the bottom are left free. They are taken from the graphs if possible, so that no other
+    pane moves for a short notice.
     """
+    if notice_lines:
+        areas = arrange_panes(width, height, contents, selected=selected, maximised=maximised)
+        graphs = areas.get(GRAPHS)
+        if graphs is not None and graphs.height - notice_lines >= MIN_PANE_LINES:
+            return {**areas, GRAPHS: graphs._replace(height=graphs.height - notice_lines)}
+        height = max(0, height - notice_lines)
     if maximised:
         pane = GRAPHS if maximised == LATENCY else maximised  # the graphs are the large view of the latencies
         return {pane: PaneArea(0, 0, width, height)}
-    stack_width = calculate_stack_width(width)
+    stack_width = calculate_stack_width(width, contents.backup_columns)
     has_detail = stack_width < width
     heights = _admit_panes(height, contents, selected)
     heights = _share_spare_lines(heights, height, contents, selected, has_detail=has_detail)

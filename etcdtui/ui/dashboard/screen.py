@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import ClassVar
 
 from textual import events, on
@@ -62,8 +63,10 @@ from etcdtui.ui.widgets.table import SortableTable
 TABLE_MARGIN_COLUMNS = 3  # the borders and a scrollbar
 TEXT_MARGIN_COLUMNS = 4  # the borders and the padding
 MAX_WORST_FINDING_LINES = 2
+MAX_RUN_LINES = 3
 TICK_JITTER_SECONDS = 0.2  # an update that is this much early counts as on time
 DETAIL_KEYS = ("enter", "l", "c")  # shown below the detail, after the recommended key
+OVERFLOW_KEYS = ("m", "colon")  # shown in a border if the footer has no room; no finding leads to them
 
 
 class DashboardScreen(BaseScreen):
@@ -80,7 +83,7 @@ class DashboardScreen(BaseScreen):
         self.latency = LatencyPane()
         self.backups = BackupsPane()
         self.findings = FindingsPane()
-        self.run_bar = Bar(id="running", max_lines=1)
+        self.run_bar = Bar(id="running", max_lines=MAX_RUN_LINES)
         self.worst_finding_bar = Bar(id="worst", max_lines=MAX_WORST_FINDING_LINES)
         self.filter_input = Input(
             id="filter", compact=True, placeholder="filter (Enter to keep, Esc to clear)"
@@ -177,6 +180,9 @@ class DashboardScreen(BaseScreen):
     def on_resize(self, event: events.Resize) -> None:
         self._rearrange_panes()
         self.call_after_refresh(self._rearrange_panes)  # by then, the bars have been wrapped again
+
+    def make_room_for_notices(self) -> None:
+        self._rearrange_panes()
 
     def on_click(self, event: events.Click) -> None:
         if (
@@ -324,6 +330,7 @@ class DashboardScreen(BaseScreen):
         line = render_worst_finding(list_pane_findings(self._state)) if self._state is not None else ()
         return wrap_line(line, width, 2)[:MAX_WORST_FINDING_LINES] if line else []
 
+    @on(KeyFooter.DroppedKeysChanged)
     def _update_subtitles(self) -> None:
         """Show the filter, the query host, what is scrolled out of view, and the keys for the detail."""
         members_parts = [self._describe_filter(self.members)]
@@ -351,10 +358,19 @@ class DashboardScreen(BaseScreen):
             self.findings: Content(findings_subtitle),
             self.detail: make_key_buttons(detail_keys if has_keys else ()),
         }
+        if overflow_keys := self._list_overflow_keys():
+            # A click on another pane's border would change the selection, and with it the keys.
+            active_pane = self.panes[self.selection.pane]
+            owner = active_pane if active_pane in subtitles else self.members
+            parts = (make_key_buttons(overflow_keys), subtitles[owner])
+            subtitles[owner] = Content(" ──────── ").join(part for part in parts if part.plain)
         for pane, subtitle in subtitles.items():
             if subtitle != self._subtitles.get(pane):  # setting it repaints the whole pane
                 pane.border_subtitle = subtitle if subtitle.plain else None
         self._subtitles = subtitles
+
+    def _list_overflow_keys(self) -> list[KeyHint]:
+        return [hint for hint in self._footer.dropped_keys if hint.key in OVERFLOW_KEYS]
 
     @staticmethod
     def _describe_filter(table: MembersPane | BackupsPane) -> str:
@@ -365,12 +381,15 @@ class DashboardScreen(BaseScreen):
         if self._state is None or (not self._state.health.members and self._state.is_connecting):
             return PaneContents()  # those of a usual cluster, so that the panes do not jump when it responds
         guaranteed_width = calculate_guaranteed_width(width) - TEXT_MARGIN_COLUMNS
+        backup_columns = self.backups.uncut_width + TABLE_MARGIN_COLUMNS
+        stack_width = calculate_stack_width(width, backup_columns)
         return PaneContents(
             member_lines=self.members.count_lines(width - TABLE_MARGIN_COLUMNS),
             latency_lines=self.latency.count_lines(guaranteed_width),
             backup_rows=self.backups.count_rows(),
-            finding_lines=self.findings.count_lines(calculate_stack_width(width) - TEXT_MARGIN_COLUMNS),
+            finding_lines=self.findings.count_lines(stack_width - TEXT_MARGIN_COLUMNS),
             urgent_lines=self.findings.count_urgent_lines(guaranteed_width),
+            backup_columns=backup_columns,
         )
 
     def _rearrange_panes(self) -> None:
@@ -379,14 +398,17 @@ class DashboardScreen(BaseScreen):
         bar_lines = max(1, len(self.header.lines)) + len(self.banner.lines) + len(self.run_bar.lines)
         height -= bar_lines + self.filter_input.display + 1  # and the footer
         contents = self._measure_contents(width)
-        selected, maximised = self._selected_pane, self._maximised_pane
-        areas = arrange_panes(width, max(height, 0), contents, selected=selected, maximised=maximised)
+        maximised = self._maximised_pane
+        arrange = partial(
+            arrange_panes, selected=self._selected_pane, maximised=maximised, notice_lines=self.notice_rows
+        )
+        areas = arrange(width, max(height, 0), contents)
         if FINDINGS in areas:
             self.worst_finding_bar.set_line(())
         else:
             self.worst_finding_bar.set_builder(self._render_worst_finding)
             height -= len(self.worst_finding_bar.lines)
-            areas = arrange_panes(width, max(height, 0), contents, selected=selected, maximised=maximised)
+            areas = arrange(width, max(height, 0), contents)
         if areas != self._areas:
             self._place_panes(areas)
             self.backups.limit_columns_to(

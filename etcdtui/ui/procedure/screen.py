@@ -34,7 +34,6 @@ from etcdtui.ui.procedure.facts import (
     render_plan_command,
     shorten_to_height,
 )
-from etcdtui.ui.procedure.members import MemberStatusBar
 from etcdtui.ui.procedure.panes import RunPanes, count_reserved_rows, count_spare_member_rows
 from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.procedure.step_list import StepList
@@ -44,6 +43,8 @@ from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList
 from etcdtui.ui.widgets.key_debounce import DEBOUNCE_SECONDS
+from etcdtui.ui.widgets.member_status import MemberStatusBar
+from etcdtui.ui.widgets.size_warning import is_below_minimum_size, update_size_warning
 
 NEW_PLAN_MESSAGE = "This plan has only just appeared. Read it, then press Enter."
 NEW_QUESTION_MESSAGE = "The checks have just finished. Read the results, then press Enter."
@@ -116,6 +117,15 @@ class ProcedureScreen(BasePage):
         """Render again, because the width of the step titles depends on the terminal's."""
         self.call_after_refresh(self.show_run)
 
+    def make_room_for_notices(self) -> None:
+        self.show_run()
+
+    @property
+    def is_question_cut_off(self) -> bool:
+        run = self.run
+        is_asking = not run.has_started or bool(run.list_choices())
+        return is_asking and is_below_minimum_size(self.app.size)
+
     def switch_to_run(self, run: DisplayedRun) -> None:
         """Switch to another run."""
         if run is not self.run:
@@ -151,12 +161,13 @@ class ProcedureScreen(BasePage):
         self.facts.set_builder(self._render_facts)
         self._show_panes()
         self._update_footer()
+        update_size_warning(self, is_shown=self.is_question_cut_off)
 
     def _count_shared_rows(self) -> int:
         """Return the number of rows that the banner, the facts, the panes and the members share."""
         used_rows = FOOTER_ROWS + max(1, len(self.title_bar.lines)) + len(self.position.lines)
         used_rows += INPUT_ROWS if self.answer_input.display else 0
-        return self.app.size.height - used_rows
+        return self.app.size.height - used_rows - self.notice_rows
 
     def _count_free_rows(self) -> int:
         """Return the number of rows that the banner and the facts may take."""

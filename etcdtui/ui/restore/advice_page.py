@@ -5,8 +5,8 @@ from __future__ import annotations
 from functools import partial
 from typing import ClassVar
 
-from textual.app import ComposeResult
 from textual.binding import ActiveBinding, BindingType
+from textual.geometry import Size
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind
@@ -18,17 +18,23 @@ from etcdtui.ui.background import run_in_background
 from etcdtui.ui.backups.reading_page import PROGRESS_INTERVAL
 from etcdtui.ui.messages import MemberChosen
 from etcdtui.ui.procedure.restore_stages import RestoreStage
-from etcdtui.ui.rendering.styled_text import Paragraph
+from etcdtui.ui.rendering.styled_text import Paragraph, wrap_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
+from etcdtui.ui.restore.choice import ChoiceWithDetails, EvidencePane
+from etcdtui.ui.restore.evidence import render_backup_details, render_findings
 from etcdtui.ui.restore.text import (
     ALTERNATIVE_KEYS,
     fit_advice,
+    format_distinct_time,
     join_text_lines,
     render_advice,
     render_survey_progress,
 )
+from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.text_view import TextView
+
+PREFERRED_BACKUP_ROWS = 10  # other panes get rows only after the advice lists this many backups
 
 
 class RestoreAdviceScreen(RestorePage):
@@ -46,17 +52,43 @@ class RestoreAdviceScreen(RestorePage):
         self._footer_is_for_survey: bool | None = None  # whether the footer was built during a survey
         self._error: EtcdTuiError | None = None
         self._show_details = False
+        self._fitted_size = Size()
         self.body = TextView(id="text", classes="text")
+        self.findings_pane, self.backup_pane = EvidencePane("findings"), EvidencePane("backup")
+        self.choice = ChoiceWithDetails(
+            self.body,
+            self._count_rows,
+            (self.findings_pane, self.events_pane, self.backup_pane),
+            may_scroll=False,
+        )
 
-    def compose_choices(self) -> ComposeResult:
-        yield self.body
+    def _count_rows(self, width: int) -> int:
+        """Return the rows of the whole text, with a blank one below."""
+        paragraphs = self.body.paragraphs
+        if self.survey_result is not None and not self._show_details:
+            paragraphs = tuple(
+                render_advice(
+                    self.survey_result.offer, has_member_data=True, max_backups=PREFERRED_BACKUP_ROWS
+                )
+            )
+        gutter = self.body.gutter
+        lines = (wrap_line(part.line, max(1, width - gutter.width), part.indent) for part in paragraphs)
+        return sum(map(len, lines)) + gutter.height + 1
 
-    def on_resize(self) -> None:
-        self.call_after_refresh(self._update_page)
+    def show_state(self, state: ScreenState) -> None:
+        self.findings_pane.show_text("Findings", render_findings(state))
+        super().show_state(state)
+
+    def _fit_advice(self) -> None:
+        """Fit the advice to the area that it has after a layout."""
+        if self.survey_result is not None and self.body.size != self._fitted_size:
+            self._fitted_size = self.body.size
+            self._update_page()
 
     def on_mount(self) -> None:
         self.message_bar.set_line(())
         self.set_interval(PROGRESS_INTERVAL, self._update_survey_progress)
+        self.screen_layout_refresh_signal.subscribe(self, lambda _: self._fit_advice())
         self._start_survey()
 
     @property
@@ -175,6 +207,14 @@ class RestoreAdviceScreen(RestorePage):
             return render_advice(offer, has_member_data=True, max_backups=len(offer.backups))
         return fit_advice(offer, max(1, self.body.size.width), self.body.size.height)
 
+    def _show_proposed_backup(self) -> None:
+        offer = self.survey_result.offer if self.survey_result is not None else None
+        if offer is None or offer.proposed is None:
+            self.backup_pane.set_paragraphs(())
+            return
+        title = f"A restore would use the backup {format_distinct_time(offer.proposed, offer)}"
+        self.backup_pane.show_text(title, render_backup_details(offer, offer.proposed))
+
     def _update_page(self) -> None:
         """Show the advice, the error, or the progress of the survey."""
         if not self.is_running:
@@ -195,6 +235,8 @@ class RestoreAdviceScreen(RestorePage):
                 )
             )
             self.message_bar.set_line(())
+        self._show_proposed_backup()
+        self.choice.arrange_panes()
         if self.is_surveying != self._footer_is_for_survey:
             self._footer_is_for_survey = self.is_surveying
             self.refresh_bindings()  # rebuilding the footer is expensive

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import ClassVar
 
 from textual import on
-from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
 from etcdtui.errors import NotAllowed
@@ -15,22 +14,23 @@ from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.procedures.restore.options import BackupOption, build_restore_options
 from etcdtui.text import format_number, sanitize
 from etcdtui.ui import keys
-from etcdtui.ui.backups import backup_text
 from etcdtui.ui.backups.symbols import format_backup_locations, make_backup_row_key
 from etcdtui.ui.messages import BackupChosen, CompareRequested
 from etcdtui.ui.procedure.restore_stages import RestoreStage
 from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
-from etcdtui.ui.restore.choice import ChoiceWithDetails
+from etcdtui.ui.restore.choice import ChoiceWithDetails, EvidencePane
+from etcdtui.ui.restore.evidence import render_backup_details, render_possible_hosts
 from etcdtui.ui.restore.text import (
+    MEMBER_DATA_TITLE,
     format_distinct_time,
     format_loss_cell,
     format_restorability_cell,
     render_backup_offer,
+    render_member_data,
 )
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.table import Column, SortableTable
-from etcdtui.ui.widgets.text_view import TextView
 
 
 class BackupOfferTable(SortableTable[BackupOption]):
@@ -84,14 +84,18 @@ class RestoreBackupScreen(RestorePage):
         self.offer = result.offer
         self._last_listings: list[tuple[BackupCopy, ...] | None] | None = None  # one for each location
         self.table = BackupOfferTable(lambda backup_offer: format_distinct_time(backup_offer, self.offer))
-        self.details_pane = TextView(id="beside")
-        self.choice = ChoiceWithDetails(self.table, self.details_pane, lambda _: len(self.offer.backups) + 1)
-
-    def compose_choices(self) -> ComposeResult:
-        yield self.choice
+        self.details_pane = EvidencePane("beside", can_focus=True)
+        self.data_pane, self.hosts_pane = EvidencePane("member-data"), EvidencePane("possible-hosts")
+        self.choice = ChoiceWithDetails(
+            self.table,
+            lambda _: max(1, len(self.offer.backups)) + 1,
+            (self.details_pane, self.data_pane, self.hosts_pane, self.events_pane),
+            measure_width=lambda: self.table.measure_uncut_width() + 1,  # and a scrollbar
+        )
 
     def on_mount(self) -> None:
         self.table.set_rows(self.offer.backups)
+        self.data_pane.show_text(MEMBER_DATA_TITLE, render_member_data(self.offer))
         if self.offer.proposed is not None:
             self.table.cursor_key = self.table.row_key(self.offer.proposed)
             self.call_after_refresh(self.table.action_step, 0)  # scroll to the cursor
@@ -136,11 +140,10 @@ class RestoreBackupScreen(RestorePage):
             self.show_refusal(NotAllowed("No backup is known.", hint))
             return
         self.message_bar.set_builder(lambda width: render_backup_offer(backup_offer, width))
-        self.details_pane.border_title = f"Backup {format_distinct_time(backup_offer, self.offer)}"
-        self.details_pane.set_paragraphs(
-            backup_text.render_details(self.offer.survey.view, backup_offer.backup, has_key_hints=False)
-        )
-        self.details_pane.scroll_home(animate=False)
+        title = f"Backup {format_distinct_time(backup_offer, self.offer)}"
+        self.details_pane.show_text(title, render_backup_details(self.offer, backup_offer))
+        self.hosts_pane.show_text("Hosts for this backup", render_possible_hosts(self.offer, backup_offer))
+        self.choice.arrange_panes()
 
     @on(SortableTable.Chosen)
     def _choose_selected_backup(self, event: SortableTable.Chosen) -> None:

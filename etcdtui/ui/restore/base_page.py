@@ -13,11 +13,13 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore.options import RestoreOptions
 from etcdtui.text import format_duration
 from etcdtui.ui.page import BasePage
-from etcdtui.ui.procedure.members import MemberStatusBar
 from etcdtui.ui.procedure.restore_stages import RestoreStage, render_stages
+from etcdtui.ui.restore.choice import ChoiceWithDetails, EvidencePane
+from etcdtui.ui.restore.evidence import render_recent_events
 from etcdtui.ui.restore.text import render_restore_title, render_wrapped_error
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar
+from etcdtui.ui.widgets.member_status import MemberStatusBar
 
 if TYPE_CHECKING:
     from etcdtui.procedures.planning import PlanRequest
@@ -42,6 +44,7 @@ class RestorePage(BasePage):
     CSS_PATH = "../styles/restore.tcss"
     STAGE: ClassVar[RestoreStage]
     QUESTION: ClassVar[str]
+    choice: ChoiceWithDetails
 
     def __init__(self, survey_result: FinishedSurvey | None = None) -> None:
         super().__init__()
@@ -50,13 +53,11 @@ class RestorePage(BasePage):
         self.message_bar = Bar(classes="message", max_lines=7)
         self.stage_bar = Bar(classes="title", max_lines=1)
         self.members = MemberStatusBar()
-
-    def compose_choices(self) -> ComposeResult:
-        raise NotImplementedError
+        self.events_pane = EvidencePane("events")
 
     def compose_content(self) -> ComposeResult:
         yield self.stage_bar
-        yield from self.compose_choices()
+        yield self.choice
         yield self.message_bar
         yield self.members
 
@@ -64,13 +65,16 @@ class RestorePage(BasePage):
         self.set_interval(1.0, self.refresh_survey_status)
         self.refresh_survey_status()
         self.stage_bar.set_line(render_stages(self.STAGE))
-        self._show_members()
+        if self.app.state is not None:
+            self.show_state(self.app.state)
 
     def on_resize(self) -> None:
         self._show_members()
 
     def show_state(self, state: ScreenState) -> None:
         self._show_members()
+        self.events_pane.show_text("Recent events", render_recent_events(state))
+        self.choice.arrange_panes()
 
     def _show_members(self) -> None:
         """Show the members' live state, because a host that comes back can make the restore unnecessary."""

@@ -6,30 +6,34 @@ import time
 from pathlib import Path
 from typing import ClassVar
 
-from rich.text import Text
 from textual import on
-from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.restore.options import BackupOption, HostOption, list_host_options
+from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.text import format_full_plan_lines
 from etcdtui.text import sanitize
 from etcdtui.ui import keys, requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.procedure.restore_stages import RestoreStage
+from etcdtui.ui.rendering.document_rows import render_error
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line, plain_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
-from etcdtui.ui.restore.choice import ChoiceWithDetails
+from etcdtui.ui.restore.choice import MIN_BESIDE_WIDTH, ChoiceWithDetails, EvidencePane
+from etcdtui.ui.restore.evidence import render_backup_details, render_plan_outline
 from etcdtui.ui.restore.text import (
+    MEMBER_DATA_TITLE,
     format_distinct_time,
     join_text_lines,
     render_host_consequences,
     render_host_offer,
+    render_member_data,
 )
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList, ListEntry
-from etcdtui.ui.widgets.text_view import TextView
+
+MIN_OUTLINE_SCREEN_ROWS = 45  # for the steps to come, if the panes are not side by side
 
 
 class HostList(ItemList):
@@ -51,19 +55,32 @@ class RestoreHostScreen(RestorePage):
             host.name: host for host in list_host_options(survey_result.offer.survey, backup_offer.backup)
         }
         self.host_list = HostList(id="hosts", empty="No control plane host is known.")
-        self.details_pane = TextView(id="beside")
+        self.details_pane, self.plan_pane = EvidencePane("beside", can_focus=True), EvidencePane("plan")
+        self.data_pane, self.backup_pane = EvidencePane("member-data"), EvidencePane("backup")
+        self._outlines: dict[str, list[Paragraph]] = {}  # by host; empty while it is being planned
+        self.choice = ChoiceWithDetails(
+            self.host_list,
+            self._count_rows,
+            (self.details_pane, self.data_pane, self.plan_pane, self.backup_pane),
+        )
 
-    def compose_choices(self) -> ComposeResult:
-        def count_rows(width: int) -> int:
-            gutter = self.host_list.gutter
-            return self.host_list.measure_height(width - gutter.width) + gutter.height
+    def _count_rows(self, width: int) -> int:
+        gutter = self.host_list.gutter
+        return self.host_list.measure_height(width - gutter.width) + gutter.height
 
-        yield ChoiceWithDetails(self.host_list, self.details_pane, count_rows)
+    def on_resize(self) -> None:
+        self._show_plan_outline()
 
     def on_mount(self) -> None:
         self.host_list.set_items(
             [ListEntry(host.name, render_host_offer(host)) for host in self.hosts.values()]
         )
+        if self.survey_result is not None:
+            offer = self.survey_result.offer
+            self.data_pane.show_text(MEMBER_DATA_TITLE, render_member_data(offer))
+            self.backup_pane.show_text(
+                f"Backup {self._backup_time}", render_backup_details(offer, self.backup_offer)
+            )
         self._show_explanation()
 
     def action_copy(self) -> None:
@@ -76,12 +93,42 @@ class RestoreHostScreen(RestorePage):
         host = self._selected_host
         if host is None or self.survey_result is None:
             return
-        self.details_pane.border_title = Text(f"A restore on {sanitize(host.name, 100)}")
-        if host.refusal:
-            self.details_pane.set_paragraphs([Paragraph(muted_line("This host cannot be used."))])
-        else:
-            offer = self.survey_result.offer
-            self.details_pane.set_paragraphs(render_host_consequences(offer, self.backup_offer, host.name))
+        paragraphs = [Paragraph(muted_line("This host cannot be used."))]
+        if not host.refusal:
+            paragraphs = render_host_consequences(self.survey_result.offer, self.backup_offer, host.name)
+        self.details_pane.show_text(f"A restore on {sanitize(host.name, 100)}", paragraphs)
+        self._show_plan_outline()
+
+    def _show_plan_outline(self) -> None:
+        """Show the steps to come. They are planned only if the screen may have room for them."""
+        host = self._selected_host
+        if host is None or self.survey_result is None:
+            return
+        width, height = self.app.size
+        has_room = width >= MIN_BESIDE_WIDTH or height >= MIN_OUTLINE_SCREEN_ROWS
+        if has_room and not host.refusal and host.name not in self._outlines:
+            self._plan_outline(self.survey_result.offer.survey, host.name)
+        self.plan_pane.show_text("Steps to come", self._outlines.get(host.name, ()))
+        self.choice.arrange_panes()
+
+    def _plan_outline(self, survey: Survey, host_name: str) -> None:
+        """Plan in the background. That uses only the survey and the journal, and changes nothing."""
+        procedures = self.app.procedures
+        request = requests.make_restore_request(survey, self.backup_offer.backup.stamp, host_name)
+        self._outlines[host_name] = []
+
+        def store_outline(paragraphs: list[Paragraph]) -> None:
+            self._outlines[host_name] = paragraphs
+            if self.is_running:
+                self._show_plan_outline()
+
+        run_in_background(
+            self.app,
+            lambda: render_plan_outline(procedures.plan(request)),
+            store_outline,
+            lambda error: store_outline(render_error(error.message, error.hint)),
+            name="restore-outline",
+        )
 
     @on(ItemList.Chosen)
     def _choose_selected_host(self, event: ItemList.Chosen) -> None:

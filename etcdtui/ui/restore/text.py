@@ -39,6 +39,7 @@ ALTERNATIVE_KEYS = {
     AlternativeKind.START: "s",
     AlternativeKind.QUORUM: "Q",
 }
+MEMBER_DATA_TITLE = "Member data, newest first"
 LOCATIONS_LABEL = "backups"
 NEED_SYMBOLS = {
     RestoreNeed.NO: ("● ", Role.GOOD),
@@ -133,12 +134,18 @@ def render_advice(offer: RestoreOptions, *, has_member_data: bool, max_backups: 
     ]
     paragraphs += _render_backup_losses(offer, max_backups)
     if has_member_data:
-        paragraphs += make_heading("Member data, newest first")
-        paragraphs += [
-            Paragraph((_choose_survivor_symbol(survivor), (sanitize(message, 1000), Role.PLAIN)), 2)
-            for survivor, message in zip(advice.ranked_survivors, advice.survivor_descriptions, strict=True)
-        ]
+        paragraphs += make_heading(MEMBER_DATA_TITLE)
+        paragraphs += render_member_data(offer)
     return paragraphs
+
+
+def render_member_data(offer: RestoreOptions) -> list[Paragraph]:
+    """Render the state of every member's data, the newest first."""
+    advice = offer.advice
+    return [
+        Paragraph((_choose_survivor_symbol(survivor), (sanitize(message, 1000), Role.PLAIN)), 2)
+        for survivor, message in zip(advice.ranked_survivors, advice.survivor_descriptions, strict=True)
+    ]
 
 
 def fit_advice(offer: RestoreOptions, width: int, height: int) -> list[Paragraph]:

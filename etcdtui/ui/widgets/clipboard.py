@@ -19,4 +19,4 @@ def copy_text(screen: Screen[Any], text: str, description: str = "") -> None:
         return
     screen.app.copy_to_clipboard(text)
     message = description or text.strip().splitlines()[0]
-    screen.notify(sanitize(message, 120), title="Copied", timeout=1.5, markup=False)
+    screen.notify(f"Copied: {sanitize(message, 60)}", timeout=1.5, markup=False)

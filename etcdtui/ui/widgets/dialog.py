@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any, ClassVar, TypeVar
 
+from rich.cells import cell_len
 from textual import events
 from textual.await_complete import AwaitComplete
 from textual.binding import Binding, BindingType
@@ -16,12 +17,16 @@ from etcdtui.ui.widgets.text_view import TextView
 
 Answer = TypeVar("Answer")
 MAX_HEIGHT_PERCENT = 92  # of the screen; must match max-height in dialogs.tcss
+MIN_PADDED_ROWS = 20  # on a lower screen, a dialog has no padding and may take the whole height
+PADDING_LINES = 2
+TITLE_MARGIN_COLUMNS = 6  # the corners, and a line and a space on each side
 
 
 class DialogScreen(ModalScreen[Answer]):
     """Base class of dialogs. Text that is too long scrolls, whichever button or field has the focus."""
 
     CSS_PATH: ClassVar[Any] = "../styles/dialogs.tcss"
+    VERTICAL_BREAKPOINTS = [(0, "-low"), (MIN_PADDED_ROWS, "-high")]  # noqa: RUF012
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("up", "scroll_text(-1)", "Up", show=False),
         Binding("down", "scroll_text(1)", "Down", show=False),
@@ -65,7 +70,9 @@ class DialogBody(TextView, can_focus=False):
     def fit_height(self) -> None:
         width = self.scrollable_content_region.width
         if width and isinstance(self.screen, DialogScreen):
-            max_height = self.app.size.height * MAX_HEIGHT_PERCENT // 100 - self.screen.reserved_lines
+            rows = self.app.size.height
+            usable_rows = rows + PADDING_LINES if rows < MIN_PADDED_ROWS else rows * MAX_HEIGHT_PERCENT // 100
+            max_height = usable_rows - self.screen.reserved_lines
             height = max(1, min(self.measure_height(width), max_height))
             if self.styles.height is None or self.styles.height.value != height:
                 self.styles.height = height
@@ -77,3 +84,16 @@ class Dialog(Vertical):
     def __init__(self, *children: Any, title: str, css_class: str = "") -> None:
         super().__init__(*children, classes=f"dialog {css_class}".strip())
         self.border_title = title
+
+    @property
+    def is_fully_visible(self) -> bool:
+        """Whether the title, all text, and every field and button can be seen without scrolling."""
+        return (
+            cell_len(str(self.border_title)) + TITLE_MARGIN_COLUMNS <= self.region.width
+            and all(
+                self.content_region.contains_region(child.region) for child in self.query("Button, Input")
+            )
+            and all(
+                body.measure_height(body.size.width) <= body.size.height for body in self.query(DialogBody)
+            )
+        )

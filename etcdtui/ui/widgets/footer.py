@@ -10,6 +10,7 @@ from rich.cells import cell_len
 from rich.segment import Segment
 from textual import events
 from textual.binding import ActiveBinding
+from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
@@ -68,6 +69,10 @@ class KeyFooter(Widget, can_focus=False):
     }
     """
 
+    class DroppedKeysChanged(Message):
+        """Other keys than before do not fit."""
+
+    dropped_keys: tuple[KeyHint, ...] = ()
     _keys: tuple[KeyHint, ...] = ()
     _has_bindings = False  # False until the first bindings are known
 
@@ -87,7 +92,12 @@ class KeyFooter(Widget, can_focus=False):
         """Repaint the footer if the active keys have changed."""
         if not self.is_attached:
             return  # its screen was closed meanwhile
-        keys = select_fitting_keys(self._list_active_keys(), self.app.size.width)
+        active_keys = self._list_active_keys()
+        keys = select_fitting_keys(active_keys, self.app.size.width)
+        dropped_keys = tuple(key for key in active_keys if key not in keys)
+        if dropped_keys != self.dropped_keys:
+            self.dropped_keys = dropped_keys
+            self.post_message(self.DroppedKeysChanged())
         if keys != self._keys:
             self._keys = keys
             self.refresh()

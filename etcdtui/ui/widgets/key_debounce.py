@@ -7,7 +7,8 @@ from typing import TypeVar
 from textual import getters
 
 from etcdtui.ui.base import BaseApp
-from etcdtui.ui.widgets.dialog import DialogScreen
+from etcdtui.ui.widgets.dialog import Dialog, DialogScreen
+from etcdtui.ui.widgets.size_warning import is_below_minimum_size, update_size_warning
 
 DEBOUNCE_SECONDS = 0.4
 Answer = TypeVar("Answer")
@@ -21,6 +22,16 @@ class DebouncedDialog(DialogScreen[Answer]):
 
     def on_mount(self) -> None:
         self._last_key_at = self.app.clock()
+        self.screen_layout_refresh_signal.subscribe(
+            self, lambda _: update_size_warning(self, is_shown=self.is_question_cut_off)
+        )
+
+    @property
+    def is_question_cut_off(self) -> bool:
+        """Whether the terminal is too small for this dialog. Only Esc works then."""
+        return is_below_minimum_size(self.app.size) and not all(
+            dialog.is_fully_visible for dialog in self.query(Dialog)
+        )
 
     def should_drop_key(self) -> bool:
         """Return whether to drop a key that arrives now. Each dropped key restarts the pause."""

@@ -19,7 +19,7 @@ from textual.strip import Strip
 from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, get_palette, muted_line, to_strip
 from etcdtui.ui.textual_private import refresh_scrollbars
-from etcdtui.ui.widgets.column_fit import COLUMN_GAP, ColumnLimits, fit_columns
+from etcdtui.ui.widgets.column_fit import COLUMN_GAP, OPTIONAL_DROP_RANK, ColumnLimits, fit_columns
 from etcdtui.ui.widgets.cursor_view import CursorView
 
 T = TypeVar("T")
@@ -77,6 +77,7 @@ class SortableTable(CursorView, Generic[T]):
         self._footer_builder: FooterBuilder | None = None
         self._footer_lines: list[Line] = []
         self._max_choice_width: int | None = None
+        self._fitted_size = Size()
 
     def row_key(self, row: T) -> str:
         raise NotImplementedError
@@ -243,7 +244,19 @@ class SortableTable(CursorView, Generic[T]):
                 return
             left += width + COLUMN_GAP
 
+    def on_mount(self) -> None:  # Textual also calls the subclass's own on_mount
+        self.screen.screen_layout_refresh_signal.subscribe(self, lambda _: self._fit_if_resized())
+
+    def _fit_if_resized(self) -> None:
+        """Textual sends no resize event if it has already calculated the new layout to answer a query."""
+        if self.display and self.size != self._fitted_size:
+            self._fit_to_size()
+
     def on_resize(self, event: events.Resize) -> None:
+        self._fit_to_size()
+
+    def _fit_to_size(self) -> None:
+        self._fitted_size = self.size
         if self._rebuild_footer():
             self._update_geometry()
         elif self._fit_columns():
@@ -294,7 +307,21 @@ class SortableTable(CursorView, Generic[T]):
         available_width = self.scrollable_content_region.width
         if not available_width:
             return False
-        sample_rows = [self._get_row_cells(row) for row in self._visible_rows[:MAX_MEASURED_ROWS]]
+        limits = self._measure_columns(self._visible_rows)
+        choice_width = min(available_width, self._max_choice_width or available_width)
+        layout = fit_columns(limits, available_width - self.prefix_width, choice_width - self.prefix_width)
+        changed = layout != self._column_widths
+        self._column_widths = layout
+        return changed
+
+    def measure_uncut_width(self) -> int:
+        """Return the width at which no cell is cut, without the optional columns. A filter is ignored."""
+        limits = self._measure_columns(self._all_rows)
+        widths = [column.full for column in limits if column.drop_rank < OPTIONAL_DROP_RANK]
+        return self.prefix_width + sum(widths) + COLUMN_GAP * (len(widths) - 1)
+
+    def _measure_columns(self, rows: Sequence[T]) -> list[ColumnLimits]:
+        sample_rows = [self._get_row_cells(row) for row in rows[:MAX_MEASURED_ROWS]]
         limits = []
         for i, column in enumerate(self._columns):
             text_width = max((cell_len(cells[i][0]) for cells in sample_rows), default=0)
@@ -302,11 +329,7 @@ class SortableTable(CursorView, Generic[T]):
             full_width = min(column.max_width, max(column.min_width, title_width, text_width))
             preferred_width = column.preferred_width or column.max_width
             limits.append(ColumnLimits(full_width, preferred_width, column.min_width, column.drop_rank))
-        choice_width = min(available_width, self._max_choice_width or available_width)
-        layout = fit_columns(limits, available_width - self.prefix_width, choice_width - self.prefix_width)
-        changed = layout != self._column_widths
-        self._column_widths = layout
-        return changed
+        return limits
 
     def scroll_to_cursor(self) -> None:
         index = self.cursor

@@ -1,4 +1,4 @@
-"""The live state of the members, shown below a procedure and the pages of a restore."""
+"""The live state of the members, shown below a procedure, the pages of a restore and short texts."""
 
 from __future__ import annotations
 
