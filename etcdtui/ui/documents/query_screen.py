@@ -10,6 +10,7 @@ from textual.binding import Binding, BindingType
 from etcdtui.errors import EtcdTuiError
 from etcdtui.ui import keys
 from etcdtui.ui.background import run_in_background
+from etcdtui.ui.documents.spare_rows import show_members_in_spare_rows
 from etcdtui.ui.page import TextPage
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, muted_line
 
@@ -84,6 +85,10 @@ class QueryScreen(TextPage, Generic[T]):
         if self.is_running:  # the page is still open
             self.title_bar.set_line(self.render_title())
             self.body.set_paragraphs(self.render_paragraphs())
+            show_members_in_spare_rows(self)
+
+    def on_resize(self) -> None:
+        self._update_page()
 
 
 def render_waiting_note(source: str) -> Paragraph:

@@ -89,7 +89,8 @@ def make_finding_document(state: ScreenState, key: str) -> Document | None:
     paragraphs: list[Paragraph] = []
     for paragraph in render_full_finding(finding):
         paragraphs += [paragraph, Paragraph(())]
-    return Document(((f"{symbol} {finding.severity.value}", role), (subject, Role.PLAIN)), tuple(paragraphs))
+    title = ((f"{symbol} {finding.severity.value}", role), (subject, Role.PLAIN))
+    return Document(title, tuple(paragraphs), shows_members=True)
 
 
 # Labels for faults whose value would sound odd before "for 12 s".
