@@ -412,6 +412,7 @@ async def test_long_procedure_result_on_the_dashboard_is_truncated_to_keep_its_k
         )
         (line,) = [line for line in driver.text.splitlines() if "A result that" in line]
         assert line.endswith("…  (b to view)")
+        assert "b View run" in driver.text.splitlines()[-1]
 
 
 async def test_quitting_during_a_procedure_asks_for_confirmation() -> None:

@@ -44,11 +44,20 @@ FILTER_KEYS = (
 
 
 def list_footer_keys(
-    state: ScreenState | None, selection: Selection, *, read_only: bool, upload_pending: bool
+    state: ScreenState | None,
+    selection: Selection,
+    *,
+    read_only: bool,
+    upload_pending: bool,
+    shows_run: bool = False,
 ) -> list[KeyHint]:
-    """Return the keys for the selected row, followed by those for the whole cluster."""
+    """Return the keys for the selected row, followed by those for the whole cluster.
+
+    While the dashboard ``shows_run``, the key for a backup opens that run instead.
+    """
     recommended_key = choose_recommended_key(state, selection) if state is not None else ""
-    hints = [*_list_row_keys(state, selection, recommended_key), _make_hint("b", "Backup", 1)]
+    backup_hint = _make_hint("b", "View run" if shows_run else "Backup", 1)
+    hints = [*_list_row_keys(state, selection, recommended_key), backup_hint]
     if upload_pending or recommended_key == "u":
         hints.append(_make_hint("u", "Upload", 1))
     # Without quorum the banner names the restore, so its key stays however narrow the footer is.

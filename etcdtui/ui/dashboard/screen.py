@@ -237,7 +237,11 @@ class DashboardScreen(BaseScreen):
         footer_keys: Sequence[KeyHint] = FILTER_KEYS
         if not self.filter_input.display:
             footer_keys = list_footer_keys(
-                state, selection, read_only=self.app.cluster.read_only, upload_pending=self._upload_pending
+                state,
+                selection,
+                read_only=self.app.cluster.read_only,
+                upload_pending=self._upload_pending,
+                shows_run=self.app.controller.has_run_to_view,
             )
         if footer_keys != self._footer_keys:
             self._footer_keys = footer_keys

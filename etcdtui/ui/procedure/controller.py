@@ -65,6 +65,11 @@ class ProcedureController:
             or self._find_procedure_screen()
         )
 
+    @property
+    def has_run_to_view(self) -> bool:
+        """Whether a run is in progress, or has finished without the user seeing its result."""
+        return self.is_running or self._result_unseen
+
     def render_status_lines(self, width: int) -> list[Line]:
         """Render the dashboard's line for a run that is being planned, is running, or has finished unseen."""
         if self._planning:
@@ -80,7 +85,7 @@ class ProcedureController:
 
     def reopen_screen(self) -> bool:
         """Show the run that the dashboard's status line refers to. Return False if there is none."""
-        if not (self.is_running or self._result_unseen):
+        if not self.has_run_to_view:
             return False
         self.show_screen()
         return True
