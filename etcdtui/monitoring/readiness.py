@@ -113,7 +113,9 @@ def is_startup_finished(view: ClusterView) -> bool:
 
 def is_api_down_without_quorum(view: ClusterView) -> bool:
     """Return whether the API is failing, and cannot recover because etcd is known to have no quorum."""
-    return view.api.problem is not None and assess_cluster_health(view).level is HealthLevel.NO_QUORUM
+    health = assess_cluster_health(view)
+    has_lost_quorum = health.level is HealthLevel.NO_QUORUM and not health.is_stalled_with_leader
+    return view.api.problem is not None and has_lost_quorum
 
 
 def are_locations_listed(view: ClusterView) -> bool:

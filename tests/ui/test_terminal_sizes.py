@@ -130,6 +130,9 @@ async def test_question_that_is_cut_off_cannot_be_answered_until_the_terminal_gr
         await resize(driver, 60, 20)
         assert TOO_SMALL not in driver.text and "Stop it?" in driver.text
         await driver.press("s")
+        assert not answers, "the question has only just become readable"
+        driver.time[0] += 2
+        await driver.press("s")
         assert answers == ["stop"]
 
 
@@ -155,6 +158,7 @@ async def test_plan_cannot_be_started_at_40x10_but_can_be_left() -> None:
         assert driver.screen_name == "DashboardScreen"
         await open_plan(driver)
         await resize(driver, 80, 24)
+        driver.time[0] += 2
         await driver.press("enter")
         await driver.wait_until(lambda: driver.procedures.handle)
         await resize(driver, 40, 10)

@@ -108,9 +108,13 @@ class RestoreAdvice:
 
     @property
     def answer(self) -> str:
-        if self.need is RestoreNeed.ONLY_IF:  # its reason completes the sentence
-            return f"Restore {self.need.value} {self.reason}"
-        return f"{self.need.value}. {self.reason}"
+        separator = " " if self.need is RestoreNeed.ONLY_IF else ". "  # its reason completes the sentence
+        return f"{self.need.value}{separator}{self.reason}"
+
+    @property
+    def headline(self) -> str:
+        """The answer as a sentence that can be read without the question."""
+        return f"Restore {self.answer}" if self.need is RestoreNeed.ONLY_IF else self.answer
 
     @property
     def recommends_restore(self) -> bool:

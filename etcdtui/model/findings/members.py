@@ -27,6 +27,8 @@ from etcdtui.model.findings.finding import (
 from etcdtui.model.sources.problems import Fault
 
 HOST_DOWN_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})
+MAX_RESTART_SECONDS = 180.0  # of a member in a rollout
+_RESTART_CAUSES = (Cause.STARTING, Cause.UNKNOWN)
 
 
 def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -49,7 +51,7 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             summary = f"{report.headline}."
             if report.reasons:
                 evidence.append(f"Evidence: {report.reasons[0].rstrip('.')}.")
-        if _is_being_updated(view, row):
+        if _is_being_updated(view, row) and (report is None or report.cause in _RESTART_CAUSES):
             summary = f"{summary.rstrip('.')}. The etcd operator is updating it."
             evidence.append("A rollout restarts every member in turn.")
         is_mild = row.state is MemberState.UNSTARTED or (
@@ -72,7 +74,12 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
 
 
 def _is_being_updated(view: ClusterView, row: MemberHealth) -> bool:
-    """Return whether the member is stopped while the etcd operator installs a revision on its Ready node."""
+    """Return whether the member is stopped while the etcd operator installs a revision on its Ready node.
+
+    The installer also waits for a member that has failed, so only a short outage of known length counts.
+    """
+    if row.since is None or row.predates_monitoring or view.now - row.since > MAX_RESTART_SECONDS:
+        return False
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None or row.state is not MemberState.DOWN or facts.installing_node != row.member.name:
         return False

@@ -62,9 +62,9 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             FindingCode.OPERATOR_PROGRESSING,
             "rolling-etcd",
             Severity.ADVICE,
-            "Operator etcd is rolling out. Backups have to wait.",
-            f"etcd has yet to be restarted on {nodes}.",
-            "Wait until it has finished before you back up or reboot.",
+            f"etcd on {nodes} is not at the operator's latest revision.",
+            "The operator's rollout restarts it. A backup is refused while a rollout is reported.",
+            "Wait for the rollout before you reboot a node.",
             "etcd",
             effect_of=("operator-etcd",),
         )

@@ -66,7 +66,7 @@ class Member:
         """Display name of a member in a snapshot. One that joined recently may run without a stored name."""
         if self.name:
             return self.label
-        return f"the member at {self.peer_urls[0]}" if self.peer_urls else f"member {self.hex_id}"
+        return f"the member at {self.peer_urls[0]}" if self.peer_urls else "an unnamed member"
 
 
 def parse_url_host(url: str) -> str:

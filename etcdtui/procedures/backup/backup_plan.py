@@ -454,6 +454,6 @@ def _report_verdict(context: StepContext, report: Reporter, decision: BackupDeci
 
 def _advise_rehearsal() -> str:
     return choose_wording(
-        "Rehearse it to test that it restores: run :backups, open it and press h.",
+        "Rehearse it to test that it restores: open it in :backups, then press h.",
         f"To test that it restores, rehearse it: {format_cli_command('rehearse', 'last')}",
     )

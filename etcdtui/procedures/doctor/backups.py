@@ -57,7 +57,7 @@ def _check_rehearsal(view: ClusterView, last_verified: Backup) -> DoctorResult:
     rehearse_command = ("etcdtui", "rehearse", "last")
     commands = (*preparation, rehearse_command)
     if rehearsed is None:
-        message = "No backup has been rehearsed, so none is known to restore."
+        message = "None of the existing backups was rehearsed, so none is known to restore."
         remedy = f"Rehearse one. {_REHEARSAL_EXPLANATION}:"
         return DoctorResult(Topic.REHEARSAL, DoctorCode.REHEARSAL_MISSING, message, remedy, commands)
     if failed_check := rehearsed.failed_rehearsal:

@@ -49,7 +49,7 @@ def format_advice_lines(advice: RestoreAdvice, *, details: bool = False) -> Iter
 
     With ``details``, list every member's data and every backup.
     """
-    yield TextLine(advice.answer, LineKind.WARNING)
+    yield TextLine(advice.headline, LineKind.WARNING)
     if advice.unusable_data_reason:
         yield TextLine(advice.unusable_data_reason, indent=2)
     for alternative in advice.alternatives:

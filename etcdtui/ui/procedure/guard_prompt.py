@@ -106,11 +106,11 @@ class QuorumGuardPrompts:
             ]
         else:
             is_default = user_requested and is_reminder_due(reminder, view)  # Enter chooses the first option
-            options.insert(0 if is_default else 1, AnswerOption("pay", "p", "Turn on now…"))
+            options.insert(0 if is_default else 1, AnswerOption("turn-on", "p", "Turn on now…"))
         question = QuestionScreen(reminder.describe(view.now), messages, options, title="Quorum guard")
 
         def handle_choice(choice: str | None) -> None:
-            if choice == "pay":
+            if choice == "turn-on":
                 self.controller.plan(lambda: requests.make_quorum_guard_request(reminder))
             else:
                 self.app.notify("Use :guard to turn it on later.", timeout=4, markup=False)

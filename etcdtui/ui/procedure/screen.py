@@ -161,7 +161,8 @@ class ProcedureScreen(BasePage):
         self.facts.set_builder(self._render_facts)
         self._show_panes()
         self._update_footer()
-        update_size_warning(self, is_shown=self.is_question_cut_off)
+        if update_size_warning(self, is_shown=self.is_question_cut_off):
+            self._shown_at = self._pause_started_at = self.run.clock()  # it has not been readable so far
 
     def _count_shared_rows(self) -> int:
         """Return the number of rows that the banner, the facts, the panes and the members share."""

@@ -178,7 +178,7 @@ def _format_phase_note(run: DisplayedRun, phase: PlanPhase, state: StepState) ->
         return describe_user_input(tuple(step for step in phase.steps if step is not confirmed_step))
     if state is StepState.SKIPPED:
         was_needed = not all(run.records[step.key].already_done for step in phase.steps)
-        return state.value if was_needed else f"{state.value}, not needed"
+        return state.value if was_needed else f"{state.value}, already done"
     state_label = "" if state in {StepState.DONE, StepState.RUNNING, StepState.VERIFYING} else state.value
     if state is StepState.WAITING:
         waiting_steps = (step for step in phase.steps if run.records[step.key].state is state)

@@ -122,7 +122,9 @@ def render_advice(offer: RestoreOptions, *, has_member_data: bool, max_backups: 
     """
     advice = offer.advice
     paragraphs = _render_unfinished_restore(offer.unfinished_message) if offer.unfinished_message else []
-    paragraphs.append(Paragraph((NEED_SYMBOLS[advice.need], (sanitize(advice.answer, 1000), Role.STRONG)), 2))
+    paragraphs.append(
+        Paragraph((NEED_SYMBOLS[advice.need], (sanitize(advice.headline, 1000), Role.STRONG)), 2)
+    )
     if advice.unusable_data_reason:
         paragraphs.append(Paragraph(plain_line(f"  {sanitize(advice.unusable_data_reason, 1000)}"), 2))
     for alternative in advice.alternatives:

@@ -92,7 +92,7 @@ class ExplorerScreen(ReadingPage):
 
     def on_resize(self, event: events.Resize) -> None:
         self._fit_preview(event.size.width)
-        self._share_rankings(event.size.height)
+        self._choose_list_rankings(event.size.height)
         self.row_list.lay_out_rows()
         self._show_selection()
         self.summary_bar.set_builder(self._render_summary)
@@ -102,9 +102,9 @@ class ExplorerScreen(ReadingPage):
         self.preview.display = width >= MIN_PREVIEW_COLUMNS
         self.preview.styles.width = max(0, width)
 
-    def _share_rankings(self, screen_height: int) -> None:
-        leaves_some_to_preview = self.preview.display and screen_height < MIN_ALL_RANKINGS_LINES
-        self.row_list.spare_rankings = self._rankings[:1] if leaves_some_to_preview else self._rankings
+    def _choose_list_rankings(self, screen_height: int) -> None:
+        preview_shows_rankings = self.preview.display and screen_height < MIN_ALL_RANKINGS_LINES
+        self.row_list.spare_rankings = self._rankings[:1] if preview_shows_rankings else self._rankings
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         position, node = self.position, self.row_list.current
@@ -207,7 +207,7 @@ class ExplorerScreen(ReadingPage):
         del self._parent_tops[len(position.path) - 1 :]
         rows = position.list_rows()
         cursor = rows.find_row(selected) if selected else None
-        self._share_rankings(self.app.size.height)
+        self._choose_list_rankings(self.app.size.height)
         self.row_list.set_rows(position, rows, cursor or 0, top)
         self.heading.show_position(position, rows)
         self._show_selection()

@@ -22,9 +22,11 @@ class DebouncedDialog(DialogScreen[Answer]):
 
     def on_mount(self) -> None:
         self._last_key_at = self.app.clock()
-        self.screen_layout_refresh_signal.subscribe(
-            self, lambda _: update_size_warning(self, is_shown=self.is_question_cut_off)
-        )
+        self.screen_layout_refresh_signal.subscribe(self, lambda _: self._update_size_warning())
+
+    def _update_size_warning(self) -> None:
+        if update_size_warning(self, is_shown=self.is_question_cut_off):
+            self._last_key_at = self.app.clock()  # the question has not been readable so far
 
     @property
     def is_question_cut_off(self) -> bool:

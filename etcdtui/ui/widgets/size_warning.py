@@ -41,10 +41,12 @@ class SizeWarning(Widget):
         )
 
 
-def update_size_warning(screen: Screen[Any], *, is_shown: bool) -> None:
-    """Show or hide the warning. It is built when it is first needed."""
+def update_size_warning(screen: Screen[Any], *, is_shown: bool) -> bool:
+    """Show or hide the warning, which is built when it is first needed. Return whether it was visible."""
     warning = next((child for child in screen.children if isinstance(child, SizeWarning)), None)
+    was_shown = warning is not None and warning.display
     if warning is not None:
         warning.display = is_shown
     elif is_shown:
         screen.mount(SizeWarning())
+    return was_shown

@@ -208,7 +208,7 @@ def test_missing_prometheus_is_explained_in_one_line_that_clears_etcd(
     harness = WatcherHarness(monkeypatch)
     harness.errors = dict.fromkeys(PODS, PodMissing("no"))
     message = harness.poll().alerts.problem.message
-    assert "graphs begin" in message and "etcd is unaffected" in message
+    assert "optional" in message and "since the start" in message
     assert len(message) <= 76  # the line below the graphs on a terminal of 80 columns
 
 

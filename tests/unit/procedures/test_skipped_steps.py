@@ -64,7 +64,7 @@ def test_already_done_step_is_shown_as_skipped_on_screen_and_in_the_journal(tmp_
     )
     finished, user = run_procedure(plan, journal)
     assert (finished.ending, finished.incomplete) == (Ending.DONE, "")
-    assert render_rows(plan, user.events) == ["– 1 Do the short thing skipped, not needed"]
+    assert render_rows(plan, user.events) == ["– 1 Do the short thing skipped, already done"]
     *_, row, message = format_run_details(journal.read_run(plan.id))
     assert row.split()[0] == "1" and "skipped" in row and message.strip() == "It was so."
 

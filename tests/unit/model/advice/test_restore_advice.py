@@ -290,7 +290,7 @@ def test_restore_is_advised_only_if_the_unreachable_hosts_cannot_return() -> Non
         view, hosts=(make_host_view(1), make_unreachable_host(2), make_unreachable_host(3))
     )
     advice = advise_restore(partly_unreachable, [make_survivor(1, running=True)], [make_aged_backup()])
-    assert advice.answer == "Restore ONLY IF masternode2 and masternode3 are gone for good."
+    assert advice.headline == "Restore ONLY IF masternode2 and masternode3 are gone for good."
     assert advice.need is RestoreNeed.ONLY_IF and advice.recommends_restore
     assert advice.alternatives[0].title == "Bring back masternode2 or masternode3, if you can"
 
@@ -311,7 +311,7 @@ def test_restore_is_needed_if_either_of_two_hosts_required_for_quorum_is_lost() 
     advice = advise_restore(
         view, [replace(make_survivor(1), position=None, has_no_data=True)], [make_aged_backup()]
     )
-    assert advice.answer == "Restore ONLY IF masternode2 or masternode3 is gone for good."
+    assert advice.answer == "ONLY IF masternode2 or masternode3 is gone for good."
     assert advice.alternatives[0].title == "Bring back masternode2 and masternode3, if you can"
 
 

@@ -99,6 +99,18 @@ def test_stopped_member_finding_mentions_a_rollout_only_on_its_own_node(updated_
     assert finding.summary.endswith("The etcd operator is updating it.") == is_mentioned
 
 
+def test_member_that_stays_down_is_not_explained_by_the_rollout_that_waits_for_it():
+    stopped = make_down_endpoint(3)
+    stopped = replace(
+        stopped,
+        status=replace(stopped.status, failing_since=NOW - 600),
+        reads=replace(stopped.reads, failing_since=NOW - 600),
+    )
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), stopped)
+    view = replace(view, api=make_api_reading(installing_node="masternode3"))
+    assert "updating" not in get_finding(view, "member-a3").summary
+
+
 def test_missing_voters_are_reported_before_unreachable_hosts_and_unready_nodes() -> None:
     nodes = tuple(NodeFacts(f"masternode{n}", f"192.168.50.1{n}", n == 1) for n in (1, 2, 3))
     no_answer = Problem(Fault.SILENT, "It does not answer.")
@@ -554,7 +566,7 @@ def test_rollout_gives_one_piece_of_advice_and_leaves_the_cluster_healthy(
 ) -> None:
     view = make_healthy_view(api=make_api_reading(**api_facts))
     finding, health = get_finding(view, "rolling-etcd"), assess_cluster_health(view)
-    assert finding.severity is Severity.ADVICE and "Backups have to wait" in finding.summary
+    assert finding.severity is Severity.ADVICE and "backup" in (finding.summary + finding.evidence).lower()
     assert len(list_codes(view, FindingCode.OPERATOR_PROGRESSING)) == 1
     assert choose_status_label(health, collect_findings(view, health)) == ("HEALTHY", HealthLevel.HEALTHY)
 

@@ -245,7 +245,7 @@ def test_writing_the_manifest_to_an_unreachable_host_can_be_skipped(sandbox: Bac
 @pytest.mark.parametrize(
     ("cluster_options", "ending"),
     [
-        (None, "run :backups, open it and press h."),
+        (None, "open it in :backups, then press h."),
         (("--cluster", "prod"), ": etcdtui --cluster prod rehearse last"),
     ],
 )
