@@ -28,6 +28,7 @@ from etcdtui.text import format_count, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.openshift.objects.backup_objects import StoredObject
+    from etcdtui.openshift.objects.selectors import ObjectSelector
 
 EXIT_COMPLETE, EXIT_INCOMPLETE = 0, 1
 MAX_NAMES_PER_MESSAGE: Final = 5
@@ -96,6 +97,7 @@ def _run_extract_command(options: argparse.Namespace) -> int:
     """Verify the backup, write the selected objects, report what was left out, and return the exit code."""
     from etcdtui.etcd.snapshot.verify import verify_snapshot
     from etcdtui.openshift.objects.backup_objects import read_objects
+    from etcdtui.openshift.objects.selectors import resolve_selector
 
     _check_output_is_safe(options.file, options.with_secrets)
     source = resolve_last_to_path(options.backup, options)
@@ -110,10 +112,15 @@ def _run_extract_command(options: argparse.Namespace) -> int:
                 "Use the snapshot of another backup.",
                 code=Refusal.BAD_BACKUP,
             )
+        resources, selector = backup.find_resources_file(), None
+        if options.what:
+            try:
+                selector = resolve_selector(snapshot, resources, options.what, options.namespace)
+            except NotAllowed as error:
+                print_line(f"etcdtui: {error}", sys.stderr)
+                return EXIT_INCOMPLETE
         objects = read_objects(
-            snapshot,
-            backup.find_resources_file(),
-            lambda name: is_selected(name, options.what, options.namespace),
+            snapshot, resources, lambda name: is_selected(name, selector, options.namespace)
         )
         extraction = _render_objects(objects, options.output, options.with_secrets)
     if extraction.documents:
@@ -124,15 +131,13 @@ def _run_extract_command(options: argparse.Namespace) -> int:
     return EXIT_COMPLETE if extraction.documents and not extraction.omissions else EXIT_INCOMPLETE
 
 
-def is_selected(name: ObjectName, selector: str, namespace: str) -> bool:
-    """Return whether the object matches the namespace and the selector, which is ``KIND[.GROUP][/NAME]`` or
-    empty.
-    """
+def is_selected(name: ObjectName, selector: ObjectSelector | None, namespace: str) -> bool:
+    """Return whether the object matches the namespace and the selector, if they are given."""
     if namespace and name.namespace != namespace:
         return False
     if name.kind in _INTERNAL_KINDS and not name.group:
         return False
-    return not selector or name.matches(selector)
+    return selector is None or selector.matches(name)
 
 
 def _check_output_is_safe(file: Path | None, with_secrets: bool) -> None:

@@ -39,7 +39,7 @@ def parse_resource(key: str) -> ResourceScope:
     """Return the resource that a key or prefix belongs to, with the kind as the API names it."""
     # A prefix gets a placeholder name, so that its last part is not taken for the name of an object.
     name = parse_object_name(f"{key}-" if key.endswith("/") else key)
-    namespace = "" if name.kind == "namespaces" else name.namespace
+    namespace = "" if name.is_namespace else name.namespace
     return ResourceScope(sanitize(name.kind or key, 64), sanitize(namespace, 64))
 
 

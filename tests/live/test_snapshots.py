@@ -30,6 +30,7 @@ from etcdtui.guidance.hints import DASHBOARD_HINTS
 from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.verification import CheckOutcome, describe_revision_lag
 from etcdtui.model.membership.members import Member
+from etcdtui.openshift.objects.selectors import find_keys
 from etcdtui.procedures.backup.rehearsal import rehearse_restore
 from tests.data.record import DATA_DIRECTORY, EtcdCluster, find_etcd_binaries, run_command
 from tests.live.versions import VERSIONS
@@ -279,7 +280,7 @@ def test_snapshot_contents_and_diffs_match_the_writes_to_the_cluster(recorded: R
         assert not any(
             entry.key.startswith(b"/kubernetes.io/configmaps/space-3/") for entry in contents.iter_live_keys()
         )
-        (match,) = contents.find_keys("deploy prod/web")
+        (match,) = find_keys(contents, None, "deploy prod/web")
         assert match.key == b"/kubernetes.io/deployments/prod/web"
     changes = compare_snapshots(recorded.snapshots["few"], recorded.snapshots["compacted"])
     assert {change.name.kind for change in changes.added} == {"configmaps", "secrets"}

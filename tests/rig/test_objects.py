@@ -88,7 +88,9 @@ def test_every_stored_object_equals_what_the_api_server_prints(server):
     def read_both_at_one_revision():
         server.save()
         served = index_objects(server.kubectl.get(kinds, "-A", "--show-managed-fields")["items"])
-        stored = list(read_objects(server.snapshot, server.resources, lambda name: is_selected(name, "", "")))
+        stored = list(
+            read_objects(server.snapshot, server.resources, lambda name: is_selected(name, None, ""))
+        )
         assert [
             (item.key, item.problem, item.unknown_fields)
             for item in stored

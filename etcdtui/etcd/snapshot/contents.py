@@ -222,6 +222,11 @@ class SnapshotReader:
             else:
                 yield read_stored_value(self._file, self._pages, name)
 
+    def read_value(self, revision: tuple[int, int]) -> bytes:
+        """Return the value that a client wrote at this revision."""
+        _, strings = parse_key_value(next(self.read_stored_values([revision])))
+        return strings[VALUE_FIELD]
+
     def read_newest_value(self, key: bytes) -> bytes:
         """Return the stored value of a key's last change, or empty bytes if the key does not exist.
 
@@ -271,21 +276,6 @@ class SnapshotReader:
             newest_key=newest.text if newest is not None else "",
             newest_revision=newest_revision,
             tombstones=tombstones,
-        )
-
-    def find_keys(self, query: str) -> tuple[LiveKey, ...]:
-        """Return the live keys that match ``query``, which is a key (``/…``) or ``kind namespace/name``."""
-        if query.startswith("/"):
-            key = query.encode()
-            return tuple(entry for entry in self.iter_live_keys() if entry.key == key)
-        kind, _, rest = query.strip().partition(" ")
-        namespace, slash, name = rest.strip().rpartition("/")
-        # Comparing the end of a key is much cheaper than parsing the key.
-        suffix = (rest if slash else name).strip().encode()
-        return tuple(
-            entry
-            for entry in self.iter_live_keys()
-            if entry.key.endswith(suffix) and parse_object_name(entry.text).is_named(kind, namespace, name)
         )
 
 

@@ -160,7 +160,7 @@ def parse_prefix(prefix: str, keys: int, live: int, history: int) -> KeyGroup:
         return KeyGroup(prefix, "", keys, live, history, prefix, kubernetes=False)
     name = parse_object_name(f"{prefix}name")  # a placeholder name completes the prefix to a key
     kind = f"{name.kind}.{name.group}" if name.group else name.kind
-    namespace = "" if name.kind == "namespaces" else name.namespace
+    namespace = "" if name.is_namespace else name.namespace
     return KeyGroup(kind, namespace, keys, live, history, prefix)
 
 

@@ -9,15 +9,8 @@ from typing import Final
 from etcdtui.text import format_number, format_size, sanitize
 
 KEY_ROOTS = ("registry", "kubernetes.io", "openshift.io")
-# Kinds whose key prefix differs from their usual name.
+# Built-in kinds whose key prefix differs from their usual name.
 _KIND_BY_PREFIX = {"minions": "nodes", "services/specs": "services", "services/endpoints": "endpoints"}
-_KIND_BY_SHORT_NAME = {
-    "cm": "configmap", "crd": "customresourcedefinition", "deploy": "deployment", "ds": "daemonset",
-    "ep": "endpoints", "ing": "ingress", "no": "node", "ns": "namespace", "po": "pod",
-    "pv": "persistentvolume", "pvc": "persistentvolumeclaim", "rs": "replicaset", "sa": "serviceaccount",
-    "sts": "statefulset", "svc": "service",
-    "rc": "controller", "replicationcontroller": "controller", "replicationcontrollers": "controller",
-}  # fmt: skip
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,25 +22,10 @@ class ObjectName:
     namespace: str
     name: str
 
-    def is_named(self, kind: str, namespace: str, name: str) -> bool:
-        """Return whether this object has that kind, namespace and name. The kind may be singular, plural or
-        short.
-        """
-        if self.name != name or (namespace and self.namespace != namespace):
-            return False
-        _, _, own_kind = self.kind.rpartition("/")
-        requested_kind = _KIND_BY_SHORT_NAME.get(kind.lower(), kind.lower())
-        return singularize(own_kind) == singularize(requested_kind)
-
-    def matches(self, selector: str) -> bool:
-        """Return whether this object matches ``KIND[.GROUP][/NAME]``. The keys of built-in kinds have no
-        group.
-        """
-        resource, _, name = selector.partition("/")
-        kind, _, group = resource.partition(".")
-        built_in = "." not in group or group.endswith((".k8s.io", ".openshift.io"))
-        group_matches = self.group.startswith(group) if self.group else built_in
-        return group_matches and self.is_named(kind, "", name or self.name)
+    @property
+    def is_namespace(self) -> bool:
+        """Whether this is a core Namespace. A custom resource can have the plural ``namespaces`` too."""
+        return not self.group and self.kind == "namespaces" and self.namespace == self.name
 
     def __str__(self) -> str:
         qualified_name = f"{self.namespace}/{self.name}" if self.namespace else self.name
@@ -70,21 +48,13 @@ def parse_object_name(key: str) -> ObjectName:
     # Some kinds have a prefix of two parts, such as services/specs.
     if len(rest) > 2 or (kind == "services" and not group and len(rest) > 1):
         kind = f"{kind}/{rest.pop(0)}"
-    kind = _KIND_BY_PREFIX.get(kind, kind)
+    if not group:
+        kind = _KIND_BY_PREFIX.get(kind, kind)
     namespace = rest.pop(0) if len(rest) > 1 else ""
     name = "/".join(rest)
-    if kind == "namespaces":
+    if kind == "namespaces" and not group:
         namespace = name  # a namespace object is counted in its own namespace
     return ObjectName(group, kind, namespace, name)
-
-
-def singularize(kind: str) -> str:
-    """Return an approximate singular, which is the same for singular and plural input."""
-    if kind.endswith("ies"):
-        return f"{kind.removesuffix('ies')}y"
-    if kind.endswith(("sses", "shes", "ches", "xes")):
-        return kind.removesuffix("es")
-    return kind if kind.endswith("ss") else kind.removesuffix("s")
 
 
 @dataclass(frozen=True, slots=True)

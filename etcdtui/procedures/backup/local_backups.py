@@ -251,14 +251,24 @@ def search_backups(
     on_result: Callable[[SearchResult], None],
 ) -> None:
     """Search all local backups for an object, in the given order. Raises Cancelled."""
+    from etcdtui.openshift.objects.selectors import find_keys
+
     for backup in backups:
         try:
             with _open_backup(backup, progress, SNAPSHOT_PASSES) as snapshot:
-                on_result(SearchResult(backup, snapshot.find_keys(object_name)))
+                on_result(SearchResult(backup, find_keys(snapshot, _find_resources(backup), object_name)))
         except Cancelled:
             raise
         except EtcdTuiError as error:
             on_result(SearchResult(backup, error=error.message))
+
+
+def _find_resources(backup: Backup) -> Path | None:
+    """Return the resources archive next to the local snapshot, which has the keys for encrypted values."""
+    copy = find_local_copy(backup)
+    if copy is None or copy.file_set.resources is None:
+        return None
+    return require_local_snapshot(backup).with_name(copy.file_set.resources.name)
 
 
 def _open_backup(backup: Backup, progress: ReadProgress, passes: int) -> SnapshotReader:

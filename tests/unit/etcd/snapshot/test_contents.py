@@ -12,7 +12,8 @@ from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
 from etcdtui.etcd.snapshot.diff import compare_entries, compare_snapshots
 from etcdtui.etcd.snapshot.samples import read_samples
-from etcdtui.model.backups.contents import ObjectName, parse_object_name, singularize
+from etcdtui.model.backups.contents import ObjectName, parse_object_name
+from etcdtui.openshift.objects.selectors import find_keys
 from tests.support.backups.snapshot_files import (
     BUMPED_SNAPSHOT,
     REAL_SNAPSHOTS,
@@ -71,12 +72,14 @@ def test_summary_counts_keys_by_kind_namespace_and_prefix(path: Path) -> None:
 )
 def test_object_is_found_by_kind_and_name_or_by_full_key(path: Path, query: str) -> None:
     with SnapshotReader(path) as contents:
-        (match,) = contents.find_keys(query)
+        (match,) = find_keys(contents, None, query)
         assert match.text == "/kubernetes.io/deployments/prod/web"
-        assert not contents.find_keys("deployment stage/web")
-        assert not contents.find_keys("pod prod/web")
-        assert not contents.find_keys("")
-        assert [entry.text for entry in contents.find_keys("ns prod")] == ["/kubernetes.io/namespaces/prod"]
+        assert not find_keys(contents, None, "deployment stage/web")
+        assert not find_keys(contents, None, "pod prod/web")
+        assert not find_keys(contents, None, "")
+        assert [entry.text for entry in find_keys(contents, None, "ns prod")] == [
+            "/kubernetes.io/namespaces/prod"
+        ]
 
 
 def test_comparison_lists_added_changed_and_removed_keys(path: Path) -> None:
@@ -140,12 +143,19 @@ def test_key_is_parsed_into_group_kind_namespace_and_name(key: str, name: Object
     assert parse_object_name(key) == name
 
 
-def test_singular_and_plural_kinds_normalize_to_the_same_name() -> None:
-    for singular, plural in {
-        "pod": "pods", "ingress": "ingresses", "networkpolicy": "networkpolicies",
-        "storageclass": "storageclasses", "endpoints": "endpoints",
-    }.items():  # fmt: skip
-        assert singularize(singular) == singularize(plural)
+@pytest.mark.parametrize("plural", ["namespaces", "services", "minions"])
+def test_custom_resource_with_a_built_in_plural_keeps_its_kind_and_namespace(plural: str) -> None:
+    name = parse_object_name(f"/registry/example.com/{plural}/team/shop")
+    assert name == ObjectName("example.com", plural, "team", "shop") and not name.is_namespace
+    assert parse_object_name(f"/registry/example.com/{plural}/shop").namespace == ""
+
+
+def test_only_a_core_namespace_is_a_namespace() -> None:
+    assert parse_object_name("/registry/namespaces/shop").is_namespace
+    assert not parse_object_name("/namespaces/shop").is_namespace
+
+
+def test_object_name_escapes_control_characters() -> None:
     assert str(parse_object_name("/registry/pods/prod/\x1b[31m")) == "pods prod/\\x1b[31m"
 
 

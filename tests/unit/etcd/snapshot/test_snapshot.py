@@ -27,6 +27,7 @@ from etcdtui.model.backups.verification import (
     describe_revision_lag,
 )
 from etcdtui.model.membership.members import Member
+from etcdtui.openshift.objects.selectors import find_keys
 from tests.support.backups.snapshot_files import (
     BUMPED_SNAPSHOT,
     PAGE_SIZE,
@@ -232,7 +233,7 @@ def test_random_damage_with_a_valid_digest_raises_only_etcdtui_errors(
                 return
             with SnapshotReader(path) as contents:
                 contents.summarize()
-                contents.find_keys("pod prod/web")
+                find_keys(contents, None, "pod prod/web")
             compare_snapshots(other, path)
         except EtcdTuiError as error:
             assert error.message.endswith(".")
