@@ -88,6 +88,14 @@ class WriteUnconfirmed(Unreachable):
         self.reason = reason
 
 
+class WebhookFailed(WriteUnconfirmed):
+    """The API could not call the admission webhook with the name ``webhook``, and therefore wrote nothing."""
+
+    def __init__(self, message: str, hint: str = "", *, reason: str, webhook: str) -> None:
+        super().__init__(message, hint, reason=reason)
+        self.webhook = webhook
+
+
 class DatabaseFull(WriteUnconfirmed):
     """etcd is at its quota. The write that raises the alarm is still applied."""
 

@@ -147,9 +147,14 @@ def plan_and_run(
 
 def _print_nothing_to_do(outcome: NothingToDo, as_json: bool) -> None:
     """Report that the goal is already reached. In JSON, this is the event that ends a successful run."""
+    from etcdtui.cli.runs.headless import item_groups_to_json
+    from etcdtui.procedures.engine.item_groups import NoItemToChange
+
     if as_json:
-        print(
-            json.dumps({"event": "finished", "procedure": "", "ending": "done", "sentence": outcome.message})
-        )
+        event: dict[str, object] = {"event": "finished", "procedure": "", "ending": "done"}
+        event["sentence"] = outcome.message
+        if isinstance(outcome, NoItemToChange):
+            event["objects"] = item_groups_to_json(outcome.item_groups)
+        print(json.dumps(event))
     else:
         print(wrap_for_terminal(sanitize(str(outcome), 4000)))

@@ -33,7 +33,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         ),
         codes={
             0: "done, nothing to do, or the plan was shown with --dry-run",
-            1: "some objects were not recovered, or --yes was not given",
+            1: "some objects or their data were not recovered, or --yes was not given",
             2: "the recovery was refused or did not finish",
         },
     )
@@ -53,6 +53,11 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "-n", "--namespace", default="", help="the namespace (not needed for a cluster-scoped KIND)"
     )
+    command.add_argument(
+        "--allow-new-volumes",
+        action="store_true",
+        help="start workloads even if their claims are empty or on other volumes than before",
+    )
     command.add_argument("--dry-run", action="store_true", help="show the plan without creating anything")
     command.add_argument("--yes", action="store_true", help="create the objects")
     command.set_defaults(run=_run_recover_command)
@@ -69,7 +74,13 @@ def _run_recover_command(options: argparse.Namespace) -> int:
         from etcdtui.procedures.recover.plan import RecoverRequest
 
         stamp = _resolve_backup_stamp(cluster, backup)
-        return RecoverRequest(stamp, options.namespace, object_filter=options.wanted, name_typed=True)
+        return RecoverRequest(
+            stamp,
+            options.namespace,
+            object_filter=options.wanted,
+            name_typed=True,
+            allow_new_volumes=options.allow_new_volumes,
+        )
 
     config = load_cluster_config(options)
     return procedure.plan_and_run(

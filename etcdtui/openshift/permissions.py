@@ -117,7 +117,7 @@ WRITE_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
         Permission("watch", "configmaps", namespace=etcd_pod.NAMESPACE),
     ),
     "recover": (
-        *_expand_verbs("get list create", "*", "*"),  # a backup may hold any kind
+        *_expand_verbs("get list create patch", "*", "*"),  # a backup may hold any kind
         Permission("patch", "persistentvolumes"),
     ),
 }

@@ -37,6 +37,9 @@ class RunController(Protocol):
 
     run: DisplayedRun | None
 
+    @property
+    def has_run_to_view(self) -> bool: ...
+
     def plan(
         self, make_request: Callable[[], PlanRequest], adjust_plan: Callable[[Procedure], Procedure] = ...
     ) -> None: ...

@@ -109,7 +109,27 @@ def make_quorum_restore_request(survey: Survey) -> PlanRequest:
     return QuorumRequest(survey)
 
 
-def make_recover_request(stamp: str, namespace: str = "", keys: tuple[str, ...] = ()) -> PlanRequest:
+def make_recover_request(
+    stamp: str, namespace: str = "", keys: tuple[str, ...] = (), *, allow_new_volumes: bool = False
+) -> PlanRequest:
     from etcdtui.procedures.recover.plan import RecoverRequest
 
-    return RecoverRequest(stamp, namespace, keys)
+    return RecoverRequest(stamp, namespace, keys, allow_new_volumes=allow_new_volumes)
+
+
+def parse_recover_request(arguments: str) -> PlanRequest:
+    """Parse ``NAMESPACE [BACKUP] [--allow-new-volumes]``. Raises NotAllowed."""
+    from etcdtui.errors import NotAllowed
+    from etcdtui.guidance.refusals import Refusal
+    from etcdtui.procedures.recover.text import ALLOW_NEW_VOLUMES_FLAG
+
+    words = arguments.split()
+    names = [word for word in words if word != ALLOW_NEW_VOLUMES_FLAG]
+    if not 1 <= len(names) <= 2 or any(name.startswith("-") for name in names):
+        raise NotAllowed(
+            "These are not the arguments of :recover.",
+            f"Type :recover NAMESPACE [BACKUP] [{ALLOW_NEW_VOLUMES_FLAG}]",
+            code=Refusal.BAD_REQUEST,
+        )
+    namespace, stamp = (*names, "")[:2]
+    return make_recover_request(stamp, namespace, allow_new_volumes=ALLOW_NEW_VOLUMES_FLAG in words)

@@ -15,11 +15,12 @@ PASSWORD = "correct horse battery"
 KINDS = {
     "v1": "Namespace PersistentVolume PersistentVolumeClaim Secret ConfigMap Service ServiceAccount Pod "
     "Endpoints Event ResourceQuota",
-    "apps/v1": "Deployment ReplicaSet",
+    "apps/v1": "Deployment ReplicaSet StatefulSet ControllerRevision",
     "batch/v1": "Job",
     "rbac.authorization.k8s.io/v1": "Role RoleBinding",
     "apiextensions.k8s.io/v1": "CustomResourceDefinition",
     "image.openshift.io/v1": "ImageStream",
+    "operators.coreos.com/v1alpha1": "ClusterServiceVersion Subscription",
     "example.com/v1": "Widget",
 }
 CLUSTER_SCOPED_KINDS = {"Namespace", "PersistentVolume", "CustomResourceDefinition"}
@@ -46,7 +47,11 @@ def make_volume(policy="Retain", claim="data", metadata=None):
 
 def make_stored_object(body):
     ref = make_object_ref(body)
-    key = "/".join(filter(None, ("/kubernetes.io", f"{ref.kind.lower()}s", ref.namespace, ref.name)))
+    group = ref.group if ref.group.endswith(".com") else ""
+    prefix = {"Service": "services/specs", "Endpoints": "services/endpoints"}.get(
+        ref.kind, f"{ref.kind.lower()}s"
+    )
+    key = "/".join(filter(None, ("/kubernetes.io", group, prefix, ref.namespace, ref.name)))
     return StoredObject(key, parse_object_name(key), body)
 
 
@@ -72,13 +77,18 @@ def find_path(body):
     return f"{find_root(ref.version)}{scope}/{ref.kind.lower()}s/{ref.name}"
 
 
+def find_collection_of_all_namespaces(body):
+    return f"{find_root(body['apiVersion'])}/{body['kind'].lower()}s"
+
+
 class FakeObjectApi:
-    """A fake API. ``admit`` is called for each new object, and may raise an error."""
+    """A fake API. ``admit`` may refuse each new object with an error. ``on_created`` plays a controller."""
 
     def __init__(self, *bodies):
         self.objects = {find_path(body): deepcopy(body) for body in bodies}
         self.kinds, self.created, self.patches, self.reads = dict(KINDS), [], [], 0
         self.admit, self._uids = lambda body: None, count()
+        self.on_created = lambda body: None
 
     def get(self, path):
         self.reads += 1
@@ -89,26 +99,39 @@ class FakeObjectApi:
                     for k in kinds.split()
                 )
                 return {"resources": list(rows)}
+        if versions := [version for version in self.kinds if path == f"/apis/{version.rpartition('/')[0]}"]:
+            return {"versions": [{"groupVersion": version} for version in versions]}
         if path not in self.objects:
             raise NotFound(path)
         return deepcopy(self.objects[path])
 
     def get_list(self, path):
         self.reads += 1
-        return [body for object_path, body in self.objects.items() if object_path.rpartition("/")[0] == path]
+        return [
+            deepcopy(body)
+            for object_path, body in self.objects.items()
+            if path in (object_path.rpartition("/")[0], find_collection_of_all_namespaces(body))
+        ]
 
     def create(self, path, body, *, dry_run=False):
         assert find_path(body) == f"{path}/{body['metadata']['name']}"
         self.admit(body)
         if find_path(body) in self.objects:
             raise AlreadyExists(path)
+        managers = [{"manager": "etcdtui", "operation": "Update"}]
+        metadata = body["metadata"] | {"uid": f"new-{next(self._uids)}", "managedFields": managers}
+        created = body | {"metadata": metadata}
         if not dry_run:
-            self.objects[find_path(body)] = body | {
-                "metadata": body["metadata"] | {"uid": f"new-{next(self._uids)}"}
-            }
+            self.objects[find_path(body)] = created
             self.created.append(body)
-        return body
+            self.on_created(created)
+        return deepcopy(created)
 
     def patch(self, path, body):
+        """Record the patch, and apply its metadata."""
         self.patches.append((path, body))
-        return self.objects[path]
+        self.objects[path]["metadata"].update(body.get("metadata", {}))
+        return deepcopy(self.objects[path])
+
+    def add(self, *bodies):
+        self.objects.update({find_path(body): deepcopy(body) for body in bodies})

@@ -23,6 +23,7 @@ from typing import Protocol, TextIO
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
@@ -161,6 +162,7 @@ class Console:
         return UserAnswer(UserChoice.STOP, step=question.step)
 
     def _print_json_event(self, event: Event) -> None:
+        fields: dict[str, object]
         match event:
             case StepChanged():
                 fields = {"step": event.step, "state": event.state.value, "sentence": event.message}
@@ -174,10 +176,16 @@ class Console:
                     fields["left"] = event.incomplete
                 if event.next_steps:
                     fields["next"] = " ".join(event.next_steps)
+                if event.item_groups:
+                    fields["objects"] = item_groups_to_json(event.item_groups)
             case _:
                 return
         kind = "finished" if isinstance(event, Finished) else "step"
         print_line(json.dumps({"event": kind, "procedure": self.procedure.id, **fields}), self.out)
+
+
+def item_groups_to_json(groups: Sequence[ItemGroup]) -> list[dict[str, object]]:
+    return [{"outcome": group.outcome, "reason": group.reason, "names": group.names} for group in groups]
 
 
 def run_headless(

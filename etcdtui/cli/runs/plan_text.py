@@ -13,7 +13,11 @@ if TYPE_CHECKING:
     from etcdtui.procedures.engine.procedure import Procedure
 
 # The keys in JSON are public, so they keep the wording with which they were released.
-_JSON_SUMMARY_KEYS = {"Already exist": "Exist already", "Unrecoverable": "Cannot return"}
+_JSON_SUMMARY_KEYS = {
+    "Already exist": "Exist already",
+    "Skip": "Not run again",
+    "Unrecoverable": "Cannot return",
+}
 
 
 def print_plan(procedure: Procedure, *, as_json: bool) -> None:

@@ -11,6 +11,7 @@ from typing import TextIO
 
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
+from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState
@@ -74,12 +75,20 @@ class RunPrinter:
                 for line in filter(str.strip, sanitize_lines(event.text)):
                     self._status_line.print_permanent(_format_line(_NO_STATUS, f"| {line}"), no_wrap=True)
             case Finished():
+                # The most important group comes last, next to the result.
+                for group in reversed([group for group in event.item_groups if group.note]):
+                    self._show_item_group(group)
                 status = event.ending.value, _ENDING_TONES.get(event.ending, Tone.WARN)
                 if event.incomplete:
                     status = "partly", Tone.WARN
                 self._print_line(status, self._omit_repeated_failure(event.message))
                 for next_step in event.next_steps:
                     self._print_line(("next", Tone.ACTION), next_step)
+
+    def _show_item_group(self, group: ItemGroup) -> None:
+        tone = Tone.BAD if group.outcome == StepState.FAILED.value else Tone.MUTED
+        text = group.describe(in_full=self._verbose)
+        self._status_line.print_permanent(_format_line((group.outcome, tone), text))
 
     def _omit_repeated_failure(self, message: str) -> str:
         """Replace the text of a failure that was just printed with a reference to it."""

@@ -22,6 +22,7 @@ from etcdtui.procedures.engine.checks import Checker, RunContext
 from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
 from etcdtui.procedures.engine.history import StepHistory, build_history
+from etcdtui.procedures.engine.item_groups import read_item_groups
 from etcdtui.procedures.engine.job_cleanup import clean_up_job_records
 from etcdtui.procedures.engine.job_follower import CommandOutcome, JobBackend, describe_command_failure
 from etcdtui.procedures.engine.locks import RunLocks
@@ -222,7 +223,8 @@ class _StepSequence:
         ]
         if skipped:
             message = f"Not done: {join_with_and(skipped)}. {message}".strip()
-        return Finished(Ending.DONE, message or f"{procedure.title}: done.", incomplete, next_steps)
+        message = message or f"{procedure.title}: done."
+        return Finished(Ending.DONE, message, incomplete, next_steps, item_groups=read_item_groups(facts))
 
     def _run_step(self, step: Step) -> None:
         """Attempt a step until it is done or skipped, and record its final state."""

@@ -9,6 +9,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 
 if TYPE_CHECKING:
+    from etcdtui.procedures.engine.item_groups import ItemGroup
     from etcdtui.procedures.engine.procedure import Gate
 
 
@@ -84,6 +85,7 @@ class Finished:
     incomplete: str = ""
     next_steps: tuple[str, ...] = ()
     code: Refusal | None = None  # set for a refusal
+    item_groups: tuple[ItemGroup, ...] = ()
 
     @property
     def status_text(self) -> str:

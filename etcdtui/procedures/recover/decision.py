@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
+from typing import NamedTuple
 
 from etcdtui.text import sanitize
 
@@ -12,7 +13,8 @@ class Disposition(Enum):
     CREATE = auto()
     EXISTS = auto()
     LEFT_TO_CONTROLLER = auto()
-    FINISHED = auto()  # it must not run or exist again
+    SKIP = auto()  # it must not run or exist again, or is of no use
+    HOLD_BACK = auto()  # it would start without its data
     UNRECOVERABLE = auto()
 
 
@@ -44,6 +46,21 @@ class DispositionReason(StrEnum):
     VOLUME_TAKEN = "volume-taken"
     VOLUME_DELETING = "volume-deleting"
     VOLUME_DELETED = "volume-deleted"
+    VOLUME_MISSING = "volume-missing"
+    OTHER_VOLUME = "other-volume"
+    DATA_MISSING = "data-missing"
+    OWNER_HELD_BACK = "owner-held-back"
+    OWNER_SKIPPED = "owner-skipped"
+    OWNER_PAUSED = "owner-paused"
+    LEFT_TO_OLM = "left-to-olm"
+    RECORD = "record"
+    CREDENTIAL = "credential"
+    OLD_REVISION = "old-revision"
+    VERSION_NOT_SERVED = "version-not-served"
+    # These are known only during the run.
+    REFUSED = "refused"
+    ABSENT = "absent"
+    NOT_RECREATED = "not-recreated"
 
     @property
     def disposition(self) -> Disposition:
@@ -64,18 +81,46 @@ _REASONS_BY_DISPOSITION = {
         DispositionReason.RANGE_SHARED,
         DispositionReason.NEWEST_VERSION,
     },
-    Disposition.EXISTS: {DispositionReason.EXISTS, DispositionReason.OTHER_RANGE},
+    Disposition.EXISTS: {
+        DispositionReason.EXISTS,
+        DispositionReason.OTHER_RANGE,
+        DispositionReason.OTHER_VOLUME,
+    },
     Disposition.LEFT_TO_CONTROLLER: {
         DispositionReason.GENERATED,
         DispositionReason.OWNED,
         DispositionReason.UNLINKED,
+        DispositionReason.LEFT_TO_OLM,
     },
-    Disposition.FINISHED: {
+    Disposition.SKIP: {
         DispositionReason.FINISHED,
         DispositionReason.ONE_SHOT,
         DispositionReason.WAS_DELETED,
+        DispositionReason.OWNER_SKIPPED,
+        DispositionReason.RECORD,
+        DispositionReason.CREDENTIAL,
+        DispositionReason.OLD_REVISION,
     },
+    Disposition.HOLD_BACK: {DispositionReason.DATA_MISSING, DispositionReason.OWNER_HELD_BACK},
 }
+
+
+class ObjectVerdict(NamedTuple):
+    """The reason for an object's disposition. The other fields are those of ``RecoveryItem``."""
+
+    reason: DispositionReason
+    detail: str = ""
+    awaited_after: str = ""
+
+
+class Caution(StrEnum):
+    """A way in which a created object will differ from the original. The values are stored in the journal."""
+
+    PAUSED = "paused"
+    UNFINISHED_ROLLOUT = "unfinished-rollout"
+    STATUS_LOST = "status-lost"
+    OPERATION_DROPPED = "operation-dropped"
+    MAY_RUN_AGAIN = "may-run-again"
 
 
 class RecoveryStage(StrEnum):
@@ -105,6 +150,21 @@ class RecoveryItem:
     detail: str = ""
     unknown: tuple[str, ...] = ()
     objection: str = ""
+    cautions: tuple[Caution, ...] = ()
+    named: bool = False  # the user asked for this very object
+    api_version: str = ""  # in which it is created, if that is not the stored one
+    claims: tuple[str, ...] = ()  # keys of the volume claims whose data it needs
+    top_owner: str = ""  # the last in its chain of controllers
+    awaited_after: str = ""  # key of the item after whose creation a controller must recreate this one
+
+    @property
+    def disposition(self) -> Disposition:
+        return self.reason.disposition
+
+    @property
+    def label(self) -> str:
+        """The kind and the whole name."""
+        return sanitize(f"{self.kind} {self.name}", 400)
 
     def __str__(self) -> str:
         return sanitize(f"{self.kind} {self.name}", 120)
@@ -134,6 +194,7 @@ class RecoverDecision:
     items: tuple[RecoveryItem, ...]
     phrase: str = ""
     tried: int = 0
+    allow_new_volumes: bool = False
 
     def list_items(self, disposition: Disposition) -> list[RecoveryItem]:
-        return [item for item in self.items if item.reason.disposition is disposition]
+        return [item for item in self.items if item.disposition is disposition]

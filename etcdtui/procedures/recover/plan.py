@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from itertools import islice
 from pathlib import Path
 from typing import ClassVar
 
-from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
+from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import (
     choose_wording,
     format_cli_command,
@@ -17,29 +16,32 @@ from etcdtui.guidance.current_hints import (
 )
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.backups.contents import ObjectName, parse_object_name
 from etcdtui.model.backups.locations import LOCAL_MACHINE
 from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.openshift.objects.backup_objects import StoredObject, read_objects
+from etcdtui.procedures.engine.item_groups import NoItemToChange
 from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.recover import text
+from etcdtui.procedures.recover import result_text, text
 from etcdtui.procedures.recover.create import create_object
 from etcdtui.procedures.recover.decision import Disposition, RecoverDecision, RecoveryItem, RecoverySource
-from etcdtui.procedures.recover.dispositions import decide_dispositions, is_being_deleted
+from etcdtui.procedures.recover.dispositions import decide_dispositions
 from etcdtui.procedures.recover.live_objects import CachedLiveObjects, LiveObjects, make_namespace_ref
-from etcdtui.procedures.recover.object_bodies import make_object_ref
+from etcdtui.procedures.recover.object_bodies import ObjectBody, make_object_ref
+from etcdtui.procedures.recover.outcomes import count_shortfalls, determine_outcomes
+from etcdtui.procedures.recover.presence import find_present_keys
+from etcdtui.procedures.recover.scope import RecoveryScope
+from etcdtui.procedures.recover.selection import ObjectChoice, read_scope
 from etcdtui.procedures.recover.steps import (
     check_namespaces_not_terminating,
     check_snapshot_unchanged,
     make_recovery_steps,
 )
 from etcdtui.procedures.restore import selection
-from etcdtui.text import format_number, sanitize
+from etcdtui.text import sanitize
 
 KIND = "recover"
-MAX_OBJECTS_PER_RUN = 20_000
+MAX_NAMES_PER_GROUP = 10  # in the message that there is nothing to create
 MAX_DRY_RUN_OBJECTS = 200  # keeps planning down to a few seconds
 
 
@@ -49,7 +51,7 @@ class RecoverRequest:
 
     ``backup`` is the backup's stamp. Without one, the newest local backup that has the objects is used.
     ``object_filter`` narrows the namespace to ``KIND[/NAME]``. ``name_typed`` means that the user has already
-    typed the target's name.
+    typed the target's name. With ``allow_new_volumes``, workloads start even without their old volumes.
     """
 
     backup: str
@@ -57,12 +59,14 @@ class RecoverRequest:
     keys: tuple[str, ...] = ()
     object_filter: str = ""
     name_typed: bool = False
+    allow_new_volumes: bool = False
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        source, objects = self._search_backups(context.view)
+        source, scope = self._search_backups(context.view)
         try:
-            decision = decide_recovery(source, objects, context.cluster.get_api_client())
+            api = context.cluster.get_api_client()
+            decision = decide_recovery(source, scope, api, allow_new_volumes=self.allow_new_volumes)
         except NotAllowed:
             raise
         except EtcdTuiError as error:
@@ -78,7 +82,7 @@ class RecoverRequest:
             phrase = context.view.name
         return build(context.make_run_id(KIND), context.view.name, replace(decision, phrase=phrase))
 
-    def _search_backups(self, view: ClusterView) -> tuple[RecoverySource, list[StoredObject]]:
+    def _search_backups(self, view: ClusterView) -> tuple[RecoverySource, RecoveryScope]:
         """Return the first backup that has the selected objects, and those objects. Raises NotAllowed."""
         stamps = [self.backup] if self.backup else _list_verified_local_stamps(view)
         if not stamps:
@@ -87,7 +91,7 @@ class RecoverRequest:
         for stamp in stamps:
             source = find_recovery_source(view, stamp)
             try:
-                return source, self._read_selected_objects(source)
+                return source, read_scope(source, ObjectChoice(self.namespace, self.keys, self.object_filter))
             except NotAllowed as refusal:
                 if refusal.code is not Refusal.DATA_MISSING or len(stamps) == 1:
                     raise
@@ -96,62 +100,6 @@ class RecoverRequest:
             f"Check the name, or download an older one: {_format_download_hint()}.",
             code=Refusal.DATA_MISSING,
         )
-
-    def _make_key_filter(self) -> Callable[[ObjectName], bool]:
-        """Return a function that tells whether the request selects an object."""
-        if self.keys:
-            selected_names = {parse_object_name(key) for key in self.keys}
-            return lambda name: name in selected_names
-        if not (self.namespace or self.object_filter):
-            raise NotAllowed(
-                "Nothing is selected.", "Name a namespace or an object.", code=Refusal.BAD_REQUEST
-            )
-
-        def is_selected(name: ObjectName) -> bool:
-            in_scope = name.namespace == self.namespace or (name.kind == "namespaces" and not self.namespace)
-            return in_scope and (not self.object_filter or name.matches(self.object_filter))
-
-        return is_selected
-
-    def _read_selected_objects(self, source: RecoverySource) -> list[StoredObject]:
-        """Read the selected objects, and the namespaces that they belong to."""
-        is_selected = self._make_key_filter()
-        namespace_names = {self.namespace, *(parse_object_name(key).namespace for key in self.keys)}
-        object_stream = read_objects(
-            Path(source.snapshot),
-            Path(source.resources),
-            lambda key: is_selected(key) or (key.kind == "namespaces" and key.name in namespace_names),
-        )
-        objects = list(islice(object_stream, MAX_OBJECTS_PER_RUN + 1))
-        if len(objects) > MAX_OBJECTS_PER_RUN:
-            raise NotAllowed(
-                f"More than {format_number(MAX_OBJECTS_PER_RUN)} objects are selected.",
-                f"Recover one kind at a time: {format_cli_command('recover BACKUP KIND -n NAMESPACE')}",
-                code=Refusal.OVER_LIMIT,
-            )
-        if not any(is_selected(stored.name) for stored in objects):
-            scope = (
-                f"in the namespace {sanitize(self.namespace)}" if self.namespace else "outside a namespace"
-            )
-            missing_text = (
-                "none of these objects"
-                if self.keys
-                else f"no {sanitize(self.object_filter) or 'object'} {scope}"
-            )
-            raise NotAllowed(
-                f"The backup {source.stamp} has {missing_text}.",
-                "Check the name, or use an older backup.",
-                code=Refusal.DATA_MISSING,
-            )
-        for stored in objects:
-            if stored.name.kind == "namespaces" and is_being_deleted(stored.body):
-                raise NotAllowed(
-                    f"The namespace {sanitize(stored.name.name)} was being deleted when "
-                    f"{source.stamp} was taken.",
-                    "Use an older backup.",
-                    code=Refusal.DATA_MISSING,
-                )
-        return objects
 
 
 def _list_verified_local_stamps(view: ClusterView) -> list[str]:
@@ -208,7 +156,7 @@ def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
 
 
 def decide_recovery(
-    source: RecoverySource, objects: Sequence[StoredObject], api: KubernetesApi
+    source: RecoverySource, scope: RecoveryScope, api: KubernetesApi, *, allow_new_volumes: bool = False
 ) -> RecoverDecision:
     """Compare the objects with the cluster, then try them in a server-side dry run.
 
@@ -221,27 +169,41 @@ def decide_recovery(
             _suggest_extract(),
             code=Refusal.NO_API,
         )
-    namespaces = tuple(sorted({stored.name.namespace for stored in objects} - {""}))
+    namespaces = tuple(sorted({stored.name.namespace for stored in scope.selected} - {""}))
     namespace_check = check_namespaces_not_terminating(live_objects, namespaces)
     if not namespace_check.allowed:
         raise NotAllowed(namespace_check.reason, code=namespace_check.code)
-    decision = RecoverDecision(source, namespaces, decide_dispositions(objects, live_objects))
-    if decision.list_items(Disposition.CREATE):
-        return _run_server_dry_run(decision, objects, live_objects)
-    if decision.list_items(Disposition.UNRECOVERABLE):
-        raise NotAllowed(
-            "Nothing can be created.", " ".join(text.list_follow_ups(decision)), code=Refusal.ALL_REFUSED
-        )
-    counts = " ".join(f"{label} {kinds}." for label, kinds in text.summarise_recovery(decision))
-    raise NothingToDo(
-        f"Nothing that you selected from {source.stamp} is missing in the cluster. {counts}",
+    items = decide_dispositions(scope, live_objects, allow_new_volumes=allow_new_volumes)
+    decision = RecoverDecision(source, namespaces, items, allow_new_volumes=allow_new_volumes)
+    bodies = {stored.key: stored.body for stored in (*scope.related, *scope.selected) if stored.body}
+    if not decision.list_items(Disposition.CREATE):
+        raise _explain_empty_plan(decision, find_present_keys(items, bodies, live_objects))
+    return _run_server_dry_run(decision, bodies, live_objects)
+
+
+def _explain_empty_plan(decision: RecoverDecision, present_keys: set[str]) -> NotAllowed:
+    """Return why there is nothing to create: either all is well, or the rest cannot be recovered."""
+    outcomes = determine_outcomes(decision.items, present_keys)
+    summary = result_text.summarise_outcomes(outcomes)
+    groups = result_text.group_outcomes(outcomes)
+    listings = [
+        f"{group.outcome.capitalize()}: {group.describe(limit=MAX_NAMES_PER_GROUP)}."
+        for group in groups
+        if group.note
+    ]
+    if count_shortfalls(outcomes):
+        hint = " ".join(result_text.list_next_steps(decision, outcomes) or listings)
+        return NotAllowed(f"Nothing can be created. {summary}", hint, code=Refusal.ALL_REFUSED)
+    return NoItemToChange(
+        " ".join((f"There is nothing to create from {decision.source.stamp}.", summary, *listings)),
         "Existing objects are never overwritten. If something is missing, use an older backup: "
         f"{format_key(ReadKey.BACKUPS)}",
+        groups,
     )
 
 
 def _run_server_dry_run(
-    decision: RecoverDecision, objects: Sequence[StoredObject], live_objects: LiveObjects
+    decision: RecoverDecision, bodies: Mapping[str, ObjectBody], live_objects: LiveObjects
 ) -> RecoverDecision:
     """Send the objects to the server as a dry run, and record its objections.
 
@@ -251,14 +213,13 @@ def _run_server_dry_run(
         "",  # for cluster-scoped objects
         *(name for name in decision.namespaces if live_objects.find(make_namespace_ref(name))),
     }
-    bodies = {stored.key: stored.body for stored in objects if stored.body}
     tried_items: dict[str, RecoveryItem] = {}
     for item in decision.list_items(Disposition.CREATE):
         ref = make_object_ref(bodies[item.key])
         if (
             len(tried_items) < MAX_DRY_RUN_OBJECTS
             and ref.namespace in existing_namespaces
-            and live_objects.is_kind_served(ref.version, ref.kind)
+            and live_objects.find_served_version(ref)
         ):
             result = create_object(live_objects, item, bodies[item.key], lambda: None, dry_run=True)
             tried_items[item.key] = replace(item, objection=result.refusal)

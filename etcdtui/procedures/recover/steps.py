@@ -9,7 +9,6 @@ from pathlib import Path
 
 from etcdtui.errors import Cancelled
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError, compute_sha256
 from etcdtui.model.backups.contents import parse_object_name
@@ -17,8 +16,6 @@ from etcdtui.openshift.objects.backup_objects import read_objects
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import (
-    INCOMPLETE_FACT,
-    NEXT_STEPS_FACT,
     WARNING_FACT,
     Gate,
     LocalWork,
@@ -31,22 +28,22 @@ from etcdtui.procedures.recover import text
 from etcdtui.procedures.recover.create import create_object
 from etcdtui.procedures.recover.decision import (
     Disposition,
-    DispositionReason,
     RecoverDecision,
     RecoveryItem,
     RecoverySource,
     RecoveryStage,
 )
-from etcdtui.procedures.recover.dispositions import is_being_deleted
+from etcdtui.procedures.recover.final_steps import DEVIATIONS_FACT, REASSIGNED_FACT, make_final_steps
 from etcdtui.procedures.recover.live_objects import LiveObjects, make_namespace_ref
-from etcdtui.procedures.recover.object_bodies import ObjectBody, make_object_ref
+from etcdtui.procedures.recover.object_bodies import ObjectBody, ObjectRef, is_being_deleted, make_object_ref
+from etcdtui.procedures.recover.presence import CHECKED_DISPOSITIONS
+from etcdtui.procedures.recover.result_text import format_counts
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, format_number, sanitize
 
 CRD_ESTABLISHED_TIMEOUT = 30.0  # seconds to wait for the API to serve a new CRD's kind
 CRD_POLL_INTERVAL = 0.5  # seconds
 SECONDS_PER_OBJECT = 0.05  # for the estimated duration of a step
-MAX_REPORTED_REFUSALS = 5  # in the final report; the journal has all of them
 MAX_NAMES_PER_STEP = 40  # in the explanation of a step
 
 _STAGE_TITLES = {
@@ -57,11 +54,17 @@ _STAGE_TITLES = {
     RecoveryStage.WORKLOADS: "Create services and workloads",
     RecoveryStage.OTHERS: "Create the other objects",
 }
+_LABEL_BY_DISPOSITION = {
+    Disposition.EXISTS: "already present",
+    Disposition.HOLD_BACK: "held back",
+    Disposition.UNRECOVERABLE: "refused",
+}
 
 
 def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
-    bodies: dict[str, ObjectBody] = {}  # filled by the "read" step, used by the "create" steps
+    bodies: dict[str, ObjectBody] = {}  # filled by the "read" step, used by the later ones
     items_to_create = decision.list_items(Disposition.CREATE)
+    checked_items = [item for item in decision.items if item.disposition in CHECKED_DISPOSITIONS]
     source = decision.source
     gate = Gate(
         GateKind.PHRASE if decision.phrase else GateKind.CONFIRM,
@@ -86,7 +89,7 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
             "read",
             "Read the backup",
             "It must be the same file that the plan was made from.",
-            LocalWork(_load_object_bodies(source, items_to_create, bodies), transient=True),
+            LocalWork(_load_object_bodies(source, checked_items, bodies), transient=True),
             prechecks=(_check_same_cluster(source), _precheck_snapshot(source)),
             skippable=False,
         ),
@@ -95,7 +98,7 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
                 f"create {stage}",
                 _STAGE_TITLES[stage],
                 f"{text.format_first_names([str(item) for item in items], MAX_NAMES_PER_STEP)}.",
-                LocalWork(_create_objects(items, bodies)),
+                LocalWork(_create_objects(items, bodies, decision.allow_new_volumes)),
                 prechecks=(_precheck_namespaces(decision.namespaces),),
                 cancel_note="Objects that were already created remain.",
                 skippable=False,
@@ -104,12 +107,7 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
             )
             for stage, items in items_by_stage.items()
         ),
-        Step(
-            "report",
-            "Report the result",
-            "Lists what was recovered and what was not.",
-            prechecks=(_report_recovery(decision),),
-        ),
+        *make_final_steps(decision, bodies),
     )
 
 
@@ -185,82 +183,55 @@ def _load_object_bodies(
 
 @deferred_work
 def _create_objects(
-    context: StepContext, report: Reporter, items: Sequence[RecoveryItem], bodies: Mapping[str, ObjectBody]
+    context: StepContext,
+    report: Reporter,
+    items: Sequence[RecoveryItem],
+    bodies: Mapping[str, ObjectBody],
+    allow_new_volumes: bool,
 ) -> CheckResult:
-    """Create the items one by one, and report how many were created, already present or refused."""
+    """Create the items one by one, and record those that were not created as planned."""
     live_objects = LiveObjects(retry_while_unreachable(report, context.get_api_client))
-    refused, reassigned, existed_count = [], [], 0
+    deviations: dict[str, tuple[str, str]] = {}
+    refused, reassigned = [], []
+    counts = dict.fromkeys(("created", *_LABEL_BY_DISPOSITION.values()), 0)
     # The API needs a moment before it serves the CRDs that this run created.
     may_have_new_crds = context.get_fact(f"create {RecoveryStage.NAMESPACES}", "back")
-    crd_timeout = CRD_ESTABLISHED_TIMEOUT if may_have_new_crds else 0
-    deadline = time.monotonic() + crd_timeout
+    deadline = time.monotonic() + (CRD_ESTABLISHED_TIMEOUT if may_have_new_crds else 0)
     for number, item in enumerate(items, 1):
         ref = make_object_ref(bodies[item.key])
-        while (
-            not retry_while_unreachable(report, partial(live_objects.is_kind_served, ref.version, ref.kind))
-            and time.monotonic() < deadline
-        ):
-            if report.cancelled.wait(CRD_POLL_INTERVAL):
-                raise Cancelled("Stopped while waiting for a CRD.")
-            live_objects.clear_discovery_cache()
-        result = retry_while_unreachable(
-            report, partial(create_object, live_objects, item, bodies[item.key], report.check_before_change)
-        )
-        existed_count += result.existed
+        _wait_until_served(report, live_objects, ref, deadline)
+        claims = [] if allow_new_volumes else [bodies[key] for key in item.claims]
+        create = partial(create_object, live_objects, item, bodies[item.key], required_claims=claims)
+        result = retry_while_unreachable(report, partial(create, before_change=report.check_before_change))
         if result.refusal and ref.group_kind == "Namespace":  # nothing can be created in it
             return CheckResult(False, f"{item}: {result.refusal}", code=Refusal.ALL_REFUSED)
+        label = "created"
+        if result.deviation:
+            deviations[item.key] = (result.deviation.reason.value, result.deviation.detail)
+            label = _LABEL_BY_DISPOSITION[result.deviation.reason.disposition]
         if result.refusal:
             refused.append(f"{item}: {result.refusal}")
         if result.reassigned:
             reassigned.append(f"{item} ({result.reassigned})")
-        outcome = "was refused" if result.refusal else "is present"
-        report.log(f"{number} of {len(items)}: {item} {outcome}")
-    recovered_count = len(items) - len(refused)
-    counts = {
-        "created": recovered_count - existed_count,
-        "already present": existed_count,
-        "refused": len(refused),
+        counts[label] += 1
+        report.log(f"{format_number(number)} of {format_number(len(items))}: {item} {label}")
+    message = f"{format_counts(counts)}."
+    present_count = counts["created"] + counts[_LABEL_BY_DISPOSITION[Disposition.EXISTS]]
+    facts = {
+        "back": present_count,
+        "refused": refused,
+        REASSIGNED_FACT: reassigned,
+        DEVIATIONS_FACT: deviations,
     }
-    message = ", ".join(f"{format_number(count)} {label}" for label, count in counts.items() if count)
-    facts = {"back": recovered_count, "refused": refused, "renewed": reassigned}
-    if refused:
-        return CheckResult(True, f"{message}.", facts | {WARNING_FACT: f"{message}."})
-    return CheckResult(True, f"{message}.", facts)
+    if present_count < len(items):
+        return CheckResult(True, message, facts | {WARNING_FACT: message})
+    return CheckResult(True, message, facts)
 
 
-@precheck(Refusal.ALL_REFUSED)
-def _report_recovery(context: StepContext, decision: RecoverDecision) -> CheckResult:
-    """Summarise the results of all stages, with the next steps. Fail if every object was refused."""
-
-    def collect_fact(fact: str) -> list[str]:
-        return [line for stage in RecoveryStage for line in context.get_fact(f"create {stage}", fact) or ()]
-
-    refused, reassigned = collect_fact("refused"), collect_fact("renewed")
-    planned_count = len(decision.list_items(Disposition.CREATE))
-    unrecoverable_count = len(decision.list_items(Disposition.UNRECOVERABLE))
-    retry_advice = "Fix the cause, then run the recovery again. Existing objects are left alone."
-    if len(refused) == planned_count:
-        return CheckResult(False, f"Nothing was recovered. {refused[0]} {retry_advice}")
-    lines = refused[:MAX_REPORTED_REFUSALS]
-    if refused:
-        journal_hint = ""
-        if len(refused) > MAX_REPORTED_REFUSALS:
-            journal_hint = f"{format_cli_command('journal ID')} lists all {len(refused)}. "
-        lines.append(f"{journal_hint}{retry_advice}")
-    if reassigned:
-        lines.append(
-            f"These have new addresses, as the old ones were in use: {text.format_first_names(reassigned)}."
-        )
-    empty_claim_count = sum(item.reason is DispositionReason.VOLUME_GONE for item in decision.items)
-    counts = {
-        "refused": len(refused),
-        "unrecoverable": unrecoverable_count,
-        "without data": empty_claim_count,
-    }
-    leftovers = ", ".join(f"{format_number(count)} {label}" for label, count in counts.items() if count)
-    message = (
-        f"Recovered {format_number(planned_count - len(refused))} of "
-        f"{format_count(planned_count + unrecoverable_count, 'object')}"
-    )
-    facts = {INCOMPLETE_FACT: leftovers, NEXT_STEPS_FACT: [*lines, *text.list_follow_ups(decision)]}
-    return CheckResult(True, f"{message}; {leftovers}." if leftovers else f"{message}.", facts)
+def _wait_until_served(report: Reporter, live_objects: LiveObjects, ref: ObjectRef, deadline: float) -> None:
+    """Wait until the API serves the object's kind, or until the monotonic ``deadline``."""
+    find_version = partial(live_objects.find_served_version, ref)
+    while not retry_while_unreachable(report, find_version) and time.monotonic() < deadline:
+        if report.cancelled.wait(CRD_POLL_INTERVAL):
+            raise Cancelled("Stopped while waiting for a CRD.")
+        live_objects.clear_discovery_cache()

@@ -3,52 +3,58 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
-from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.guidance.current_hints import choose_wording, format_cli_command
+from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.procedures.engine.procedure import LabelledLines
-from etcdtui.procedures.recover.decision import Disposition, DispositionReason, RecoverDecision, RecoveryItem
-from etcdtui.text import format_number, sanitize
+from etcdtui.procedures.recover.decision import (
+    Caution,
+    Disposition,
+    DispositionReason,
+    RecoverDecision,
+    RecoveryItem,
+)
+from etcdtui.procedures.recover.reason_text import REMARK_BY_CAUTION, REMARK_BY_REASON, Remark
+from etcdtui.text import format_count, format_number, sanitize
 
 MAX_NAMES_PER_LINE = 3
 MAX_LISTED_OBJECTIONS = 3
 MAX_KIND_LIST_WIDTH = 52  # characters, in one line of the summary
 
-_REMARK_BY_REASON: Mapping[DispositionReason, str] = {
-    DispositionReason.VOLUME_GONE: "created empty, because the volume is gone",
-    DispositionReason.OTHER_RANGE: "now has a different UID range, "
-    "so pods may be unable to read their old files",
-    DispositionReason.RANGE_SHARED: "gets its old UID range, which another namespace now uses",
-    DispositionReason.UNREADABLE: "cannot be read",
-    DispositionReason.NOT_SERVED: "kind not served. Install its operator, or recover its CRD first",
-    DispositionReason.UNAVAILABLE: "the API is not responding for this kind. Recover again when it does",
-    DispositionReason.FORBIDDEN: "permission denied",
-    DispositionReason.DELETING: "still being deleted. Make a new plan when it is gone",
-    DispositionReason.OWNER_GONE: "created by an owner that is not being recovered. Recover the owner",
-    DispositionReason.VOLUME_TAKEN: "the volume is bound to another claim",
-    DispositionReason.VOLUME_DELETING: "the volume is being deleted. "
-    "Setting its policy to Retain may still save it",
-    DispositionReason.VOLUME_DELETED: "its reclaim policy deleted the disk too",
-    DispositionReason.NO_IMAGES: "created without pushed images. Build or push them again",
-    DispositionReason.NEWEST_VERSION: "may install a newer version of the operator",
-    DispositionReason.UNLINKED: "recreated by the cluster without these settings. Add them again",
-    DispositionReason.NEW_TOKEN: "created with a new token",
-    DispositionReason.SUSPENDED: "created suspended, in case the work has finished since",
-    DispositionReason.VOLUME_KEPT: "bound to the retained volume again",
-    DispositionReason.FINISHED: "not started again",
-    DispositionReason.ONE_SHOT: "not created, as that would run it again. {extract} prints it",
-    DispositionReason.WAS_DELETED: "being deleted at the time of the backup",
-}
-_WARNING_REASONS = (
+ALLOW_NEW_VOLUMES_FLAG = "--allow-new-volumes"
+
+_DATA_REASONS = (
+    DispositionReason.VOLUME_DELETING,
+    DispositionReason.OTHER_VOLUME,
+    DispositionReason.VOLUME_MISSING,
+    DispositionReason.VOLUME_TAKEN,
+    DispositionReason.DATA_MISSING,
     DispositionReason.VOLUME_GONE,
     DispositionReason.OTHER_RANGE,
     DispositionReason.RANGE_SHARED,
 )
+# The user has nothing to do about these, or another line says what to do.
 _INFORMATIONAL_REASONS = (
     DispositionReason.VOLUME_KEPT,
     DispositionReason.FINISHED,
     DispositionReason.ONE_SHOT,
     DispositionReason.WAS_DELETED,
+    DispositionReason.LEFT_TO_OLM,
+    DispositionReason.CREDENTIAL,
+)
+_UNMENTIONED_REASONS = (
+    DispositionReason.REFUSED,
+    DispositionReason.OWNED,
+    DispositionReason.GENERATED,
+    DispositionReason.OWNER_HELD_BACK,
+    DispositionReason.OWNER_PAUSED,
+    DispositionReason.OWNER_SKIPPED,
+    DispositionReason.OLD_REVISION,
+    DispositionReason.RECORD,
+)
+_ACTIONABLE_REASONS = tuple(
+    reason for reason in REMARK_BY_REASON if reason not in (*_INFORMATIONAL_REASONS, *_UNMENTIONED_REASONS)
 )
 
 
@@ -56,7 +62,7 @@ def describe_target(decision: RecoverDecision) -> str:
     items_to_create = decision.list_items(Disposition.CREATE)
     if len(items_to_create) == 1:
         item = items_to_create[0]
-        return f"only the empty {item}" if item.kind == "Namespace" else str(item)
+        return f"only the empty {item}" if parse_object_name(item.key).is_namespace else str(item)
     namespace_text = f" of {sanitize(decision.namespaces[0])}" if len(decision.namespaces) == 1 else ""
     return f"{format_number(len(items_to_create))} objects{namespace_text}"
 
@@ -90,7 +96,8 @@ def summarise_recovery(decision: RecoverDecision) -> LabelledLines:
         Disposition.CREATE: "Create",
         Disposition.EXISTS: "Already exist",
         Disposition.LEFT_TO_CONTROLLER: "By controllers",
-        Disposition.FINISHED: "Not run again",
+        Disposition.SKIP: "Skip",
+        Disposition.HOLD_BACK: "Hold back",
         Disposition.UNRECOVERABLE: "Unrecoverable",
     }
     return tuple(
@@ -100,31 +107,59 @@ def summarise_recovery(decision: RecoverDecision) -> LabelledLines:
     )
 
 
-def describe_reasons(
-    decision: RecoverDecision, reasons: Sequence[DispositionReason] = tuple(_REMARK_BY_REASON)
-) -> Iterator[str]:
+def _format_remark(decision: RecoverDecision, names: Sequence[str], remark: Remark) -> str:
+    """Format a remark about some objects, with commands for this backup and namespace."""
+    stamp = decision.source.stamp
+    namespace = sanitize(decision.namespaces[0]) if len(decision.namespaces) == 1 else ""
+    advice = remark.advice.format(
+        extract=format_cli_command("extract", stamp, *(("-n", namespace) if namespace else ())),
+        allow=choose_wording(
+            f"type :recover {namespace or 'NAMESPACE'} {stamp} {ALLOW_NEW_VOLUMES_FLAG}",
+            f"recover again with {ALLOW_NEW_VOLUMES_FLAG}",
+        ),
+    )
+    return f"{format_first_names(names)}: {remark.summary}. {advice}".rstrip()
+
+
+def describe_reasons(decision: RecoverDecision, reasons: Iterable[DispositionReason]) -> Iterator[str]:
     """Yield one line for each of these reasons that applies to at least one object."""
     for reason in reasons:
         if items := [item for item in decision.items if item.reason is reason]:
             names = [f"{item} ({sanitize(item.detail, 160)})" if item.detail else str(item) for item in items]
-            remark = _REMARK_BY_REASON[reason].format(extract=format_cli_command("extract BACKUP"))
-            yield f"{format_first_names(names)}: {remark}."
+            yield _format_remark(decision, names, REMARK_BY_REASON[reason])
+
+
+def _describe_cautions(decision: RecoverDecision, cautions: Iterable[Caution]) -> Iterator[str]:
+    items_to_create = decision.list_items(Disposition.CREATE)
+    for caution in cautions:
+        if names := [str(item) for item in items_to_create if caution in item.cautions]:
+            yield _format_remark(decision, names, REMARK_BY_CAUTION[caution])
 
 
 def list_follow_ups(decision: RecoverDecision) -> list[str]:
     """List what the user has to take care of after the recovery."""
-    actionable_reasons = [reason for reason in _REMARK_BY_REASON if reason not in _INFORMATIONAL_REASONS]
-    lines = list(describe_reasons(decision, actionable_reasons))
-    items_to_create = decision.list_items(Disposition.CREATE)
-    incomplete_items = [
-        f"{item} ({sanitize(', '.join(item.unknown), 80)})" for item in items_to_create if item.unknown
+    lines = [
+        *describe_reasons(decision, _ACTIONABLE_REASONS),
+        *_describe_cautions(decision, REMARK_BY_CAUTION),
     ]
-    if incomplete_items:
-        lines.append(
-            f"{format_first_names(incomplete_items)}: created without these fields, "
-            "which etcdtui does not know."
-        )
+    incomplete_names = [
+        f"{item} ({sanitize(', '.join(item.unknown), 80)})"
+        for item in decision.list_items(Disposition.CREATE)
+        if item.unknown
+    ]
+    if incomplete_names:
+        remark = Remark("created without these fields, which etcdtui does not know", "Set them by hand.")
+        lines.append(_format_remark(decision, incomplete_names, remark))
     return lines
+
+
+def describe_named_skips(decision: RecoverDecision, skipped_items: Iterable[RecoveryItem]) -> Iterator[str]:
+    """Say why each object that the user has asked for is skipped, unless a follow-up says so."""
+    for item in skipped_items:
+        if item.named and item.reason not in _ACTIONABLE_REASONS:
+            yield _format_remark(
+                decision, [f"{item} is missing and was left out"], REMARK_BY_REASON[item.reason]
+            )
 
 
 def explain_recovery(decision: RecoverDecision) -> tuple[str, ...]:
@@ -148,11 +183,20 @@ def _describe_dry_run(decision: RecoverDecision) -> str:
 
 def describe_worst_loss(decision: RecoverDecision) -> str:
     """Return a warning about the most serious way in which the result will differ from the backup."""
-    if line := next(describe_reasons(decision, _WARNING_REASONS), ""):
-        return line
-    if refused := [item for item in decision.items if item.objection]:
-        return f"The server dry run refused {format_first_names([str(item) for item in refused])}."
-    unrecoverable_reasons = [
-        reason for reason in _REMARK_BY_REASON if reason.disposition is Disposition.UNRECOVERABLE
+    # Without data from before, a new status is as good as the old one.
+    has_old_data = any(item.reason is DispositionReason.VOLUME_KEPT or item.claims for item in decision.items)
+    cautions = [
+        caution for caution in REMARK_BY_CAUTION if has_old_data or caution is not Caution.STATUS_LOST
     ]
-    return next(describe_reasons(decision, unrecoverable_reasons), "")
+    warnings = [*describe_reasons(decision, _DATA_REASONS), *_describe_cautions(decision, cautions)]
+    if refused := [str(item) for item in decision.items if item.objection]:
+        warnings.append(f"The server dry run refused {format_first_names(refused)}.")
+    unrecoverable_reasons = (
+        reason
+        for reason in _ACTIONABLE_REASONS
+        if reason.disposition is Disposition.UNRECOVERABLE and reason not in _DATA_REASONS
+    )
+    warnings += describe_reasons(decision, unrecoverable_reasons)
+    if len(warnings) > 1:
+        return f"First of {format_count(len(warnings), 'warning')}. {warnings[0]}"
+    return "".join(warnings)

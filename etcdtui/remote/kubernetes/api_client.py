@@ -31,6 +31,7 @@ from etcdtui.errors import (
 )
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift import oc_command
+from etcdtui.openshift.api_identity import USER_AGENT
 from etcdtui.openshift.operators import SECRETS_PATH
 from etcdtui.remote.kubernetes import api_errors, kubeconfig_loader
 from etcdtui.remote.kubernetes.api_errors import ApiRequest
@@ -158,6 +159,7 @@ class ApiClient:
         if not settings.verify_ssl:
             disable_warnings(urllib3.exceptions.InsecureRequestWarning)
         new_client = client.ApiClient(configuration=settings)
+        new_client.user_agent = USER_AGENT
         configure_tls_like_oc(new_client.rest_client.pool_manager)
         with self._lock:
             old_client, self._client = self._client, new_client

@@ -34,12 +34,14 @@ from etcdtui.errors import (
     TlsFailed,
     UnexpectedOutput,
     Unreachable,
+    WebhookFailed,
     WriteUnconfirmed,
 )
 from etcdtui.guidance.current_hints import format_help_command
 from etcdtui.openshift import oc_command
 from etcdtui.remote.kubernetes.redaction import redact_object_contents
 
+_FAILED_WEBHOOK_PATTERN = re.compile(r'failed calling webhook "(?P<name>[a-z0-9.-]{1,253})"')
 _MISSING_PERMISSION_PATTERN = re.compile(
     r'User "(?P<user>[^"]+)" cannot (?P<verb>\S+) resource "(?P<resource>[^"]+)"'
     r' in API group "(?P<group>[^"]*)"(?: in the namespace "(?P<namespace>[^"]+)")?'
@@ -181,6 +183,10 @@ def make_status_error(
     path = request.path
     if request.verb == "create" and request.body:
         reason = redact_object_contents(reason, request.body)
+    elif request.verb == "patch" and oc_command.parse_target(path).kind == "secret":
+        # Admission sees the whole Secret and may quote values, which the patch does not contain.
+        permission = _MISSING_PERMISSION_PATTERN.search(reason)
+        reason = permission[0] if permission else _parse_status_reason(body) or "no reason given"
     if status == 401:
         write_note = " Nothing was written." if request.is_write else ""
         return AuthFailed(
@@ -208,6 +214,13 @@ def make_status_error(
     if status == 429:
         return Unreachable(
             f"The API {server} is too busy to {request.description}: {reason}. Nothing was written."
+        )
+    if status >= 500 and (webhook := _FAILED_WEBHOOK_PATTERN.search(parse_status_message(body))):
+        return WebhookFailed(
+            f"The API {server} did not {request.description}: {reason}.",
+            "Check the webhook's server, then try again.",
+            reason=f"answered with error {status}: {reason}",
+            webhook=webhook["name"],
         )
     if status >= 500:
         return make_unconfirmed_write_error(server, request, f"answered with error {status}: {reason}")

@@ -100,12 +100,12 @@ class BackupActions(BaseApp):
 
         self.push_screen(ObjectScreen(event.key, event.before, event.after))
 
-    def action_recover(self, namespace: str = "") -> None:
-        """Plan the recovery of this namespace; without one, list what was removed since the last backup."""
+    def action_recover(self, arguments: str = "") -> None:
+        """Plan the recovery of a namespace; without one, list what was removed since the last backup."""
         from etcdtui.procedures.backup.local_backups import list_own_local_backups
 
-        if namespace:
-            self.controller.plan(partial(requests.make_recover_request, "", namespace))
+        if arguments:
+            self.controller.plan(partial(requests.parse_recover_request, arguments))
         elif backups := list_own_local_backups(self.cluster.view()):
             newest_backup = backups[0]
             self._compare_with_cluster(newest_backup, OLDER_BACKUPS_NOTE, only_removed=True)

@@ -45,6 +45,9 @@ def render_phase_details(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]
             *(_make_labelled_row("next", sanitize(text, 1000)) for text in finished.next_steps),
             Paragraph(()),
         ]
+    if finished is not None and current in phase.steps:
+        for group in (group for group in finished.item_groups if group.note):
+            paragraphs += [_make_labelled_row(group.outcome, group.describe(in_full=True)), Paragraph(())]
     if phase is run.phases[0] and run.procedure.reasons:
         paragraphs += [
             Paragraph(((sanitize(reason, 1000), Role.PLAIN),), 2) for reason in run.procedure.reasons

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import Gate, LabelledLines, ManualCommand, ManualTask, Step
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_shell_command, sanitize
@@ -18,6 +19,7 @@ from etcdtui.ui.procedure.timing import (
 )
 from etcdtui.ui.rendering.styled_text import Line, Role, muted_line, truncate_lines, wrap_line
 
+MAX_NAMES_PER_GROUP = 6
 LABEL_WIDTH = 9  # cells
 PROGRESS_LINES = 3  # at least, so that the panes below do not jump with every step
 
@@ -74,7 +76,9 @@ def _render_facts_for_state(run: DisplayedRun, width: int, reason_for: UserChoic
     """Render what suits the run's state: next steps, the plan's summary, a question, or progress."""
     step = run.current_step
     if run.finished is not None:
-        return _render_next_steps(run.finished.next_steps, width)
+        next_steps = _render_next_steps(run.finished.next_steps, width)
+        groups = _render_item_groups(run.finished.item_groups, width)
+        return [*next_steps, *([()] if next_steps and groups else []), *groups]
     if not run.has_started:
         return [*_render_plan_summary(run, width), *_render_confirmation(run, width)]
     if step is None:
@@ -102,6 +106,16 @@ def _render_next_steps(steps: Sequence[str], width: int) -> list[Line]:
         step = ((f" {number}  ", Role.KEY), (sanitize(text, 1000), Role.PLAIN))
         lines += wrap_line(step, width, 4)
     return lines
+
+
+def _render_item_groups(groups: Sequence[ItemGroup], width: int) -> list[Line]:
+    """Render the items that were left out. The step's details name all of them."""
+    rows = [
+        (group.outcome.capitalize(), group.describe(limit=MAX_NAMES_PER_GROUP))
+        for group in groups
+        if group.note
+    ]
+    return render_labelled_facts(tuple(rows), width) if rows else []
 
 
 def _render_plan_summary(run: DisplayedRun, width: int) -> list[Line]:

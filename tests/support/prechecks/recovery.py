@@ -8,6 +8,7 @@ from pathlib import Path
 from etcdtui.local_files import compute_sha256
 from etcdtui.procedures.recover.decision import RecoverySource
 from etcdtui.procedures.recover.plan import build, decide_recovery
+from etcdtui.procedures.recover.scope import RecoveryScope
 from tests.support.clusters.views import make_api_reading
 from tests.support.prechecks.scenario import Scenario
 from tests.support.procedures.fakes import FakeContext
@@ -47,7 +48,9 @@ class Recovery(Scenario):
         objects, self.context = FakeObjectApi(), FakeContext()
         self.context.get_api_client = lambda: objects
         source = RecoverySource("2026-09-21_020000", __file__, "", compute_sha256(Path(__file__)), "ours")
-        self.decision = decide_recovery(source, [make_stored_object(body) for body in SHOP], objects)
+        self.decision = decide_recovery(
+            source, RecoveryScope([make_stored_object(body) for body in SHOP]), objects
+        )
         self.steps = build("id", "prod", self.decision).steps
 
 

@@ -6,15 +6,17 @@ import pytest
 
 from etcdtui.errors import Forbidden, Unreachable
 from etcdtui.model.backups.contents import parse_object_name
-from etcdtui.procedures.recover.decision import Disposition, DispositionReason
-from etcdtui.procedures.recover.dispositions import UID_RANGE_ANNOTATION, decide_dispositions
+from etcdtui.procedures.recover.decision import Caution, Disposition, DispositionReason
+from etcdtui.procedures.recover.dispositions import decide_dispositions
 from etcdtui.procedures.recover.live_objects import CachedLiveObjects
 from etcdtui.procedures.recover.object_bodies import (
     TOKEN_SECRET_TYPE,
-    iter_create_attempts,
-    make_volume_release_patch,
     prepare_create_body,
 )
+from etcdtui.procedures.recover.object_traits import UID_RANGE_ANNOTATION
+from etcdtui.procedures.recover.scope import RecoveryScope
+from etcdtui.procedures.recover.service_addresses import iter_create_attempts
+from etcdtui.procedures.recover.volumes import make_volume_release_patch
 from tests.support.shop_namespace import (
     CLAIM,
     DEPLOYMENT,
@@ -31,6 +33,15 @@ DELETED = {"deletionTimestamp": "2026-09-21T03:00:00Z"}
 RANGE = {"annotations": {UID_RANGE_ANNOTATION: "1000680000/10000"}}
 WIDGET = make_object("Widget", "one")
 REPLICAS = make_object("ReplicaSet", "web-1", make_owned_metadata(DEPLOYMENT))
+TOKEN = make_object(
+    "Secret",
+    "ci-token-x7k2p",
+    {"annotations": {"kubernetes.io/service-account.name": "ci"}},
+    type=TOKEN_SECRET_TYPE,
+)
+OPERATOR = make_object("ClusterServiceVersion", "shop.v1")
+OWNED_BY_OPERATOR = make_owned_metadata(OPERATOR, controller=False)
+RUNNING_JOB = make_object("Job", "running")
 UIDS = {"controller-uid": "old", "batch.kubernetes.io/controller-uid": "old", "app": "x"}
 JOB_SPEC = {"selector": {"matchLabels": UIDS}, "template": {"metadata": {"labels": UIDS}}}
 
@@ -38,12 +49,28 @@ JOB_SPEC = {"selector": {"matchLabels": UIDS}, "template": {"metadata": {"labels
 def decide_by_key(chosen, api):
     return {
         item.key: item
-        for item in decide_dispositions(list(map(make_stored_object, chosen)), CachedLiveObjects(api))
+        for item in decide_dispositions(
+            RecoveryScope(list(map(make_stored_object, chosen))), CachedLiveObjects(api)
+        )
     }
 
 
 def prepare_body(body, reason=DispositionReason.MISSING, live=()):
     return prepare_create_body(body, reason, CachedLiveObjects(FakeObjectApi(*live)).find)
+
+
+def make_subscription(version):
+    return make_object("Subscription", "any", status={"installedCSV": version})
+
+
+def make_revision(number):
+    annotations = {"annotations": {"deployment.kubernetes.io/revision": str(number)}}
+    return make_object("ReplicaSet", f"web-{number}", make_owned_metadata(DEPLOYMENT) | annotations)
+
+
+def make_widget_crd(kind="Widget", version="v1", **spec):
+    spec |= {"group": "example.com", "names": {"kind": kind}, "versions": [{"name": version, "served": True}]}
+    return make_object("CustomResourceDefinition", "widgets.example.com", spec=spec)
 
 
 def make_finished_job(condition):
@@ -78,13 +105,13 @@ def make_finished_job(condition):
             [],
             DispositionReason.OWNED,
         ),
-        (make_object("Event", "e"), [], [], DispositionReason.GENERATED),
+        (make_object("Event", "e"), [], [], DispositionReason.RECORD),
         (make_object("ConfigMap", "kube-root-ca.crt"), [], [], DispositionReason.GENERATED),
         (
             make_object("Endpoints", "db"),
             [make_object("Service", "db", spec={"selector": {"a": "b"}})],
             [],
-            DispositionReason.GENERATED,
+            DispositionReason.OWNED,
         ),
         (make_object("Endpoints", "db"), [make_object("Service", "db")], [], DispositionReason.MISSING),
         (
@@ -100,10 +127,31 @@ def make_finished_job(condition):
             DispositionReason.UNLINKED,
         ),
         (
-            make_object("Secret", "ci-token-x7k2p", type=TOKEN_SECRET_TYPE),
+            TOKEN,
+            [make_object("ServiceAccount", "ci", secrets=[{"name": "ci-token-x7k2p"}])],
             [],
+            DispositionReason.CREDENTIAL,
+        ),
+        (TOKEN, [make_object("ServiceAccount", "ci")], [], DispositionReason.NEW_TOKEN),
+        (make_object("ServiceAccount", "deployer"), [], [], DispositionReason.MISSING),
+        (OPERATOR, [], [], DispositionReason.MISSING),
+        (OPERATOR, [make_subscription("other.v2")], [], DispositionReason.MISSING),
+        (OPERATOR, [make_subscription("shop.v1")], [], DispositionReason.LEFT_TO_OLM),
+        (
+            make_object("Deployment", "operator", OWNED_BY_OPERATOR),
+            [OPERATOR],
             [],
-            DispositionReason.GENERATED,
+            DispositionReason.LEFT_TO_OLM,
+        ),
+        (make_object("Secret", "operator", OWNED_BY_OPERATOR), [OPERATOR], [], DispositionReason.MISSING),
+        (make_revision(1), [make_revision(2), DEPLOYMENT], [], DispositionReason.OLD_REVISION),
+        (make_revision(10), [make_revision(2), DEPLOYMENT], [], DispositionReason.OWNED),
+        (REPLICAS, [DEPLOYMENT | {"spec": {"paused": True}}], [], DispositionReason.OWNER_PAUSED),
+        (
+            make_object("Pod", "p", make_owned_metadata(RUNNING_JOB)),
+            [RUNNING_JOB],
+            [],
+            DispositionReason.OWNER_SKIPPED,
         ),
         (
             make_object("Secret", "ci-token-admin", type=TOKEN_SECRET_TYPE),
@@ -132,15 +180,9 @@ def make_finished_job(condition):
         (CLAIM, [], [make_volume()], DispositionReason.VOLUME_KEPT),
         (CLAIM, [make_volume()], [], DispositionReason.VOLUME_KEPT),
         (CLAIM, [], [make_object("PersistentVolume", "disk")], DispositionReason.VOLUME_KEPT),
-        (CLAIM, [], [], DispositionReason.VOLUME_GONE),
-        (CLAIM, [make_volume("Delete")], [], DispositionReason.VOLUME_GONE),
+        (CLAIM, [], [], DispositionReason.VOLUME_MISSING),
+        (CLAIM, [make_volume("Delete")], [], DispositionReason.VOLUME_MISSING),
         (make_volume("Delete"), [], [], DispositionReason.VOLUME_DELETED),
-        (
-            make_object("ServiceAccount", "builder", secrets=[{"name": "git"}]),
-            [],
-            [],
-            DispositionReason.UNLINKED,
-        ),
         (
             make_object("ServiceAccount", "default", automountServiceAccountToken=False),
             [],
@@ -210,8 +252,7 @@ def test_objects_are_ordered_by_their_dependencies():
 def test_custom_resource_of_a_deleted_crd_is_recovered_only_with_the_crd():
     api = FakeObjectApi()
     del api.kinds["example.com/v1"]
-    spec = {"group": "example.com", "names": {"kind": "Widget"}}
-    definition = make_object("CustomResourceDefinition", "widgets.example.com", spec=spec)
+    definition = make_widget_crd()
     assert [item.reason for item in decide_by_key([WIDGET], api).values()] == [DispositionReason.NOT_SERVED]
     assert [item.reason for item in decide_by_key([WIDGET, definition], api).values()] == [
         DispositionReason.MISSING
@@ -225,7 +266,8 @@ def test_object_that_cannot_be_read_or_listed_is_unrecoverable():
     api = FakeObjectApi()
     api.get_list = forbid
     items = decide_dispositions(
-        [make_stored_object(SECRET), replace(make_stored_object(WIDGET), body=None)], CachedLiveObjects(api)
+        RecoveryScope([make_stored_object(SECRET), replace(make_stored_object(WIDGET), body=None)]),
+        CachedLiveObjects(api),
     )
     assert [(item.reason, item.reason.disposition) for item in items] == [
         (DispositionReason.FORBIDDEN, Disposition.UNRECOVERABLE),
@@ -282,34 +324,105 @@ def test_generated_tokens_are_removed_from_service_accounts_and_secrets():
 @pytest.mark.parametrize(
     ("address", "expected"),
     [
-        ("10.0.0.7", [("10.0.0.7", 30080), (None, 30080), ("10.0.0.7", None), (None, None)]),
-        ("None", [("None", 30080), ("None", None)]),
+        (
+            "10.0.0.7",
+            [
+                ("10.0.0.7", 1, 2),
+                ("10.0.0.7", 1, None),
+                (None, 1, None),
+                ("10.0.0.7", None, None),
+                (None, None, None),
+            ],
+        ),
+        ("None", [("None", 1, 2), ("None", 1, None), ("None", None, None)]),
     ],
 )
-def test_creating_a_service_is_retried_without_its_cluster_ip_or_node_port(address, expected):
-    service = make_object("Service", "web", spec={"clusterIP": address, "ports": [{"nodePort": 30080}]})
-    specs = [body["spec"] for body, _ in iter_create_attempts(service)]
-    assert [(spec.get("clusterIP"), spec["ports"][0].get("nodePort")) for spec in specs] == expected
+def test_service_gives_up_the_node_port_that_is_taken_before_anything_else(address, expected):
+    service = make_object(
+        "Service", "web", spec={"clusterIP": address, "ports": [{"nodePort": 1}, {"nodePort": 2}]}
+    )
+    newer = make_object("Service", "newer", spec={"ports": [{"nodePort": 2}]})
+    specs = [body["spec"] for body, _ in iter_create_attempts(service, lambda: [newer])]
+    assert [
+        (spec.get("clusterIP"), *(port.get("nodePort") for port in spec["ports"])) for spec in specs
+    ] == expected
 
 
 @pytest.mark.parametrize(
-    ("kind", "reason"),
+    ("version", "kind", "spec", "reason"),
     [
-        ("VirtualMachineRestore", DispositionReason.ONE_SHOT),
-        ("VolumeSnapshot", DispositionReason.ONE_SHOT),
-        ("ScheduledBackup", DispositionReason.MISSING),
+        ("example.com/v1", "VirtualMachineRestore", {}, DispositionReason.ONE_SHOT),
+        ("example.com/v1", "VolumeSnapshot", {}, DispositionReason.ONE_SHOT),
+        ("kafka.strimzi.io/v1", "KafkaRebalance", {}, DispositionReason.ONE_SHOT),
+        ("shipwright.io/v1", "BuildRun", {}, DispositionReason.ONE_SHOT),
+        ("shipwright.io/v1", "Build", {}, DispositionReason.MISSING),
+        ("example.com/v1", "ScheduledBackup", {}, DispositionReason.MISSING),
+        ("argoproj.io/v1", "CronWorkflow", {}, DispositionReason.MISSING),
+        ("example.com/v1", "NightlyBackup", {"schedule": "0 2 * * *"}, DispositionReason.MISSING),
     ],
 )
-def test_objects_that_would_repeat_a_one_time_action_are_not_recreated(kind, reason):
-    spec = {"group": "example.com", "names": {"kind": kind}}
-    definition = make_object("CustomResourceDefinition", "orders.example.com", spec=spec)
-    order = replace(make_stored_object(WIDGET), body=WIDGET | {"kind": kind})
-    assert (
-        decide_dispositions([make_stored_object(definition), order], CachedLiveObjects(FakeObjectApi()))[
-            -1
-        ].reason
-        is reason
-    )
+def test_requests_for_one_time_actions_are_skipped_and_their_definitions_are_not(version, kind, spec, reason):
+    api = FakeObjectApi()
+    api.kinds[version] = kind
+    (item,) = decide_by_key([WIDGET | {"apiVersion": version, "kind": kind, "spec": spec}], api).values()
+    assert item.reason is reason
+
+
+def test_builder_account_is_left_to_a_cluster_that_has_builds():
+    api = FakeObjectApi()
+    api.kinds["build.openshift.io/v1"] = "BuildConfig"
+    (item,) = decide_by_key(
+        [make_object("ServiceAccount", "builder", secrets=[{"name": "git"}])], api
+    ).values()
+    assert (item.reason, item.detail) == (DispositionReason.UNLINKED, "git")
+
+
+@pytest.mark.parametrize(
+    ("strategy", "live", "reason", "version"),
+    [
+        ("None", [WIDGET], DispositionReason.EXISTS, ""),
+        ("None", [], DispositionReason.MISSING, "example.com/v1"),
+        ("Webhook", [], DispositionReason.VERSION_NOT_SERVED, ""),
+    ],
+)
+def test_object_in_a_version_that_is_no_longer_served_is_handled_in_a_served_one(
+    strategy, live, reason, version
+):
+    api = FakeObjectApi(make_widget_crd(conversion={"strategy": strategy}), *live)
+    (item,) = decide_by_key([WIDGET | {"apiVersion": "example.com/v1beta1"}], api).values()
+    assert (item.reason, item.api_version) == (reason, version)
+
+
+@pytest.mark.parametrize(
+    ("body", "cautions"),
+    [
+        (DEPLOYMENT | {"spec": {"paused": True}}, (Caution.PAUSED,)),
+        (DEPLOYMENT | {"status": {"observedGeneration": 2, "replicas": 3, "updatedReplicas": 3}}, ()),
+        (
+            DEPLOYMENT | {"status": {"observedGeneration": 2, "replicas": 4, "updatedReplicas": 1}},
+            (Caution.UNFINISHED_ROLLOUT,),
+        ),
+        (
+            make_object("StatefulSet", "db", status={"observedGeneration": 2, "replicas": 3}),
+            (Caution.UNFINISHED_ROLLOUT,),
+        ),
+        (WIDGET | {"status": {"conditions": [], "observedGeneration": 1}}, ()),
+        (WIDGET | {"status": {"clusterId": "abc"}}, (Caution.STATUS_LOST,)),
+    ],
+)
+def test_object_that_comes_back_in_another_state_has_a_caution(body, cautions):
+    (item,) = decide_by_key([body], FakeObjectApi()).values()
+    assert item.cautions == cautions
+
+
+def test_argo_cd_application_is_created_without_its_pending_operation():
+    application = WIDGET | {
+        "apiVersion": "argoproj.io/v1alpha1",
+        "kind": "Application",
+        "operation": {"sync": {}},
+    }
+    assert "operation" not in prepare_body(application)
+    assert "operation" in prepare_body(WIDGET | {"operation": "kept"})
 
 
 def test_unavailable_api_group_affects_only_its_own_objects():
@@ -330,4 +443,4 @@ def test_unavailable_api_group_affects_only_its_own_objects():
 
 def test_key_of_a_custom_resource_named_service_is_parsed_with_its_namespace():
     name = parse_object_name("/kubernetes.io/serving.knative.dev/services/shop/web")
-    assert (name.kind, name.namespace) == ("services", "shop") and name.matches("service.serving/web")
+    assert (name.kind, name.namespace) == ("services", "shop")

@@ -1,7 +1,6 @@
 """Planning and running a recovery against a fake API."""
 
 import json
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -9,104 +8,28 @@ import pytest
 from etcdtui.cli.runs.plan_text import print_plan
 from etcdtui.errors import DatabaseFull, InvalidObject, NotAllowed, WriteUnconfirmed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.local_files import compute_sha256
-from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
-from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, LocationView
-from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.events import StepChanged
-from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.recover import plan, steps
 from etcdtui.procedures.recover.decision import Disposition
-from etcdtui.procedures.recover.plan import RecoverRequest
 from etcdtui.procedures.states import Ending, GateKind
 from etcdtui.remote.kubernetes.api_errors import ApiRequest, make_status_error
 from etcdtui.remote.kubernetes.redaction import redact_object_contents
-from tests.support.clusters.views import NOW, make_api_reading, make_healthy_view
-from tests.support.prechecks.routine import make_verified_backup
 from tests.support.prechecks.scenario import GateConfirmingUser
-from tests.support.procedures.fakes import FakeContext, make_plan_without_history, run_procedure
+from tests.support.procedures.fakes import run_procedure
+from tests.support.recovery_cluster import STAMP
 from tests.support.shop_namespace import (
     CLAIM,
     NAMESPACE,
     PASSWORD,
     SECRET,
     SHOP,
-    FakeObjectApi,
     find_path,
     make_object,
     make_stored_object,
     make_volume,
 )
 
-STAMP = "2026-09-21_020000"
 DELETED = {"deletionTimestamp": "2026-09-21T03:00:00Z"}
-
-
-class FakeRecoveryCluster(FakeContext):
-    def __init__(self, directory):
-        super().__init__()
-        self.directory, self.api, self.journal = (
-            directory,
-            FakeObjectApi(make_volume()),
-            Journal(directory / "journal"),
-        )
-        self.contents, self.copies = {}, {}
-        self.back_up(SHOP)
-
-    def get_api_client(self):
-        return self.api
-
-    def back_up(self, bodies, stamp=STAMP, **changes):
-        paths = [
-            self.directory / f"snapshot_{stamp}.db",
-            self.directory / f"static_kuberesources_{stamp}.tar.gz",
-        ]
-        self.snapshot, old = paths[0], make_verified_backup().manifest
-        self.snapshot.write_text(stamp)
-        self.contents[self.snapshot] = bodies
-        files = [
-            replace(old.snapshot, name=path.name, sha256=compute_sha256(self.snapshot)) for path in paths
-        ]
-        manifest = replace(old, snapshot=files[0], resources=files[1], **changes)
-        listed_files = [
-            ListedFile("", str(self.directory), file.name, file.size, NOW - 7200) for file in files
-        ]
-        self.copies[stamp] = BackupCopy(LOCAL_MACHINE, group_files_into_sets(listed_files)[0], manifest)
-        locations = (LocationView(LOCAL_MACHINE, Reading(tuple(self.copies.values()), NOW)),)
-        self.current_view = make_healthy_view(locations=locations, api=make_api_reading(cluster_id="ours"))
-
-    def read_objects(self, snapshot, resources, select, cancelled=None):
-        return (stored for stored in map(make_stored_object, self.contents[snapshot]) if select(stored.name))
-
-    def plan(self, backup=STAMP, namespace="shop", **arguments):
-        return make_plan_without_history(RecoverRequest(backup, namespace, **arguments), self)
-
-    def run(self, procedure):
-        return run_procedure(procedure, self.journal, context=self, user=GateConfirmingUser(), timeout=60)[0]
-
-    def get_refusal_code(self, **arguments):
-        with pytest.raises(NotAllowed) as refused:
-            self.plan(**arguments)
-        return refused.value.code
-
-    def list_created(self):
-        return [body["metadata"]["name"] for body in self.api.created]
-
-    def reject(self, name, error):
-        def admit(body):
-            if body["metadata"]["name"] == name:
-                raise error
-
-        self.api.admit = admit
-
-
-@pytest.fixture
-def cluster(tmp_path, monkeypatch):
-    fake_cluster = FakeRecoveryCluster(tmp_path)
-    for module in (plan, steps):
-        monkeypatch.setattr(module, "read_objects", fake_cluster.read_objects)
-    return fake_cluster
 
 
 def test_namespace_is_recovered_in_order_after_its_name_is_typed(cluster):
@@ -142,14 +65,16 @@ def test_pvc_is_not_created_if_its_volume_is_taken_after_planning(cluster):
     assert "data" not in cluster.list_created() and not cluster.api.patches
 
 
-def test_pvc_without_a_volume_causes_a_warning_and_an_incomplete_recovery(cluster):
+def test_pvc_that_is_allowed_a_new_volume_causes_a_warning_and_an_incomplete_recovery(cluster):
     cluster.api.objects.clear()
-    procedure = cluster.plan()
+    procedure = cluster.plan(allow_new_volumes=True)
     assert CLAIM["spec"]["volumeName"] in procedure.warning
     assert cluster.run(procedure).incomplete and "data" in cluster.list_created()
 
 
-@pytest.mark.parametrize("error", [InvalidObject("webhook says no"), WriteUnconfirmed("webhook says no")])
+@pytest.mark.parametrize(
+    "error", [InvalidObject("webhook says no"), WriteUnconfirmed("", reason="webhook says no")]
+)
 def test_rejected_object_is_reported_and_the_others_are_still_created(cluster, error):
     cluster.reject("db", error)
     finished = cluster.run(cluster.plan())
