@@ -1,11 +1,13 @@
 """Every object in scope ends in exactly one group, and the group agrees with the cluster."""
 
+import io
 import json
 import random
 from dataclasses import replace
 
 import pytest
 
+from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.errors import InvalidObject, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures import registry
@@ -173,3 +175,13 @@ def test_outcome_groups_add_up_to_the_objects_in_scope(cluster, seed):
     assert all(group.note for group in finished.item_groups if group.outcome in ("skipped", "failed"))
     is_short = any(group.outcome == "failed" or group.reason in SHORTFALLS for group in finished.item_groups)
     assert bool(finished.incomplete) == is_short
+
+
+@pytest.mark.parametrize("verbose", [False, True])
+def test_command_line_names_every_skipped_object_and_all_events_only_if_verbose(cluster, verbose):
+    jobs = [FINISHED_JOB | {"metadata": {"name": f"job-{n:03}", "namespace": "shop"}} for n in range(400)]
+    cluster.back_up([NAMESPACE, *jobs, *(make_object("Event", f"event-{n}") for n in range(9))])
+    procedure, output = cluster.plan(), io.StringIO()
+    RunPrinter(procedure, output, verbose=verbose).show_event(cluster.run(procedure))
+    assert output.getvalue().count("job-") == 400
+    assert output.getvalue().count("event-") == (9 if verbose else 3)

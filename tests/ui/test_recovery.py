@@ -1,0 +1,61 @@
+"""The arguments of :recover, and the result of a recovery on the screen."""
+
+import pytest
+
+from etcdtui.procedures.engine.events import Finished, StepChanged
+from etcdtui.procedures.engine.item_groups import ItemGroup
+from etcdtui.procedures.recover.plan import RecoverRequest
+from etcdtui.procedures.states import Ending, StepState
+from tests.support.ui import fakes
+from tests.support.ui.driver import drive_app
+from tests.support.ui.frames import assert_frame
+
+STAMP = "2026-09-21_020000"
+EVENTS = tuple(f"Event web.{number}" for number in range(12))
+RESULT = Finished(
+    Ending.DONE,
+    "15 objects: 1 created, 13 skipped, 1 failed.",
+    "1 failed, 1 held back",
+    ("Restore its data from a backup of your storage.",),
+    item_groups=(
+        ItemGroup("failed", "volume-missing", ("PersistentVolumeClaim data",), "the volume is gone"),
+        ItemGroup("skipped", "data-missing", ("StatefulSet [red]pg\x1b[2J",), "held back"),
+        ItemGroup("skipped", "record", EVENTS, "events and other records", minor=True),
+        ItemGroup("created", "missing", ("Namespace shop",)),
+    ),
+)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        ("shop", RecoverRequest("", "shop")),
+        (f"shop {STAMP} --allow-new-volumes", RecoverRequest(STAMP, "shop", allow_new_volumes=True)),
+    ],
+)
+async def test_recover_command_takes_a_namespace_a_backup_and_the_option_for_new_volumes(arguments, expected):
+    async with drive_app() as driver:
+        driver.app.action_recover(arguments)
+        await driver.wait_until(lambda: driver.procedures.requests)
+        assert driver.procedures.requests == [expected]
+
+
+async def test_recover_command_with_an_unknown_option_shows_its_usage():
+    async with drive_app() as driver:
+        driver.app.action_recover("shop --force")
+        await driver.wait_until(lambda: ":recover NAMESPACE [BACKUP]" in driver.text)
+        assert not driver.procedures.requests
+
+
+async def test_result_names_what_was_left_out_and_its_details_name_every_event():
+    async with drive_app() as driver:
+        await driver.press("b")
+        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        driver.time[0] += 2
+        await driver.press("enter")
+        steps = fakes.make_backup_plan().steps
+        await driver.emit([*(StepChanged(step.key, StepState.DONE) for step in steps), RESULT])
+        assert_frame(driver.app, "recovery-result-80x24")
+        assert "Namespace shop" not in driver.text and EVENTS[-1] not in driver.text
+        await driver.press("d")
+        await driver.wait_until(lambda: "web.11" in driver.text)
