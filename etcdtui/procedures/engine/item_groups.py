@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+import msgspec
+
 from etcdtui.errors import NothingToDo
 from etcdtui.text import format_number, sanitize
 
@@ -38,10 +40,16 @@ class ItemGroup:
         overflow_text = f" and {format_number(hidden_count)} more" if hidden_count else ""
         return f"{', '.join(shown_names)}{overflow_text} ({sanitize(self.note)})"
 
+    def format_line(self, limit: int | None = None) -> str:
+        return f"{sanitize(self.outcome).capitalize()}: {self.describe(limit=limit)}."
+
 
 def read_item_groups(facts: Mapping[str, Any]) -> tuple[ItemGroup, ...]:
-    groups = facts.get(ITEM_GROUPS_FACT) or ()
-    return tuple(ItemGroup(**{**fields, "names": tuple(fields["names"])}) for fields in groups)
+    """Return the groups in a step's facts, or none if their record is damaged."""
+    try:
+        return msgspec.convert(facts.get(ITEM_GROUPS_FACT, ()), tuple[ItemGroup, ...])
+    except msgspec.ValidationError:
+        return ()
 
 
 class NoItemToChange(NothingToDo):

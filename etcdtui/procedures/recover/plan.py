@@ -186,11 +186,7 @@ def _explain_empty_plan(decision: RecoverDecision, present_keys: set[str]) -> No
     outcomes = determine_outcomes(decision.items, present_keys)
     summary = result_text.summarise_outcomes(outcomes)
     groups = result_text.group_outcomes(outcomes)
-    listings = [
-        f"{group.outcome.capitalize()}: {group.describe(limit=MAX_NAMES_PER_GROUP)}."
-        for group in groups
-        if group.note
-    ]
+    listings = [group.format_line(MAX_NAMES_PER_GROUP) for group in groups if group.note]
     if count_shortfalls(outcomes):
         hint = " ".join(result_text.list_next_steps(decision, outcomes) or listings)
         return NotAllowed(f"Nothing can be created. {summary}", hint, code=Refusal.ALL_REFUSED)

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.history import StepHistory, build_history
+from etcdtui.procedures.engine.item_groups import read_item_groups
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import (
     ALREADY_DONE_FACT,
@@ -150,6 +151,8 @@ def _make_step_result(
         if history.state is StepState.WAITING:
             message = ""  # a question that is no longer open
     was_skipped_by_user = history.state is StepState.SKIPPED and not facts.get("not_needed")
+    entry_notes = (_describe_notable_entry(*pair) for pair in _pair_with_states(entries))
+    group_notes = (group.format_line() for group in read_item_groups(facts) if group.note)
     return StepResult(
         step.key,
         number,
@@ -159,7 +162,7 @@ def _make_step_result(
         message=sanitize(message, MAX_MESSAGE_LENGTH),
         commands=tuple(dict.fromkeys(_read_command(entry) for entry in entries if entry.kind == "command")),
         output=tuple(output[-MAX_OUTPUT_LINES:]),
-        notes=tuple(filter(None, (_describe_notable_entry(*pair) for pair in _pair_with_states(entries)))),
+        notes=(*filter(None, entry_notes), *group_notes),
     )
 
 

@@ -15,6 +15,7 @@ from etcdtui.procedures.engine.item_groups import NoItemToChange
 from etcdtui.procedures.recover import plan
 from etcdtui.procedures.recover.decision import Disposition, DispositionReason
 from etcdtui.procedures.recover.reason_text import REMARK_BY_REASON
+from etcdtui.procedures.reports.run_text import format_run_details
 from etcdtui.procedures.states import Ending
 from etcdtui.remote.kubernetes.api_errors import ApiRequest, make_status_error
 from tests.support.recovery_cluster import list_names
@@ -76,6 +77,13 @@ def test_named_object_that_has_finished_is_refused_and_not_reported_as_present(c
 def test_recovery_that_creates_only_the_namespace_of_a_named_object_is_incomplete(cluster):
     cluster.back_up([NAMESPACE, FINISHED_JOB])
     assert cluster.run(cluster.plan(object_filter="job/once")).incomplete == "1 requested but skipped"
+
+
+def test_journal_names_the_objects_that_were_left_out(cluster):
+    cluster.back_up([NAMESPACE, FINISHED_JOB])
+    procedure = cluster.plan()
+    cluster.run(procedure)
+    assert "Skipped: Job once" in "\n".join(format_run_details(cluster.journal.read_run(procedure.id)))
 
 
 def test_named_object_is_created_although_a_controller_owns_it(cluster):
