@@ -60,10 +60,16 @@ class ControllerRules:
             return verdict
         if is_named or (owner := self._find_creator(body)) is None:
             return None
-        revision = object_traits.get_revision(body)
-        if revision is not None and revision < self._newest_revisions.get(owner.identity, 0):
+        if self._is_old_revision(body, owner):
             return ObjectVerdict(DispositionReason.OLD_REVISION)
         return self._classify_by_owner(owner)
+
+    def _is_old_revision(self, body: ObjectBody, owner: ObjectRef) -> bool:
+        if (revision := object_traits.get_revision(body)) is not None:
+            return revision < self._newest_revisions.get(owner.identity, 0)
+        # Other controllers, such as Argo Rollouts, number their replica sets in their own way.
+        is_replica_set = make_object_ref(body).group_kind == "ReplicaSet.apps"
+        return is_replica_set and value_at(body, "spec", "replicas") == 0
 
     def _classify_generated(self, body: ObjectBody) -> ObjectVerdict | None:
         """Classify the objects that the cluster creates for every namespace and service account."""
@@ -120,6 +126,8 @@ class ControllerRules:
         if (entry := find_controller_entry(body)) is None:
             return None
         owner = ref.make_owner_ref(entry)
+        if ref.group_kind == "ControllerRevision.apps" and owner.group != "apps":
+            return None  # a custom resource, such as a virtual machine, may refer to it by name
         return owner if ref.group_kind not in _DATA_KINDS or owner.group_kind == "Pod" else None
 
     def _classify_by_owner(self, owner: ObjectRef) -> ObjectVerdict:

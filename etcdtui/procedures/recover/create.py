@@ -103,6 +103,11 @@ def _check_existing(live_objects: LiveObjects, stored_body: ObjectBody) -> Creat
         return CreateResult()
     if ref.group_kind == volumes.CLAIM_KIND:
         return CreateResult(volumes.classify_live_claim(stored_body, existing))
+    # OpenShift is quicker to create a namespace's default role bindings, without a user's additions.
+    live_subjects = dicts_at(existing, "subjects")
+    if lost_subjects := [entry for entry in dicts_at(stored_body, "subjects") if entry not in live_subjects]:
+        names = ", ".join(text_at(subject, "name") for subject in lost_subjects)
+        return CreateResult(ObjectVerdict(DispositionReason.OTHER_SUBJECTS, names))
     return CreateResult(ObjectVerdict(DispositionReason.EXISTS))
 
 
@@ -125,7 +130,7 @@ def _try_create_object(
     dry_run: bool,
 ) -> CreateResult:
     """Make one attempt to create the object. For a claim, first release its retained volume."""
-    body = prepare_create_body(stored_body, item.reason, live_objects.find)
+    body = prepare_create_body(stored_body, item.reason, live_objects.find_owner)
     if item.api_version:
         body["apiVersion"] = item.api_version
     if item.reason is DispositionReason.VOLUME_KEPT and not dry_run:

@@ -45,3 +45,7 @@ def get_creation_rank(body: ObjectBody | None) -> int:
 def get_creation_stage(body: ObjectBody) -> RecoveryStage:
     stage, _ = _CREATION_ORDER[get_creation_rank(body)]
     return stage
+
+
+def is_created_after_claims(body: ObjectBody | None) -> bool:
+    return get_creation_rank(body) > _RANK_BY_KIND["PersistentVolumeClaim"]

@@ -14,7 +14,7 @@ class Disposition(Enum):
     EXISTS = auto()
     LEFT_TO_CONTROLLER = auto()
     SKIP = auto()  # it must not run or exist again, or is of no use
-    HOLD_BACK = auto()  # it would start without its data
+    HOLD_BACK = auto()  # it would start without its data, or its owner does not start
     UNRECOVERABLE = auto()
 
 
@@ -48,6 +48,7 @@ class DispositionReason(StrEnum):
     VOLUME_DELETED = "volume-deleted"
     VOLUME_MISSING = "volume-missing"
     OTHER_VOLUME = "other-volume"
+    OTHER_VOLUME_ALLOWED = "other-volume-allowed"
     DATA_MISSING = "data-missing"
     OWNER_HELD_BACK = "owner-held-back"
     OWNER_SKIPPED = "owner-skipped"
@@ -61,6 +62,8 @@ class DispositionReason(StrEnum):
     REFUSED = "refused"
     ABSENT = "absent"
     NOT_RECREATED = "not-recreated"
+    OTHER_SUBJECTS = "other-subjects"
+    STARTED_WITHOUT_DATA = "started-without-data"
 
     @property
     def disposition(self) -> Disposition:
@@ -85,6 +88,8 @@ _REASONS_BY_DISPOSITION = {
         DispositionReason.EXISTS,
         DispositionReason.OTHER_RANGE,
         DispositionReason.OTHER_VOLUME,
+        DispositionReason.OTHER_VOLUME_ALLOWED,
+        DispositionReason.OTHER_SUBJECTS,
     },
     Disposition.LEFT_TO_CONTROLLER: {
         DispositionReason.GENERATED,
@@ -101,7 +106,11 @@ _REASONS_BY_DISPOSITION = {
         DispositionReason.CREDENTIAL,
         DispositionReason.OLD_REVISION,
     },
-    Disposition.HOLD_BACK: {DispositionReason.DATA_MISSING, DispositionReason.OWNER_HELD_BACK},
+    Disposition.HOLD_BACK: {
+        DispositionReason.DATA_MISSING,
+        DispositionReason.OWNER_HELD_BACK,
+        DispositionReason.OWNER_PAUSED,
+    },
 }
 
 
@@ -194,7 +203,7 @@ class RecoverDecision:
     items: tuple[RecoveryItem, ...]
     phrase: str = ""
     tried: int = 0
-    allow_new_volumes: bool = False
+    unlinked_count: int = 0  # objects of an earlier recovery that still lack managers or owners
 
     def list_items(self, disposition: Disposition) -> list[RecoveryItem]:
         return [item for item in self.items if item.disposition is disposition]

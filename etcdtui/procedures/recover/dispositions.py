@@ -9,7 +9,11 @@ from etcdtui.openshift.json_values import dicts_at, text_at, value_at
 from etcdtui.openshift.objects.backup_objects import StoredObject
 from etcdtui.procedures.recover import object_traits, volumes
 from etcdtui.procedures.recover.controllers import SUBSCRIPTION_KIND, ControllerRules
-from etcdtui.procedures.recover.creation_order import get_creation_rank, get_creation_stage
+from etcdtui.procedures.recover.creation_order import (
+    get_creation_rank,
+    get_creation_stage,
+    is_created_after_claims,
+)
 from etcdtui.procedures.recover.decision import Disposition, DispositionReason, ObjectVerdict, RecoveryItem
 from etcdtui.procedures.recover.live_objects import LiveObjects
 from etcdtui.procedures.recover.object_bodies import (
@@ -48,7 +52,12 @@ class _ObjectClassifier:
     def __init__(self, scope: RecoveryScope, live_objects: LiveObjects, allow_new_volumes: bool) -> None:
         self._scope, self._live_objects, self._allow_new_volumes = scope, live_objects, allow_new_volumes
         self._controller_rules = ControllerRules(scope, live_objects, self.classify)
-        self._claims_by_user = volumes.list_claims_by_user(scope)
+        self._claims_by_user = {
+            user: claims
+            for user, claims in volumes.list_claims_by_user(scope).items()
+            if is_created_after_claims(scope.objects_by_identity[user].body)
+        }
+        self._used_claim_keys = {claim.key for claims in self._claims_by_user.values() for claim in claims}
         self._verdicts: dict[str, ObjectVerdict] = {}  # by key
         self._unavailable_apis: dict[str, ObjectVerdict] = {}  # by apiVersion
         self._selected_crds = {
@@ -77,12 +86,12 @@ class _ObjectClassifier:
             return replace(item, top_owner=name_top_owner(stored.body, self._scope.find_body))
         if item.disposition is not Disposition.CREATE:
             return item
-        version = self._choose_version(ref)
+        version, claims = self._choose_version(ref), self._claims_by_user.get(ref.identity, ())
         return replace(
             item,
             cautions=tuple(object_traits.iter_cautions(stored)),
             api_version="" if version == ref.version else version,
-            claims=tuple(claim.key for claim in self._claims_by_user.get(ref.identity, ())),
+            claims=tuple(claim.key for claim in claims if self.classify(claim).reason in _REASONS_WITH_DATA),
         )
 
     def list_dependencies(self, stored: StoredObject) -> list[StoredObject]:
@@ -105,19 +114,18 @@ class _ObjectClassifier:
             # Set a provisional verdict first, so that a cycle of owners cannot recurse forever.
             self._verdicts[stored.key] = ObjectVerdict(DispositionReason.OWNER_GONE)
             known_outage = self._unavailable_apis.get(make_object_ref(stored.body).version)
-            is_named = stored.key in self._scope.named_keys
-            verdict = known_outage or self._classify_catching_api_errors(stored.body, is_named)
+            verdict = known_outage or self._classify_catching_api_errors(stored.key, stored.body)
             self._verdicts[stored.key] = verdict
         return self._verdicts[stored.key]
 
-    def _classify_catching_api_errors(self, body: ObjectBody, is_named: bool) -> ObjectVerdict:
+    def _classify_catching_api_errors(self, key: str, body: ObjectBody) -> ObjectVerdict:
         """Classify the object, and turn API errors into verdicts.
 
         OpenShift's own kinds are served by a separate API server, which can be down on its own.
         """
         ref = make_object_ref(body)
         try:
-            return self._classify_against_cluster(body, is_named)
+            return self._classify_against_cluster(key, body)
         except Forbidden as error:
             return ObjectVerdict(DispositionReason.FORBIDDEN, error.permission or error.message)
         except (Unreachable, UnexpectedOutput):
@@ -127,18 +135,20 @@ class _ObjectClassifier:
                 ref.version, ObjectVerdict(DispositionReason.UNAVAILABLE, ref.version)
             )
 
-    def _classify_against_cluster(self, body: ObjectBody, is_named: bool) -> ObjectVerdict:
+    def _classify_against_cluster(self, key: str, body: ObjectBody) -> ObjectVerdict:
         """Classify the object by its kind, its state in the backup, and its counterpart in the cluster."""
         ref = make_object_ref(body)
+        is_named = key in self._scope.named_keys
         is_record = ref.group_kind in object_traits.RECORD_KINDS
         if is_record and not is_named:  # a busy namespace has too many to list
             return ObjectVerdict(DispositionReason.RECORD)
         live = self._live_objects.find(ref)
         if live is not None and not is_being_deleted(live):
-            return _classify_existing(body, live)
+            return self._classify_existing(body, live)
         if is_record:
             return ObjectVerdict(DispositionReason.RECORD)
-        if is_being_deleted(body):
+        # The deletion of a claim stays pending for as long as a pod uses it.
+        if is_being_deleted(body) and key not in self._used_claim_keys:
             return ObjectVerdict(DispositionReason.WAS_DELETED)
         if object_traits.is_finished(body):
             return ObjectVerdict(DispositionReason.FINISHED)
@@ -215,12 +225,18 @@ class _ObjectClassifier:
                 return volume_verdict
         return volumes.classify_missing_claim(claim, live_volume, self._scope.find_body(volume_ref))
 
-
-def _classify_existing(body: ObjectBody, live: ObjectBody) -> ObjectVerdict:
-    match make_object_ref(body).group_kind:
-        case volumes.CLAIM_KIND:
-            return volumes.classify_live_claim(body, live)
-        case "Namespace" if uid_range := object_traits.get_uid_range(body):
-            if uid_range != object_traits.get_uid_range(live):
-                return ObjectVerdict(DispositionReason.OTHER_RANGE, uid_range)
-    return ObjectVerdict(DispositionReason.EXISTS)
+    def _classify_existing(self, body: ObjectBody, live: ObjectBody) -> ObjectVerdict:
+        match make_object_ref(body).group_kind:
+            case volumes.CLAIM_KIND:
+                volume_ref = volumes.make_volume_ref(body)
+                stored_volume = self._scope.find_body(volume_ref)
+                is_new_claim = text_at(live, "metadata", "uid") != text_at(body, "metadata", "uid")
+                live_volume = self._live_objects.find(volume_ref) if stored_volume and is_new_claim else None
+                verdict = volumes.classify_live_claim(body, live, stored_volume, live_volume)
+                if verdict.reason is DispositionReason.OTHER_VOLUME and self._allow_new_volumes:
+                    return verdict._replace(reason=DispositionReason.OTHER_VOLUME_ALLOWED)
+                return verdict
+            case "Namespace" if uid_range := object_traits.get_uid_range(body):
+                if uid_range != object_traits.get_uid_range(live):
+                    return ObjectVerdict(DispositionReason.OTHER_RANGE, uid_range)
+        return ObjectVerdict(DispositionReason.EXISTS)

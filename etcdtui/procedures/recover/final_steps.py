@@ -164,7 +164,7 @@ def _report_recovery(context: StepContext, decision: RecoverDecision) -> CheckRe
     present_keys = {item.key for item in items} - set(context.get_fact(_CHECK_STEP, "absent"))
     outcomes = determine_outcomes(items, present_keys)
     refused_count = sum(item.reason is DispositionReason.REFUSED for item in items)
-    if refused_count == len(decision.list_items(Disposition.CREATE)):
+    if refused_count and refused_count == len(decision.list_items(Disposition.CREATE)):
         first_refusal, *_ = result_text.describe_refusals(outcomes)
         return CheckResult(False, f"Nothing was recovered. {first_refusal} {result_text.RETRY_ADVICE}")
     next_steps = result_text.list_next_steps(decision, outcomes)
@@ -174,13 +174,13 @@ def _report_recovery(context: StepContext, decision: RecoverDecision) -> CheckRe
     if orphans := context.get_fact(_OWNERS_STEP, "orphans"):
         next_steps.append(
             f"{text.format_first_names(orphans)}: created without these owners, which are missing. "
-            "Recovering an owner later links them to it."
+            "Once an owner exists, recover the namespace again to link them."
         )
     problems = context.get_fact(_OWNERS_STEP, "problems") or []
     if problems:
         next_steps.append(
             "Helm or an operator may be unable to update objects that lack their field managers or owners. "
-            f"Fix the cause, delete them, and recover again. {text.format_first_names(problems)}"
+            f"Fix the cause, then recover again. {text.format_first_names(problems)}"
         )
     shortfalls = count_shortfalls(outcomes) | {"without managers or owners": len(problems)}
     facts = {

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 from urllib.parse import quote
 
-from etcdtui.errors import Forbidden, NotFound
+from etcdtui.errors import Forbidden, NotFound, UnexpectedOutput, Unreachable
 from etcdtui.openshift.json_values import dicts_at, text_at
 from etcdtui.procedures.engine.procedure import KubernetesApi
 from etcdtui.procedures.recover.object_bodies import ObjectBody, ObjectRef, make_object_ref
@@ -77,6 +77,17 @@ class LiveObjects:
         """Return the object, in another apiVersion if its own is not served."""
         version = self.find_served_version(ref)
         return self._get_if_found(self.find_object_path(ref._replace(version=version))) if version else None
+
+    def find_owner(self, ref: ObjectRef) -> ObjectBody | None:
+        """Like ``find``, but an owner that cannot be read counts as missing, unless the core API is down."""
+        try:
+            return self.find(ref)
+        except Forbidden:
+            return None
+        except (Unreachable, UnexpectedOutput):
+            if not ref.group:
+                raise
+            return None
 
     def find_crd(self, ref: ObjectRef) -> ObjectBody | None:
         """Return the definition of the object's kind, or None if it is built in or not served."""

@@ -43,7 +43,8 @@ _POD_COUNT_FIELDS = {
     "StatefulSet.apps": ("replicas", "updatedReplicas"),
     "DaemonSet.apps": ("currentNumberScheduled", "updatedNumberScheduled"),
 }
-_BUILT_IN_GROUPS_IN_KEYS = ("apiextensions.k8s.io", "apiregistration.k8s.io")
+# Their keys look like those of custom resources, but their status is known to be computed again.
+_GROUPS_WITH_DERIVED_STATUS = ("apiextensions.k8s.io", "apiregistration.k8s.io", "operators.coreos.com")
 _DERIVED_STATUS_FIELDS = {"conditions", "observedGeneration"}  # every operator computes these again
 
 
@@ -108,7 +109,7 @@ def iter_cautions(stored: StoredObject) -> Iterator[Caution]:
         yield Caution.MAY_RUN_AGAIN
     if has_pending_operation(body):
         yield Caution.OPERATION_DROPPED
-    is_custom = "." in stored.name.group and stored.name.group not in _BUILT_IN_GROUPS_IN_KEYS
+    is_custom = "." in stored.name.group and stored.name.group not in _GROUPS_WITH_DERIVED_STATUS
     if is_custom and dict_at(body, "status").keys() - _DERIVED_STATUS_FIELDS:
         yield Caution.STATUS_LOST
 

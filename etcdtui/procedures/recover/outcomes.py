@@ -65,6 +65,8 @@ def _determine_outcome(item: RecoveryItem, is_present: bool) -> ObjectOutcome:
             return ObjectOutcome(item, Outcome.RECREATED)
         case Disposition.LEFT_TO_CONTROLLER if item.awaited_after:
             return ObjectOutcome(replace(item, reason=DispositionReason.NOT_RECREATED), Outcome.FAILED)
+        case Disposition.HOLD_BACK if is_present and item.reason is DispositionReason.DATA_MISSING:
+            return ObjectOutcome(replace(item, reason=DispositionReason.STARTED_WITHOUT_DATA), Outcome.FAILED)
         case Disposition.UNRECOVERABLE:
             return ObjectOutcome(item, Outcome.FAILED)
     return ObjectOutcome(item, Outcome.SKIPPED)

@@ -96,6 +96,14 @@ def make_owner_patch(
     return {"metadata": {"resourceVersion": version, "ownerReferences": [*references, *added]}}
 
 
+def can_restore_ownership(live_objects: LiveObjects, stored: ObjectBody) -> bool:
+    """Return whether the object is a recovered one that lacks its managers, or owners that exist."""
+    live = live_objects.find(make_object_ref(stored))
+    if live is None or not is_recovered_copy(stored, live):
+        return False
+    return bool(make_manager_patch(stored, live) or make_owner_patch(stored, live, live_objects.find_owner))
+
+
 def restore_ownership(
     live_objects: LiveObjects, stored: ObjectBody, before_change: Callable[[], None]
 ) -> OwnershipResult:
@@ -110,7 +118,7 @@ def restore_ownership(
             return OwnershipResult()
         problem = _patch_until_complete(live_objects, stored, live, before_change)
         owners = (ref.make_owner_ref(entry) for entry in dicts_at(stored, "metadata", "ownerReferences"))
-        missing = (owner for owner in owners if live_objects.find(owner) is None)
+        missing = (owner for owner in owners if live_objects.find_owner(owner) is None)
         return OwnershipResult(tuple(f"{owner.kind} {owner.name}" for owner in missing), problem)
     except (Forbidden, InvalidObject) as error:
         return OwnershipResult(problem=error.message)
@@ -129,7 +137,7 @@ def _patch_until_complete(
             if patch := make_manager_patch(stored, live):
                 before_change()
                 live = live_objects.api.patch(path, patch)
-            if patch := make_owner_patch(stored, live, live_objects.find):
+            if patch := make_owner_patch(stored, live, live_objects.find_owner):
                 before_change()
                 live_objects.api.patch(path, patch)
             return ""

@@ -29,6 +29,7 @@ from etcdtui.procedures.recover.dispositions import decide_dispositions
 from etcdtui.procedures.recover.live_objects import CachedLiveObjects, LiveObjects, make_namespace_ref
 from etcdtui.procedures.recover.object_bodies import ObjectBody, make_object_ref
 from etcdtui.procedures.recover.outcomes import count_shortfalls, determine_outcomes
+from etcdtui.procedures.recover.ownership import can_restore_ownership
 from etcdtui.procedures.recover.presence import find_present_keys
 from etcdtui.procedures.recover.scope import RecoveryScope
 from etcdtui.procedures.recover.selection import ObjectChoice, read_scope
@@ -174,11 +175,14 @@ def decide_recovery(
     if not namespace_check.allowed:
         raise NotAllowed(namespace_check.reason, code=namespace_check.code)
     items = decide_dispositions(scope, live_objects, allow_new_volumes=allow_new_volumes)
-    decision = RecoverDecision(source, namespaces, items, allow_new_volumes=allow_new_volumes)
+    decision = RecoverDecision(source, namespaces, items)
     bodies = {stored.key: stored.body for stored in (*scope.related, *scope.selected) if stored.body}
-    if not decision.list_items(Disposition.CREATE):
-        raise _explain_empty_plan(decision, find_present_keys(items, bodies, live_objects))
-    return _run_server_dry_run(decision, bodies, live_objects)
+    if decision.list_items(Disposition.CREATE):
+        return _run_server_dry_run(decision, bodies, live_objects)
+    existing_bodies = (bodies[item.key] for item in decision.list_items(Disposition.EXISTS))
+    if unlinked_count := sum(can_restore_ownership(live_objects, body) for body in existing_bodies):
+        return replace(decision, unlinked_count=unlinked_count)
+    raise _explain_empty_plan(decision, find_present_keys(items, bodies, live_objects))
 
 
 def _explain_empty_plan(decision: RecoverDecision, present_keys: set[str]) -> NotAllowed:

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
-from etcdtui.errors import Forbidden
 from etcdtui.openshift.json_values import text_at
 from etcdtui.procedures.recover.decision import Disposition, RecoveryItem
 from etcdtui.procedures.recover.live_objects import CachedLiveObjects
 from etcdtui.procedures.recover.object_bodies import ObjectBody, ObjectRef, is_being_deleted, make_object_ref
-from etcdtui.procedures.recover.scope import find_controller_entry, name_top_owner
+from etcdtui.procedures.recover.scope import Identity, find_controller_entry, name_top_owner
 
-CHECKED_DISPOSITIONS = (Disposition.CREATE, Disposition.EXISTS, Disposition.LEFT_TO_CONTROLLER)
+CHECKED_DISPOSITIONS = (
+    Disposition.CREATE,
+    Disposition.EXISTS,
+    Disposition.LEFT_TO_CONTROLLER,
+    Disposition.HOLD_BACK,
+)
 # Their names contain a hash or a number that may be different the next time.
 _RENAMED_KINDS = {"ReplicaSet.apps", "ReplicationController", "ControllerRevision.apps"}
 
@@ -25,7 +29,7 @@ def find_present_keys(
     A replacement has the same kind and the same top owner, and stands for one item only.
     """
     refs = {item.key: make_object_ref(bodies[item.key]) for item in items if item.key in bodies}
-    stored_identities = {ref.identity for ref in refs.values()}
+    stored_bodies = {ref.identity: bodies[key] for key, ref in refs.items()}
     spare_counts: dict[tuple[str, str], Counter[str]] = {}  # for each kind and namespace, by top owner
     present_keys = set()
     for item in items:
@@ -35,12 +39,16 @@ def find_present_keys(
         live = live_objects.find(ref)
         if live is not None and not is_being_deleted(live):
             present_keys.add(item.key)
-        elif item.top_owner and _has_generated_name(bodies[item.key]):
+        elif item.disposition is Disposition.LEFT_TO_CONTROLLER and _has_generated_name(bodies[item.key]):
+            # The plans of earlier versions do not name the owner.
+            top_owner = item.top_owner or name_top_owner(
+                bodies[item.key], lambda owner: stored_bodies.get(owner.identity)
+            )
             collection = (ref.group_kind, ref.namespace)
             if collection not in spare_counts:
-                spare_counts[collection] = _count_new_objects(ref, stored_identities, live_objects)
-            if spare_counts[collection][item.top_owner] > 0:
-                spare_counts[collection][item.top_owner] -= 1
+                spare_counts[collection] = _count_new_objects(ref, stored_bodies.keys(), live_objects)
+            if top_owner and spare_counts[collection][top_owner] > 0:
+                spare_counts[collection][top_owner] -= 1
                 present_keys.add(item.key)
     return present_keys
 
@@ -52,18 +60,11 @@ def _has_generated_name(body: ObjectBody) -> bool:
 
 
 def _count_new_objects(
-    ref: ObjectRef, stored_identities: set[tuple[str, str, str]], live_objects: CachedLiveObjects
+    ref: ObjectRef, stored_identities: Collection[Identity], live_objects: CachedLiveObjects
 ) -> Counter[str]:
     """Count the live objects of this kind and namespace that the backup lacks, by their top owner."""
-
-    def find_owner(owner: ObjectRef) -> ObjectBody | None:
-        try:
-            return live_objects.find(owner)
-        except Forbidden:  # this ends the chain of owners
-            return None
-
     return Counter(
-        name_top_owner(body, find_owner)
+        name_top_owner(body, live_objects.find_owner)
         for body in live_objects.list_by_name(ref).values()
         if make_object_ref(body).identity not in stored_identities and not is_being_deleted(body)
     )

@@ -21,13 +21,18 @@ REMARK_BY_REASON: Mapping[DispositionReason, Remark] = {
         "the volume is being deleted",
         "Set its persistentVolumeReclaimPolicy to Retain now. If its disk still exists, recover again.",
     ),
+    DispositionReason.STARTED_WITHOUT_DATA: Remark(
+        "started by someone else, although these claims lack their old volumes",
+        "Stop it, and pause whatever deploys it, until the data is back.",
+    ),
     DispositionReason.OTHER_VOLUME: Remark(
         "exists, but is not bound to its old volume",
-        "If you need the old data, check that the old volume has the policy Retain, then delete this claim "
-        "with the workloads that use it, and recover again.",
+        "Check which volume has the data. To return to the old one if it still exists, set both to Retain, "
+        "delete the claim and its workloads, and recover again. To keep the new one, {allow}",
     ),
     DispositionReason.VOLUME_MISSING: Remark(
-        "the volume is gone", "Restore its data from a backup of your storage, into a claim with this name."
+        "the volume is gone",
+        "Restore its data from a backup of your storage into a claim with this name, then {allow}",
     ),
     DispositionReason.VOLUME_TAKEN: Remark(
         "the volume or its disk is in use elsewhere", "Check who uses it before you release it."
@@ -35,14 +40,21 @@ REMARK_BY_REASON: Mapping[DispositionReason, Remark] = {
     DispositionReason.DATA_MISSING: Remark(
         "held back, because these claims lack their old volumes", "To start without those volumes, {allow}"
     ),
-    DispositionReason.VOLUME_GONE: Remark("created empty, without the old volume"),
+    DispositionReason.VOLUME_GONE: Remark(
+        "created empty, without the old volume", "If that volume still exists, set its policy to Retain now."
+    ),
+    DispositionReason.OTHER_VOLUME_ALLOWED: Remark("stays on another volume than before"),
+    DispositionReason.OTHER_SUBJECTS: Remark(
+        "created by someone else, without these subjects", "Add them again."
+    ),
     DispositionReason.OTHER_RANGE: Remark(
         "now has a different UID range, so pods may be unable to read their old files"
     ),
     DispositionReason.RANGE_SHARED: Remark("gets its old UID range, which another namespace now uses"),
     DispositionReason.REFUSED: Remark("refused by the API"),
     DispositionReason.ABSENT: Remark(
-        "not in the cluster at the end", "Look for a controller that deletes it, then recover again."
+        "not in the cluster at the end",
+        "Recover again. If it disappears, look for a controller that deletes it.",
     ),
     DispositionReason.NOT_RECREATED: Remark(
         "not recreated by the controller in time", "It may still be starting. Check the owner's events."
@@ -70,12 +82,13 @@ REMARK_BY_REASON: Mapping[DispositionReason, Remark] = {
     DispositionReason.VOLUME_KEPT: Remark("bound to the retained volume again"),
     DispositionReason.OWNER_HELD_BACK: Remark("the owner is held back"),
     DispositionReason.ONE_SHOT: Remark(
-        "taken for a one-time request, which would run again", "To create it anyway, recover it by name."
+        "looks like a one-time request, which would run again", "To create it anyway, recover it by name."
     ),
     DispositionReason.FINISHED: Remark("finished, so not started again", "To print it, run: {extract}"),
     DispositionReason.WAS_DELETED: Remark("being deleted at the time of the backup", "Use an older backup."),
     DispositionReason.LEFT_TO_OLM: Remark(
-        "left to OLM, which creates it when it installs the operator", "Check the operator's install plan."
+        "left to OLM, which creates it when it installs the operator",
+        "Check whether its install plan needs approval.",
     ),
     DispositionReason.OWNED: Remark(
         "the owner exists and has not recreated it", "To create it anyway, recover it by name."

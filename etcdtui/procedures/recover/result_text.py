@@ -68,9 +68,14 @@ def list_next_steps(decision: RecoverDecision, outcomes: Sequence[ObjectOutcome]
     """List what the user has to take care of, given how each object really ended."""
     refusals = describe_refusals(outcomes)
     skipped_items = [result.item for result in outcomes if result.outcome is Outcome.SKIPPED]
+    items_with_remarks = tuple(
+        result.item
+        for result in outcomes
+        if (result.outcome, result.item.reason) != (Outcome.RECREATED, DispositionReason.LEFT_TO_OLM)
+    )
     return [
         *text.describe_named_skips(decision, skipped_items),
         *refusals,
         *([RETRY_ADVICE] if refusals else []),
-        *text.list_follow_ups(replace(decision, items=tuple(result.item for result in outcomes))),
+        *text.list_follow_ups(replace(decision, items=items_with_remarks)),
     ]

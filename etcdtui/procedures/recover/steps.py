@@ -69,7 +69,7 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
     gate = Gate(
         GateKind.PHRASE if decision.phrase else GateKind.CONFIRM,
         decision.phrase,
-        f"Create {text.describe_target(decision)} from the backup {source.stamp}? Any workloads will start.",
+        text.format_question(decision),
         action="Recover",
     )
     items_by_stage: dict[RecoveryStage, list[RecoveryItem]] = {}
@@ -81,7 +81,7 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
         Step(
             "confirm",
             "Confirm the recovery",
-            "Existing objects are not changed.",
+            "Existing objects are not overwritten.",
             gate=gate,
             skippable=False,
         ),
@@ -98,7 +98,7 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
                 f"create {stage}",
                 _STAGE_TITLES[stage],
                 f"{text.format_first_names([str(item) for item in items], MAX_NAMES_PER_STEP)}.",
-                LocalWork(_create_objects(items, bodies, decision.allow_new_volumes)),
+                LocalWork(_create_objects(items, bodies)),
                 prechecks=(_precheck_namespaces(decision.namespaces),),
                 cancel_note="Objects that were already created remain.",
                 skippable=False,
@@ -187,7 +187,6 @@ def _create_objects(
     report: Reporter,
     items: Sequence[RecoveryItem],
     bodies: Mapping[str, ObjectBody],
-    allow_new_volumes: bool,
 ) -> CheckResult:
     """Create the items one by one, and record those that were not created as planned."""
     live_objects = LiveObjects(retry_while_unreachable(report, context.get_api_client))
@@ -200,7 +199,7 @@ def _create_objects(
     for number, item in enumerate(items, 1):
         ref = make_object_ref(bodies[item.key])
         _wait_until_served(report, live_objects, ref, deadline)
-        claims = [] if allow_new_volumes else [bodies[key] for key in item.claims]
+        claims = [bodies[key] for key in item.claims]
         create = partial(create_object, live_objects, item, bodies[item.key], required_claims=claims)
         result = retry_while_unreachable(report, partial(create, before_change=report.check_before_change))
         if result.refusal and ref.group_kind == "Namespace":  # nothing can be created in it

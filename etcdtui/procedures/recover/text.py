@@ -40,7 +40,7 @@ _INFORMATIONAL_REASONS = (
     DispositionReason.FINISHED,
     DispositionReason.ONE_SHOT,
     DispositionReason.WAS_DELETED,
-    DispositionReason.LEFT_TO_OLM,
+    DispositionReason.OTHER_VOLUME_ALLOWED,
     DispositionReason.CREDENTIAL,
 )
 _UNMENTIONED_REASONS = (
@@ -60,11 +60,20 @@ _ACTIONABLE_REASONS = tuple(
 
 def describe_target(decision: RecoverDecision) -> str:
     items_to_create = decision.list_items(Disposition.CREATE)
+    if not items_to_create:
+        return f"the field managers and owners of {format_count(decision.unlinked_count, 'object')}"
     if len(items_to_create) == 1:
         item = items_to_create[0]
         return f"only the empty {item}" if parse_object_name(item.key).is_namespace else str(item)
     namespace_text = f" of {sanitize(decision.namespaces[0])}" if len(decision.namespaces) == 1 else ""
     return f"{format_number(len(items_to_create))} objects{namespace_text}"
+
+
+def format_question(decision: RecoverDecision) -> str:
+    target = f"{describe_target(decision)} from the backup {decision.source.stamp}"
+    if decision.list_items(Disposition.CREATE):
+        return f"Create {target}? Any workloads will start."
+    return f"Restore {target}? An earlier recovery created these objects."
 
 
 def format_kind_counts(items: Sequence[RecoveryItem]) -> str:

@@ -10,9 +10,17 @@ from etcdtui.openshift.json_values import dict_at, dicts_at, text_at, value_at
 from etcdtui.openshift.objects.backup_objects import StoredObject
 from etcdtui.procedures.recover.decision import DispositionReason, ObjectVerdict
 from etcdtui.procedures.recover.object_bodies import ObjectBody, ObjectRef, is_being_deleted, make_object_ref
+from etcdtui.procedures.recover.ownership import is_recovered_copy
 from etcdtui.procedures.recover.scope import Identity, RecoveryScope
 
 CLAIM_KIND, VOLUME_KIND = "PersistentVolumeClaim", "PersistentVolume"
+# These start workloads without owning them, so they may need any claim that is used in their namespace.
+_DEPLOYER_KINDS = {
+    "Application.argoproj.io",
+    "ApplicationSet.argoproj.io",
+    "HelmRelease.helm.toolkit.fluxcd.io",
+    "Kustomization.kustomize.toolkit.fluxcd.io",
+}
 _PROVISIONER_ANNOTATION = "pv.kubernetes.io/provisioned-by"
 _ORDINAL_SUFFIX_PATTERN = re.compile(r"(.+)-(\d{1,9})")
 
@@ -29,11 +37,20 @@ def is_retained(volume: ObjectBody | None) -> bool:
     return text_at(volume, "spec", "persistentVolumeReclaimPolicy") == "Retain"
 
 
-def classify_live_claim(stored_claim: ObjectBody, live_claim: ObjectBody) -> ObjectVerdict:
+def classify_live_claim(
+    stored_claim: ObjectBody,
+    live_claim: ObjectBody,
+    stored_volume: ObjectBody | None = None,
+    live_volume: ObjectBody | None = None,
+) -> ObjectVerdict:
     """Decide whether a claim that exists still has the volume that it had in the backup."""
+    if not _holds_lasting_data(stored_claim):
+        return ObjectVerdict(DispositionReason.EXISTS)
     old_name, new_name = get_volume_name(stored_claim), get_volume_name(live_claim)
-    if old_name and new_name != old_name:
+    if new_name != old_name:
         return ObjectVerdict(DispositionReason.OTHER_VOLUME, f"was {old_name}, now {new_name or 'unbound'}")
+    if _was_provisioned_again(live_volume, stored_volume):
+        return ObjectVerdict(DispositionReason.OTHER_VOLUME, f"{old_name} was provisioned again")
     return ObjectVerdict(DispositionReason.EXISTS)
 
 
@@ -42,9 +59,11 @@ def classify_missing_claim(
 ) -> ObjectVerdict:
     """Decide whether a claim that was bound can be bound again to its volume in the cluster."""
     ref, volume_name = make_object_ref(claim), get_volume_name(claim)
-    if live_volume is None or _was_provisioned_again(live_volume, stored_volume):
-        return ObjectVerdict(DispositionReason.VOLUME_MISSING, volume_name)
     claim_ref = dict_at(live_volume, "spec", "claimRef")
+    # A volume that is reserved for the claim by name alone was prepared for it by hand.
+    is_reserved = bool(claim_ref) and not claim_ref.get("uid")
+    if live_volume is None or (not is_reserved and _was_provisioned_again(live_volume, stored_volume)):
+        return ObjectVerdict(DispositionReason.VOLUME_MISSING, volume_name)
     if claim_ref and (claim_ref.get("namespace"), claim_ref.get("name")) != (ref.namespace, ref.name):
         return ObjectVerdict(DispositionReason.VOLUME_TAKEN, volume_name)
     if is_being_deleted(live_volume) or (claim_ref.get("uid") and not is_retained(live_volume)):
@@ -52,12 +71,14 @@ def classify_missing_claim(
     return ObjectVerdict(DispositionReason.VOLUME_KEPT, volume_name)
 
 
-def _was_provisioned_again(live_volume: ObjectBody, stored_volume: ObjectBody | None) -> bool:
+def _was_provisioned_again(live_volume: ObjectBody | None, stored_volume: ObjectBody | None) -> bool:
     """Provisioners of local disks wipe a released disk, and offer it again under the same name."""
     return (
         stored_volume is not None
+        and live_volume is not None
+        and bool(dict_at(live_volume, "spec", "local"))
         and text_at(live_volume, "metadata", "uid") != text_at(stored_volume, "metadata", "uid")
-        and not value_at(live_volume, "spec", "claimRef")
+        and not is_recovered_copy(stored_volume, live_volume)
         and _PROVISIONER_ANNOTATION in dict_at(live_volume, "metadata", "annotations")
     )
 
@@ -114,6 +135,8 @@ def list_claims_by_user(scope: RecoveryScope) -> Mapping[Identity, Sequence[Stor
     claims_by_user: dict[Identity, dict[str, StoredObject]] = defaultdict(dict)
     for body in scope.iter_bodies() if claims_by_name else ():
         ref = make_object_ref(body)
+        if is_being_deleted(body):
+            continue
         if ref.group_kind == CLAIM_KIND:
             names, direct_users = {ref.name}, set()
         else:
@@ -122,12 +145,20 @@ def list_claims_by_user(scope: RecoveryScope) -> Mapping[Identity, Sequence[Stor
         claims = [claim for name in sorted(names) if (claim := claims_by_name.get((ref.namespace, name)))]
         for user in direct_users | scope.list_all_owners(body) if claims else ():
             claims_by_user[user].update((claim.key, claim) for claim in claims)
+    used_claims = {key: claim for claims in claims_by_user.values() for key, claim in claims.items()}
+    for user in scope.objects_by_identity:
+        kind, namespace, _ = user
+        if kind in _DEPLOYER_KINDS:
+            neighbours = {
+                key: claim for key, claim in used_claims.items() if claim.name.namespace == namespace
+            }
+            claims_by_user[user].update(neighbours)
     return {user: list(claims.values()) for user, claims in claims_by_user.items()}
 
 
 def _holds_lasting_data(claim: ObjectBody) -> bool:
     owner_kinds = {entry.get("kind") for entry in dicts_at(claim, "metadata", "ownerReferences")}
-    return bool(get_volume_name(claim)) and "Pod" not in owner_kinds and not is_being_deleted(claim)
+    return bool(get_volume_name(claim)) and "Pod" not in owner_kinds
 
 
 def _iter_claim_names(value: object) -> Iterator[str]:

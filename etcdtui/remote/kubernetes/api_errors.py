@@ -39,8 +39,13 @@ from etcdtui.errors import (
 )
 from etcdtui.guidance.current_hints import format_help_command
 from etcdtui.openshift import oc_command
+from etcdtui.openshift.json_values import dict_at
 from etcdtui.remote.kubernetes.redaction import redact_object_contents
 
+_OWNERSHIP_FIELDS = {"managedFields", "ownerReferences"}
+_ADMISSION_PATTERN = re.compile(
+    r"""(admission webhook|ValidatingAdmissionPolicy) ["'][a-z0-9.-]{1,253}["']"""
+)
 _FAILED_WEBHOOK_PATTERN = re.compile(r'failed calling webhook "(?P<name>[a-z0-9.-]{1,253})"')
 _MISSING_PERMISSION_PATTERN = re.compile(
     r'User "(?P<user>[^"]+)" cannot (?P<verb>\S+) resource "(?P<resource>[^"]+)"'
@@ -183,10 +188,10 @@ def make_status_error(
     path = request.path
     if request.verb == "create" and request.body:
         reason = redact_object_contents(reason, request.body)
-    elif request.verb == "patch" and oc_command.parse_target(path).kind == "secret":
-        # Admission sees the whole Secret and may quote values, which the patch does not contain.
-        permission = _MISSING_PERMISSION_PATTERN.search(reason)
-        reason = permission[0] if permission else _parse_status_reason(body) or "no reason given"
+    elif request.verb == "patch" and _OWNERSHIP_FIELDS & dict_at(request.body, "metadata").keys():
+        # Admission sees the whole object and may quote secret values, which this patch does not contain.
+        refuser = _MISSING_PERMISSION_PATTERN.search(reason) or _ADMISSION_PATTERN.search(reason)
+        reason = refuser[0] if refuser else _parse_status_reason(body) or "no reason given"
     if status == 401:
         write_note = " Nothing was written." if request.is_write else ""
         return AuthFailed(

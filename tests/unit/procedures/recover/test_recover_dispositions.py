@@ -145,6 +145,13 @@ def make_finished_job(condition):
         ),
         (make_object("Secret", "operator", OWNED_BY_OPERATOR), [OPERATOR], [], DispositionReason.MISSING),
         (make_revision(1), [make_revision(2), DEPLOYMENT], [], DispositionReason.OLD_REVISION),
+        (REPLICAS | {"spec": {"replicas": 0}}, [DEPLOYMENT], [], DispositionReason.OLD_REVISION),
+        (
+            make_object("ControllerRevision", "size", make_owned_metadata(WIDGET)),
+            [WIDGET],
+            [],
+            DispositionReason.MISSING,
+        ),
         (make_revision(10), [make_revision(2), DEPLOYMENT], [], DispositionReason.OWNED),
         (REPLICAS, [DEPLOYMENT | {"spec": {"paused": True}}], [], DispositionReason.OWNER_PAUSED),
         (

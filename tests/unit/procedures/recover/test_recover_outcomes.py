@@ -34,7 +34,7 @@ RANDOM_KINDS = (
     "Secret", "ConfigMap", "Service", "Endpoints", "Event", "Deployment", "ReplicaSet", "StatefulSet", "Pod",
     "Job", "Widget", "PersistentVolumeClaim", "ClusterServiceVersion",
 )  # fmt: skip
-SHORTFALLS = ("data-missing", "owner-held-back", "volume-gone", "other-volume")
+SHORTFALLS = ("data-missing", "owner-held-back", "owner-paused", "volume-gone", "other-volume")
 FINISHED_JOB = make_object("Job", "once", status={"completionTime": "2026-09-20T03:00:00Z"})
 
 
@@ -77,6 +77,15 @@ def test_named_object_that_has_finished_is_refused_and_not_reported_as_present(c
 def test_recovery_that_creates_only_the_namespace_of_a_named_object_is_incomplete(cluster):
     cluster.back_up([NAMESPACE, FINISHED_JOB])
     assert cluster.run(cluster.plan(object_filter="job/once")).incomplete == "1 requested but skipped"
+
+
+def test_subjects_that_a_role_binding_lacks_are_named_if_the_cluster_created_it_first(cluster):
+    generated, added = {"kind": "Group", "name": "shop"}, {"kind": "Group", "name": "staging"}
+    cluster.back_up([NAMESPACE, make_object("RoleBinding", "pullers", subjects=[generated, added])])
+    cluster.api.on_created = lambda body: cluster.api.add(
+        make_object("RoleBinding", "pullers", subjects=[generated])
+    )
+    assert "RoleBinding pullers (staging)" in cluster.run(cluster.plan()).next_steps[0]
 
 
 def test_journal_names_the_objects_that_were_left_out(cluster):

@@ -2,7 +2,8 @@
 
 import json
 
-from etcdtui.errors import Forbidden
+from etcdtui.errors import Forbidden, Unreachable
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.recover.ownership import make_manager_patch, make_owner_patch
 from etcdtui.remote.kubernetes.api_errors import ApiRequest, make_status_error
 from tests.support.shop_namespace import NAMESPACE, PASSWORD, find_path, make_object, make_owned_metadata
@@ -30,8 +31,23 @@ def test_orphan_is_named_and_gets_its_owner_from_a_later_recovery(cluster):
     cluster.back_up([NAMESPACE, WIDGET, OWNED_SECRET])
     finished = cluster.run(cluster.plan(object_filter="secret/password"))
     assert "Secret password (Widget one)" in finished.next_steps[0]
-    cluster.run(cluster.plan())
+    cluster.run(cluster.plan(object_filter="widget/one"))
+    procedure = cluster.plan()
+    assert "owners of 1 object" in procedure.title and not cluster.run(procedure).incomplete
     assert get_metadata(cluster, OWNED_SECRET)["ownerReferences"]
+    assert cluster.get_refusal_code() is Refusal.NOTHING_TO_DO
+
+
+def test_object_whose_owner_has_an_unavailable_api_is_created_without_it(cluster):
+    def get(path, get_normally=cluster.api.get):
+        if "example.com" in path:
+            raise Unreachable("503")
+        return get_normally(path)
+
+    cluster.back_up([NAMESPACE, WIDGET, OWNED_SECRET])
+    cluster.api.get = get
+    assert cluster.run(cluster.plan()).incomplete == "1 failed"
+    assert cluster.list_created() == ["shop", "password"]
 
 
 def test_object_that_someone_else_created_gets_neither_managers_nor_owners(cluster):
@@ -50,6 +66,9 @@ def test_recovery_is_incomplete_if_the_managers_cannot_be_restored(cluster):
     cluster.api.patch = forbid
     finished = cluster.run(cluster.plan())
     assert finished.incomplete == "1 without managers or owners" and "may not patch" in finished.next_steps[0]
+    del cluster.api.patch
+    assert not cluster.run(cluster.plan()).incomplete
+    assert get_metadata(cluster, WIDGET)["managedFields"] == [HELM]
 
 
 def test_manager_that_wrote_since_the_creation_keeps_its_entry():
@@ -64,7 +83,10 @@ def test_object_that_was_adopted_gets_no_second_controller():
     assert make_owner_patch(OWNED_SECRET, adopted, lambda ref: WIDGET) is None
 
 
-def test_refused_patch_of_a_secret_does_not_quote_the_policy_message():
-    status = json.dumps({"reason": "Invalid", "message": f"policy denies {PASSWORD}"}).encode()
-    request = ApiRequest("patch", "/api/v1/namespaces/shop/secrets/db", (1, 1), {"metadata": {}})
-    assert PASSWORD not in str(make_status_error("api", "kubeconfig", request, 422, status))
+def test_refused_ownership_patch_names_the_webhook_without_quoting_its_message():
+    message = f'admission webhook "check.example.com" denied the request: bad key {PASSWORD}'
+    status = json.dumps({"reason": "Invalid", "message": message}).encode()
+    path = "/apis/route.openshift.io/v1/namespaces/shop/routes/web"
+    request = ApiRequest("patch", path, (1, 1), {"metadata": {"managedFields": [HELM]}})
+    error = make_status_error("api", "kubeconfig", request, 422, status)
+    assert "check.example.com" in str(error) and PASSWORD not in str(error)

@@ -21,6 +21,11 @@ DATABASE = make_object(
     "StatefulSet", "pg", spec={"replicas": 1, "volumeClaimTemplates": [{"metadata": {"name": "data"}}]}
 )
 WIDGET = make_object("Widget", "kafka")
+PROVISIONED_AGAIN = {
+    "uid": "new",
+    "annotations": {"pv.kubernetes.io/provisioned-by": "local-volume-provisioner"},
+}
+WIPED_DISK = make_object("PersistentVolume", "disk", PROVISIONED_AGAIN, spec={"local": {"path": "/dev/sdb"}})
 
 
 def make_claim(name, volume="disk", metadata=None):
@@ -85,9 +90,10 @@ def test_volume_is_not_created_if_its_disk_is_in_use_under_another_name(cluster)
 
 
 def test_local_disk_that_was_wiped_and_offered_again_is_not_the_old_volume(cluster):
-    metadata = {"uid": "new", "annotations": {"pv.kubernetes.io/provisioned-by": "local-volume-provisioner"}}
     finished = recover(
-        cluster, [WEB, CLAIM, make_volume("Delete")], [make_object("PersistentVolume", "disk", metadata)]
+        cluster,
+        [WEB, CLAIM, make_volume("Delete")],
+        [WIPED_DISK],
     )
     assert list_names(finished, "failed", "volume-missing") == ["PersistentVolumeClaim data"]
 
@@ -116,3 +122,54 @@ def test_workload_is_held_back_if_its_claim_appears_on_another_volume_after_plan
     cluster.api.add(make_claim("data", "fresh"))
     finished = cluster.run(procedure)
     assert "web" not in cluster.list_created() and finished.incomplete == "1 held back, 1 without data"
+
+
+def test_allowing_new_volumes_does_not_waive_a_volume_that_the_plan_promised(cluster):
+    cluster.reject("data", InvalidObject("exceeded quota"))
+    recover(cluster, [WEB, CLAIM], [make_volume()], allow_new_volumes=True)
+    assert "web" not in cluster.list_created()
+
+
+def test_recovery_is_complete_on_a_claim_that_the_user_restored_and_allowed(cluster):
+    finished = recover(cluster, [WEB, CLAIM], [NAMESPACE, make_claim("data", "copy")], allow_new_volumes=True)
+    assert "web" in cluster.list_created() and not finished.incomplete
+
+
+@pytest.mark.parametrize(("workloads", "is_recovered"), [([WEB], True), ([], False)])
+def test_claim_whose_deletion_was_pending_is_recovered_only_if_it_was_in_use(
+    cluster, workloads, is_recovered
+):
+    claim = make_claim("data", metadata={"deletionTimestamp": "2026-09-01T00:00:00Z"})
+    recover(cluster, [*workloads, claim], [make_volume()])
+    assert ("data" in cluster.list_created()) == is_recovered
+
+
+def test_new_claim_on_a_local_disk_that_was_wiped_holds_the_workload_back(cluster):
+    finished = recover(
+        cluster, [WEB, CLAIM, make_volume()], [WIPED_DISK, make_claim("data", metadata={"uid": "new"})]
+    )
+    assert finished.incomplete == "1 held back, 1 without data"
+
+
+def test_ephemeral_claim_on_a_new_volume_is_no_loss(cluster):
+    pod = make_object("Pod", "pg-0")
+    stored, live = (make_claim("tmp", volume, make_owned_metadata(pod)) for volume in ("old", "new"))
+    assert not recover(cluster, [pod, stored], [pod, live]).incomplete
+
+
+def test_argo_cd_application_is_held_back_with_the_workloads_of_its_namespace(cluster):
+    cluster.api.kinds["argoproj.io/v1alpha1"] = "Application"
+    application = WIDGET | {"apiVersion": "argoproj.io/v1alpha1", "kind": "Application"}
+    finished = recover(cluster, [WEB, CLAIM, application])
+    assert list_names(finished, "skipped", "data-missing") == ["Deployment web", "Application kafka"]
+
+
+def test_held_back_workload_that_someone_else_starts_has_failed(cluster):
+    cluster.api.on_created = lambda body: cluster.api.add(WEB)
+    assert list_names(recover(cluster, [WEB, CLAIM]), "failed", "started-without-data") == ["Deployment web"]
+
+
+def test_config_map_that_owns_a_claim_is_created_before_it(cluster):
+    owner = make_object("ConfigMap", "release")
+    claim = make_claim("data", metadata=make_owned_metadata(owner))
+    assert not recover(cluster, [owner, claim], [make_volume()]).incomplete
