@@ -33,3 +33,22 @@ def start_api_server(directory, *options, quota=2**30):
             stack.callback(stack.enter_context(subprocess.Popen(args, cwd=directory)).kill)
         wait_until(lambda: kubectl("get", "--raw=/readyz", check=False))
         yield kubectl, etcd
+
+
+@contextmanager
+def start_controller_manager(directory):
+    """Run the genuine controllers for the server that was started in ``directory``."""
+    options = f"""
+        --kubeconfig={directory}/kubeconfig --leader-elect=false --secure-port=0
+        --service-account-private-key-file={directory}/api.key --root-ca-file={directory}/ca.crt
+        --kube-api-qps=200 --kube-api-burst=400 --pvclaimbinder-sync-period=1s
+        --flex-volume-plugin-dir={directory}/plugins
+    """.split()
+    with (
+        (directory / "controllers.log").open("w") as log,
+        subprocess.Popen((KUBERNETES / "bin/kube-controller-manager", *options), stderr=log) as process,
+    ):
+        try:
+            yield
+        finally:
+            process.kill()

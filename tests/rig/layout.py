@@ -9,6 +9,7 @@ FILES = Path(__file__).parent / "files"
 BUILD = Path(__file__).parents[2] / "build"
 ETCD = BUILD / "etcd"
 KUBERNETES = BUILD / "rig/kubernetes"
+HELM = BUILD / "rig/helm/bin/helm"
 DEBIAN = BUILD / "rig/node"
 MONITORING = BUILD / "rig/monitoring"  # Debian's Prometheus and curl
 UP = BUILD / "rig/up"  # all that a running rig writes
