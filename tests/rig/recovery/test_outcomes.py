@@ -118,7 +118,7 @@ def test_webhook_that_refuses_its_own_deployment_is_named_with_its_failure_polic
 
     assert not project.find("deployment/checker")
     assert "house-rules" in result.output and "failurePolicy" in result.output
-    assert "not known" not in result.output
+    assert "unknown whether" not in result.output
     assert result.code == 1
     assert (result.outcomes["Service checker"], result.outcomes["Deployment checker"]) == (
         "created",
