@@ -13,7 +13,7 @@ from tests.rig.recovery.manifests import (
     make_secret,
     make_workload,
 )
-from tests.rig.recovery.project import list_managers, list_owner_uids, wait_for_result
+from tests.rig.recovery.project import list_managers, list_owner_uids
 from tests.rig.recovery.webhook import hold_requests
 from tests.support.waiting import poll_until
 
@@ -115,35 +115,27 @@ def test_killed_recovery_restores_managers_and_owners_when_it_is_resumed(
 
 
 def make_subscription(name, installed):
-    spec = {"name": name, "source": "catalog", "installPlanApproval": "Automatic"}
+    spec = {"name": name, "source": "catalog", "installPlanApproval": "Manual"}
     return make_custom_resource("Subscription", name, spec=spec, status={"installedCSV": installed})
 
 
-def install_operator(project):
-    """Do what OLM does for a Subscription. Its owner references do not claim to be the controller."""
-    project.apply(make_custom_resource(CSV, "queue.v1"), manager="olm")
+def test_deployment_and_account_of_a_subscribed_operator_are_left_to_olm(project):
+    project.apply(make_subscription("queue", "queue.v1"), make_custom_resource(CSV, "queue.v1"))
+    # OLM does not mark the owner as the controller.
     owned = make_owned_metadata(project.find("clusterserviceversion/queue.v1"), controller=False)
     account = make_object("v1", "ServiceAccount", "queue", owned)
     project.apply(account, make_workload("Deployment", "queue", owned), manager="olm")
-
-
-def test_deployment_and_account_of_a_subscribed_operator_are_left_to_olm(project):
-    project.apply(make_subscription("queue", "queue.v1"))
-    install_operator(project)
     project.back_up()
-    children = ("deployment/queue", "serviceaccount/queue", "clusterserviceversion/queue.v1")
-    project.delete(*children, "subscription/queue")
+    installed = ("deployment/queue", "serviceaccount/queue", "clusterserviceversion/queue.v1")
+    project.delete(*installed, "subscription/queue")
 
-    with project.start_recovery() as process:
-        project.wait_for("subscription/queue")
-        assert [target for target in children if project.find(target)] == []
-        install_operator(project)
-        result = wait_for_result(process)
+    result = project.recover()
 
+    assert [target for target in installed if project.find(target)] == []
+    assert project.find("subscription/queue")
     assert result.code == 0
-    assert result.outcomes["Subscription queue"] == "created"
     for name in ("Deployment queue", "ServiceAccount queue", f"{CSV} queue.v1"):
-        assert result.outcomes[name] in ("recreated", "skipped"), name
+        assert result.outcomes[name] == "skipped", name  # no OLM is running, so it is not "recreated"
 
 
 @pytest.mark.parametrize("has_subscription", [True, False], ids=["beside another operator", "alone"])

@@ -39,7 +39,7 @@ def wait_for_pods(project, target, *, updated):
     project.wait_for(target, has_pods)
 
 
-def test_plan_warns_about_a_paused_deployment(project):
+def test_paused_deployment_gets_a_warning_and_its_pods_do_not_count_as_recreated(project):
     project.apply(make_workload("Deployment", "frozen"), make_workload("Deployment", "steady"))
     wait_for_pods(project, "deployment/frozen", updated=1)
     project.patch("deployment/frozen", {"spec": {"paused": True}})
@@ -51,6 +51,13 @@ def test_plan_warns_about_a_paused_deployment(project):
 
     assert plan.list_remarks("paused", "Deployment frozen")
     assert not plan.list_remarks("paused", "Deployment steady")
+
+    outcomes = project.recover().outcomes
+
+    assert project.find("deployment/frozen")["spec"]["paused"]
+    pods = {name.partition("-")[0]: outcome for name, outcome in outcomes.items() if name.startswith("Pod ")}
+    assert pods["Pod steady"] == "recreated"
+    assert pods["Pod frozen"] in ("skipped", "failed")
 
 
 @pytest.mark.parametrize("name", STOPPED_ROLLOUTS)
