@@ -38,7 +38,7 @@ from etcdtui.procedures.recover.object_bodies import ObjectBody, make_object_ref
 from etcdtui.procedures.recover.outcomes import apply_deviations, count_shortfalls, determine_outcomes
 from etcdtui.procedures.recover.ownership import make_manager_patch, restore_ownership
 from etcdtui.procedures.recover.presence import find_present_keys
-from etcdtui.text import format_count, format_number, sanitize
+from etcdtui.text import format_large_count, format_number, sanitize
 
 CONTROLLER_IDLE_TIMEOUT = 60.0  # seconds without a newly recreated object, after which the wait ends
 CONTROLLER_POLL_INTERVAL = 2.0  # seconds
@@ -113,7 +113,7 @@ def _wait_for_objects(
             best_count, deadline = recreated_count, time.monotonic() + CONTROLLER_IDLE_TIMEOUT
             report.log(
                 f"Controllers have recreated {format_number(recreated_count)} of "
-                f"{format_count(len(awaited_keys), 'object')}."
+                f"{format_large_count(len(awaited_keys), 'object')}."
             )
         if recreated_count == len(awaited_keys) or time.monotonic() >= deadline:
             break
@@ -121,7 +121,7 @@ def _wait_for_objects(
             raise Cancelled("Stopped while waiting for controllers.")
     present_keys = check_presence(items)
     absent_keys = [item.key for item in items if item.key not in present_keys]
-    message = f"Found {format_count(len(present_keys), 'object')} in the cluster."
+    message = f"Found {format_large_count(len(present_keys), 'object')} in the cluster."
     return CheckResult(True, message, {"absent": absent_keys})
 
 

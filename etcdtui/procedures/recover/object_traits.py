@@ -34,6 +34,7 @@ _ONE_SHOT_KIND_PATTERN = re.compile(
 _DEFINITION_KINDS = {"Build.shipwright.io"}  # named like an action, which here is a BuildRun
 _TERMINAL_PHASES = ("Succeeded", "Failed", "Complete", "Completed")
 _TERMINAL_JOB_CONDITIONS = {"Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"}
+_FULFILLED_CONDITIONS = {"Ready", "Succeeded", "Complete", "Completed"}  # of a one-time request
 _COMPLETION_FIELDS = ("completionTime", "completionTimestamp", "finishedAt", "complete")
 _REVISION_ANNOTATIONS = ("deployment.kubernetes.io/revision", "openshift.io/deployment-config.latest-version")
 # For each kind, the status fields that count all pods and those with the newest template.
@@ -58,13 +59,13 @@ def is_finished(body: ObjectBody) -> bool:
     if kind == "Pod":
         runs_once = text_at(body, "spec", "restartPolicy") in ("Never", "OnFailure")
         return runs_once or status.get("phase") in _TERMINAL_PHASES
+    conditions = dicts_at(status, "conditions")
+    true_types = {text_at(condition, "type") for condition in conditions if condition.get("status") == "True"}
     if kind == "Job.batch":
-        conditions = dicts_at(status, "conditions")
-        true_types = {condition.get("type") for condition in conditions if condition.get("status") == "True"}
         owner_kinds = {entry.get("kind") for entry in dicts_at(body, "metadata", "ownerReferences")}
         if true_types & _TERMINAL_JOB_CONDITIONS or "CronJob" in owner_kinds:
             return True
-    if is_one_shot(body) and status.get("phase") in _TERMINAL_PHASES:
+    if is_one_shot(body) and (status.get("phase") in _TERMINAL_PHASES or true_types & _FULFILLED_CONDITIONS):
         return True
     return not _has_schedule(body) and any(status.get(field) for field in _COMPLETION_FIELDS)
 

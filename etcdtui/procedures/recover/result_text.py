@@ -11,7 +11,7 @@ from etcdtui.procedures.recover import text
 from etcdtui.procedures.recover.decision import DispositionReason, RecoverDecision
 from etcdtui.procedures.recover.outcomes import ObjectOutcome, Outcome
 from etcdtui.procedures.recover.reason_text import REMARK_BY_REASON
-from etcdtui.text import format_count, format_number
+from etcdtui.text import format_large_count, format_number
 
 MAX_LISTED_REFUSALS = 5  # different messages; the journal has all of them
 RETRY_ADVICE = "Fix the cause, then run the recovery again. Existing objects are left alone."
@@ -33,7 +33,7 @@ def summarise_outcomes(outcomes: Sequence[ObjectOutcome]) -> str:
     """For example ``12 objects: 9 created, 3 skipped.``"""
     counts = Counter(result.outcome for result in outcomes)
     counts_text = format_counts({label: counts[outcome] for outcome, label in _LABEL_BY_OUTCOME.items()})
-    return f"{format_count(len(outcomes), 'object')}: {counts_text}."
+    return f"{format_large_count(len(outcomes), 'object')}: {counts_text}."
 
 
 def group_outcomes(outcomes: Sequence[ObjectOutcome]) -> list[ItemGroup]:

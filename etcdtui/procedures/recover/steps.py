@@ -39,7 +39,7 @@ from etcdtui.procedures.recover.object_bodies import ObjectBody, ObjectRef, is_b
 from etcdtui.procedures.recover.presence import CHECKED_DISPOSITIONS
 from etcdtui.procedures.recover.result_text import format_counts
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import format_count, format_number, sanitize
+from etcdtui.text import format_large_count, format_number, sanitize
 
 CRD_ESTABLISHED_TIMEOUT = 30.0  # seconds to wait for the API to serve a new CRD's kind
 CRD_POLL_INTERVAL = 0.5  # seconds
@@ -178,7 +178,7 @@ def _load_object_bodies(
     for item in items:
         if item.key not in bodies:
             return CheckResult(False, f"{item} can no longer be read. {problems.get(item.key, '')}".strip())
-    return CheckResult(True, f"Read {format_count(len(items), 'object')}.")
+    return CheckResult(True, f"Read {format_large_count(len(items), 'object')}.")
 
 
 @deferred_work

@@ -16,7 +16,7 @@ from etcdtui.procedures.recover.decision import (
     RecoveryItem,
 )
 from etcdtui.procedures.recover.reason_text import REMARK_BY_CAUTION, REMARK_BY_REASON, Remark
-from etcdtui.text import format_count, format_number, sanitize
+from etcdtui.text import format_large_count, format_number, sanitize
 
 MAX_NAMES_PER_LINE = 3
 MAX_LISTED_OBJECTIONS = 3
@@ -61,7 +61,7 @@ _ACTIONABLE_REASONS = tuple(
 def describe_target(decision: RecoverDecision) -> str:
     items_to_create = decision.list_items(Disposition.CREATE)
     if not items_to_create:
-        return f"the field managers and owners of {format_count(decision.unlinked_count, 'object')}"
+        return f"the field managers and owners of {format_large_count(decision.unlinked_count, 'object')}"
     if len(items_to_create) == 1:
         item = items_to_create[0]
         return f"only the empty {item}" if parse_object_name(item.key).is_namespace else str(item)
@@ -207,5 +207,5 @@ def describe_worst_loss(decision: RecoverDecision) -> str:
     )
     warnings += describe_reasons(decision, unrecoverable_reasons)
     if len(warnings) > 1:
-        return f"First of {format_count(len(warnings), 'warning')}. {warnings[0]}"
+        return f"First of {format_large_count(len(warnings), 'warning')}. {warnings[0]}"
     return "".join(warnings)
