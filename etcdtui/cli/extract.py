@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import argparse
-import json
 import os
+import signal
 import stat
 import sys
-from collections.abc import Iterable, Iterator
-from contextlib import suppress
-from dataclasses import dataclass, field
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -21,27 +21,15 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import PartialFile, make_file_exists_error
-from etcdtui.model.backups.contents import ObjectName
 from etcdtui.stores.search import open_backup
-from etcdtui.terminal_output import print_line
-from etcdtui.text import format_count, sanitize
+from etcdtui.terminal_output import print_error, print_line
+from etcdtui.text import format_large_count, format_number, sanitize
 
 if TYPE_CHECKING:
-    from etcdtui.openshift.objects.backup_objects import StoredObject
-    from etcdtui.openshift.objects.selectors import ObjectSelector
+    from etcdtui.openshift.objects.extraction import Extraction, ExtractionReport
 
 EXIT_COMPLETE, EXIT_INCOMPLETE = 0, 1
-MAX_NAMES_PER_MESSAGE: Final = 5
-# Other objects depend on these kinds, and oc applies a file from top to bottom.
-_KINDS_APPLIED_FIRST: Final = (
-    "customresourcedefinitions",
-    "namespaces",
-    "serviceaccounts",
-    "secrets",
-    "configmaps",
-)
-# The API server's own records, which it does not serve.
-_INTERNAL_KINDS: Final = ("", "health", "masterleases", "peerserverleases", "ranges")
+WRITE_BLOCK_BYTES: Final = 64 << 10
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -76,163 +64,161 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         "--file", type=parse_local_path, metavar="FILE", help="write to a new file with mode 0600"
     )
     command.add_argument("--with-secrets", action="store_true", help="do not mask secrets")
+    command.add_argument("--with-status", action="store_true", help="also print the status of each object")
     command.set_defaults(run=_run_extract_command)
-
-
-@dataclass(slots=True)
-class _Extraction:
-    """The rendered objects, and what to report about them.
-
-    ``documents`` holds the sort rank, key and text of each object. ``omissions`` maps a message to the
-    objects that it applies to.
-    """
-
-    documents: list[tuple[int, str, str]] = field(default_factory=list)
-    omissions: dict[str, list[ObjectName]] = field(default_factory=dict)
-    masked_count: int = 0
-    owned_count: int = 0
 
 
 def _run_extract_command(options: argparse.Namespace) -> int:
     """Verify the backup, write the selected objects, report what was left out, and return the exit code."""
-    from etcdtui.etcd.snapshot.verify import verify_snapshot
-    from etcdtui.openshift.objects.backup_objects import read_objects
-    from etcdtui.openshift.objects.selectors import resolve_selector
+    from etcdtui.etcd.snapshot.contents import SnapshotReader
+    from etcdtui.openshift.objects.extraction import Extraction, ExtractionRequest
 
     _check_output_is_safe(options.file, options.with_secrets)
+    request = ExtractionRequest(
+        options.what, options.namespace, options.output, options.with_secrets, options.with_status
+    )
     source = resolve_last_to_path(options.backup, options)
-    with open_backup(source, lambda: list_backup_directories(options)) as (backup, snapshot):
-        with show_progress(
-            lambda done, total: f"{done * 100 // max(total, 1)} % verified", snapshot
-        ) as on_progress:
-            verification = verify_snapshot(snapshot, progress=on_progress)
-        if verification.failed_checks:
-            raise NotAllowed(
-                verification.format_verdict(get_hint_style()),
-                "Use the snapshot of another backup.",
-                code=Refusal.BAD_BACKUP,
-            )
-        resources, selector = backup.find_resources_file(), None
-        if options.what:
+    with (
+        _unwind_on_termination(),
+        open_backup(source, lambda: list_backup_directories(options)) as (backup, snapshot),
+    ):
+        _require_valid_snapshot(snapshot)
+        with SnapshotReader(snapshot) as contents:
             try:
-                selector = resolve_selector(snapshot, resources, options.what, options.namespace)
+                extraction = Extraction(contents, backup.find_resources_file(), request)
             except NotAllowed as error:
-                print_line(f"etcdtui: {error}", sys.stderr)
+                if error.code is not Refusal.DATA_MISSING:
+                    raise
+                print_error(sanitize(f"{error.message} {_suggest_listing(options.backup)}", 2000))
                 return EXIT_INCOMPLETE
-        objects = read_objects(
-            snapshot, resources, lambda name: is_selected(name, selector, options.namespace)
-        )
-        extraction = _render_objects(objects, options.output, options.with_secrets)
-    if extraction.documents:
-        texts = [text for _, _, text in sorted(extraction.documents)]
-        _write_output(_join_documents(texts, options.output), options.file)
-    for note in _list_notes(extraction, options):
+            if options.file:
+                _write_file(extraction, options.file)
+            else:
+                _write_standard_output(extraction, snapshot)
+    report = extraction.report
+    for note in _list_notes(report, options):
         print_line(f"etcdtui: {sanitize(note, 2000)}", sys.stderr)
-    return EXIT_COMPLETE if extraction.documents and not extraction.omissions else EXIT_INCOMPLETE
+    return EXIT_COMPLETE if report.document_count and not report.omissions else EXIT_INCOMPLETE
 
 
-def is_selected(name: ObjectName, selector: ObjectSelector | None, namespace: str) -> bool:
-    """Return whether the object matches the namespace and the selector, if they are given."""
-    if namespace and name.namespace != namespace:
-        return False
-    if name.kind in _INTERNAL_KINDS and not name.group:
-        return False
-    return selector is None or selector.matches(name)
+@contextmanager
+def _unwind_on_termination() -> Iterator[None]:
+    """Make SIGTERM and SIGHUP raise an exception, so that no partial file with secrets is left behind."""
+    with ExitStack() as cleanup:
+        if threading.current_thread() is threading.main_thread():
+            for number in (signal.SIGTERM, signal.SIGHUP):
+                if signal.getsignal(number) is signal.SIG_DFL:  # nohup ignores SIGHUP
+                    signal.signal(number, lambda received, _: sys.exit(128 + received))
+                    cleanup.callback(signal.signal, number, signal.SIG_DFL)
+        yield
+
+
+def _require_valid_snapshot(snapshot: Path) -> None:
+    from etcdtui.etcd.snapshot.verify import verify_snapshot
+
+    with show_progress(
+        lambda done, total: f"{done * 100 // max(total, 1)} % verified", snapshot
+    ) as on_progress:
+        verification = verify_snapshot(snapshot, progress=on_progress)
+    if verification.failed_checks:
+        raise NotAllowed(
+            verification.format_verdict(get_hint_style()),
+            "Use the snapshot of another backup.",
+            code=Refusal.BAD_BACKUP,
+        )
 
 
 def _check_output_is_safe(file: Path | None, with_secrets: bool) -> None:
     """Refuse to overwrite a file, or to write secrets to a standard output that is redirected to a file."""
     if file is not None and os.path.lexists(file):
         raise make_file_exists_error(file)
-    with suppress(OSError):  # a stream without a file descriptor is not a file
-        if with_secrets and file is None and stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode):
-            raise NotAllowed(
-                "Refusing to write secrets to redirected output, which others may be able to read.",
-                "Use --file FILE, which creates the file with mode 0600.",
-                code=Refusal.UNSAFE_FILE,
-            )
+    if with_secrets and file is None and _is_output_redirected_to_file():
+        raise NotAllowed(
+            "Refusing to write secrets to redirected output, which others may be able to read.",
+            "Use --file FILE, which creates the file with mode 0600.",
+            code=Refusal.UNSAFE_FILE,
+        )
 
 
-def _render_objects(objects: Iterable[StoredObject], output_format: str, with_secrets: bool) -> _Extraction:
-    """Render each object as YAML or JSON, and record what was masked or left out."""
-    from etcdtui.openshift.objects.manifest import dump_yaml, mask_secrets, strip_server_fields
-
-    extraction = _Extraction()
-    for stored in objects:
-        if stored.body is None:
-            extraction.omissions.setdefault(f"Left out: {stored.problem}", []).append(stored.name)
-            continue
-        if stored.unknown_fields:
-            omission = (
-                f"Printed without fields that etcdtui does not know: {', '.join(stored.unknown_fields)}."
-            )
-            extraction.omissions.setdefault(omission, []).append(stored.name)
-        manifest = strip_server_fields(stored.body)
-        printable = manifest if with_secrets else mask_secrets(manifest)
-        if printable != manifest:
-            extraction.masked_count += 1
-        if manifest["metadata"].get("ownerReferences"):
-            extraction.owned_count += 1
-        if stored.name.kind in _KINDS_APPLIED_FIRST:
-            rank = _KINDS_APPLIED_FIRST.index(stored.name.kind)
-        else:
-            rank = len(_KINDS_APPLIED_FIRST)
-        text = dump_yaml(printable) if output_format == "yaml" else json.dumps(printable, indent=2) + "\n"
-        extraction.documents.append((rank, stored.key, text))
-    return extraction
+def _is_output_redirected_to_file() -> bool:
+    try:
+        return stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode)
+    except OSError:  # a stream without a file descriptor is not a file
+        return False
 
 
-def _join_documents(documents: list[str], output_format: str) -> bytes:
-    """Concatenate the documents.
-
-    JSON objects are not wrapped in a List, because oc validates a List more strictly than the server does and
-    rejects objects that the server itself printed.
-    """
-    separator = "---\n" if output_format == "yaml" else ""
-    return separator.join(documents).encode()
-
-
-def _write_output(content: bytes, file: Path | None) -> None:
-    if file is None:
-        # Write UTF-8 in any locale, because a replaced character would change the value.
-        sys.stdout.buffer.write(content)
-        sys.stdout.buffer.flush()
-        return
+def _write_file(extraction: Extraction, file: Path) -> None:
+    """Write the documents to a new file. It exists afterwards only if it is complete and not empty."""
     with PartialFile(file) as output_file:
-        output_file.resume_at(0)
         try:
-            output_file.write(content)
-            output_file.sync()
-            output_file.commit()
+            output_file.resume_at(0)
+            with show_progress(_describe_progress, file) as on_progress:
+                _write_documents(extraction, output_file.write, on_progress)
+            if extraction.report.document_count:
+                output_file.sync()
+                output_file.commit()
         except BaseException:
             output_file.discard()
             raise
 
 
-def _list_notes(extraction: _Extraction, options: argparse.Namespace) -> Iterator[str]:
+def _write_standard_output(extraction: Extraction, snapshot: Path) -> None:
+    def write(block: bytes) -> None:
+        remaining = memoryview(block)
+        while remaining:  # an unbuffered stream may accept only a part
+            remaining = remaining[sys.stdout.buffer.write(remaining) :]
+        sys.stdout.buffer.flush()
+
+    # The reader of a pipe may print to the same terminal, where a progress line would end up in its output.
+    if _is_output_redirected_to_file():
+        with show_progress(_describe_progress, snapshot) as on_progress:
+            _write_documents(extraction, write, on_progress)
+    else:
+        _write_documents(extraction, write, lambda done, total: None)
+
+
+def _write_documents(
+    extraction: Extraction, write: Callable[[bytes], None], on_progress: Callable[[int, int], None]
+) -> None:
+    """Write the documents in blocks, each of which ends with a complete document."""
+    block = bytearray()
+    for document in extraction.iter_documents():
+        block += document.encode()  # UTF-8 in any locale, because a replaced character would change the value
+        if len(block) >= WRITE_BLOCK_BYTES:
+            write(bytes(block))
+            block.clear()
+            on_progress(extraction.report.read_count, extraction.report.selected_count)
+    write(bytes(block))
+
+
+def _describe_progress(done: int, total: int) -> str:
+    return f"{format_number(done)} of {format_large_count(total, 'object')}"
+
+
+def _suggest_listing(backup: str) -> str:
+    return f"To list its kinds and namespaces, run: {format_cli_command('verify --contents', backup)}"
+
+
+def _list_notes(report: ExtractionReport, options: argparse.Namespace) -> Iterator[str]:
     """Yield the notes for standard error: what was written, masked or left out."""
-    if not (extraction.documents or extraction.omissions):
+    if not report.selected_count:
         in_namespace = f" in the namespace {options.namespace}" if options.namespace else ""
+        wanted = options.what or "object"
+        yield f"This backup has no {wanted}{in_namespace}. {_suggest_listing(options.backup)}"
+    if report.document_count and options.file:
+        yield f"Wrote {format_large_count(report.document_count, 'object')} to {options.file}."
+    if report.masked_count:
         yield (
-            f"This backup has no {options.what or 'object'}{in_namespace}. "
-            "To list its kinds and namespaces, run: "
-            f"{format_cli_command('verify --contents', options.backup)}"
-        )
-    if extraction.documents and options.file:
-        yield f"Wrote {format_count(len(extraction.documents), 'object')} to {options.file}."
-    if extraction.masked_count:
-        yield (
-            f"Secrets are masked in {format_count(extraction.masked_count, 'object')}, "
+            f"Secrets are masked in {format_large_count(report.masked_count, 'object')}, "
             "which the API will reject. "
             "To include them, add --with-secrets --file FILE"
         )
-    if extraction.owned_count:
+    if report.owned_count:
         yield (
-            f"Found {format_count(extraction.owned_count, 'object')} with ownerReferences. Once applied, "
+            f"Found {format_large_count(report.owned_count, 'object')} with ownerReferences. Once applied, "
             "such an object is deleted by Kubernetes if its owner is gone or was recreated."
         )
-    for omission, names in extraction.omissions.items():
-        listed_names = ", ".join(map(str, names[:MAX_NAMES_PER_MESSAGE]))
-        hidden_count = len(names) - MAX_NAMES_PER_MESSAGE
-        more = f" and {hidden_count} more" if hidden_count > 0 else ""
-        yield f"{listed_names}{more}. {omission}"
+    for message, omission in report.omissions.items():
+        hidden_count = omission.count - len(omission.names)
+        more = f" and {format_number(hidden_count)} more" if hidden_count else ""
+        yield f"{', '.join(map(str, omission.names))}{more}. {message}"

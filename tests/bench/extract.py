@@ -1,67 +1,74 @@
-"""``etcdtui extract`` of one namespace compared with ``verify --contents``, by processor time.
+"""``etcdtui extract`` of one namespace and of everything, by processor time and peak memory.
 
-The snapshot has 1 GiB of Deployments and ConfigMaps, 128 in each namespace.
+The snapshots have 100 MiB and 1 GiB of applications. Times are compared within one run.
 """
 
 from __future__ import annotations
 
-import hashlib
 import statistics
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
-from etcdtui.etcd.snapshot.verify import DIGEST_BYTES
-from etcdtui.openshift.objects.encode import encode_value
-from tests.bench import synthetic_snapshot
+from tests.bench.application_objects import format_namespace, write_applications
 from tests.bench.report import Result, describe_load
-from tests.bench.space import MAX_MEGABYTES, run_program
 
-KEY_COUNT, NAMESPACE_COUNT = 131_072, 1024
-
-
-def _list_values() -> Iterator[tuple[str, bytes]]:
-    variables = [{"name": f"OPTION_{n}", "value": "a value of some length"} for n in range(25)]
-    pod = {"containers": [{"name": name, "image": "web", "env": variables} for name in ("web", "proxy")]}
-    bodies = {
-        "deployments": {"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"template": {"spec": pod}}},
-        "configmaps": {"apiVersion": "v1", "kind": "ConfigMap", "data": {"text": "a line of text\n" * 700}},
-    }
-    values = [(kind, encode_value({**body, "metadata": {"name": "web"}})) for kind, body in bodies.items()]
-    for number in range(KEY_COUNT):
-        kind, value = values[number // NAMESPACE_COUNT % 2]
-        yield f"/kubernetes.io/{kind}/team-{number % NAMESPACE_COUNT}/web-{number}", value
+SMALL_MEBIBYTES, LARGE_MEBIBYTES = 100, 1024
+MAX_MEGABYTES = 200
+MAX_NAMESPACE_RATIO, MAX_FULL_RATIO = 1.0, 15.0  # of the time of verify --contents
+MAX_GROWTH_RATIO = 1.25  # of the time per MiB of the small snapshot
+# A process inherits the peak memory of its parent, so a small one starts the program.
+_LAUNCHER = """
+import resource, subprocess, sys
+subprocess.run(sys.argv[1:], stdout=subprocess.DEVNULL, check=True)
+usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+print(usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024 / 1e6)
+"""
 
 
-def _write_snapshot(path: Path) -> None:
-    synthetic_snapshot.write_values(path, dict(_list_values()))
-    with path.open("r+b") as file:
-        file.truncate(path.stat().st_size - DIGEST_BYTES)
-        file.write(hashlib.file_digest(file, "sha256").digest())
+class Usage(NamedTuple):
+    seconds: float
+    megabytes: float
+
+
+def measure_command(*args: str, rounds: int = 1) -> Usage:
+    """Return the median processor time and the highest peak memory of an etcdtui command."""
+    command = [sys.executable, "-S", "-c", _LAUNCHER, sys.executable, "-m", "etcdtui", *args]
+    outputs = [subprocess.run(command, capture_output=True, check=True).stdout for _ in range(rounds)]
+    seconds, megabytes = zip(*(map(float, output.split()) for output in outputs), strict=True)
+    return Usage(statistics.median(seconds), max(megabytes))
+
+
+def _compare_with_verify(title: str, usage: Usage, verify: Usage, max_ratio: float) -> Iterator[Result]:
+    ratio = usage.seconds / verify.seconds
+    raw = [f"extract {usage.seconds:.2f} s, verify --contents {verify.seconds:.2f} s", describe_load()]
+    yield Result(title, f"{ratio:.2f} × verify", f"≤ {max_ratio:g}", ratio <= max_ratio, raw)
+    is_small = usage.megabytes < MAX_MEGABYTES
+    yield Result(f"memory of {title}", f"{usage.megabytes:.0f} MB", f"< {MAX_MEGABYTES} MB", is_small)
 
 
 def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
-    """Measure the extraction. The snapshot is kept in ``directory`` for later runs."""
+    """Measure the extraction. The snapshots are kept in ``directory`` for later runs."""
     directory.mkdir(parents=True, exist_ok=True)
-    if not (path := directory / "objects.db").exists():
-        _write_snapshot(path)
-    rounds = [
-        (
-            *run_program("extract", str(path), "-n", "team-7"),
-            run_program("verify", "--contents", str(path))[0],
-        )
-        for _ in range(1 if quick else 3)
-    ]
-    extract_times, peaks, verify_times = zip(*rounds, strict=True)
-    extract_seconds, verify_seconds = statistics.median(extract_times), statistics.median(verify_times)
-    title = f"extract of {KEY_COUNT // NAMESPACE_COUNT} objects from {path.stat().st_size >> 20} MiB"
-    raw = [f"extract {extract_seconds:.2f} s, verify --contents {verify_seconds:.2f} s", describe_load()]
+    rounds = 1 if quick else 3
+    seconds_per_mebibyte = {}
+    for size in (SMALL_MEBIBYTES, LARGE_MEBIBYTES):
+        if not (path := directory / f"applications-{size}.db").exists():
+            write_applications(path, size << 20)
+        verify = measure_command("verify", "--contents", str(path), rounds=rounds)
+        full = measure_command("extract", str(path), rounds=rounds)
+        seconds_per_mebibyte[size] = full.seconds / size
+        yield from _compare_with_verify(f"extract of all {size} MiB", full, verify, MAX_FULL_RATIO)
+        if size == LARGE_MEBIBYTES:
+            one = measure_command("extract", str(path), "-n", format_namespace(7), rounds=rounds)
+            title = f"extract of one namespace from {size} MiB"
+            yield from _compare_with_verify(title, one, verify, MAX_NAMESPACE_RATIO)
+    growth = seconds_per_mebibyte[LARGE_MEBIBYTES] / seconds_per_mebibyte[SMALL_MEBIBYTES]
     yield Result(
-        title,
-        f"{extract_seconds / verify_seconds:.2f} × verify",
-        "≤ 1",
-        extract_seconds <= verify_seconds,
-        raw,
-    )
-    yield Result(
-        f"memory of {title}", f"{max(peaks):.0f} MB", f"< {MAX_MEGABYTES:.0f} MB", max(peaks) < MAX_MEGABYTES
+        f"time per MiB of extract at {LARGE_MEBIBYTES} MiB",
+        f"{growth:.2f} × that at {SMALL_MEBIBYTES} MiB",
+        f"≤ {MAX_GROWTH_RATIO}",
+        growth <= MAX_GROWTH_RATIO,
     )

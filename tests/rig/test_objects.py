@@ -1,20 +1,24 @@
 """The decoder, with a genuine API server as the judge. Needs no container and no node."""
 
 import json
+import random
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from etcdtui.cli.extract import is_selected
 from etcdtui.cli.main import main
 from etcdtui.openshift.objects.backup_objects import read_objects
+from etcdtui.openshift.objects.extraction import is_internal
 from etcdtui.openshift.objects.manifest import strip_server_fields
+from etcdtui.openshift.objects.selectors import resolve_selector
+from etcdtui.openshift.objects.yaml_writer import dump_yaml
 from tests.rig.api_server import start_api_server
 from tests.rig.control_plane import run_command
 from tests.rig.driving import wait_until
 from tests.rig.layout import ETCD
 from tests.support.objects import STAMP, make_encryption_config, write_resources_archive
+from tests.support.random_json import make_text, make_value
 
 pytestmark = pytest.mark.rig
 
@@ -88,9 +92,7 @@ def test_every_stored_object_equals_what_the_api_server_prints(server):
     def read_both_at_one_revision():
         server.save()
         served = index_objects(server.kubectl.get(kinds, "-A", "--show-managed-fields")["items"])
-        stored = list(
-            read_objects(server.snapshot, server.resources, lambda name: is_selected(name, None, ""))
-        )
+        stored = list(read_objects(server.snapshot, server.resources, lambda name: not is_internal(name)))
         assert [
             (item.key, item.problem, item.unknown_fields)
             for item in stored
@@ -112,6 +114,38 @@ def test_verify_command_names_the_cipher_and_decrypts_the_values(server, capsys)
     checks = json.loads(capsys.readouterr().out)["files"][0]["checks"]
     outcomes = [(c["outcome"], c["details"][0].split()[0]) for c in checks if c["name"] == "encryption"]
     assert outcomes == ([] if server.cipher == "plain" else [("ok", server.cipher)])
+
+
+@only_plain
+def test_kubectl_reads_random_yaml_documents_unchanged(server):
+    rng = random.Random(37)
+    # The spec comes last, so that any kind of value can end a document.
+    specs = [{make_text(rng): make_value(rng) for _ in range(20)} for _ in range(1000)]
+    documents = "---\n".join(dump_yaml({**WIDGET, "spec": spec}) for spec in specs)
+    args = ("create", "--dry-run=client", "--validate=false", "-f", "-", "-o", "jsonpath={.spec}{'\\n'}")
+    lines = server.kubectl(*args, stdin=documents).strip().split("\n")
+    for line, spec in zip(lines, specs, strict=True):
+        assert json.loads(line) == spec
+
+
+@only_plain
+def test_every_name_that_the_api_server_has_for_a_stored_kind_selects_its_objects(server):
+    stored = list(read_objects(server.snapshot, server.resources, lambda name: not is_internal(name)))
+    checked_kinds = set()
+    for api_version, kind in {(item.body["apiVersion"], item.body["kind"]) for item in stored}:
+        group, _, version = api_version.rpartition("/")
+        if (kind, ".apiVersion", api_version) in ADDED_ON_READING:
+            version = "v1"
+        path = f"/apis/{group}/{version}" if group else "/api/v1"
+        served = json.loads(server.kubectl("get", f"--raw={path}"))["resources"]
+        resource = next(item for item in served if item["kind"] == kind and "/" not in item["name"])
+        expected = [item.key for item in stored if item.body["kind"] == kind]
+        names = (resource["name"], resource["singularName"], *resource.get("shortNames", ()))
+        for name in (*names, f"{kind}.{version}.{group}"):
+            selector = resolve_selector(server.snapshot, server.resources, name)
+            assert [item.key for item in stored if selector.matches(item.name)] == expected, name
+        checked_kinds.add(kind)
+    assert len(checked_kinds) >= 45
 
 
 @only_plain

@@ -256,3 +256,11 @@ async def test_search_in_a_large_terminal_previews_the_selected_object_with_its_
         assert "password:" not in driver.text
         await driver.press("j")
         await driver.wait_until(lambda: "In the backup 2026-11-22 02:00" in driver.text)
+
+
+def test_object_page_shows_hidden_characters_as_escape_sequences() -> None:
+    before = ObjectVersion("x", {"data": {"a": "admin"}})
+    after = ObjectVersion("y", {"data": {"a": "ad\u202emin"}})
+    for text in (describe_object(after, revealed=False), describe_difference(before, after, revealed=False)):
+        shown = "".join(span for paragraph in text.paragraphs for span, _ in paragraph.line)
+        assert 'a: "ad\\u202Emin"' in shown and "\u202e" not in text.full_text

@@ -32,10 +32,14 @@ class Leaf:
     """Elements of a leaf page.
 
     ``data`` contains them at ``starts``. For a very large page it has only the keys and the beginnings of the
-    values, and ``whole`` is False. ``value_sizes`` are always the full ones.
+    values, and ``whole`` is False. ``value_sizes`` are always the full ones, and ``stored_starts`` are the
+    positions in the complete page.
     """
 
-    __slots__ = ("data", "edges", "ends", "flags", "key_sizes", "keys", "starts", "value_sizes", "whole")
+    __slots__ = (
+        "data", "edges", "ends", "flags", "key_sizes", "keys", "page_numbers", "starts", "stored_starts",
+        "value_sizes", "whole",
+    )  # fmt: skip
 
     def __init__(
         self, data: bytes, flags: Sequence[int], starts: list[int], key_sizes: Sequence[int]
@@ -44,6 +48,8 @@ class Leaf:
         self.value_sizes: Sequence[int] = ()
         self.ends: list[int] = []
         self.edges: list[int] = []  # for joined pages: the end of each page in ``keys``
+        self.stored_starts = starts
+        self.page_numbers: Sequence[int] = ()  # several for joined pages, and none for an inline page
         self.whole = True
         self.keys: list[bytes] = []
 
@@ -51,6 +57,15 @@ class Leaf:
     def value_offsets(self) -> list[int]:
         """Positions of the values in ``data``."""
         return list(map(add, self.starts, self.key_sizes))
+
+    def locate_value(self, index: int, page_size: int) -> int | None:
+        """Return the offset of an element's value in the file, or None for an inline page."""
+        if not self.page_numbers:
+            return None
+        page_index, start = 0, self.stored_starts[index]
+        if len(self.page_numbers) > 1:
+            page_index, start = divmod(start, page_size)
+        return self.page_numbers[page_index] * page_size + start + self.key_sizes[index]
 
 
 @lru_cache(maxsize=4096)
@@ -108,6 +123,7 @@ def parse_leaf(file: PageReader | None, header: PageHeader, data: bytes, number:
     else:
         page = _read_partial_leaf(file, number * page_size, data, flags, starts, key_sizes, value_sizes)
     page.value_sizes = value_sizes
+    page.page_numbers = () if file is None else (number,)
     return page
 
 
@@ -176,7 +192,7 @@ def _read_partial_leaf(
         offsets.append(offset)
         offset += len(piece)
     page = Leaf(b"".join(pieces), flags, offsets, key_sizes)
-    page.whole = False
+    page.whole, page.stored_starts = False, starts
     page.keys = [piece[:key_size] for piece, key_size in zip(pieces, key_sizes, strict=True)]
     return page
 

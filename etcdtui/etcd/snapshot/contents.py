@@ -32,6 +32,7 @@ from etcdtui.etcd.snapshot.revisions import (
     parse_user_keys,
 )
 from etcdtui.etcd.snapshot.stored_value import (
+    KEY_FIELD,
     VALUE_FIELD,
     parse_key_value,
     read_inline_value,
@@ -53,6 +54,14 @@ class LiveKey(NamedTuple):
     @property
     def text(self) -> str:
         return self.key.decode("utf-8", "backslashreplace")
+
+
+class ValueLocation(NamedTuple):
+    """Where a stored value is in the file. In an inline bucket, it has no offset and is found by revision."""
+
+    revision: tuple[int, int]
+    offset: int | None
+    size: int
 
 
 class SnapshotReader:
@@ -150,6 +159,7 @@ class SnapshotReader:
             plain = [(header.elements, data) for _, header, data in pages]
             combined = parse_joined_leaves(plain, self._file.page_size)
             if combined is not None:
+                combined.page_numbers = numbers
                 yield combined
                 return
         for number, header, data in pages:
@@ -196,6 +206,23 @@ class SnapshotReader:
                     key_value = next(self.read_stored_values([entry.revision]))
                 _, strings = parse_key_value(key_value)
                 yield entry, strings[VALUE_FIELD]
+
+    def locate_live_values(self) -> Iterator[tuple[LiveKey, ValueLocation]]:
+        """Yield each live key with the location of its value, for reading the values in another order."""
+        for entry, page, index in self._locate_live_keys():
+            yield (
+                entry,
+                ValueLocation(entry.revision, page.locate_value(index, self._file.page_size), entry.size),
+            )
+
+    def read_key_and_value(self, location: ValueLocation) -> tuple[bytes, bytes]:
+        """Return the key at this location, and the value that its client wrote."""
+        if location.offset is None:
+            stored = next(self.read_stored_values([location.revision]))
+        else:
+            stored = self._file.read(location.offset, location.size)
+        _, strings = parse_key_value(stored)
+        return strings[KEY_FIELD], strings[VALUE_FIELD]
 
     def _locate_live_keys(self) -> Iterator[tuple[LiveKey, Leaf, int]]:
         """Yield each live key with its page and its index in that page, oldest change first."""

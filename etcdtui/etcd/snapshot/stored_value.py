@@ -10,6 +10,7 @@ from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PageReader
 from etcdtui.etcd.snapshot.bbolt_pages import Leaf, iter_data_spans, parse_leaf, parse_varint
 
 MAX_VALUE_BYTES: Final = 1 << 30
+KEY_FIELD: Final = 1
 VALUE_FIELD: Final = 5  # the field of a KeyValue that holds what the client wrote
 
 
@@ -57,7 +58,7 @@ def parse_key_value(value: bytes) -> tuple[dict[int, int], dict[int, bytes]]:
     ``DamagedDatabase``.
     """
     numbers = {2: 0, 3: 0, 4: 0, 6: 0}
-    strings = {1: b"", VALUE_FIELD: b""}
+    strings = {KEY_FIELD: b"", VALUE_FIELD: b""}
     offset = 0
     while offset < len(value):
         tag, offset = parse_varint(value, offset)

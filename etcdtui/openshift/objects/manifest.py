@@ -1,4 +1,4 @@
-"""Turns an object into a YAML manifest, without the fields that the server sets or its secrets. No I/O."""
+"""Turns an object into a manifest, without the fields that the server sets or its secrets. No I/O."""
 
 from __future__ import annotations
 
@@ -6,14 +6,12 @@ import re
 from copy import deepcopy
 from typing import Any, Final
 
-import yaml
-
 MASK: Final = "<masked>"  # not base64, so an API server rejects a Secret that contains it
-_SERVER_FIELDS: Final = (
+_SERVER_METADATA: Final = (
     "uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
     "deletionGracePeriodSeconds", "managedFields", "selfLink",
 )  # fmt: skip
-_GO_NON_STRING_PATTERN: Final = re.compile(r"[yn]|[-+]?(0[box][\da-f_]+|[\d_.]+(e[-+]?\d+)?)", re.IGNORECASE)
+SERVER_FIELDS: Final = frozenset({"status", *(f"metadata.{name}" for name in _SERVER_METADATA)})
 _COPY_ANNOTATION_PATTERN: Final = re.compile(r"last-applied|original|token-secret\.value")
 _WEBHOOKS: Final = ("github", "gitlab", "bitbucket", "generic")
 # Where kinds other than Secret keep a secret. A list along the path stands for each of its items.
@@ -28,17 +26,20 @@ _SECRET_PATHS: Final = {
 def strip_server_fields(body: dict[str, Any]) -> dict[str, Any]:
     """Return a copy that ``oc apply -f`` accepts. Owner references and cluster IPs are kept."""
     manifest = deepcopy({name: value for name, value in body.items() if name != "status"})
-    for name in _SERVER_FIELDS:
+    for name in _SERVER_METADATA:
         manifest.get("metadata", {}).pop(name, None)
     return manifest
 
 
 def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
-    """Return a copy that shows no secret.
+    """Return a copy that shows no secret, or the object itself if its kind has none.
 
     An API server rejects the copy if any of the object's own fields is masked.
     """
-    masked, kind = deepcopy(body), str(body.get("kind"))
+    kind = str(body.get("kind"))
+    if kind not in ("Secret", "Template", *_SECRET_PATHS):
+        return body
+    masked = deepcopy(body)
     if kind == "Secret":
         for part in ("data", "stringData"):
             if values := masked.get(part):
@@ -69,29 +70,3 @@ def _mask_path(value: Any, path: list[str]) -> None:
             _mask_path(value[key], rest)
         else:
             value[key] = {"masked": True}  # not a string, which an API server would accept as the secret
-
-
-def _represent_text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
-    # Go parses more words as booleans or numbers than PyYAML does. Block style would lose Unicode line
-    # breaks.
-    needs_quotes = _GO_NON_STRING_PATTERN.fullmatch(text) or any(char in text for char in "\x85\u2028\u2029")
-    style: str | None = None
-    if needs_quotes:
-        style = '"'
-    elif "\n" in text:
-        style = "|"
-    return dumper.represent_scalar("tag:yaml.org,2002:str", text, style)
-
-
-# libyaml is many times faster, but not in every build of PyYAML.
-class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
-    def ignore_aliases(self, data: Any) -> bool:
-        return True
-
-
-_Dumper.add_representer(str, _represent_text)
-
-
-def dump_yaml(body: dict[str, Any]) -> str:
-    """Format as YAML with sorted keys, as ``oc`` prints it. Control characters are escaped."""
-    return yaml.dump(body, Dumper=_Dumper, allow_unicode=True, width=1 << 30)

@@ -21,6 +21,7 @@ from etcdtui.openshift.objects.wire import (
 MAX_NESTING_DEPTH: Final = 100  # the schemas of large operators have about 40 levels
 TOO_DEEP_MESSAGE: Final = f"It is nested deeper than {MAX_NESTING_DEPTH} levels."
 EPOCH: Final = datetime(1970, 1, 1)
+_CONTAINER_TYPES: Final = (dict, list)
 
 
 def parse_json(data: bytes) -> Any:
@@ -31,13 +32,15 @@ def parse_json(data: bytes) -> Any:
         raise Undecodable(TOO_DEEP_MESSAGE) from exc
     except (msgspec.DecodeError, ValueError) as exc:
         raise Undecodable("It is damaged: its JSON cannot be read.") from exc
-    level = [value]  # all values at one depth; the loop descends until none are left
+    if data.count(b"{") + data.count(b"[") < MAX_NESTING_DEPTH:
+        return value
+    level: list[Any] = [[value]]  # the filled containers at one depth; the loop descends until none are left
     for _ in range(MAX_NESTING_DEPTH):
         level = [
             inner
             for outer in level
-            if isinstance(outer, dict | list)
             for inner in (outer.values() if isinstance(outer, dict) else outer)
+            if inner and isinstance(inner, _CONTAINER_TYPES)
         ]
         if not level:
             return value

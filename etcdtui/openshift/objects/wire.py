@@ -32,23 +32,29 @@ def split_fields(data: Raw) -> dict[int, list[Raw]]:
     fields: dict[int, list[Raw]] = {}
     offset, end = 0, len(data)
     while offset < end:
-        if data[offset] < 0x80:  # a tag of one byte, read without a call for speed
-            tag, offset = data[offset], offset + 1
-        else:
-            tag, offset = read_varint(data, offset)
+        # Most tags, lengths and numbers have one byte, and are read without a call for speed.
+        tag = data[offset]
+        offset += 1
+        if tag >= 0x80:
+            tag, offset = read_varint(data, offset - 1)
         number, wire_type = tag >> 3, tag & 7
         value: Raw
-        if wire_type == _VARINT:
-            value, offset = read_varint(data, offset)
-        else:
+        if wire_type in (_LENGTH_DELIMITED, _VARINT):
+            if offset < end and (value := data[offset]) < 0x80:
+                offset += 1
+            else:
+                value, offset = read_varint(data, offset)
             if wire_type == _LENGTH_DELIMITED:
-                length, offset = read_varint(data, offset)
-            else:  # an unknown wire type gets a length that fails the check below
-                length = _FIXED_BYTES_BY_WIRE_TYPE.get(wire_type, end + 1)
+                value, offset = data[offset : offset + value], offset + value
+        else:  # an unknown wire type gets a length that fails the check below
+            length = _FIXED_BYTES_BY_WIRE_TYPE.get(wire_type, end + 1)
             value, offset = data[offset : offset + length], offset + length
         if offset > end or number == 0:
             raise Undecodable("It is damaged: a field does not fit into its message.")
-        fields.setdefault(number, []).append(value)
+        if number in fields:
+            fields[number].append(value)
+        else:
+            fields[number] = [value]
     return fields
 
 

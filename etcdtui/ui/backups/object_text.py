@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from etcdtui.model.backups.line_diff import DiffMarker, diff_lines
-from etcdtui.openshift.objects.manifest import dump_yaml, mask_secrets
+from etcdtui.openshift.objects.manifest import mask_secrets
+from etcdtui.openshift.objects.yaml_writer import dump_yaml
 from etcdtui.text import format_count, format_number, join_with_and, sanitize
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line, plain_line
 

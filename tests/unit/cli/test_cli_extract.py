@@ -99,6 +99,50 @@ def test_extract_reports_unreadable_objects_and_prints_the_rest(extract, tmp_pat
     assert "a/newer" in stderr and "#99" in stderr and "cut" in stderr and "\x1b" not in stderr
 
 
+def test_unknown_kind_is_reported_with_a_near_name(extract, tmp_path):
+    write_backup(tmp_path, VALUES)
+    code, objects, stderr = extract("widgte/web")
+    assert (code, objects) == (1, []) and "unknown kind" in stderr and "Did you mean widget" in stderr
+
+
+@pytest.mark.parametrize(("api_version", "kind"), [("v1", "Pod"), ("example.com/v1", "Widget")])
+def test_status_is_printed_only_with_status(extract, tmp_path, api_version, kind):
+    metadata = {"uid": "1", "managedFields": [{"manager": "oc"}]}
+    value = encode_object(api_version, kind, "web", metadata, status={"phase": "Running"})
+    write_backup(tmp_path, {"/kubernetes.io/things/shop/web": value})
+    manifest = {"apiVersion": api_version, "kind": kind, "metadata": {"name": "web"}}
+    assert extract()[:2] == (0, [manifest])
+    assert extract("--with-status")[:2] == (0, [{**manifest, "status": {"phase": "Running"}}])
+
+
+def test_unknown_field_in_the_status_matters_only_if_the_status_is_printed(extract, tmp_path):
+    named = write_field(1, b"v1") + write_field(2, b"Pod")
+    content = write_field(1, b"") + write_field(3, write_field(99, 1))
+    write_backup(
+        tmp_path, {"/kubernetes.io/pods/a/b": b"k8s\0" + write_field(1, named) + write_field(2, content)}
+    )
+    assert extract()[0] == 0
+    code, _, stderr = extract("--with-status")
+    assert code == 1 and "status.#99" in stderr
+
+
+def test_only_the_first_unreadable_objects_are_named(extract, tmp_path):
+    write_backup(tmp_path, {f"/kubernetes.io/pods/a/{number}": b"?" for number in range(8)})
+    assert "pods a/4 and 3 more. Left out" in extract()[2]
+
+
+@pytest.mark.parametrize("output", ["yaml", "json"])
+def test_hidden_characters_are_escaped_without_changing_the_value(tmp_path, capsys, output):
+    data = {"a\u202e": "b\x1b[2J\x7f\x9b\u2066\u200b", "lines": "one\n\u202etwo\n"}
+    write_backup(
+        tmp_path, {"/kubernetes.io/configmaps/a/b": encode_object("v1", "ConfigMap", "b", data=data)}
+    )
+    assert main(["extract", str(tmp_path), "-o", output]) == 0
+    text = capsys.readouterr().out
+    assert text.replace("\n", "").isprintable()
+    assert (json.loads if output == "json" else yaml.safe_load)(text)["data"] == data
+
+
 def test_extract_refuses_a_damaged_snapshot(extract, tmp_path):
     snapshot, _ = write_backup(tmp_path, VALUES)
     snapshot.write_bytes(snapshot.read_bytes().replace(b"Widget", b"Gadget"))

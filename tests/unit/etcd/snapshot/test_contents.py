@@ -14,6 +14,7 @@ from etcdtui.etcd.snapshot.diff import compare_entries, compare_snapshots
 from etcdtui.etcd.snapshot.samples import read_samples
 from etcdtui.model.backups.contents import ObjectName, parse_object_name
 from etcdtui.openshift.objects.selectors import find_keys
+from tests.bench.synthetic_snapshot import write_snapshot
 from tests.support.backups.snapshot_files import (
     BUMPED_SNAPSHOT,
     REAL_SNAPSHOTS,
@@ -176,3 +177,17 @@ def test_sampled_keys_have_their_latest_revision(version: str, tmp_path: Path) -
         min(live),
         max(live),
     }
+
+
+@pytest.mark.parametrize("source", [*RECORDED_VERSIONS, 100, 9000, 3 << 20])
+def test_value_read_by_location_equals_the_value_read_in_order(tmp_path: Path, source: str | int) -> None:
+    path = tmp_path / "snapshot.db"
+    if isinstance(source, str):
+        path.write_bytes(REAL_SNAPSHOTS[source])
+    else:  # pages that are joined, that overflow, and that are too large to be read at once
+        write_snapshot(path, 2000 if source == 100 else 3, source)
+    with SnapshotReader(path) as contents:
+        expected = [(entry.key, value) for entry, value in contents.read_live_values(lambda _: True)]
+        locations = [location for _, location in contents.locate_live_values()]
+        assert expected and list(map(contents.read_key_and_value, locations)) == expected
+        assert contents.read_key_and_value(locations[-1]._replace(offset=None)) == expected[-1]

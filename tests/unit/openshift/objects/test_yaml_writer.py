@@ -1,0 +1,43 @@
+"""The YAML writer, judged by PyYAML. tests/rig/test_objects.py lets kubectl judge it."""
+
+import json
+import os
+import random
+import unicodedata
+
+import pytest
+import yaml
+
+from etcdtui.openshift.objects.yaml_writer import dump_yaml
+from tests.support.random_json import make_text, make_value
+
+
+@pytest.mark.parametrize("loader", ["SafeLoader", "CSafeLoader"])
+def test_random_documents_are_loaded_unchanged_and_have_no_hidden_characters(loader):
+    """ETCDTUI_FUZZ sets the number of rounds."""
+    rng = random.Random(37)
+    for _ in range(int(os.environ.get("ETCDTUI_FUZZ", 1500))):
+        bodies = [{make_text(rng): make_value(rng) for _ in range(rng.randrange(4))} for _ in range(2)]
+        text = "---\n".join(map(dump_yaml, bodies))
+        loaded = list(yaml.load_all(text, getattr(yaml, loader, yaml.SafeLoader)))
+        # As JSON, because Python takes True, 1 and 1.0 for equal.
+        assert json.dumps(loaded, sort_keys=True) == json.dumps(bodies, sort_keys=True), text
+        categories = {unicodedata.category(character) for character in set(text) - {"\n"}}
+        assert categories.isdisjoint({"Cc", "Cf", "Cn", "Co", "Zl", "Zp"}), text
+
+
+def test_layout_is_that_of_oc():
+    body = {"b": [{"d": "1", "c": [[1], {}]}, "x\n y\n"], "a": {"grüße": None, "e": "", "f": "a: b"}}
+    assert dump_yaml(body).splitlines() == [
+        "a:", "  e: ''", "  f: 'a: b'", "  grüße: null",
+        "b:", "- c:", "  - - 1", "  - {}", '  d: "1"', "- |", "  x", "   y",
+    ]  # fmt: skip
+
+
+def test_character_that_reverses_text_is_escaped_while_letters_stay_readable():
+    assert dump_yaml({"a\u2066": "שלום\n\u202eü"}) == '"a\\u2066": "שלום\\n\\u202Eü"\n'
+
+
+@pytest.mark.parametrize("text", ["1_e3", "0_x1", "0b-1", "+_1"])
+def test_text_that_only_go_reads_as_a_number_is_quoted(text):
+    assert dump_yaml({"a": text}) == f'a: "{text}"\n'
