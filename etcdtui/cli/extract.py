@@ -10,6 +10,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -85,7 +86,8 @@ def _run_extract_command(options: argparse.Namespace) -> int:
         _require_valid_snapshot(snapshot)
         with SnapshotReader(snapshot) as contents:
             try:
-                extraction = Extraction(contents, backup.find_resources_file(), request)
+                with show_progress(partial(_describe_percentage, "listed"), snapshot) as on_progress:
+                    extraction = Extraction(contents, backup.find_resources_file(), request, on_progress)
             except NotAllowed as error:
                 if error.code is not Refusal.DATA_MISSING:
                     raise
@@ -116,9 +118,7 @@ def _unwind_on_termination() -> Iterator[None]:
 def _require_valid_snapshot(snapshot: Path) -> None:
     from etcdtui.etcd.snapshot.verify import verify_snapshot
 
-    with show_progress(
-        lambda done, total: f"{done * 100 // max(total, 1)} % verified", snapshot
-    ) as on_progress:
+    with show_progress(partial(_describe_percentage, "verified"), snapshot) as on_progress:
         verification = verify_snapshot(snapshot, progress=on_progress)
     if verification.failed_checks:
         raise NotAllowed(
@@ -152,7 +152,7 @@ def _write_file(extraction: Extraction, file: Path) -> None:
     with PartialFile(file) as output_file:
         try:
             output_file.resume_at(0)
-            with show_progress(_describe_progress, file) as on_progress:
+            with show_progress(_describe_written_objects, file) as on_progress:
                 _write_documents(extraction, output_file.write, on_progress)
             if extraction.report.document_count:
                 output_file.sync()
@@ -171,7 +171,7 @@ def _write_standard_output(extraction: Extraction, snapshot: Path) -> None:
 
     # The reader of a pipe may print to the same terminal, where a progress line would end up in its output.
     if _is_output_redirected_to_file():
-        with show_progress(_describe_progress, snapshot) as on_progress:
+        with show_progress(_describe_written_objects, snapshot) as on_progress:
             _write_documents(extraction, write, on_progress)
     else:
         _write_documents(extraction, write, lambda done, total: None)
@@ -191,7 +191,11 @@ def _write_documents(
     write(bytes(block))
 
 
-def _describe_progress(done: int, total: int) -> str:
+def _describe_percentage(action: str, done: int, total: int) -> str:
+    return f"{done * 100 // max(total, 1)} % {action}"
+
+
+def _describe_written_objects(done: int, total: int) -> str:
     return f"{format_number(done)} of {format_large_count(total, 'object')}"
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
@@ -23,6 +23,7 @@ from etcdtui.openshift.objects.wire import Undecodable
 from etcdtui.openshift.objects.yaml_writer import dump_yaml
 
 MAX_NAMES_PER_OMISSION: Final = 5
+KEYS_PER_PROGRESS_UPDATE: Final = 1000
 # Other objects depend on these kinds, and oc applies a file from top to bottom.
 _RANK_BY_KIND: Final[dict[tuple[str, str], int]] = {
     DEFINITIONS: 0,
@@ -83,14 +84,24 @@ class Extraction:
     Raises ``DamagedDatabase`` and ``UnreadableDatabase``, and ``NotAllowed`` for an unknown kind.
     """
 
-    def __init__(self, contents: SnapshotReader, resources: Path | None, request: ExtractionRequest) -> None:
+    def __init__(
+        self,
+        contents: SnapshotReader,
+        resources: Path | None,
+        request: ExtractionRequest,
+        on_progress: Callable[[int, int], None],
+    ) -> None:
+        """List the keys. ``on_progress`` receives the number of pages that were read, and their total."""
         self._contents, self._request = contents, request
         self._keyring = BackupKeyring(contents, resources)
         self._skipped_fields = SERVER_FIELDS - {"status"} if request.with_status else SERVER_FIELDS
         self._index = CompactSorter()
         counts: Counter[tuple[str, str]] = Counter()
         resolver = SelectorResolver(contents, self._keyring, request.selector, request.namespace)
-        for entry, location in contents.locate_live_values():
+        for number, (entry, location) in enumerate(contents.locate_live_values()):
+            if number % KEYS_PER_PROGRESS_UPDATE == 0:
+                # Finding the live keys has taken at least one pass over the pages.
+                on_progress((contents.page_reads - 1) % max(contents.page_count, 1) + 1, contents.page_count)
             key = entry.text
             name = parse_object_name(key)
             if resolver.add_key(entry, name) and not is_internal(name):

@@ -131,7 +131,7 @@ _NAMES_BY_GROUP: Final = {
         "templateinstances templateinstance",
         "templates template",
     ),
-    "user.openshift.io": ("groups group", "identities identity =useridentities", "users user"),
+    "user.openshift.io": ("groups group", "identities identity useridentity =useridentities", "users user"),
 }
 
 
