@@ -40,12 +40,14 @@ def split_fields(data: Raw) -> dict[int, list[Raw]]:
         number, wire_type = tag >> 3, tag & 7
         value: Raw
         if wire_type in (_LENGTH_DELIMITED, _VARINT):
-            if offset < end and (value := data[offset]) < 0x80:
+            if offset < end and (varint := data[offset]) < 0x80:
                 offset += 1
             else:
-                value, offset = read_varint(data, offset)
-            if wire_type == _LENGTH_DELIMITED:
-                value, offset = data[offset : offset + value], offset + value
+                varint, offset = read_varint(data, offset)
+            if wire_type == _VARINT:
+                value = varint
+            else:
+                value, offset = data[offset : offset + varint], offset + varint
         else:  # an unknown wire type gets a length that fails the check below
             length = _FIXED_BYTES_BY_WIRE_TYPE.get(wire_type, end + 1)
             value, offset = data[offset : offset + length], offset + length
