@@ -313,15 +313,15 @@ DRILLS: tuple[Drill, ...] = (
         goal=THREE_MEMBER_GOAL,
         faults=(DrillAction("delete-namespace"),),
         causes={M1: (Cause.HEALTHY,)},
-        solution="No member was at fault. Press o in the backups pane to check that the backup has the "
-        "namespace, then press R to restore the cluster from it. On a real cluster, try :recover "
-        "shop-production first. That does not work in the lab, whose API cannot create those objects.",
+        solution="No member was at fault. Type :recover shop-production to create its objects again from "
+        "the backup, while the cluster keeps running. A restore (press R) also brings them back, but it "
+        "stops the API and rolls back every other namespace.",
         mistakes={
             Mistake.DATA_LOST: "choose a backup that still has the namespace",
             Mistake.HEALTHY_REMOVED: "the deletion is on every member, so replacing one does not help",
             Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,
         },
-        expected_procedures=frozenset({"restore"}),
+        expected_procedures=frozenset({"recover", "restore"}),
         has_backup=True,
     ),
 )

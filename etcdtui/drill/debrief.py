@@ -57,6 +57,11 @@ def _describe_outcome(facts: DrillFacts, unmet_goals: tuple[str, ...]) -> str:
     keys = facts.state.keys
     end_time = facts.goal_reached_at if facts.goal_reached_at is not None else facts.finished_at
     duration = format_duration(end_time - facts.started_at)
+    if keys and keys.recovered:
+        return (
+            f"The goal was reached after {duration}. The deleted namespace was recovered, "
+            f"and the other {keys.count - keys.recovered} keys are intact."
+        )
     keys_note = f" All {keys.count} keys are intact (sha256 {keys.digest[:12]}…)." if keys else ""
     return f"The goal was reached after {duration}.{keys_note}"
 

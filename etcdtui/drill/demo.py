@@ -82,7 +82,8 @@ class Demo:
         """
         self.stop_backups()
         fault = self._offered_faults[name]
-        return self._lab.run_action(fault.action, fault.node, timeout=FAULT_TIMEOUT)
+        output = self._lab.run_action(fault.action, fault.node, timeout=FAULT_TIMEOUT)
+        return f"{output}\n{fault.next_step}" if fault.next_step else output
 
     def stop_backups(self) -> None:
         """Start no more backups, and wait for the one that is running."""

@@ -80,6 +80,7 @@ def build_lab_state(
             missing=int(key_comparison["missing"]),
             changed=int(key_comparison["changed"]),
             digest=str(key_comparison["now"]),
+            recovered=int(key_comparison.get("recovered", 0)),
         )
     return LabState(
         voters=len(voters),

@@ -19,6 +19,7 @@ class KeyComparison:
     missing: int
     changed: int
     digest: str  # hash of the current values of these keys
+    recovered: int = 0  # keys whose objects a recovery has replaced; they are neither missing nor changed
 
     @property
     def is_unchanged(self) -> bool:

@@ -8,16 +8,24 @@ from typing import Any
 
 from etcdtui.lab.faults.disasters import choose_hosts_for_quorum_loss
 from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.lab.sample_keys import NAMESPACE_TO_DELETE
+
+_RECOVER_COMMAND = f":recover {NAMESPACE_TO_DELETE}"
 
 
 @dataclass(frozen=True, slots=True)
 class DemoFault:
-    """A lab action in the menu, with a hint about what to try next. ``node`` is the action's argument."""
+    """A lab action in the menu, with a hint about what to try next.
+
+    ``node`` is the action's argument. ``next_step`` is shown with the action's output, for a hint that is too
+    long to remember.
+    """
 
     name: str
     hint: str
     action: str
     node: str | None = None
+    next_step: str = ""
 
 
 def plan_faults(nodes: Mapping[str, Mapping[str, Any]]) -> tuple[DemoFault, ...]:
@@ -33,7 +41,12 @@ def plan_faults(nodes: Mapping[str, Mapping[str, Any]]) -> tuple[DemoFault, ...]
         faults += _list_member_faults(healthy[-1])
     faults += [
         DemoFault("Fill the database", "Press F to free space", "fill-database"),
-        DemoFault("Delete a namespace", "Only a backup brings it back", "delete-namespace"),
+        DemoFault(
+            "Delete a namespace",
+            _RECOVER_COMMAND,
+            "delete-namespace",
+            next_step=f"To get it back, type {_RECOVER_COMMAND}",
+        ),
     ]
     if lost_hosts := choose_hosts_for_quorum_loss(running, node_count):
         survivors = [host for host in running if host not in lost_hosts]  # a shorter list than the lost hosts

@@ -20,6 +20,7 @@ POLL_TIMEOUT = 2.0
 _STARTUP_POLL_INTERVAL = 0.1  # until the first response
 _MAX_RESPONSE_AGE_SECONDS = 3.5
 _REQUEST_TIMEOUT = 5.0  # seconds for a one-off request
+_MAX_IDLE_SECONDS = 1.0  # shorter than a restart of etcd, which would leave a dead connection
 
 
 def encode_base64(data: bytes) -> str:
@@ -82,6 +83,29 @@ class MemberGateway:
         if self._connection is not None:
             self._connection.close()
             self._connection = None
+
+
+class GatewayPool:
+    """Reuses connections during a burst of requests, because a TLS handshake costs more than a request."""
+
+    def __init__(self) -> None:
+        self._idle: dict[LabNode, tuple[MemberGateway, float]] = {}  # with the time of the last use
+        self._lock = threading.Lock()
+
+    def post(self, node: LabNode, path: str, body: dict[str, Any]) -> dict[str, Any]:
+        """Send a request to the member on that host. Raises OSError with etcd's message."""
+        with self._lock:
+            gateway, used_at = self._idle.pop(node, (MemberGateway(node, _REQUEST_TIMEOUT), 0.0))
+        if time.monotonic() - used_at > _MAX_IDLE_SECONDS:
+            gateway.close()  # it reconnects
+        try:
+            return gateway.post(path, body)
+        finally:
+            with self._lock:
+                if node in self._idle:
+                    gateway.close()
+                else:
+                    self._idle[node] = gateway, time.monotonic()
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,6 +22,10 @@ POOLS = "machineconfigpools.machineconfiguration.openshift.io"
 PODS = "pods"  # only OVN-Kubernetes pods; etcd's are built from its processes
 SECRETS = "secrets"
 
+MODIFIED_MESSAGE = (
+    "the object has been modified; please apply your changes to the latest version and try again"
+)
+
 Checkpoint = dict[str, dict[str, Document]]
 
 

@@ -1,4 +1,4 @@
-"""Encodes the sample objects in Kubernetes' protobuf format. Only the fields that they use are defined.
+"""Encodes and decodes the sample objects in Kubernetes' protobuf format. Only their fields are defined.
 
 This shares no code with the program's decoder, so it also serves as an independent check of that decoder.
 """
@@ -7,115 +7,260 @@ from __future__ import annotations
 
 import base64
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from datetime import datetime
-from typing import Any, Final
+from functools import lru_cache
+from typing import Any, Final, NamedTuple
 
-from etcdtui.lab.metadata import Document
+from etcdtui.lab.metadata import Document, format_timestamp
+
+_MAGIC: Final = b"k8s\0"
+_MAX_NUMBER: Final = 2**31 - 1
+_NUMBER_WIRE_TYPE, _BYTES_WIRE_TYPE = 0, 2
 
 
+class UnsupportedFieldError(ValueError):
+    """An object has a field that no sample has."""
+
+
+@lru_cache(maxsize=4096)  # the same tags and lengths occur in every sample
 def _encode_varint(value: int) -> bytes:
     """Encode a number in groups of seven bits, lowest first. The top bit of a byte says that more follow."""
     if value < 0x80:
-        return bytes([value])
-    return bytes([value & 0x7F | 0x80]) + _encode_varint(value >> 7)
+        return value.to_bytes()
+    return (value & 0x7F | 0x80).to_bytes() + _encode_varint(value >> 7)
 
 
-def _encode_field(field_number: int, value: int | str | bytes) -> bytes:
-    """Encode a field with its tag, whose low three bits are the wire type: 0 for a number, 2 for bytes."""
+def _encode_field(field_number: int, value: int | bytes) -> bytes:
+    """Encode a field with its tag, whose low three bits are the wire type."""
     if isinstance(value, int):
-        return _encode_varint(field_number << 3) + _encode_varint(value)
-    data = value.encode() if isinstance(value, str) else value
-    return _encode_varint(field_number << 3 | 2) + _encode_varint(len(data)) + data
+        return _encode_varint(field_number << 3 | _NUMBER_WIRE_TYPE) + _encode_varint(value)
+    return _encode_varint(field_number << 3 | _BYTES_WIRE_TYPE) + _encode_varint(len(value)) + value
 
 
-Encoder = Callable[[Any], bytes]
+def _decode_varint(data: bytes, position: int) -> tuple[int, int]:
+    """Return the number that starts at ``position``, and the position after it."""
+    value = 0
+    for index, byte in enumerate(data[position : position + 10]):
+        value |= (byte & 0x7F) << 7 * index
+        if byte < 0x80:
+            return value, position + index + 1
+    raise ValueError("a number is incomplete")
 
 
-def _make_encoder(**fields: int | tuple[int, Encoder]) -> Encoder:
-    """Return an encoder for a message with these fields.
+def _split_fields(data: bytes) -> Iterator[tuple[int, int | bytes]]:
+    """Yield the number and the value of each field of a message."""
+    position = 0
+    while position < len(data):
+        tag, position = _decode_varint(data, position)
+        number_or_length, position = _decode_varint(data, position)
+        if tag & 7 == _NUMBER_WIRE_TYPE:
+            yield tag >> 3, number_or_length
+        elif tag & 7 == _BYTES_WIRE_TYPE and position + number_or_length <= len(data):
+            yield tag >> 3, data[position : position + number_or_length]
+            position += number_or_length
+        else:
+            raise ValueError("a field is incomplete or has an unknown wire type")
 
-    Each field is given as its number if it holds text or a number, and otherwise as its number and an
-    encoder. A list value repeats its field.
+
+class _Codec(NamedTuple):
+    """Converts between a JSON value and the content of a field."""
+
+    json_type: type
+    wire_type: type
+    encode: Callable[[Any], int | bytes]
+    decode: Callable[[Any], Any]
+
+
+class _Field(NamedTuple):
+    """A field of a message. ``collection`` is list or dict if the field repeats."""
+
+    number: int
+    codec: _Codec
+    collection: type | None = None
+
+
+def _require_type(name: str, value: object, expected: type) -> None:
+    if type(value) is not expected:
+        raise ValueError(f"{name} must be of type {expected.__name__}")
+
+
+def _define_message(**definitions: int | tuple[int, _Codec] | _Field) -> _Codec:
+    """Return the codec of a message. List its fields in the order of their numbers, as they are stored.
+
+    A field that is given only as its number holds text.
     """
+    fields = {
+        name: _Field(definition, _TEXT) if isinstance(definition, int) else _Field(*definition)
+        for name, definition in definitions.items()
+    }
+    names_by_number = {field.number: name for name, field in fields.items()}
 
-    def encode_message(body: Document) -> bytes:
+    def encode(body: Document) -> bytes:
+        if not body.keys() <= fields.keys():
+            raise UnsupportedFieldError(min(body.keys() - fields.keys()))
         parts = []
-        for name, value in body.items():
-            field = fields[name]
-            field_number, convert = field if isinstance(field, tuple) else (field, None)
-            if convert in (_encode_map_entry, _encode_secret_entry):
-                value = list(value.items())  # protobuf stores a map as repeated entries
-            items = value if isinstance(value, list) else [value]
-            parts += [_encode_field(field_number, convert(item) if convert else item) for item in items]
+        for name, (number, codec, collection) in fields.items():
+            if (value := body.get(name)) is None:
+                continue
+            _require_type(name, value, collection or codec.json_type)
+            if collection is None:
+                parts.append(_encode_field(number, codec.encode(value)))
+                continue
+            if collection is dict:  # protobuf stores a map as repeated entries
+                value = [{"key": key, "value": value[key]} for key in sorted(value)]
+            for item in value:
+                _require_type(name, item, codec.json_type)
+                parts.append(_encode_field(number, codec.encode(item)))
         return b"".join(parts)
 
-    return encode_message
+    def decode(data: bytes) -> Document:
+        body: Document = {}
+        for number, content in _split_fields(data):
+            if number not in names_by_number:
+                raise UnsupportedFieldError(str(number))
+            name = names_by_number[number]
+            _, codec, collection = fields[name]
+            _require_type(name, content, codec.wire_type)
+            value = codec.decode(content)
+            if collection is dict:
+                body.setdefault(name, {})[value.get("key", "")] = value.get("value", "")
+            elif collection is list:
+                body.setdefault(name, []).append(value)
+            else:
+                body[name] = value
+        return body
+
+    return _Codec(dict, bytes, encode, decode)
 
 
-def _encode_map_entry(entry: tuple[str, str]) -> bytes:
-    key, value = entry
-    return _encode_field(1, key) + _encode_field(2, value)
+def _define_list(number: int, codec: _Codec) -> _Field:
+    return _Field(number, codec, list)
 
 
-def _encode_secret_entry(entry: tuple[str, str]) -> bytes:
-    key, base64_value = entry
-    return _encode_field(1, key) + _encode_field(2, base64.b64decode(base64_value))
+def _define_map(number: int, value_codec: _Codec) -> _Field:
+    return _Field(number, _define_message(key=1, value=(2, value_codec)), dict)
 
 
-def _encode_json(value: Document) -> bytes:
-    return _encode_field(1, json.dumps(value))
+def _define_wrapper(number: int, codec: _Codec, prefix: bytes = b"") -> _Codec:
+    """Return the codec of a message that JSON shows as the value of one of its fields."""
+
+    def decode(data: bytes) -> Any:
+        content = dict(_split_fields(data)).get(number)
+        _require_type(f"field {number}", content, codec.wire_type)
+        return codec.decode(content)
+
+    return _Codec(
+        codec.json_type, bytes, lambda value: prefix + _encode_field(number, codec.encode(value)), decode
+    )
 
 
-def _encode_time(time: str) -> bytes:
-    return _encode_field(1, int(datetime.fromisoformat(time).timestamp()))
+def _check_number(value: int) -> int:
+    if not 0 <= value <= _MAX_NUMBER:
+        raise ValueError(f"{value} is not between 0 and {_MAX_NUMBER}")
+    return value
+
+
+def _parse_time(time: str) -> int:
+    return _check_number(int(datetime.fromisoformat(time).timestamp()))
 
 
 # fmt: off
-_METADATA: Final = 1, _make_encoder(
-    name=1, namespace=3, uid=5, creationTimestamp=(8, _encode_time), labels=(11, _encode_map_entry),
-    annotations=(12, _encode_map_entry),
-    ownerReferences=(13, _make_encoder(kind=1, name=3, uid=4, apiVersion=5, controller=6)),
-    managedFields=(17, _make_encoder(manager=1, fieldsType=6, fieldsV1=(7, _encode_json))),
+_TEXT: Final = _Codec(str, bytes, str.encode, bytes.decode)
+_NUMBER: Final = _Codec(int, int, _check_number, int)
+_FLAG: Final = _Codec(bool, int, int, bool)
+_BYTES: Final = _Codec(
+    str, bytes, lambda text: base64.b64decode(text, validate=True),
+    lambda data: base64.b64encode(data).decode(),
 )
-_CONTAINER: Final = _make_encoder(
-    name=1, image=2, ports=(6, _make_encoder(name=1, containerPort=3, protocol=4)),
-    env=(7, _make_encoder(name=1, value=2)), resources=(8, _make_encoder()),
+_TIME: Final = _define_wrapper(
+    1, _Codec(str, int, _parse_time, lambda seconds: format_timestamp(_check_number(seconds))),
 )
-_POD: Final = 2, _make_encoder(containers=(2, _CONTAINER), restartPolicy=3, serviceAccountName=8, nodeName=10)
-_REPLICAS: Final = 2, _make_encoder(
-    replicas=1, selector=(2, _make_encoder(matchLabels=(1, _encode_map_entry))),
-    template=(3, _make_encoder(metadata=_METADATA, spec=_POD)), strategy=(4, _make_encoder()),
+_JSON: Final = _define_wrapper(1, _Codec(dict, bytes, lambda value: json.dumps(value).encode(), json.loads))
+_PORT_NUMBER: Final = _define_wrapper(2, _NUMBER, _encode_field(1, 0))  # type 0 of an IntOrString
+_EMPTY: Final = _define_message()
+
+_METADATA: Final = 1, _define_message(
+    name=1, generateName=2, namespace=3, uid=5, generation=(7, _NUMBER), creationTimestamp=(8, _TIME),
+    labels=_define_map(11, _TEXT), annotations=_define_map(12, _TEXT),
+    ownerReferences=_define_list(13, _define_message(
+        kind=1, name=3, uid=4, apiVersion=5, controller=(6, _FLAG), blockOwnerDeletion=(7, _FLAG),
+    )),
+    managedFields=_define_list(17, _define_message(
+        manager=1, operation=2, apiVersion=3, time=(4, _TIME), fieldsType=6, fieldsV1=(7, _JSON),
+    )),
 )
-_PORT: Final = _make_encoder(
-    name=1, protocol=2, port=3, targetPort=(4, lambda port: _encode_field(1, 0) + _encode_field(2, port)),
+_CONTAINER: Final = _define_message(
+    name=1, image=2, ports=_define_list(6, _define_message(name=1, containerPort=(3, _NUMBER), protocol=4)),
+    env=_define_list(7, _define_message(name=1, value=2)), resources=(8, _EMPTY),
 )
-_FIELDS_BY_KIND: Final[dict[str, dict[str, int | tuple[int, Encoder]]]] = {
-    "Event": {
-        "involvedObject": (2, _make_encoder(kind=1, namespace=2, name=3)), "reason": 3, "message": 4,
-        "source": (5, _make_encoder(component=1)), "firstTimestamp": (6, _encode_time),
-        "lastTimestamp": (7, _encode_time), "count": 8, "type": 9, "reportingComponent": 14,
-        "reportingInstance": 15,
-    },
-    "Pod": {"spec": _POD, "status": (3, _make_encoder(phase=1, startTime=(7, _encode_time)))},
-    "Secret": {"data": (2, _encode_secret_entry), "type": 3},
-    "ConfigMap": {"data": (2, _encode_map_entry)},
-    "Deployment": {"spec": _REPLICAS, "status": (3, _make_encoder(replicas=2, readyReplicas=7))},
-    "ReplicaSet": {"spec": _REPLICAS, "status": (3, _make_encoder(replicas=1, readyReplicas=4))},
-    "Lease": {"spec": (2, _make_encoder(holderIdentity=1, leaseDurationSeconds=2))},
-    "Service": {
-        "spec": (2, _make_encoder(ports=(1, _PORT), selector=(2, _encode_map_entry), type=4)),
-        "status": (3, _make_encoder(loadBalancer=(1, _make_encoder()))),
-    },
-    "Namespace": {"spec": (2, _make_encoder(finalizers=1)), "status": (3, _make_encoder(phase=1))},
+_POD_SPEC: Final = 2, _define_message(
+    containers=_define_list(2, _CONTAINER), restartPolicy=3, serviceAccountName=8, nodeName=10,
+)
+_REPLICA_FIELDS: Final = {
+    "replicas": (1, _NUMBER), "selector": (2, _define_message(matchLabels=_define_map(1, _TEXT))),
+    "template": (3, _define_message(metadata=_METADATA, spec=_POD_SPEC)),
 }
+_SERVICE_PORT: Final = _define_message(name=1, protocol=2, port=(3, _NUMBER), targetPort=(4, _PORT_NUMBER))
+_CODEC_BY_KIND: Final = {
+    "Event": _define_message(
+        metadata=_METADATA, involvedObject=(2, _define_message(kind=1, namespace=2, name=3)), reason=3,
+        message=4, source=(5, _define_message(component=1)), firstTimestamp=(6, _TIME),
+        lastTimestamp=(7, _TIME), count=(8, _NUMBER), type=9, reportingComponent=14, reportingInstance=15,
+    ),
+    "Pod": _define_message(
+        metadata=_METADATA, spec=_POD_SPEC, status=(3, _define_message(phase=1, startTime=(7, _TIME))),
+    ),
+    "Secret": _define_message(metadata=_METADATA, data=_define_map(2, _BYTES), type=3),
+    "ConfigMap": _define_message(metadata=_METADATA, data=_define_map(2, _TEXT)),
+    "Deployment": _define_message(
+        metadata=_METADATA, spec=(2, _define_message(**_REPLICA_FIELDS, strategy=(4, _EMPTY))),
+        status=(3, _define_message(
+            observedGeneration=(1, _NUMBER), replicas=(2, _NUMBER), updatedReplicas=(3, _NUMBER),
+            availableReplicas=(4, _NUMBER), readyReplicas=(7, _NUMBER),
+        )),
+    ),
+    "ReplicaSet": _define_message(
+        metadata=_METADATA, spec=(2, _define_message(**_REPLICA_FIELDS)),
+        status=(3, _define_message(
+            replicas=(1, _NUMBER), observedGeneration=(3, _NUMBER), readyReplicas=(4, _NUMBER),
+            availableReplicas=(5, _NUMBER),
+        )),
+    ),
+    "Lease": _define_message(
+        metadata=_METADATA, spec=(2, _define_message(holderIdentity=1, leaseDurationSeconds=(2, _NUMBER))),
+    ),
+    "Service": _define_message(
+        metadata=_METADATA,
+        spec=(2, _define_message(
+            ports=_define_list(1, _SERVICE_PORT), selector=_define_map(2, _TEXT), type=4,
+        )),
+        status=(3, _define_message(loadBalancer=(1, _EMPTY))),
+    ),
+    "Namespace": _define_message(
+        metadata=_METADATA, spec=(2, _define_message(finalizers=_define_list(1, _TEXT))),
+        status=(3, _define_message(phase=1)),
+    ),
+}
+_ENVELOPE: Final = _define_message(
+    type=(1, _define_message(apiVersion=1, kind=2)), raw=(2, _Codec(bytes, bytes, bytes, bytes)),
+)
 # fmt: on
 
 
 def encode_object(body: Document) -> bytes:
-    """Encode an object as the API server stores it in etcd."""
+    """Encode an object as the API server stores it in etcd. Raises ValueError."""
     fields = dict(body)
-    version, kind = fields.pop("apiVersion"), fields.pop("kind")
-    data = _make_encoder(metadata=_METADATA, **_FIELDS_BY_KIND[kind])(fields)
-    type_meta = _encode_field(1, version) + _encode_field(2, kind)
-    return b"k8s\0" + _encode_field(1, type_meta) + _encode_field(2, data)
+    type_fields = {"apiVersion": fields.pop("apiVersion"), "kind": fields.pop("kind")}
+    raw = _CODEC_BY_KIND[type_fields["kind"]].encode(fields)
+    return _MAGIC + bytes(_ENVELOPE.encode({"type": type_fields, "raw": raw}))
+
+
+def decode_object(value: bytes) -> Document:
+    """Decode what ``encode_object`` returned. Raises ValueError for any other value."""
+    envelope = _ENVELOPE.decode(value.removeprefix(_MAGIC)) if value.startswith(_MAGIC) else {}
+    type_fields = envelope.get("type", {})
+    codec = _CODEC_BY_KIND.get(type_fields.get("kind"))
+    if codec is None:
+        raise ValueError("the value is not a sample object")
+    return {**type_fields, "metadata": {}, **codec.decode(envelope.get("raw", b""))}

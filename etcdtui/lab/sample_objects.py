@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import base64
+import random
 import uuid
 import zlib
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
+from etcdtui.lab import sample_workloads
 from etcdtui.lab.metadata import Document
 
 CREATED_AT: Final = "2026-03-02T09:14:07Z"
+SHOP_NAMESPACES: Final = ("shop-production", "shop-staging")  # clients can create objects only in these
+NAMESPACE_NAME_LABEL: Final = "kubernetes.io/metadata.name"
+REPLICA_COUNT: Final = 3
 
 
 def get_application_name(namespace: str) -> str:
@@ -19,10 +24,7 @@ def get_application_name(namespace: str) -> str:
 
 
 def get_first_object_name(namespace: str) -> str:
-    """Return the name of the first object of each kind in a namespace.
-
-    The first Deployment and the first ReplicaSet own the other objects.
-    """
+    """Return the name of the first object of each kind in a namespace, which events refer to."""
     return f"{get_application_name(namespace)}-00000-5d8f7"
 
 
@@ -35,7 +37,7 @@ class SampleKind:
     """A kind of sample object.
 
     ``share`` is its fraction of all keys. ``build_body`` takes an application and a namespace, and returns
-    the object without the fields that all objects have.
+    the object without the fields that all objects have. Kinds that come from ``make_workload`` have none.
     """
 
     key_prefix: str
@@ -43,17 +45,24 @@ class SampleKind:
     kind: str
     share: float
     typical_bytes: int
-    build_body: Callable[[str, str], Document]
+    build_body: Callable[[str, str], Document] | None = None
 
     @property
     def plural(self) -> str:
         return self.key_prefix.partition("/")[0]
 
+    @property
+    def resource(self) -> str:
+        """The name that the API's messages use."""
+        group = self.api_version.rpartition("/")[0]
+        return f"{self.plural}.{group}" if group else self.plural
+
 
 def make_object(kind: SampleKind, namespace: str, name: str, uid: str = "") -> Document:
     """Build a sample object. For a Namespace, pass its own name as ``namespace``."""
     app = get_application_name(namespace)
-    body = {"apiVersion": kind.api_version, "kind": kind.kind, **kind.build_body(app, namespace)}
+    content = kind.build_body(app, namespace) if kind.build_body else {}
+    body = {"apiVersion": kind.api_version, "kind": kind.kind, **content}
     identity = {
         "name": name,
         "uid": uid or make_uid(kind.kind, namespace, name),
@@ -63,10 +72,31 @@ def make_object(kind: SampleKind, namespace: str, name: str, uid: str = "") -> D
     return {**body, "metadata": {**identity, **scope, **body.get("metadata", {})}}
 
 
-def _build_owner_reference(kind: str, namespace: str) -> Document:
-    name = get_first_object_name(namespace)
-    owner = {"apiVersion": "apps/v1", "kind": kind, "name": name, "uid": make_uid(kind, namespace, name)}
-    return {"ownerReferences": [{**owner, "controller": True}]}
+def make_workload(namespace: str, name: str, rng: random.Random) -> list[Document]:
+    """Build a Deployment, its ReplicaSet and its pods. ``rng`` chooses the names of the pods."""
+    app = get_application_name(namespace)
+    labels = {"app": app, "deployment": name}
+    template = {"metadata": {"labels": labels}, "spec": _build_pod_spec(app, namespace)}
+    spec = {
+        "replicas": REPLICA_COUNT,
+        "selector": {"matchLabels": labels},
+        "template": template,
+        "strategy": {},
+    }
+    deployment = {**make_object(DEPLOYMENT_KIND, namespace, name), "spec": spec}
+    deployment["metadata"]["generation"] = 1
+    replica_set = _add_identity(sample_workloads.build_replica_set(deployment))
+    pods: dict[str, Document] = {}
+    while len(pods) < REPLICA_COUNT:
+        pod = _add_identity(sample_workloads.build_pod(replica_set, rng, CREATED_AT))
+        pods[pod["metadata"]["name"]] = pod
+    return [sample_workloads.mark_ready(deployment), sample_workloads.mark_ready(replica_set), *pods.values()]
+
+
+def _add_identity(body: Document) -> Document:
+    metadata = body["metadata"]
+    uid = make_uid(body["kind"], metadata["namespace"], metadata["name"])
+    return {**body, "metadata": {**metadata, "uid": uid, "creationTimestamp": CREATED_AT}}
 
 
 def _build_pod_spec(app: str, namespace: str) -> Document:
@@ -80,35 +110,6 @@ def _build_pod_spec(app: str, namespace: str) -> Document:
     return {"containers": [container], "restartPolicy": "Always", "serviceAccountName": "default"}
 
 
-def _build_replicated_workload(app: str, namespace: str) -> Document:
-    labels = {"app": app}
-    template = {"metadata": {"labels": labels}, "spec": _build_pod_spec(app, namespace)}
-    return {
-        "spec": {"replicas": 3, "selector": {"matchLabels": labels}, "template": template},
-        "status": {"replicas": 3, "readyReplicas": 3},
-    }
-
-
-def _build_deployment(app: str, namespace: str) -> Document:
-    body = _build_replicated_workload(app, namespace)
-    return {**body, "spec": {**body["spec"], "strategy": {}}}
-
-
-def _build_replica_set(app: str, namespace: str) -> Document:
-    return {
-        "metadata": _build_owner_reference("Deployment", namespace),
-        **_build_replicated_workload(app, namespace),
-    }
-
-
-def _build_pod(app: str, namespace: str) -> Document:
-    return {
-        "metadata": _build_owner_reference("ReplicaSet", namespace),
-        "spec": {**_build_pod_spec(app, namespace), "nodeName": "worker-1"},
-        "status": {"phase": "Running", "startTime": CREATED_AT},
-    }
-
-
 def _build_event(app: str, namespace: str) -> Document:
     return {
         "involvedObject": {
@@ -117,7 +118,7 @@ def _build_event(app: str, namespace: str) -> Document:
             "name": get_first_object_name(namespace),
         },
         "reason": "ScalingReplicaSet",
-        "message": f"Scaled up replica set {get_first_object_name(namespace)} to 3",
+        "message": f"Scaled up the replica set of {get_first_object_name(namespace)} to {REPLICA_COUNT}",
         "type": "Normal",
         "count": 1,
         "source": {"component": "deployment-controller"},
@@ -156,21 +157,28 @@ def _build_namespace(app: str, namespace: str) -> Document:
     block_number = zlib.crc32(namespace.encode()) % 90_000
     first_uid = 1_000_000_000 + block_number * 10_000
     return {
-        "metadata": {"annotations": {"openshift.io/sa.scc.uid-range": f"{first_uid}/10000"}},
+        "metadata": {
+            "labels": {NAMESPACE_NAME_LABEL: namespace},
+            "annotations": {"openshift.io/sa.scc.uid-range": f"{first_uid}/10000"},
+        },
         "spec": {"finalizers": ["kubernetes"]},
         "status": {"phase": "Active"},
     }
 
 
 NAMESPACE_KIND: Final = SampleKind("namespaces", "v1", "Namespace", 0.02, 400, _build_namespace)
+DEPLOYMENT_KIND: Final = SampleKind("deployments", "apps/v1", "Deployment", 0.06, 1900)
+REPLICA_SET_KIND: Final = SampleKind("replicasets", "apps/v1", "ReplicaSet", DEPLOYMENT_KIND.share, 1600)
+POD_KIND: Final = SampleKind("pods", "v1", "Pod", REPLICA_COUNT * DEPLOYMENT_KIND.share, 2600)
 SAMPLE_KINDS: Final = (
-    SampleKind("events", "v1", "Event", 0.30, 700, _build_event),
-    SampleKind("pods", "v1", "Pod", 0.18, 2600, _build_pod),
+    SampleKind("events", "v1", "Event", 0.32, 700, _build_event),
+    DEPLOYMENT_KIND,
+    REPLICA_SET_KIND,
+    POD_KIND,
     SampleKind("secrets", "v1", "Secret", 0.14, 1800, _build_secret),
     SampleKind("configmaps", "v1", "ConfigMap", 0.12, 1200, _build_config_map),
-    SampleKind("deployments", "apps/v1", "Deployment", 0.06, 1900, _build_deployment),
-    SampleKind("replicasets", "apps/v1", "ReplicaSet", 0.08, 1600, _build_replica_set),
     SampleKind("leases", "coordination.k8s.io/v1", "Lease", 0.05, 320, _build_lease),
     SampleKind("services/specs", "v1", "Service", 0.05, 900, _build_service),
     NAMESPACE_KIND,
 )
+KINDS_BY_NAME: Final = {kind.kind: kind for kind in SAMPLE_KINDS}

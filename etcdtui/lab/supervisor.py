@@ -105,6 +105,7 @@ class LabSupervisor:
         self.api = LabApiServer(objects, self.layout.api_port, access.token, *tls_files)
         self.action_log: list[LoggedAction] = []
         self.remembered_keys: dict[bytes, bytes] = {}  # user keys with digests of their values
+        self.remembered_samples: dict[bytes, Document] = {}  # those of the namespace that can be deleted
         self.runaway: RunawayController | None = None
         self._controllers: list[threading.Thread] = []
         self._stopping = threading.Event()
@@ -124,13 +125,15 @@ class LabSupervisor:
         self._link_executor.shutdown()
         self.fleet.start_ssh(self.report_progress)
         self.report_progress("waiting for a quorum")
+        # The members need a moment for their election anyway. The last key is the ClusterVersion.
+        sample_entries = list(sample_keys.generate_entries(max(key_count - 1, 0)))
         self._wait_for_members()
         self.operator.write_initial_status()
         if key_count:
             self.report_progress(f"writing {key_count} sample keys")
             try:
                 sample_keys.write_sample_keys(
-                    self.layout.nodes[0], key_count, build_cluster_version(self.api.objects)
+                    self.layout.nodes[0], sample_entries, build_cluster_version(self.api.objects)
                 )
             except OSError as exc:
                 raise CommandFailed(f"Could not write the sample keys to etcd: {exc}.") from exc
@@ -138,6 +141,9 @@ class LabSupervisor:
         self.api.start()
         self._controllers = [self._start_thread(self.machines.run), self._start_thread(self.operator.run)]
         self._start_thread(self._sync_api_loop)
+        self._start_thread(
+            self.api.workloads.run, self.api.objects.pace.workload, lambda: self.api.is_running
+        )
         if key_count:
             self._start_thread(renew_leases, self.operator.get_layout, self.monitor, lambda: self.api_enabled)
         if "etcd-rev" in self.layout.release.containers:

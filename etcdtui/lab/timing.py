@@ -22,6 +22,7 @@ class LabDelays:
     # between the operator's checks of members and nodes; conditions lag by one or two
     report: float = 2.0
     renew: float = 2.0  # between two renewals of the operator's Lease
+    workload: float = 0.5  # until a new Deployment has its ReplicaSet and pods
     # from the end of an API outage until the operator has its Lease again
     takeover: float = 12.0
 

@@ -39,13 +39,13 @@ def list_debug_pod_namespaces(lab: Lab) -> list[str]:
 
 
 class LabClient:
-    """Client for one lab."""
+    """Client for one lab. Without a ``token``, it logs in as the administrator."""
 
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, lab: Lab, token: str = "") -> None:
         self.lab = lab
         kubeconfig = json.loads((lab.directory / "kubeconfig").read_text())
         self._url = kubeconfig["clusters"][0]["cluster"]["server"]
-        self._token = kubeconfig["users"][0]["user"]["token"]
+        self._token = token or kubeconfig["users"][0]["user"]["token"]
         self._context = ssl.create_default_context(cafile=str(lab.directory / "api" / "ca.crt"))
 
     def request(self, method: str, path: str, body: Any = None, kind: str = JSON) -> tuple[int, Any]:

@@ -18,7 +18,7 @@ from tests.support.waiting import WAIT_TIMEOUT, poll_until
 CONFIGMAPS = "/api/v1/configmaps"
 _BACKOFF_SECONDS = 0.2
 _WATCH_SECONDS = 300  # seconds of one watch
-Item = tuple[str, str]  # resourceVersion, digest of its data
+Item = tuple[str, str]  # resourceVersion, and the data as JSON (for most keys, a digest of the value)
 
 
 def get_object_key(item: Any) -> str:
@@ -26,7 +26,7 @@ def get_object_key(item: Any) -> str:
 
 
 def get_version_and_digest(item: Any) -> Item:
-    return item["metadata"]["resourceVersion"], item["data"]["sha256"]
+    return item["metadata"]["resourceVersion"], json.dumps(item["data"], sort_keys=True)
 
 
 class ApiConnection:

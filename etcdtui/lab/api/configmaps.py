@@ -1,7 +1,7 @@
 """Lists and watches of the ConfigMaps in the lab's etcd.
 
-Their values may be any bytes. So each object is built from its key, the revision of its last
-change, and a digest of the value, which makes changes visible.
+The samples in the shop's namespaces are decoded. Other values may be any bytes, so their objects are built
+from the key, the revision of its last change, and a digest of the value, which makes changes visible.
 """
 
 from __future__ import annotations
@@ -9,12 +9,16 @@ from __future__ import annotations
 import base64
 import hashlib
 import re
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+from etcdtui.lab.api.samples import strip_type_fields
 from etcdtui.lab.members import LabMemberMonitor, encode_base64
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.paths import LabNode
+from etcdtui.lab.protobuf import decode_object
+from etcdtui.lab.sample_objects import SHOP_NAMESPACES
 
 PREFIX = b"/kubernetes.io/configmaps/"
 RANGE_END = PREFIX[:-1] + b"0"  # "0" follows "/"
@@ -58,10 +62,12 @@ def is_configmap_key(key: bytes) -> bool:
 def build_configmap(key: bytes, value: bytes, revision: int) -> Document:
     """Build the object for a ConfigMap key. ``revision`` is the revision of its last change."""
     namespace, name = key.removeprefix(PREFIX).decode("utf-8", "replace").split("/")
-    return {
-        "metadata": {"name": name, "namespace": namespace, "resourceVersion": str(revision)},
-        "data": {"sha256": hashlib.sha256(value).hexdigest()},
-    }
+    identity = {"name": name, "namespace": namespace, "resourceVersion": str(revision)}
+    if namespace in SHOP_NAMESPACES:
+        with suppress(ValueError):
+            sample = strip_type_fields(decode_object(value))
+            return {**sample, "metadata": {**sample["metadata"], **identity}}
+    return {"metadata": identity, "data": {"sha256": hashlib.sha256(value).hexdigest()}}
 
 
 def fetch_configmaps(monitor: LabMemberMonitor, node: LabNode) -> dict[str, Any]:

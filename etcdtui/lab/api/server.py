@@ -23,6 +23,7 @@ from etcdtui.lab.api import (
     exec_session,
     exec_target,
     rbac,
+    sample_writes,
     samples,
     watches,
     websocket,
@@ -32,6 +33,7 @@ from etcdtui.lab.api.configmaps import ConfigMapQuery
 from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.rbac import LabAccount
 from etcdtui.lab.api.resources import RESOURCES_BY_PATH, ServedResource
+from etcdtui.lab.api.samples import SampleTarget
 from etcdtui.lab.api.selectors import matches_selectors
 from etcdtui.lab.api.watches import WatchManager
 from etcdtui.lab.metadata import Document
@@ -42,7 +44,10 @@ from etcdtui.lab.object_store import (
     make_not_allowed_error,
     make_unknown_path_error,
 )
+from etcdtui.lab.operators.workloads import WorkloadController
 from etcdtui.lab.releases import LabRelease
+from etcdtui.lab.sample_objects import DEPLOYMENT_KIND, REPLICA_SET_KIND
+from etcdtui.lab.sample_store import open_sample_store
 
 # Seconds that the API waits for etcd before it reports an error.
 ETCD_TIMEOUT = 3.0
@@ -61,6 +66,8 @@ class LabApiServer:
         self.forbidden: frozenset[str] = frozenset()  # resources that the token's user may not read
         self.exec_idle_timeout = EXEC_IDLE_TIMEOUT
         self.watches = WatchManager(objects)
+        self.samples = open_sample_store(objects.monitor, lambda: objects.layout.nodes)
+        self.workloads = WorkloadController(self.samples)
         self._ssl_context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._ssl_context.load_cert_chain(certificate, key)
         self._server: _HttpsServer | None = None
@@ -206,8 +213,10 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
         elif path.endswith("/log"):
             log = exec_target.read_container_log(self._require_quorum(), path, query)
             self._send_body(HTTPStatus.OK, log.encode(), "text/plain")
-        elif sample := samples.read_samples(path, self._require_quorum):
-            self._send_json(HTTPStatus.OK, sample)
+        elif discovery_document := samples.find_discovery_document(path):
+            self._send_json(HTTPStatus.OK, discovery_document)
+        elif sample_target := samples.parse_sample_path(path):
+            self._serve_samples(sample_target, query)
         elif revision_configmap := self._find_revision_object(path):
             self._send_json(
                 HTTPStatus.OK,
@@ -217,6 +226,21 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             self._serve_configmaps(configmap_query, query)
         else:
             self._serve_resource(path, query)
+
+    def _serve_samples(self, target: SampleTarget, query: dict[str, str]) -> None:
+        """Respond to a get or list request for samples. Of these, only ConfigMaps can be watched."""
+        is_watch = watches.is_watch_request(query)
+        if target.kind.kind == configmaps.KIND and (is_watch or not target.name):
+            self._serve_configmaps(ConfigMapQuery(target.namespace, target.name), query)
+            return
+        if is_watch:
+            raise make_not_allowed_error()
+        self._require_quorum()
+        store = self.server.owner.samples
+        if target.name:
+            self._send_json(HTTPStatus.OK, samples.get_sample(store, target))
+        else:
+            self._send_json(HTTPStatus.OK, samples.list_samples(store, target, query))
 
     def _find_revision_object(self, path: str) -> Document | None:
         """Return the ConfigMap at this path if the etcd operator created it for a revision."""
@@ -297,7 +321,9 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
 
     def _handle_write(self, path: str, query: dict[str, str], body: Any) -> None:
         """Respond to a POST, PUT, PATCH or DELETE request."""
-        samples.refuse_creation(path)
+        if sample_target := samples.parse_sample_path(path):
+            self._write_sample(sample_target, query, body)
+            return
         if configmaps.parse_configmap_path(path):
             raise make_not_allowed_error()
         if self.command == "POST" and path == "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews":
@@ -316,9 +342,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
                 HTTPStatus.CREATED, {"kind": resource.kind, "apiVersion": resource.version, **written}
             )
         elif self.command in ("PUT", "PATCH") and name:
-            # The Content-Type selects the kind of patch; it may include a character set.
-            content_type = self.headers.get("Content-Type", "").partition(";")[0].strip()
-            patch_type = content_type if self.command == "PATCH" else None
+            patch_type = self._get_patch_type() if self.command == "PATCH" else None
             written = writes.update_object(
                 objects, resource, name, subresource, body, patch_type, dry_run=dry_run
             )
@@ -329,6 +353,34 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             )
         else:
             raise make_not_allowed_error()
+
+    def _write_sample(self, target: SampleTarget, query: dict[str, str], body: Any) -> None:
+        """Create or patch a sample. Other writes are not allowed."""
+        owner = self.server.owner
+        if self.command != ("PATCH" if target.name else "POST"):
+            raise make_not_allowed_error()
+        if query.get("dryRun", "All") != "All":
+            raise make_bad_request_error('dryRun: Unsupported value: supported values: "All"')
+        dry_run = "dryRun" in query
+        self._require_quorum()
+        if target.name:
+            patched = sample_writes.patch_sample(
+                owner.samples, target, body, self._get_patch_type(), dry_run=dry_run
+            )
+            self._send_json(HTTPStatus.OK, patched)
+            return
+        manager = query.get("fieldManager") or self.headers.get("User-Agent", "").partition("/")[0]
+        try:
+            created = sample_writes.create_sample(owner.samples, target, body, manager, dry_run=dry_run)
+        finally:
+            # A write that timed out may have taken effect, too.
+            if target.kind in (DEPLOYMENT_KIND, REPLICA_SET_KIND) and not dry_run:
+                owner.workloads.notify(target.namespace)
+        self._send_json(HTTPStatus.CREATED, created)
+
+    def _get_patch_type(self) -> str:
+        # The Content-Type selects the kind of patch; it may include a character set.
+        return self.headers.get("Content-Type", "").partition(";")[0].strip()
 
     def _try_pod_write(self, objects: LabObjects, path: str, name: str, body: Any, *, dry_run: bool) -> bool:
         """Create or delete a client's pod. Return False if the request is for something else."""

@@ -12,6 +12,7 @@ from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.resources import ServedResource
 from etcdtui.lab.metadata import Document, format_now
 from etcdtui.lab.object_store import (
+    MODIFIED_MESSAGE,
     LabApiError,
     make_already_exists_error,
     make_bad_request_error,
@@ -24,10 +25,7 @@ from etcdtui.lab.object_store import (
 from etcdtui.lab.operators.machines import FINALIZER
 
 MERGE_PATCH_TYPE = "application/merge-patch+json"  # the only kind of patch that etcdtui sends
-_MODIFIED_MESSAGE = (
-    "the object has been modified; please apply your changes to the latest version and try again"
-)
-_MAX_PATCH_ATTEMPTS = 5
+MAX_PATCH_ATTEMPTS = 5
 _WRITABLE_METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
 
 
@@ -42,7 +40,7 @@ def get_object(objects: LabObjects, resource: ServedResource, name: str) -> Docu
 def create_object(objects: LabObjects, resource: ServedResource, body: Any, *, dry_run: bool) -> Document:
     """Handle a POST. Raises LabApiError."""
     _require_verb(resource, "create")
-    document = _parse_object(resource, body)
+    document = parse_object(resource.kind, resource.version, body)
     meta = document["metadata"]
     if not meta.get("name") and meta.get("generateName"):
         meta["name"] = meta["generateName"] + secrets.token_hex(3)[:5]
@@ -84,14 +82,14 @@ def update_object(
         _require_verb(resource, "change")
     elif subresource not in resource.subresources:
         raise make_unknown_path_error()
-    attempts = _MAX_PATCH_ATTEMPTS if patch_type is not None else 1
+    attempts = MAX_PATCH_ATTEMPTS if patch_type is not None else 1
     for attempts_left in reversed(range(attempts)):
         before = get_object(objects, resource, name)
         if patch_type is None:
-            after = _parse_object(resource, body)
+            after = parse_object(resource.kind, resource.version, body)
         else:
-            after = _patch_object(resource, before, body, patch_type)
-        _check_identity(resource, before["metadata"], after["metadata"])
+            after = parse_object(resource.kind, resource.version, apply_patch(before, body, patch_type))
+        check_identity(resource.name, before["metadata"], after["metadata"])
         if subresource:  # the only one is the approval of a CSR
             _check_approval(resource, name, after)
         else:
@@ -123,7 +121,7 @@ def _apply_update(
     meta = after["metadata"]
     name = stored["metadata"]["name"]
     if stored["metadata"]["resourceVersion"] != before["metadata"]["resourceVersion"]:
-        raise make_conflict_error(resource.name, name, _MODIFIED_MESSAGE)
+        raise make_conflict_error(resource.name, name, MODIFIED_MESSAGE)
     if subresource:
         conditions = [_add_timestamps(item) for item in after["status"]["conditions"]]
         return {**stored, "status": {**stored.get("status", {}), "conditions": conditions}}
@@ -134,16 +132,16 @@ def _apply_update(
     return {**stored, "metadata": {**server_metadata, **writable_metadata}, "spec": after.get("spec") or {}}
 
 
-def _check_identity(resource: ServedResource, before: Document, after: Document) -> None:
+def check_identity(resource: str, before: Document, after: Document) -> None:
     """Raise LabApiError if the new metadata has a different name, resourceVersion or UID than the old."""
     name = before["name"]
     if after.get("name") != name:
         text = f"the name of the object ({after.get('name')}) does not match the name on the URL ({name})"
         raise make_bad_request_error(text)
     if after.get("resourceVersion", before["resourceVersion"]) != before["resourceVersion"]:
-        raise make_conflict_error(resource.name, name, _MODIFIED_MESSAGE)
+        raise make_conflict_error(resource, name, MODIFIED_MESSAGE)
     if after.get("uid", before["uid"]) != before["uid"]:
-        raise make_conflict_error(resource.name, name, "Precondition failed: UID in precondition")
+        raise make_conflict_error(resource, name, "Precondition failed: UID in precondition")
 
 
 def delete_object(
@@ -180,21 +178,18 @@ def _require_verb(resource: ServedResource, verb: str) -> None:
         raise make_not_allowed_error()
 
 
-def _parse_object(resource: ServedResource, body: Any) -> Document:
-    """Return a copy of the body. Raises LabApiError unless it is an object of the resource's kind."""
+def parse_object(kind: str, version: str, body: Any) -> Document:
+    """Return a copy of the body. Raises LabApiError unless it is an object of this kind and version."""
     if not isinstance(body, dict) or not isinstance(body.get("metadata"), dict):
-        raise make_bad_request_error(f"the object provided is unrecognized: expected a {resource.kind}")
-    if (
-        body.get("kind", resource.kind) != resource.kind
-        or body.get("apiVersion", resource.version) != resource.version
-    ):
-        kind, version = body.get("kind"), body.get("apiVersion")
-        text = f"{kind} of {version} cannot be handled as a {resource.kind} of {resource.version}"
+        raise make_bad_request_error(f"the object provided is unrecognized: expected a {kind}")
+    if body.get("kind", kind) != kind or body.get("apiVersion", version) != version:
+        text = f"{body.get('kind')} of {body.get('apiVersion')} cannot be handled as a {kind} of {version}"
         raise make_bad_request_error(text)
     return copy.deepcopy(body)
 
 
-def _patch_object(resource: ServedResource, before: Document, body: Any, patch_type: str) -> Document:
+def apply_patch(before: Document, body: Any, patch_type: str) -> Any:
+    """Return the result of a PATCH request. Raises LabApiError unless it is a merge patch."""
     if patch_type != MERGE_PATCH_TYPE:
         text = (
             "the body of the request was in an unknown format - accepted media types include: "
@@ -203,7 +198,7 @@ def _patch_object(resource: ServedResource, before: Document, body: Any, patch_t
         raise LabApiError(HTTPStatus.UNSUPPORTED_MEDIA_TYPE, "UnsupportedMediaType", text)
     if not isinstance(body, dict):
         raise make_bad_request_error("a merge patch must be an object")
-    return _parse_object(resource, apply_merge_patch(before, body))
+    return apply_merge_patch(before, body)
 
 
 def apply_merge_patch(document: Any, patch: Any) -> Any:

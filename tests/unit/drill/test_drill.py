@@ -409,3 +409,19 @@ def test_lab_help_separates_each_action_name_from_its_description(capsys: pytest
         main(["do", "--help"])
     listing = capsys.readouterr().out
     assert all(f"  {name}  " in listing for name in actions.ACTIONS)
+
+
+def test_recovering_the_deleted_namespace_reaches_the_goal_without_a_mistake() -> None:
+    debrief = evaluate_named_drill(
+        "namespace-deleted",
+        state=replace(HEALTHY_STATE, keys=replace(UNCHANGED_KEYS, recovered=200)),
+        procedures=(ProcedureSummary(1010.0, "recover", "Recover shop-production", "done"),),
+    )
+    assert debrief.goal_reached and not debrief.mistakes_made and not debrief.unnecessary_steps
+    assert debrief.outcome.endswith("was recovered, and the other 2800 keys are intact.")
+
+
+def test_recovered_keys_are_neither_missing_nor_changed() -> None:
+    before = {b"same": b"1", b"recreated": b"2", b"renamed": b"3", b"lost": b"4"}
+    difference = diff_keys(before, {b"same": b"1", b"recreated": b"5"}, {b"same", b"recreated", b"renamed"})
+    assert (difference.missing, difference.changed, difference.recovered) == (1, 0, 2)

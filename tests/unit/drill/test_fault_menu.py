@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 from pathlib import Path
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.drill.demo import Demo
 from etcdtui.drill.fault_menu import plan_faults
 from etcdtui.lab.action_registry import ActionTarget
 from etcdtui.lab.faults.actions import ACTIONS
+from etcdtui.ui.ports import MenuEntry
 
 HEALTHY = {"power": "on", "etcd": "healthy", "node": True}
 STOPPED = {**HEALTHY, "etcd": "no answer"}
@@ -52,3 +53,12 @@ def test_fault_affects_the_named_node_even_if_the_lab_has_changed_since(tmp_path
     lab.run_action.return_value = json.dumps({"nodes": make_nodes(HEALTHY, HEALTHY, HEALTHY)})
     demo.apply_fault("Stop etcd on masternode2")
     assert lab.run_action.call_args.args == ("stop", "masternode2")
+
+
+def test_deleting_a_namespace_names_the_command_that_recovers_it(tmp_path: Path) -> None:
+    lab = Mock()
+    lab.run_action.side_effect = [json.dumps({"nodes": make_nodes(HEALTHY)}), "Deleted."]
+    demo = Demo(lab, Mock(), tmp_path)
+    assert MenuEntry("Delete a namespace", ":recover shop-production") in demo.list_faults()
+    with patch.object(demo, "stop_backups"):
+        assert demo.apply_fault("Delete a namespace").endswith(" :recover shop-production")

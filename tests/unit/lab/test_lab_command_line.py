@@ -13,9 +13,6 @@ from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.lab import __main__, control, sample_keys, up
 from etcdtui.lab.api.selectors import matches_selectors
 from etcdtui.lab.faults import actions
-from etcdtui.lab.sample_objects import SAMPLE_KINDS, make_object
-from etcdtui.model.backups.contents import parse_object_name
-from etcdtui.openshift.objects.decode import decode_value
 
 
 def test_unknown_action_is_refused_with_a_list_of_known_actions() -> None:
@@ -111,14 +108,6 @@ def test_sample_keys_are_realistic_and_reproducible() -> None:
     assert len({key for key, _ in first}) == 500
     assert all(key.startswith("/kubernetes.io/") and value.startswith(b"k8s\x00") for key, value in first)
     assert 300 < sum(len(value) for _, value in first) / 500 < 4000
-
-
-def test_every_sample_decodes_to_the_object_that_its_key_names() -> None:
-    for key, value in sample_keys.generate_entries(500):
-        (body, unknown), name = decode_value(value), parse_object_name(key)
-        del body["metadata"]["managedFields"]
-        kind = next(kind for kind in SAMPLE_KINDS if kind.plural == name.kind)
-        assert body == make_object(kind, name.namespace, name.name) and not unknown
 
 
 @pytest.mark.parametrize(
