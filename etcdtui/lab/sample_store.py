@@ -98,6 +98,8 @@ def open_sample_store(monitor: LabMemberMonitor, get_nodes: Callable[[], Sequenc
                     return gateways.post(node, path, request)
                 except ConnectionRefusedError:
                     continue  # after any other error, a write may have taken effect
+                except TimeoutError:
+                    break
         raise OSError("etcdserver: request timed out")
 
     return SampleStore(post)
@@ -122,7 +124,7 @@ def _build_put(key: str, body: Document) -> Document:
 def _decode_entry(kind: SampleKind, entry: Document) -> Document:
     """Decode a key and its value.
 
-    Faults write random bytes in place of large objects. Such an object has only the name from its key.
+    Some faults write arbitrary bytes in place of an object. Such an object has only the name from its key.
     """
     value = base64.b64decode(entry.get("value", ""))
     try:

@@ -11,13 +11,16 @@ from etcdtui.lab.action_registry import ActionTarget, register_action
 from etcdtui.lab.faults.http_ports import rewrite_etcd_manifest
 from etcdtui.lab.hosts.fleet import LabHost
 from etcdtui.lab.members import encode_base64
+from etcdtui.lab.protobuf import encode_object
+from etcdtui.lab.sample_keys import make_key
+from etcdtui.lab.sample_objects import KINDS_BY_NAME, make_object
 from etcdtui.lab.supervisor import LabSupervisor
 
 MIB = 1 << 20
 CHURN_MIB = 48  # written to the same few keys
 CHURN_KEY_COUNT = 4
 _MAX_FILL_WRITES = 3 * CHURN_MIB  # of one MiB each; far more than the quota leaves space for
-_KEY_TEMPLATE = "/kubernetes.io/events/shop-production/restarted-{:02d}"
+_NAMESPACE = "shop-production"
 _STALLED_WRITE_TIMEOUT = 30.0  # seconds without a successful write before filling gives up
 _RESTART_TIMEOUT = 45.0  # seconds for a member to come back with a new quota
 
@@ -105,6 +108,11 @@ def _read_database_size(lab: LabSupervisor, name: str) -> int:
 
 def _write_one_mib(lab: LabSupervisor, write_count: int) -> str:
     """Write one MiB to one of a few keys, and return the revision. Raises OSError."""
-    key = _KEY_TEMPLATE.format(write_count % CHURN_KEY_COUNT).encode()
-    body = {"key": encode_base64(key), "value": encode_base64(os.urandom(MIB))}
+    kind, name = KINDS_BY_NAME["Event"], f"restarted-{write_count % CHURN_KEY_COUNT:02d}"
+    # A valid object, or a later recovery of the namespace would report it as unreadable.
+    event = {**make_object(kind, _NAMESPACE, name), "message": ""}
+    message_length = MIB - len(encode_object(event))
+    event["message"] = encode_base64(os.urandom(MIB))[:message_length]
+    key = make_key(kind, _NAMESPACE, name).encode()
+    body = {"key": encode_base64(key), "value": encode_base64(encode_object(event))}
     return str(lab.post_to_etcd("/v3/kv/put", body)["header"]["revision"])
