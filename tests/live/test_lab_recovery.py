@@ -56,7 +56,9 @@ def test_deleted_namespace_is_recovered_and_a_second_run_changes_nothing(tmp_pat
         poll_until(lambda: compare_keys() == (0, 0))
         deployments = f"/apis/apps/v1/namespaces/{NAMESPACE_TO_DELETE}/deployments"
         poll_until(lambda: all(item["status"] for item in client.get(deployments)["items"]))
-        assert client.get(NAMESPACE)["metadata"]["uid"] != old_uid
+        metadata = client.get(NAMESPACE)["metadata"]
+        assert metadata["uid"] != old_uid
+        assert [entry["manager"] for entry in metadata["managedFields"]] == ["lab"]
         entries = read_namespace_entries()
 
         second_run = run_etcdtui(tmp_path, *recover, "-n", NAMESPACE_TO_DELETE)
