@@ -91,13 +91,18 @@ def _list_updated_items(context: StepContext, decision: RecoverDecision) -> list
     return apply_deviations(decision.items, deviations)
 
 
+def _is_awaited(item: RecoveryItem) -> bool:
+    # The plans of earlier versions say only that the object has an owner.
+    return bool(item.awaited_after) or (item.reason is DispositionReason.OWNED and not item.top_owner)
+
+
 @deferred_work
 def _wait_for_objects(
     context: StepContext, report: Reporter, decision: RecoverDecision, bodies: Mapping[str, ObjectBody]
 ) -> CheckResult:
     """Poll until the controllers have recreated their objects, or have stopped making progress."""
     items = _list_updated_items(context, decision)
-    awaited_keys = {item.key for item in items if item.awaited_after}
+    awaited_keys = {item.key for item in items if _is_awaited(item)}
 
     def check_presence(checked_items: Sequence[RecoveryItem]) -> set[str]:
         return retry_while_unreachable(

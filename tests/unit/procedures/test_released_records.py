@@ -16,7 +16,7 @@ from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.reports.run_text import format_journal, format_run_details
 from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
-from tests.support.records import record_plan
+from tests.support.records import read_released_headers, record_plan
 
 ADDED_SINCE = {"recover"}
 for_all_headers = pytest.mark.parametrize(
@@ -43,6 +43,16 @@ def restore(tmp_path):
 
 def test_sample_journals_cover_every_kind_of_procedure_that_was_released():
     assert {header["procedure"] for header in RELEASED_HEADERS} == set(KINDS) - ADDED_SINCE
+
+
+def test_recovery_recorded_by_a_released_version_resumes_and_gains_the_final_checks(tmp_path):
+    (header,) = read_released_headers("37de8766")
+    procedure = registry.rebuild_for_resume(read_run_from_header(header, tmp_path))
+    *earlier_keys, last_key = (step["key"] for step in header["steps"])
+    assert [step.key for step in procedure.steps] == [*earlier_keys, "check", "owners", last_key]
+    assert [item.key for item in procedure.decision.items] == [
+        item["key"] for item in header["parameters"]["items"]
+    ]
 
 
 @for_all_headers
