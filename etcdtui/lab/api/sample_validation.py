@@ -10,6 +10,7 @@ from etcdtui.lab.object_store import make_invalid_error
 
 MAX_REPLICAS = 20  # a limit of the lab, which writes every pod to etcd
 _MAX_DATA_BYTES = 1 << 20
+_MAX_ANNOTATION_BYTES = 256 << 10
 _PORTS = range(1, 65536)
 _PROTOCOLS = ("TCP", "UDP", "SCTP")
 _DNS_PART = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?"
@@ -20,6 +21,8 @@ _LABEL_VALUE_PATTERN = re.compile(r"([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?", r
 _QUALIFIED_NAME_PATTERN = re.compile(
     rf"({_DNS_PART}(\.{_DNS_PART})*/)?(?=.){_LABEL_VALUE_PATTERN.pattern}", re.ASCII
 )
+_PORT_NAME_PATTERN = re.compile(rf"(?=.{{1,15}}\Z)(?=.*[a-z])(?!.*--){_DNS_PART}")
+_VARIABLE_NAME_PATTERN = re.compile(r"[ -<>-~]+")  # printable ASCII other than "="
 _DATA_KEY_PATTERN = re.compile(r"(?!\.\.|\.\Z)[-\w.]{1,253}", re.ASCII)
 
 
@@ -52,7 +55,10 @@ def _find_problems(body: Document) -> Iterator[str]:
 
 def _check_metadata(path: str, metadata: Document) -> Iterator[str]:
     yield from _check_labels(f"{path}.labels", metadata.get("labels", {}))
-    if not all(_QUALIFIED_NAME_PATTERN.fullmatch(key.lower()) for key in metadata.get("annotations", {})):
+    annotations = metadata.get("annotations", {})
+    if sum(len(f"{key}{value}".encode()) for key, value in annotations.items()) > _MAX_ANNOTATION_BYTES:
+        yield f"{path}.annotations: Too long: may not be more than {_MAX_ANNOTATION_BYTES} bytes"
+    if not all(_QUALIFIED_NAME_PATTERN.fullmatch(key.lower()) for key in annotations):
         yield f"{path}.annotations: Invalid value: each key must be a qualified name"
     owners = metadata.get("ownerReferences", [])
     for field in ("apiVersion", "kind", "name", "uid"):
@@ -95,11 +101,21 @@ def _check_pod_spec(path: str, spec: Document) -> Iterator[str]:
     if spec.get("serviceAccountName", "default") != "default":
         yield f'{path}.serviceAccountName: Not found: this lab has only the account "default"'
     for container in containers:
-        if not container.get("image"):
-            yield f"{path}.containers.image: Required value"
-        if not all(variable.get("name") for variable in container.get("env", ())):
-            yield f"{path}.containers.env.name: Required value"
-        yield from _check_ports(f"{path}.containers.ports", container.get("ports", []), "containerPort")
+        yield from _check_container(f"{path}.containers", container)
+
+
+def _check_container(path: str, container: Document) -> Iterator[str]:
+    image, ports = container.get("image", ""), container.get("ports", [])
+    if not image:
+        yield f"{path}.image: Required value"
+    if image != image.strip():
+        yield f"{path}.image: Invalid value: must not have leading or trailing whitespace"
+    if not all(_VARIABLE_NAME_PATTERN.fullmatch(item.get("name", "")) for item in container.get("env", ())):
+        yield f"{path}.env.name: Invalid value: must be printable ASCII characters other than '='"
+    names = [port["name"] for port in ports if port.get("name")]
+    if len(set(names)) < len(names) or not all(_PORT_NAME_PATTERN.fullmatch(name) for name in names):
+        yield f"{path}.ports.name: Invalid value: must be a unique, lowercase name of up to 15 characters"
+    yield from _check_ports(f"{path}.ports", ports, "containerPort")
 
 
 def _check_service(spec: Document) -> Iterator[str]:
@@ -108,8 +124,13 @@ def _check_service(spec: Document) -> Iterator[str]:
         yield 'spec.type: Unsupported value: this lab has only "ClusterIP"'
     if not ports:
         yield "spec.ports: Required value"
-    if len({port.get("name") for port in ports}) < len(ports):
-        yield "spec.ports.name: Invalid value: must be unique"
+    names = [port.get("name", "") for port in ports]
+    if len(ports) > 1 and not all(names):
+        yield "spec.ports.name: Required value"
+    if len(set(names)) < len(names) or not all(_DNS_LABEL_PATTERN.fullmatch(name) for name in names if name):
+        yield "spec.ports.name: Invalid value: must be a unique, lowercase DNS label"
+    if len({(port.get("port"), port.get("protocol", "TCP")) for port in ports}) < len(ports):
+        yield "spec.ports: Duplicate value"
     yield from _check_ports("spec.ports", ports, "port")
     yield from _check_ports("spec.ports", [port for port in ports if port.get("targetPort")], "targetPort")
     yield from _check_labels("spec.selector", spec.get("selector", {}))

@@ -60,7 +60,7 @@ class WorkloadController:
             name = wanted["metadata"]["name"]
             if name not in replica_sets:
                 replica_sets[name] = self._store.create(wanted)
-            elif _get_controller_uid(replica_sets[name]) != deployment["metadata"]["uid"]:
+            elif not _get_controller_uid(replica_sets[name]):
                 replica_sets[name] = self._adopt(replica_sets[name], deployment)
         pod_counts = Counter(_get_controller_uid(pod) for pod in self._list(POD_KIND, namespace))
         for replica_set in replica_sets.values():

@@ -143,6 +143,18 @@ def test_creation_that_loses_a_race_does_not_overwrite_the_winner(shop: DeletedS
         ("Deployment", {"spec": None}, 422, "Invalid"),
         ("Pod", {"spec": {"containers": [{"name": "shop"}]}}, 422, "Invalid"),
         ("Service", {"spec": {"ports": [{"port": 70000}]}}, 422, "Invalid"),
+        ("Service", {"spec": {"ports": [{"port": 80}, {"name": "b", "port": 81}]}}, 422, "Invalid"),
+        ("Service", {"spec": {"ports": [{"name": "NOT valid", "port": 80}]}}, 422, "Invalid"),
+        ("Service", {"spec": {"ports": [{"name": name, "port": 80} for name in "ab"]}}, 422, "Invalid"),
+        *(
+            ("Pod", {"spec": {"containers": [{"name": "shop", "image": "shop", **fields}]}}, 422, "Invalid")
+            for fields in (
+                {"image": " shop "},
+                {"env": [{"name": "a=b"}]},
+                {"ports": [{"name": "longer-than-fifteen", "containerPort": 80}]},
+            )
+        ),
+        ("ConfigMap", {"metadata": {"annotations": {"a": "x" * (256 << 10)}}}, 422, "Invalid"),
         ("Namespace", {"metadata": {"name": "other"}}, 405, "MethodNotAllowed"),
     ],
 )
@@ -240,6 +252,13 @@ def test_controller_adopts_a_replica_set_that_was_recovered_first(shop: DeletedS
     (replica_set,) = shop.list_objects("ReplicaSet")
     assert replica_set["metadata"]["ownerReferences"][0]["uid"] == deployment["metadata"]["uid"]
     assert len(shop.list_objects("Pod")) == 3
+
+
+def test_controller_does_not_adopt_a_replica_set_that_has_another_owner(shop: DeletedShop) -> None:
+    owners = shop.create("ReplicaSet")["metadata"]["ownerReferences"]
+    shop.create("Deployment")
+    shop.run_controller()
+    assert [body["metadata"]["ownerReferences"] for body in shop.list_objects("ReplicaSet")] == [owners]
 
 
 def test_controller_continues_once_etcd_accepts_writes_again(shop: DeletedShop) -> None:
