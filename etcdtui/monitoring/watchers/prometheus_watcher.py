@@ -102,7 +102,7 @@ class PrometheusWatcher(Watcher):
             if not isinstance(failure, PodMissing):
                 raise failure
         self.period = UNAVAILABLE_POLL_INTERVAL
-        raise PodMissing("No Prometheus was found. It is optional: graphs show the time since the start.")
+        raise PodMissing("No Prometheus found. It is optional: graphs show the time since the start.")
 
     def _refresh_history(self, span: float) -> None:
         """Read the history again if the span or the members have changed, or two steps have passed."""

@@ -345,6 +345,6 @@ def test_advice_says_why_surviving_data_cannot_be_used_only_if_no_host_has_the_s
     view = make_view_without_quorum(hosts=(*hosts_off, make_host_view(3)))
     survivors = [survivor for survivor in survey.survivors if survivor.name == "masternode3"]
     reason = advise_restore(view, survivors, (), frozenset()).unusable_data_reason
-    assert "data of masternode3 alone needs quorum-restore.sh" in reason
+    assert "data of masternode3 instead, a reachable host would need quorum-restore.sh" in reason
     for hosts in (None, frozenset({"masternode3"})):
         assert not advise_restore(view, survivors, (), hosts).unusable_data_reason
