@@ -211,6 +211,11 @@ def _list_notes(report: ExtractionReport, options: argparse.Namespace) -> Iterat
         yield f"This backup has no {wanted}{in_namespace}. {_suggest_listing(options.backup)}"
     if report.document_count and options.file:
         yield f"Wrote {format_large_count(report.document_count, 'object')} to {options.file}."
+    if report.unselected_kinds:
+        yield (
+            "Only the built-in kind was selected. For a custom kind of the same name, "
+            f"specify {' or '.join(report.unselected_kinds)}."
+        )
     if report.masked_count:
         yield (
             f"Secrets are masked in {format_large_count(report.masked_count, 'object')}, "

@@ -18,7 +18,7 @@ from etcdtui.openshift.objects.backup_objects import BackupKeyring
 from etcdtui.openshift.objects.decode import decode_value
 from etcdtui.openshift.objects.kinds import DEFINITIONS
 from etcdtui.openshift.objects.manifest import SERVER_FIELDS, mask_secrets
-from etcdtui.openshift.objects.selectors import SelectorResolver
+from etcdtui.openshift.objects.selectors import SelectorResolver, make_namespace_filter
 from etcdtui.openshift.objects.wire import Undecodable
 from etcdtui.openshift.objects.yaml_writer import dump_yaml
 
@@ -65,6 +65,7 @@ class ExtractionReport:
     masked_count: int = 0
     owned_count: int = 0
     omissions: dict[str, Omission] = field(default_factory=dict)
+    unselected_kinds: list[str] = field(default_factory=list)  # custom kinds with the selected kind's name
 
     def add_omission(self, message: str, name: ObjectName) -> None:
         omission = self.omissions.setdefault(message, Omission())
@@ -97,7 +98,8 @@ class Extraction:
         self._skipped_fields = SERVER_FIELDS - {"status"} if request.with_status else SERVER_FIELDS
         self._index = CompactSorter()
         counts: Counter[tuple[str, str]] = Counter()
-        resolver = SelectorResolver(contents, self._keyring, request.selector, request.namespace)
+        is_in_scope = make_namespace_filter(request.namespace)
+        resolver = SelectorResolver(contents, self._keyring, request.selector, is_in_scope)
         for number, (entry, location) in enumerate(contents.locate_live_values()):
             if number % KEYS_PER_PROGRESS_UPDATE == 0:
                 # Finding the live keys has taken at least one pass over the pages.
@@ -108,8 +110,13 @@ class Extraction:
                 kind = (name.group, name.kind)
                 counts[kind] += 1
                 self._index.add((_RANK_BY_KIND.get(kind, len(_RANK_BY_KIND)), key, kind, tuple(location)))
-        self._kinds = counts.keys() & resolver.resolve().kinds if request.selector else set(counts)
-        self.report = ExtractionReport(selected_count=sum(counts[kind] for kind in self._kinds))
+        self._kinds = set(counts)
+        self.report = ExtractionReport()
+        if request.selector:
+            selector = resolver.resolve()
+            self._kinds &= selector.kinds
+            self.report.unselected_kinds = resolver.list_unselected_namesakes(selector)
+        self.report.selected_count = sum(counts[kind] for kind in self._kinds)
 
     def iter_documents(self) -> Iterator[str]:
         """Yield the text of each readable object, with its separator, and update ``report``.

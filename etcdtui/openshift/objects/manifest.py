@@ -37,7 +37,7 @@ def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
     An API server rejects the copy if any of the object's own fields is masked.
     """
     kind = str(body.get("kind"))
-    if kind not in ("Secret", "Template", *_SECRET_PATHS):
+    if kind not in ("Secret", "Template", "TemplateInstance", *_SECRET_PATHS):
         return body
     masked = deepcopy(body)
     if kind == "Secret":
@@ -46,8 +46,10 @@ def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
                 masked[part] = dict.fromkeys(values, MASK) if isinstance(values, dict) else MASK
     for path in _SECRET_PATHS.get(kind, ()):
         _mask_path(masked, path.split("."))
-    if kind == "Template" and isinstance(objects := masked.get("objects"), list):
-        masked["objects"] = [mask_secrets(item) if isinstance(item, dict) else item for item in objects]
+    if kind == "Template":
+        _mask_template(masked)
+    if kind == "TemplateInstance" and isinstance(spec := masked.get("spec"), dict):
+        _mask_template(spec.get("template"))
     metadata = masked.get("metadata")
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
     if isinstance(annotations, dict) and (kind == "Secret" or kind in _SECRET_PATHS or masked != body):
@@ -57,6 +59,12 @@ def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
             if str(value).lstrip().startswith("{") or _COPY_ANNOTATION_PATTERN.search(name):
                 annotations[name] = MASK
     return masked
+
+
+def _mask_template(template: Any) -> None:
+    """Mask the objects of an OpenShift template in place."""
+    if isinstance(template, dict) and isinstance(objects := template.get("objects"), list):
+        template["objects"] = [mask_secrets(item) if isinstance(item, dict) else item for item in objects]
 
 
 def _mask_path(value: Any, path: list[str]) -> None:

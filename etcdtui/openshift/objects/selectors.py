@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from difflib import get_close_matches
@@ -24,6 +24,11 @@ from etcdtui.text import sanitize
 
 MAX_SUGGESTED_KINDS: Final = 3
 _VERSION_PATTERN: Final = re.compile(r"v\d+((alpha|beta)\d+)?(\.|$)")
+# Other names for built-in groups: those of the core group, a former group, and OpenShift's view of RBAC.
+_GROUP_ALIASES: Final = ("", "core", "extensions", "authorization.openshift.io")
+_BUILT_IN_BY_PREFIX: Final = {kind.stored: kind for kind in reversed(BUILT_IN_KINDS)}
+
+ScopeFilter = Callable[[ObjectName], bool]
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,17 +42,22 @@ class ObjectSelector:
         return (name.group, name.kind) in self.kinds and self.name in ("", name.name)
 
 
+def make_namespace_filter(namespace: str) -> ScopeFilter:
+    """Return a filter for the objects of a namespace, or for all objects if it is empty."""
+    return lambda name: namespace in ("", name.namespace)
+
+
 def resolve_selector(
-    snapshot: Path, resources: Path | None, selector: str, namespace: str = ""
+    snapshot: Path, resources: Path | None, selector: str, is_in_scope: ScopeFilter = lambda _: True
 ) -> ObjectSelector:
     """Resolve ``KIND[.GROUP][/NAME]`` with the built-in kinds and those of a verified snapshot.
 
-    The result does not test namespaces. ``namespace`` only decides between a built-in and a custom kind of
+    The result does not apply ``is_in_scope``, which only decides between a built-in and a custom kind of
     the same name: the built-in one wins unless it selects nothing there. Raises ``NotAllowed`` for an unknown
     kind, ``DamagedDatabase`` and ``UnreadableDatabase``.
     """
     with SnapshotReader(snapshot) as contents:
-        resolver = SelectorResolver(contents, BackupKeyring(contents, resources), selector, namespace)
+        resolver = SelectorResolver(contents, BackupKeyring(contents, resources), selector, is_in_scope)
         for entry in contents.iter_live_keys():
             resolver.add_key(entry, parse_object_name(entry.text))
         return resolver.resolve()
@@ -66,7 +76,7 @@ def find_keys(contents: SnapshotReader, resources: Path | None, query: str) -> t
     if not wanted_name:
         return ()
     keyring = BackupKeyring(contents, resources)
-    resolver = SelectorResolver(contents, keyring, f"{kind}/{wanted_name}", namespace)
+    resolver = SelectorResolver(contents, keyring, f"{kind}/{wanted_name}", make_namespace_filter(namespace))
     candidates = []
     for entry in contents.iter_live_keys():
         name = parse_object_name(entry.text)
@@ -100,9 +110,9 @@ class SelectorResolver:
     """Resolves a selector after it has seen every live key, so that a caller needs only one pass."""
 
     def __init__(
-        self, contents: SnapshotReader, keyring: BackupKeyring, selector: str, namespace: str
+        self, contents: SnapshotReader, keyring: BackupKeyring, selector: str, is_in_scope: ScopeFilter
     ) -> None:
-        self._contents, self._keyring, self._namespace = contents, keyring, namespace
+        self._contents, self._keyring, self._is_in_scope = contents, keyring, is_in_scope
         self._resource, _, self._name = selector.partition("/")
         self._kind, _, self._group = self._resource.lower().partition(".")
         self._definitions: dict[StoredKind, LiveKey] = {}
@@ -110,13 +120,13 @@ class SelectorResolver:
         self._kinds_in_scope: set[tuple[str, str]] = set()
 
     def add_key(self, entry: LiveKey, name: ObjectName) -> bool:
-        """Take note of a key, and return whether it has the wanted namespace and name."""
+        """Take note of a key, and return whether it is in scope and has the wanted name."""
         kind = (name.group, name.kind)
         self._examples[kind] = entry
         if kind == DEFINITIONS:
             plural, _, group = name.name.partition(".")
             self._definitions[StoredKind(group, plural)] = entry
-        is_in_scope = self._name in ("", name.name) and self._namespace in ("", name.namespace)
+        is_in_scope = self._name in ("", name.name) and self._is_in_scope(name)
         if is_in_scope:
             self._kinds_in_scope.add(kind)
         return is_in_scope
@@ -125,31 +135,36 @@ class SelectorResolver:
         """Raises ``NotAllowed`` for an unknown kind."""
         return ObjectSelector(frozenset(kind.stored for kind in self._find_kinds()), self._name)
 
+    def list_unselected_namesakes(self, selector: ObjectSelector) -> list[str]:
+        """Return, as ``PLURAL.GROUP``, the custom kinds in scope that a built-in kind has won over."""
+        plurals = {kind.names[0] for kind in self._list_built_in_namesakes()}
+        unselected = set() if self._group else self._kinds_in_scope - selector.kinds
+        return sorted(f"{plural}.{group}" for group, plural in unselected if group and plural in plurals)
+
     def _find_kinds(self) -> Sequence[KindNames]:
-        namesakes = [kind for kind in BUILT_IN_KINDS if self._kind in kind.names]
+        namesakes = self._list_built_in_namesakes()
         built_in = _filter_by_group(namesakes, self._group)
-        if self._selects_any(built_in):
+        has_exact_group = bool(self._group) and any(
+            kind.group in _list_group_spellings(self._group) for kind in built_in
+        )
+        if has_exact_group or self._selects_any(built_in):
             return built_in
         prefixes = self._list_prefixes()
-        # Earlier releases took any prefix without its last "s", and did not check a built-in kind's group.
-        shortened = [kind for kind in prefixes if kind.names[0] == f"{self._kind}s"]
-        if built_in:
-            # The keys suffice to find a custom kind with a built-in name, as in ingress/cluster.
-            plurals = {self._kind, *(name for kind in built_in for name in (kind.names[0], kind.stored.kind))}
-            custom = [kind for kind in prefixes if kind.names[0] in plurals]
-            return [*built_in, *_filter_by_group([*custom, *shortened], self._group)]
         known = [*prefixes, *self._read_custom_kinds()]
         spellings = {self._kind, *(kind.names[0] for kind in namesakes)}
         named = [kind for kind in known if spellings.intersection(kind.names)]
-        found = _filter_by_group(named, self._group)
-        if not self._selects_any(found):
-            found = _filter_by_group([*named, *shortened], self._group)
-        if found:
-            return found
-        without_group = [kind for kind in (*namesakes, *named, *shortened) if not kind.stored.group]
-        if without_group and ("." not in self._group or self._group.endswith((".k8s.io", ".openshift.io"))):
-            return without_group
-        raise _make_unknown_kind_error(self._resource, [*BUILT_IN_KINDS, *known])
+        if not self._selects_any(_filter_by_group(named, self._group)):
+            # Earlier releases took any prefix without its last "s".
+            named += [kind for kind in prefixes if kind.names[0] == f"{self._kind}s"]
+        found = [*built_in, *_filter_by_group(named, self._group)] or [
+            kind for kind in (*namesakes, *named) if _could_have_group(kind.stored, self._group)
+        ]
+        if not found:
+            raise _make_unknown_kind_error(self._resource, [*BUILT_IN_KINDS, *known])
+        return found
+
+    def _list_built_in_namesakes(self) -> list[KindNames]:
+        return [kind for kind in BUILT_IN_KINDS if self._kind in kind.names]
 
     def _selects_any(self, kinds: Iterable[KindNames]) -> bool:
         return any(kind.stored in self._kinds_in_scope for kind in kinds)
@@ -188,11 +203,28 @@ def _filter_by_group(kinds: Sequence[KindNames], group: str) -> Sequence[KindNam
     """Return the kinds of ``[VERSION.]GROUP``, or else those whose group starts like that."""
     if not group:
         return kinds
-    groups = [group]
-    if version := _VERSION_PATTERN.match(group):
-        groups.append(group[version.end() :])
+    groups = _list_group_spellings(group)
     exact = [kind for kind in kinds if kind.group in groups]
     return exact or [kind for kind in kinds if kind.group.startswith(tuple(filter(None, groups)))]
+
+
+def _list_group_spellings(group: str) -> list[str]:
+    """Return ``[VERSION.]GROUP`` as it is, and without what looks like a version."""
+    version = _VERSION_PATTERN.match(group)
+    return [group, group[version.end() :]] if version else [group]
+
+
+def _could_have_group(stored: StoredKind, group: str) -> bool:
+    """Return whether ``group`` may mean a kind whose keys do not name their group."""
+    if stored.group:
+        return False
+    built_in = _BUILT_IN_BY_PREFIX.get(stored)
+    if built_in is None:  # newer than the table, so its group is unknown
+        return "." not in group or group.endswith((".k8s.io", ".openshift.io"))
+    return any(
+        spelling in _GROUP_ALIASES or f".{built_in.group}".endswith(f".{spelling}")
+        for spelling in _list_group_spellings(group)
+    )
 
 
 def _make_unknown_kind_error(resource: str, known: Iterable[KindNames]) -> NotAllowed:

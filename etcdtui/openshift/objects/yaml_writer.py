@@ -25,6 +25,8 @@ _SYNTAX_START_PATTERN: Final = re.compile(r"""[ #,\[\]{}&*!|>'"%@`]|[-?]( |$)|--
 _PRINTABLE_ASCII_AND_NEWLINE: Final = bytes([ord("\n"), *range(0x20, 0x7F)])
 _LINE_START_PATTERN: Final = re.compile(r"\n(?=[^\n])")
 _ESCAPE_CANDIDATE_PATTERN: Final = re.compile(r"[^ !#-\[\]-~]")
+# Letters and marks that Python calls printable, but that Unicode lists as Default_Ignorable_Code_Point.
+_BLANK_PATTERN: Final = re.compile(r"[\u034f\u115f\u1160\u17b4\u17b5\u180b-\u180f\u3164\ufe00-\ufe0f\uffa0]")
 _SHORT_ESCAPES: Final = dict(zip('\0\a\b\t\n\v\f\r\x1b"\\\x85\u2028\u2029', '0abtnvfre"\\NLP', strict=True))
 
 
@@ -138,6 +140,8 @@ def _has_hidden_characters(text: str) -> bool:
 
 
 def _is_visible(character: str) -> bool:
+    if _BLANK_PATTERN.match(character):
+        return False
     # Some parsers reject characters beyond U+FFFF, so oc escapes them too.
     return character <= "\uffff" and (character.isprintable() or unicodedata.category(character) == "Zs")
 

@@ -92,15 +92,14 @@ def _make_key_filter(source: RecoverySource, choice: ObjectChoice) -> Callable[[
                 "Nothing is selected.", "Name a namespace or an object.", code=Refusal.BAD_REQUEST
             )
         return lambda name: name.namespace == choice.namespace
+
+    def is_in_scope(name: ObjectName) -> bool:
+        return name.namespace == choice.namespace or (name.is_namespace and not choice.namespace)
+
     selector = resolve_selector(
-        Path(source.snapshot), Path(source.resources), choice.object_filter, choice.namespace
+        Path(source.snapshot), Path(source.resources), choice.object_filter, is_in_scope
     )
-
-    def is_chosen(name: ObjectName) -> bool:
-        is_in_scope = name.namespace == choice.namespace or (name.is_namespace and not choice.namespace)
-        return is_in_scope and selector.matches(name)
-
-    return is_chosen
+    return lambda name: is_in_scope(name) and selector.matches(name)
 
 
 def _make_no_match_error(source: RecoverySource, choice: ObjectChoice) -> NotAllowed:

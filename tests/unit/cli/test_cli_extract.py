@@ -236,3 +236,12 @@ def test_encryption_configuration_may_be_yaml():
 def test_resource_kind_argument_is_accepted_before_or_after_an_option(args):
     options = build_parser().parse_args(["extract", "backup", *args])
     assert (options.what, options.namespace) == ("secrets", "shop")
+
+
+def test_custom_kind_that_loses_to_a_built_in_kind_is_named(tmp_path, extract):
+    custom = encode_object("example.com/v1", "Route", "web")
+    write_backup(tmp_path, {**VALUES, "/kubernetes.io/example.com/routes/shop/web": custom})
+    code, objects, notes = extract("routes")
+    assert (code, [item["apiVersion"] for item in objects]) == (0, ["route.openshift.io/v1"])
+    assert "routes.example.com" in notes
+    assert "routes.example.com" not in extract("routes.route.openshift.io")[2]

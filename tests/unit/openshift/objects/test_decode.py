@@ -193,6 +193,10 @@ def test_masking_hides_secrets_without_modifying_the_original(body):
         {"kind": "Route", "metadata": {"annotations": {"last-applied-configuration": '{"key": "hunter2"}'}}},
         {"kind": "Secret", "metadata": {"annotations": {"kapp.k14s.io/original-diff": "- value: hunter2"}}},
         {"kind": "Template", "objects": [{"kind": "Secret", "stringData": {"password": "hunter2"}}, 5]},
+        {
+            "kind": "TemplateInstance",
+            "spec": {"template": {"objects": [{"kind": "Secret", "stringData": {"password": "hunter2"}}]}},
+        },
     ],
 )
 def test_secret_outside_its_own_field_is_masked(body):

@@ -10,7 +10,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.openshift.objects.field_table import TABLE_PATH
 from etcdtui.openshift.objects.kinds import BUILT_IN_KINDS
-from etcdtui.openshift.objects.selectors import find_keys, resolve_selector
+from etcdtui.openshift.objects.selectors import find_keys, make_namespace_filter, resolve_selector
 from tests.support.objects import write_backup
 
 CRDS = "apiextensions.k8s.io/customresourcedefinitions"
@@ -31,6 +31,10 @@ KEYS = {
     "client": "oauth/clients/console",
     "ip": "kubeovn.io/ips/web",
     "no-crd": "example.com/mice/shop/jerry",
+    "volcano": "batch.volcano.sh/jobs/shop/web",
+    "custom-controller": "example.com/controllers/shop/other",
+    "datacenter": "example.com/datacenters/shop/one",
+    "role": "roles/shop/web",
     "future": "gadgets/shop/web",
 }
 
@@ -51,12 +55,13 @@ def snapshot(tmp_path_factory):
         **define("dnses", "config.openshift.io", "DNS", singular="dns"),
         **define("dnses", "operator.openshift.io", "DNS", shortNames=None),
         **define("geese", "example.com", "Goose", singular="gander"),
+        **define("datacenters", "example.com", "Datacenter", shortNames=["dc"]),
     }
     return write_backup(tmp_path_factory.mktemp("backup"), values)[0]
 
 
 def select(snapshot, text, namespace=""):
-    selector = resolve_selector(snapshot, None, text, namespace)
+    selector = resolve_selector(snapshot, None, text, make_namespace_filter(namespace))
     return " ".join(
         label for label, key in KEYS.items() if selector.matches(parse_object_name(f"/kubernetes.io/{key}"))
     )
@@ -73,7 +78,11 @@ def select(snapshot, text, namespace=""):
         ("service/hello svc/hello svc.serving/hello", "knative-only"),
         ("endpoints endpoint ep", "endpoints"),
         ("hpa HorizontalPodAutoscaler.v2.autoscaling", "hpa"),
-        ("rc replicationcontrollers controllers controller", "rc"),
+        ("rc replicationcontrollers controllers/web controller/web controllers.core", "rc"),
+        ("jobs jobs.batch.volcano.sh", "volcano"),
+        ("dc dc/one", "datacenter"),
+        ("roles roles.rbac roles.authorization.openshift.io role.v1.rbac.authorization.k8s.io", "role"),
+        ("jobs.batch jobs.v1.batch/web rc/other dc.apps.openshift.io", ""),
         ("ing ingress ingresses ingress.networking ingresses.extensions", "ingress"),
         ("ingress/cluster ingress.config.openshift.io ingress.config", "ingress-config"),
         ("dns DNS dnses", "dns-config dns-operator"),
@@ -85,7 +94,7 @@ def select(snapshot, text, namespace=""):
         ("ip ips", "ip"),
         ("mice mouse", "no-crd"),
         ("gadgets gadget", "future"),
-        ("pdb netpol cj dc is bc sc geese goose gander svc/none", ""),
+        ("pdb netpol cj is bc sc geese goose gander svc/none", ""),
     ],
 )
 def test_selector_matches_the_objects_of_its_kind(snapshot, texts, labels):
@@ -103,6 +112,7 @@ def test_custom_kind_is_selected_in_a_namespace_without_the_built_in_kind(snapsh
         ("prometeus/k8s", "prometheus"),
         ("deploymnet", "deployment"),
         ("prometheus.example.com", "prometheus.monitoring.coreos.com"),
+        ("roles.iam/web", "roles"),
         ("\x1b[2J", ""),
         ("/web", ""),
     ],
@@ -114,7 +124,12 @@ def test_unknown_kind_is_refused_with_near_names(snapshot, text, suggestion):
     assert raised.value.message.partition("Did you mean ")[2].split(" or ")[0].rstrip("?") == suggestion
 
 
-@pytest.mark.parametrize("text", ["svc", "pdb", "ingress/cluster"])
+def test_custom_kind_is_selected_among_cluster_scoped_objects_without_the_built_in_kind(snapshot):
+    selector = resolve_selector(snapshot, None, "ingress", lambda name: not name.namespace)
+    assert ("config.openshift.io", "ingresses") in selector.kinds
+
+
+@pytest.mark.parametrize("text", ["svc", "pdb.policy", "ingress/web"])
 def test_no_value_is_read_for_a_built_in_kind(snapshot, monkeypatch, text):
     monkeypatch.setattr(SnapshotReader, "read_value", lambda *_: pytest.fail("A value was read."))
     assert resolve_selector(snapshot, None, text).name == text.partition("/")[2]

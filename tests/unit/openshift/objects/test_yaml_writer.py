@@ -38,6 +38,10 @@ def test_character_that_reverses_text_is_escaped_while_letters_stay_readable():
     assert dump_yaml({"a\u2066": "שלום\n\u202eü"}) == '"a\\u2066": "שלום\\n\\u202Eü"\n'
 
 
+def test_letter_or_mark_without_a_glyph_is_escaped():
+    assert dump_yaml({"a": "x\u3164\u034f\ufe0f"}) == 'a: "x\\u3164\\u034F\\uFE0F"\n'
+
+
 @pytest.mark.parametrize("text", ["1_e3", "0_x1", "0b-1", "+_1"])
 def test_text_that_only_go_reads_as_a_number_is_quoted(text):
     assert dump_yaml({"a": text}) == f'a: "{text}"\n'
