@@ -260,8 +260,7 @@ def test_closed_runner_leaks_no_file_descriptors(make_runner):
         runner.stream(("cat",), timeout=WAIT_TIMEOUT).close()
         runner.close()
 
-    use_runner()
-    poll_until(lambda: threading.active_count() <= 40)
+    use_runner()  # the first use may open files that the process keeps
     before = list_open_files()
     for _ in range(3):
         use_runner()

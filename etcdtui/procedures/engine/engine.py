@@ -154,7 +154,11 @@ class _StepSequence:
         self._work_result = CheckResult(True, "")  # result of the last LocalWork
 
     def run(self) -> Finished:
-        finished = self._append_changes(self._run_and_handle_errors())
+        try:
+            finished = self._append_changes(self._run_and_handle_errors())
+        finally:
+            # Even after a crash. Otherwise the locks would look active for as long as this process lives.
+            self._locks.stop_refreshing()
         return self._locks.release(finished)
 
     def _append_changes(self, finished: Finished) -> Finished:

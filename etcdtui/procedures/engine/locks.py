@@ -116,12 +116,16 @@ class RunLocks:
             self._refresh_thread = threading.Thread(target=self._refresh_lock_loop, name="lock", daemon=True)
             self._refresh_thread.start()
 
+    def stop_refreshing(self) -> None:
+        """Neither take nor refresh a lock from now on. Locks that stay on the hosts become stale."""
+        self._run_finished.set()
+
     def release(self, finished: Finished) -> Finished:
         """Release the locks, unless the run ended halfway and can be resumed.
 
         Return ``finished``, with a note in its message if any lock remains.
         """
-        self._run_finished.set()
+        self.stop_refreshing()
         hosts = sorted(self._held_hosts | self._session.history.locked_hosts)
         if not hosts:
             return finished

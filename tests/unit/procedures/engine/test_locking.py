@@ -312,6 +312,29 @@ class TestInterruptedRun:
         assert finished.ending is Ending.DONE, finished
         assert (lockable_cluster.executed_steps, lockable_cluster.locked_hosts) == (["first", "second"], [])
 
+    @pytest.mark.logs_exception("RuntimeError")
+    def test_run_that_crashes_stops_refreshing_its_locks(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        def crash(*_: object) -> str:
+            raise RuntimeError("the changes cannot be described")
+
+        def record_threads_and_fail(context: StepContext) -> CheckResult:
+            new_threads.extend(set(threading.enumerate()) - earlier_threads)
+            raise RuntimeError("the second step fails")
+
+        new_threads: list[threading.Thread] = []
+        earlier_threads = set(threading.enumerate())
+        first = make_logging_step(lockable_cluster, "first")
+        second = make_logging_step(lockable_cluster, "second", already_done=record_threads_and_fail)
+        plan = replace(make_locking_procedure(first, second), describe_changes=crash)
+        with pytest.raises(RuntimeError, match="cannot be described"):
+            run_procedure(plan, journal, context=lockable_cluster, intervals=LOCK_INTERVALS)
+        (refresh_thread,) = {thread for thread in new_threads if thread.name == "lock"}
+        refresh_thread.join(WAIT_TIMEOUT)
+        assert not refresh_thread.is_alive(), "the locks would never become stale"
+        assert lockable_cluster.locked_hosts == list(NODE_NAMES)
+
     def test_lock_of_a_killed_process_blocks_other_runs_until_it_is_resumed(
         self, lockable_cluster: LockableCluster, journal: Journal, tmp_path: Path
     ) -> None:
