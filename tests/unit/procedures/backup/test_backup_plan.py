@@ -43,6 +43,7 @@ from tests.support.backups.backup_scenarios import (
     make_view_with_hosts,
     run_backup_on_host,
 )
+from tests.support.clusters.profiles import SECOND_ID, add_profile, make_log, make_member_profile
 from tests.support.clusters.views import (
     MIB,
     NODE_NAMES,
@@ -148,6 +149,15 @@ class TestHostSelection:
         # Even the leader is preferred over such a member.
         assert make_backup_plan(replace(view, hosts=view.hosts[:2])).decision.host == "masternode1"
         assert make_backup_plan(replace(view, hosts=view.hosts[1:2])).decision.host == "masternode2"
+
+    def test_follower_that_is_slow_from_time_to_time_is_not_preferred(self) -> None:
+        stalling = make_member_profile(SECOND_ID, log=make_log((20, 50, 80), 2.0))
+        view = add_profile(stalling, view=make_healthy_view(api=make_stable_api()))
+        procedure = make_backup_plan(view)
+        assert procedure.decision.host == "masternode3"
+        assert "masternode2 would also work, but it has been slow recently." in procedure.reasons
+        alone = make_backup_plan(replace(view, hosts=view.hosts[1:2]))
+        assert "masternode2 is chosen: a slow follower" in alone.reasons[0]
 
     def test_two_failed_reads_do_not_count_as_a_recent_outage(self) -> None:
         flaky = make_endpoint(2, serializable=LatencySeries((0.001,) * 9 + (None, None) + (0.001,) * 9))
