@@ -233,3 +233,18 @@ def assert_settled(monitor: LabMonitor) -> None:
     rollout = parse_rollout(api.get(ETCD_PATH))
     assert rollout.is_complete and rollout.latest == revision, rollout
     assert list_open_items(monitor.cluster.refresh_view(WAIT_TIMEOUT)) == ()
+
+
+def assert_no_old_data_left_behind(monitor: LabMonitor, host: str) -> None:
+    """Check that the procedure left no old data in etcd's directory, where it would block the next restore.
+
+    etcd's pod archives its own new data there if a rollout restarts it before it has announced its name. No
+    procedure can prevent that, so such an archive must be reported as a finding.
+    """
+    layout = monitor.cluster.get_layout(host)
+    entries = {path.name for path in Path(layout.resolve(layout.data)).iterdir()}
+    archives = {name for name in entries if name.startswith("member-removed-archive-")}
+    assert entries - archives <= {"member", "revision.json"}
+    if archives:
+        monitor.cluster.refresh()
+        monitor.wait_until(lambda observed: any(f.key == f"leftovers-{host}" for f in observed.findings))

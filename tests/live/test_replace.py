@@ -15,6 +15,7 @@ from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
 from tests.live.replacement_runs import (
     FAILED_NODE,
+    assert_no_old_data_left_behind,
     plan_replacement_once_down,
     read_key_revisions,
     replace_member,
@@ -59,9 +60,7 @@ def test_member_with_damaged_data_is_replaced_and_its_old_data_is_kept(
     run = replace_member(monitor, tmp_path)
     message = run.get_done_message("aside")
     assert "/etcd-replaced-20" in message and Path(message.split(" ")[6]).is_dir()
-    layout = monitor.cluster.get_layout(FAILED_NODE)
-    entries = {path.name for path in Path(layout.resolve(layout.data)).iterdir()}
-    assert entries <= {"member", "revision.json"}, "leftovers would block the next restore"
+    assert_no_old_data_left_behind(monitor, FAILED_NODE)
     assert {row.member.name for row in monitor.observe().health.members} == {
         f"masternode{n}" for n in (1, 2, 3)
     }

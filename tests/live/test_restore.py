@@ -19,7 +19,7 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote.etcd_data import read_database_position
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.live.replacement_runs import assert_settled
+from tests.live.replacement_runs import assert_no_old_data_left_behind, assert_settled
 from tests.support.labs.restore_runs import (
     RUN_NUMBERS,
     PhraseTypingRun,
@@ -88,9 +88,7 @@ def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(
         args = (*node.layout.sudo, "test", "-d", decision.get_moved_data_path(node))
         assert monitor.cluster.runner(node.host).run(args, timeout=WAIT_TIMEOUT).ok
     for name in (decision.recovery.host, *(m.host for m in decision.others)):
-        data = monitor.cluster.get_layout(name)
-        entries = {path.name for path in Path(data.resolve(data.data)).iterdir()}
-        assert entries <= {"member", "revision.json"}, "leftovers would block the next restore"
+        assert_no_old_data_left_behind(monitor, name)
     assert observed.view.members.value is not None
     assert finished.incomplete == ""
     assert_settled(monitor)
