@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.restore_advice import RestoreNeed, advise_restore
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.engine.events import StepChanged
@@ -246,3 +248,21 @@ def restore_with_two_nodes_off(monitor: LabMonitor, tmp_path: Path) -> None:
     assert any(step.startswith("Rebuild masternode2 and masternode3") for step in finished.next_steps)
     assert read_wanted_keys(monitor) == before
     assert len(monitor.observe().health.members) == 1
+
+
+@pytest.mark.drill
+def test_healing_the_lab_reports_hosts_that_came_back_with_the_cluster_from_before_the_restore(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    with Lab(keys=300, pace=0.2) as own_lab, monitor_lab(own_lab, tmp_path) as monitor:
+        restore_with_two_nodes_off(monitor, tmp_path)
+        # The pods start with their old data only if the restored member does not answer them.
+        own_lab.run_action("freeze", "masternode1")
+        own_lab.run_action("quorum-back")
+        poll_until(
+            lambda: json.loads(own_lab.run_action("status"))["nodes"]["masternode2"]["etcd"] == "healthy"
+        )
+        with pytest.raises(EtcdTuiError, match="list of masternode1 lacks masternode2 and masternode3"):
+            own_lab.run_action("heal")

@@ -11,8 +11,10 @@ from etcdtui.lab.faults import database, disasters, etcd_process, load, minor_fa
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.runaway import NAMESPACE
 from etcdtui.lab.supervisor import LabSupervisor
+from etcdtui.text import join_with_and
 
 HEALTHY_TIMEOUT = 50.0  # seconds for all members to become healthy
+MEMBER_LIST_TIMEOUT = 5.0  # seconds for the polled member lists to show a member that has just joined
 
 
 @register_action("heal", ActionTarget.LAB)
@@ -27,6 +29,7 @@ def heal_lab(lab: LabSupervisor) -> str:
         minor_faults.restore_certs(lab, host)
         etcd_process.start_etcd(lab, host)
     _wait_for_members(lab)
+    _wait_for_one_cluster(lab)
     if any(host.node.local_path(paths.QUOTA_MARKER).exists() for host in hosts):
         database.reset_quota(lab)
     for alarm in lab.post_to_etcd("/v3/maintenance/alarm", {"action": "GET"}).get("alarms", []):
@@ -48,3 +51,31 @@ def _wait_for_members(lab: LabSupervisor) -> None:
                 "Press Enter on it to diagnose it.",
             )
         time.sleep(0.2)
+
+
+def _wait_for_one_cluster(lab: LabSupervisor) -> None:
+    """Wait until every member lists all nodes. Raises NotAllowed on timeout.
+
+    Hosts that were off during a restore form a healthy cluster of their own if the restored member does not
+    answer while they start.
+    """
+    deadline = time.monotonic() + MEMBER_LIST_TIMEOUT
+    while split_description := _describe_split(lab):
+        if time.monotonic() > deadline:
+            raise NotAllowed(
+                f"The faults were undone, but the nodes now run separate clusters: {split_description}. "
+                "This happens when a host that was off during a restore starts with its old data.",
+                "Restart the demo to get one cluster again.",
+            )
+        time.sleep(0.2)
+
+
+def _describe_split(lab: LabSupervisor) -> str:
+    """Name a node whose member list lacks other nodes, and those nodes. Return "" if there is none."""
+    nodes = lab.operator.get_layout().nodes
+    for node in nodes:
+        listed_urls = {member.peer_url for member in lab.monitor.get_last_result(node.name).members}
+        missing_names = [other.name for other in nodes if other.peer_url not in listed_urls]
+        if listed_urls and missing_names:
+            return f"the member list of {node.name} lacks {join_with_and(missing_names)}"
+    return ""
