@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from copy import deepcopy
 from typing import Any, Final
 
@@ -13,6 +14,7 @@ _SERVER_METADATA: Final = (
 )  # fmt: skip
 SERVER_FIELDS: Final = frozenset({"status", *(f"metadata.{name}" for name in _SERVER_METADATA)})
 _COPY_ANNOTATION_PATTERN: Final = re.compile(r"last-applied|original|token-secret\.value")
+_PARAMETER_PATTERN: Final = re.compile(r"\$\{\{?(\w+)\}")  # ${NAME} or ${{NAME}} in a template
 _WEBHOOKS: Final = ("github", "gitlab", "bitbucket", "generic")
 # Where kinds other than Secret keep a secret. A list along the path stands for each of its items.
 _SECRET_PATHS: Final = {
@@ -41,30 +43,56 @@ def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
         return body
     masked = deepcopy(body)
     if kind == "Secret":
-        for part in ("data", "stringData"):
-            if values := masked.get(part):
-                masked[part] = dict.fromkeys(values, MASK) if isinstance(values, dict) else MASK
+        if values := masked.get("data"):
+            masked["data"] = dict.fromkeys(values, MASK) if isinstance(values, dict) else MASK
+        if values := masked.get("stringData"):
+            masked["stringData"] = (
+                {key: _make_text_mask() for key in values} if isinstance(values, dict) else MASK
+            )
     for path in _SECRET_PATHS.get(kind, ()):
         _mask_path(masked, path.split("."))
     if kind == "Template":
         _mask_template(masked)
     if kind == "TemplateInstance" and isinstance(spec := masked.get("spec"), dict):
         _mask_template(spec.get("template"))
-    metadata = masked.get("metadata")
+    if kind == "Secret" or kind in _SECRET_PATHS or masked != body:
+        _mask_copies_in_annotations(masked)
+    return masked
+
+
+def _mask_copies_in_annotations(body: dict[str, Any]) -> None:
+    metadata = body.get("metadata")
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
-    if isinstance(annotations, dict) and (kind == "Secret" or kind in _SECRET_PATHS or masked != body):
+    if isinstance(annotations, dict):
         for name, value in annotations.items():
             # oc apply and similar tools keep a copy of the object here, including values that it no longer
             # has.
             if str(value).lstrip().startswith("{") or _COPY_ANNOTATION_PATTERN.search(name):
                 annotations[name] = MASK
-    return masked
 
 
 def _mask_template(template: Any) -> None:
-    """Mask the objects of an OpenShift template in place."""
-    if isinstance(template, dict) and isinstance(objects := template.get("objects"), list):
-        template["objects"] = [mask_secrets(item) if isinstance(item, dict) else item for item in objects]
+    """Mask the objects of an OpenShift template in place, and the parameters that fill their secrets."""
+    if not isinstance(template, dict) or not isinstance(objects := template.get("objects"), list):
+        return
+    template["objects"] = [mask_secrets(item) if isinstance(item, dict) else item for item in objects]
+    if template["objects"] == objects:
+        return
+    _mask_copies_in_annotations(template)
+    secret_names = _count_parameter_uses(objects) - _count_parameter_uses(template["objects"])
+    parameters = template.get("parameters")
+    for parameter in parameters if isinstance(parameters, list) else ():
+        if isinstance(parameter, dict) and str(parameter.get("name")) in secret_names:
+            _mask_path(parameter, ["value"])
+
+
+def _count_parameter_uses(objects: list[Any]) -> Counter[str]:
+    return Counter(_PARAMETER_PATTERN.findall(str(objects)))
+
+
+def _make_text_mask() -> dict[str, bool]:
+    """Return the mask for a text field. It is no string, which an API server would accept as the secret."""
+    return {"masked": True}
 
 
 def _mask_path(value: Any, path: list[str]) -> None:
@@ -77,4 +105,4 @@ def _mask_path(value: Any, path: list[str]) -> None:
         if rest:
             _mask_path(value[key], rest)
         else:
-            value[key] = {"masked": True}  # not a string, which an API server would accept as the secret
+            value[key] = _make_text_mask()

@@ -203,6 +203,24 @@ def test_secret_outside_its_own_field_is_masked(body):
     assert "hunter2" not in dump_yaml(mask_secrets(body))
 
 
+@pytest.mark.parametrize("reference", ["${PASSWORD}", "${{PASSWORD}}", "user:${PASSWORD}"])
+@pytest.mark.parametrize("kind", ["Template", "TemplateInstance"])
+def test_template_hides_its_secret_parameters_and_their_copies_but_no_others(kind, reference):
+    template = {
+        "kind": "Template",
+        "metadata": {"annotations": {"last-applied-configuration": '{"value": "hunter2"}'}},
+        "objects": [{"kind": "Secret", "metadata": {"name": "${NAME}"}, "stringData": {"login": reference}}],
+        "parameters": [{"name": "NAME", "value": "shop"}, {"name": "PASSWORD", "value": "hunter2"}],
+    }
+    masked = mask_secrets(template if kind == "Template" else {"kind": kind, "spec": {"template": template}})
+    assert "hunter2" not in dump_yaml(masked) and "value: shop" in dump_yaml(masked)
+
+
+def test_masked_string_data_is_not_a_string_that_could_become_the_password():
+    masked = mask_secrets({"kind": "Secret", "stringData": {"password": "hunter2"}})
+    assert masked["stringData"] == {"password": {"masked": True}}
+
+
 def test_masked_secret_keeps_its_data_keys():
     assert mask_secrets(SECRET)["data"] == {"password": MASK}
 
