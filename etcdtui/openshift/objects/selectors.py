@@ -136,10 +136,13 @@ class SelectorResolver:
         return ObjectSelector(frozenset(kind.stored for kind in self._find_kinds()), self._name)
 
     def list_unselected_namesakes(self, selector: ObjectSelector) -> list[str]:
-        """Return, as ``PLURAL.GROUP``, the custom kinds in scope that a built-in kind has won over."""
+        """Return, as selectors, the custom kinds in scope that a built-in kind has won over."""
         plurals = {kind.names[0] for kind in self._list_built_in_namesakes()}
         unselected = set() if self._group else self._kinds_in_scope - selector.kinds
-        return sorted(f"{plural}.{group}" for group, plural in unselected if group and plural in plurals)
+        name = f"/{self._name}" if self._name else ""
+        return sorted(
+            f"{plural}.{group}{name}" for group, plural in unselected if group and plural in plurals
+        )
 
     def _find_kinds(self) -> Sequence[KindNames]:
         namesakes = self._list_built_in_namesakes()
