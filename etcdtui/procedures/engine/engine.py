@@ -167,7 +167,11 @@ class _StepSequence:
         history = self._session.history
         if describe_changes is None or not history.has_side_effects or finished.ending is Ending.DONE:
             return finished
-        changes_text = describe_changes(self._procedure, history)
+        try:
+            changes_text = describe_changes(self._procedure, history)
+        except Exception:  # the run must still end, or its caller would wait forever
+            log.exception("cannot describe the changes of %s", self._procedure.id)
+            changes_text = "etcdtui failed to list the changes so far. See the journal of this run for them."
         return replace(finished, message=f"{finished.message} {changes_text}".strip())
 
     def _run_and_handle_errors(self) -> Finished:

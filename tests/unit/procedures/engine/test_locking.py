@@ -317,7 +317,7 @@ class TestInterruptedRun:
         self, lockable_cluster: LockableCluster, journal: Journal
     ) -> None:
         def crash(*_: object) -> str:
-            raise RuntimeError("the changes cannot be described")
+            raise Killed
 
         def record_threads_and_fail(context: StepContext) -> CheckResult:
             new_threads.extend(set(threading.enumerate()) - earlier_threads)
@@ -328,12 +328,26 @@ class TestInterruptedRun:
         first = make_logging_step(lockable_cluster, "first")
         second = make_logging_step(lockable_cluster, "second", already_done=record_threads_and_fail)
         plan = replace(make_locking_procedure(first, second), describe_changes=crash)
-        with pytest.raises(RuntimeError, match="cannot be described"):
+        with pytest.raises(Killed):
             run_procedure(plan, journal, context=lockable_cluster, intervals=LOCK_INTERVALS)
         (refresh_thread,) = {thread for thread in new_threads if thread.name == "lock"}
         refresh_thread.join(WAIT_TIMEOUT)
         assert not refresh_thread.is_alive(), "the locks would never become stale"
         assert lockable_cluster.locked_hosts == list(NODE_NAMES)
+
+    @pytest.mark.logs_exception("RuntimeError")
+    def test_run_whose_changes_cannot_be_described_still_ends_and_says_so(
+        self, lockable_cluster: LockableCluster, journal: Journal
+    ) -> None:
+        def fail(*_: object) -> Any:
+            raise RuntimeError("a bug")
+
+        first = make_logging_step(lockable_cluster, "first")
+        second = make_logging_step(lockable_cluster, "second", already_done=fail)
+        plan = replace(make_locking_procedure(first, second), describe_changes=fail)
+        finished, _ = run_procedure(plan, journal, context=lockable_cluster, intervals=LOCK_INTERVALS)
+        assert finished.ending is not Ending.DONE
+        assert "Internal error" in finished.message and "failed to list the changes" in finished.message
 
     def test_lock_of_a_killed_process_blocks_other_runs_until_it_is_resumed(
         self, lockable_cluster: LockableCluster, journal: Journal, tmp_path: Path
@@ -510,7 +524,10 @@ class TestInterruptedRun:
             FakeUser(),
         )
         leaving.reactions.append(
-            (lambda e: isinstance(e, Progress) and "command on" in e.awaiting, lambda e: e.leave())
+            (
+                lambda e: isinstance(e, Progress) and e.step == "long" and "command on" in e.awaiting,
+                lambda e: e.leave(),
+            )
         )
         run_procedure(
             plan, journal, user=leaving, context=lockable_cluster, jobs=jobs, intervals=LOCK_INTERVALS
