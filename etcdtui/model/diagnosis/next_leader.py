@@ -20,7 +20,7 @@ def choose_next_leader(view: ClusterView, leader_id: int) -> MemberHealth | None
     def rank(row: MemberHealth) -> tuple[bool, float, int, str]:
         median = row.endpoint.linearizable.percentile(0.5) if row.endpoint else None
         read_seconds = 1.0 if median is None else round(median, 3)  # an unknown latency counts as slow
-        return _is_member_slow(view, row), read_seconds, row.lag or 0, row.member.label
+        return is_slow_or_overloaded(view, row), read_seconds, row.lag or 0, row.member.label
 
     followers = [
         row
@@ -55,7 +55,7 @@ def find_faster_leader(view: ClusterView, row: MemberHealth) -> MemberHealth | N
     Return None if the member is not the leader, or if no follower is faster.
     """
     candidate = choose_next_leader(view, row.member.id) if row.role == "leader" else None
-    if candidate is None or _is_member_slow(view, candidate):
+    if candidate is None or is_slow_or_overloaded(view, candidate):
         return None
     members = list_profiled_members(view)
     diagnoses = find_bottlenecks(view)
@@ -95,7 +95,8 @@ def _is_fast_on_its_own_host(member: ProfiledMember) -> bool:
     )
 
 
-def _is_member_slow(view: ClusterView, row: MemberHealth) -> bool:
+def is_slow_or_overloaded(view: ClusterView, row: MemberHealth) -> bool:
+    """Return whether the member is a poor choice for more work, even if it responds quickly right now."""
     metrics = get_recent_metrics(view, row)
     fsyncs_are_slow = metrics is not None and has_slow_fsyncs(metrics)
     diagnosis = find_bottlenecks(view).get(row.member.id)

@@ -23,8 +23,7 @@ from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, DiskSpace, HostFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView, HostView
-from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.next_leader import is_slow_or_overloaded
 from etcdtui.model.findings.hosts import is_local_clock_wrong
 from etcdtui.model.sources.problems import Fault
 from etcdtui.openshift.paths import Layout
@@ -258,14 +257,8 @@ def assess_host(
     if isinstance(disk, UnsuitableHost):
         return disk
     instability = _describe_instability(view, health, offset or 0.0)
-    return BackupCandidate(host, health, disk, instability, facts.is_arbiter, _is_slow(view, health))
-
-
-def _is_slow(view: ClusterView, health: MemberHealth) -> bool:
-    """Return whether the member is slow now, or the findings report it as slow although it is fast now."""
-    bottleneck = find_bottlenecks(view).get(health.member.id)
-    is_bottleneck = bottleneck is not None and bottleneck.cause is not Cause.WAITING_FOR_MEMBER
-    return is_bottleneck or health.state is MemberState.SLOW
+    is_slow = is_slow_or_overloaded(view, health)
+    return BackupCandidate(host, health, disk, instability, facts.is_arbiter, is_slow)
 
 
 def _has_different_data(view: ClusterView, health: MemberHealth) -> bool:
@@ -324,7 +317,9 @@ def explain_host_choice(
 ) -> list[str]:
     """Return one sentence about the chosen host, and one about each other suitable host."""
     role = best.health.role or "member"
-    condition = "slow" if best.is_slow else "healthy"
+    condition = "healthy"
+    if best.is_slow:
+        condition = "slow" if best.health.state is MemberState.SLOW else "recently slow or overloaded"
     space_text = (
         f"{format_size(best.disk.free)} free on {best.disk.path} for {directory}, "
         f"{format_size(required_bytes)} needed"
@@ -348,7 +343,8 @@ def _describe_disadvantage(other: BackupCandidate, best: BackupCandidate) -> str
     if other.health.role == "leader" and best.health.role != "leader":
         return "it is the leader, which is the busiest member"
     if other.is_slow and not best.is_slow:
-        return "it is slow" if other.health.state is MemberState.SLOW else "it has been slow recently"
+        is_slow_now = other.health.state is MemberState.SLOW
+        return "it is slow" if is_slow_now else "it has been slow or overloaded recently"
     other_latency = _get_median_latency(other)
     best_latency = _get_median_latency(best)
     if (

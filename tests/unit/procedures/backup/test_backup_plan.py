@@ -155,9 +155,11 @@ class TestHostSelection:
         view = add_profile(stalling, view=make_healthy_view(api=make_stable_api()))
         procedure = make_backup_plan(view)
         assert procedure.decision.host == "masternode3"
-        assert "masternode2 would also work, but it has been slow recently." in procedure.reasons
+        assert (
+            "masternode2 would also work, but it has been slow or overloaded recently." in procedure.reasons
+        )
         alone = make_backup_plan(replace(view, hosts=view.hosts[1:2]))
-        assert "masternode2 is chosen: a slow follower" in alone.reasons[0]
+        assert "masternode2 is chosen: a recently slow or overloaded follower" in alone.reasons[0]
 
     def test_two_failed_reads_do_not_count_as_a_recent_outage(self) -> None:
         flaky = make_endpoint(2, serializable=LatencySeries((0.001,) * 9 + (None, None) + (0.001,) * 9))
