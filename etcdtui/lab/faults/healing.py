@@ -14,7 +14,7 @@ from etcdtui.lab.supervisor import LabSupervisor
 from etcdtui.text import join_with_and
 
 HEALTHY_TIMEOUT = 50.0  # seconds for all members to become healthy
-MEMBER_LIST_TIMEOUT = 5.0  # seconds for the polled member lists to show a member that has just joined
+MEMBER_LIST_TIMEOUT = 15.0  # seconds; long enough for a rollout to restart a member
 
 
 @register_action("heal", ActionTarget.LAB)
@@ -47,35 +47,39 @@ def _wait_for_members(lab: LabSupervisor) -> None:
             return
         if time.monotonic() > deadline:
             raise NotAllowed(
-                f"The faults were undone, but {unhealthy[0]} is not healthy.",
+                f"Healing is incomplete, because {unhealthy[0]} is not healthy.",
                 "Press Enter on it to diagnose it.",
             )
         time.sleep(0.2)
 
 
 def _wait_for_one_cluster(lab: LabSupervisor) -> None:
-    """Wait until every member lists all nodes. Raises NotAllowed on timeout.
+    """Wait until the member of every node lists all nodes. Raises NotAllowed on timeout.
 
     Hosts that were off during a restore form a healthy cluster of their own if the restored member does not
     answer while they start.
     """
     deadline = time.monotonic() + MEMBER_LIST_TIMEOUT
-    while split_description := _describe_split(lab):
+    split_description = ""  # kept, because a failed poll returns no list
+    while True:
+        nodes = lab.operator.get_layout().nodes
+        silent_names, is_split = [], False
+        for node in nodes:
+            listed_urls = {member.peer_url for member in lab.monitor.get_last_result(node.name).members}
+            if not listed_urls:
+                silent_names.append(node.name)
+            elif missing_names := [other.name for other in nodes if other.peer_url not in listed_urls]:
+                is_split = True
+                split_description = f"the member list of {node.name} lacks {join_with_and(missing_names)}"
+        if not silent_names and not is_split:
+            return
         if time.monotonic() > deadline:
-            raise NotAllowed(
-                f"The faults were undone, but the nodes now run separate clusters: {split_description}. "
-                "This happens when a host that was off during a restore starts with its old data.",
-                "Restart the demo to get one cluster again.",
-            )
+            break
         time.sleep(0.2)
-
-
-def _describe_split(lab: LabSupervisor) -> str:
-    """Name a node whose member list lacks other nodes, and those nodes. Return "" if there is none."""
-    nodes = lab.operator.get_layout().nodes
-    for node in nodes:
-        listed_urls = {member.peer_url for member in lab.monitor.get_last_result(node.name).members}
-        missing_names = [other.name for other in nodes if other.peer_url not in listed_urls]
-        if listed_urls and missing_names:
-            return f"the member list of {node.name} lacks {join_with_and(missing_names)}"
-    return ""
+    if not split_description:
+        raise NotAllowed(f"{silent_names[0]} has stopped responding.", "Press Enter on it to diagnose it.")
+    raise NotAllowed(
+        f"The nodes are running separate clusters: {split_description}. "
+        "This happens when a host that was off during a restore starts with its old data.",
+        "Restart the demo to get one cluster again.",
+    )
