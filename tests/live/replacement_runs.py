@@ -235,16 +235,27 @@ def assert_settled(monitor: LabMonitor) -> None:
     assert list_open_items(monitor.cluster.refresh_view(WAIT_TIMEOUT)) == ()
 
 
-def assert_no_old_data_left_behind(monitor: LabMonitor, host: str) -> None:
+def _get_data_directory(monitor: LabMonitor, host: str) -> Path:
+    layout = monitor.cluster.get_layout(host)
+    return Path(layout.resolve(layout.data))
+
+
+def read_member_inode(monitor: LabMonitor, host: str) -> int:
+    """Identify a host's member directory, wherever it is moved later."""
+    return (_get_data_directory(monitor, host) / "member").stat().st_ino
+
+
+def assert_no_old_data_left_behind(monitor: LabMonitor, host: str, old_member_inode: int) -> None:
     """Check that the procedure left no old data in etcd's directory, where it would block the next restore.
 
     etcd's pod archives its own new data there if a rollout restarts it before it has announced its name. No
     procedure can prevent that, so such an archive must be reported as a finding.
     """
-    layout = monitor.cluster.get_layout(host)
-    entries = {path.name for path in Path(layout.resolve(layout.data)).iterdir()}
+    data = _get_data_directory(monitor, host)
+    entries = {path.name for path in data.iterdir()}
     archives = {name for name in entries if name.startswith("member-removed-archive-")}
     assert entries - archives <= {"member", "revision.json"}
+    assert old_member_inode not in {(data / name).stat().st_ino for name in entries}
     if archives:
         monitor.cluster.refresh()
         monitor.wait_until(lambda observed: any(f.key == f"leftovers-{host}" for f in observed.findings))

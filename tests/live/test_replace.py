@@ -18,6 +18,7 @@ from tests.live.replacement_runs import (
     assert_no_old_data_left_behind,
     plan_replacement_once_down,
     read_key_revisions,
+    read_member_inode,
     replace_member,
 )
 
@@ -57,10 +58,11 @@ def test_member_with_damaged_data_is_replaced_and_its_old_data_is_kept(
     monitor.wait_until_healthy()
     before = read_key_revisions(monitor)
     monitor.lab.run_action("damage-data", FAILED_NODE)
+    old_inode = read_member_inode(monitor, FAILED_NODE)
     run = replace_member(monitor, tmp_path)
     message = run.get_done_message("aside")
     assert "/etcd-replaced-20" in message and Path(message.split(" ")[6]).is_dir()
-    assert_no_old_data_left_behind(monitor, FAILED_NODE)
+    assert_no_old_data_left_behind(monitor, FAILED_NODE, old_inode)
     assert {row.member.name for row in monitor.observe().health.members} == {
         f"masternode{n}" for n in (1, 2, 3)
     }

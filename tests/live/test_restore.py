@@ -21,7 +21,7 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote.etcd_data import read_database_position
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.live.replacement_runs import assert_no_old_data_left_behind, assert_settled
+from tests.live.replacement_runs import assert_no_old_data_left_behind, assert_settled, read_member_inode
 from tests.support.labs.restore_runs import (
     RUN_NUMBERS,
     PhraseTypingRun,
@@ -58,6 +58,7 @@ def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(
     take_lab_backup(monitor, tmp_path)
     run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
     run_lab_etcdctl(monitor, "del", "/wanted/before")
+    old_inodes = {host.name: read_member_inode(monitor, host.name) for host in monitor.observe().view.hosts}
     plan = plan_lab_restore(monitor)
     run = PhraseTypingRun(monitor, plan, Journal(tmp_path / "journal"))
     finished = run.run()
@@ -90,7 +91,7 @@ def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(
         args = (*node.layout.sudo, "test", "-d", decision.get_moved_data_path(node))
         assert monitor.cluster.runner(node.host).run(args, timeout=WAIT_TIMEOUT).ok
     for name in (decision.recovery.host, *(m.host for m in decision.others)):
-        assert_no_old_data_left_behind(monitor, name)
+        assert_no_old_data_left_behind(monitor, name, old_inodes[name])
     assert observed.view.members.value is not None
     assert finished.incomplete == ""
     assert_settled(monitor)
