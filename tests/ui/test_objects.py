@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from base64 import b64encode
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -15,6 +16,7 @@ from etcdtui.errors import ConfigError, NotFound
 from etcdtui.etcd.snapshot.contents import LiveKey
 from etcdtui.openshift.objects.encode import encode_value
 from etcdtui.procedures.recover.plan import RecoverRequest
+from etcdtui.ui.backups import search
 from etcdtui.ui.backups.object_text import MAX_LINES, ObjectVersion, describe_difference, describe_object
 from etcdtui.ui.messages import ObjectChosen
 from etcdtui.ui.rendering.styled_text import to_plain_text
@@ -23,6 +25,7 @@ from tests.support.ui import fake_backups
 from tests.support.ui.driver import AppDriver, drive_app
 from tests.support.ui.fake_backups import NEW_STAMP, OLD_STAMP, FakeClusterWithKeys, FakeLiveKeys
 from tests.support.ui.frames import assert_frame
+from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.long
 
@@ -256,6 +259,32 @@ async def test_search_in_a_large_terminal_previews_the_selected_object_with_its_
         assert "password:" not in driver.text
         await driver.press("j")
         await driver.wait_until(lambda: "In the backup 2026-11-22 02:00" in driver.text)
+
+
+async def test_search_that_finishes_while_its_rows_are_built_selects_the_newest_match(
+    cluster: FakeObjectCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    newest_row_built, search_finished = threading.Event(), threading.Event()
+    search_backups, make_rows = search.search_backups, search.SearchScreen._make_rows
+
+    def search_after_the_newest_row(*args: Any) -> None:
+        assert newest_row_built.wait(WAIT_TIMEOUT)
+        search_backups(*args)
+        search_finished.set()
+
+    def make_rows_and_wait_for_the_search(*args: Any) -> list[search.SearchRow]:
+        rows = make_rows(*args)
+        if rows[0].backup.stamp == NEW_STAMP:
+            newest_row_built.set()
+            assert search_finished.wait(WAIT_TIMEOUT)
+        return rows
+
+    monkeypatch.setattr(search, "search_backups", search_after_the_newest_row)
+    monkeypatch.setattr(search.SearchScreen, "_make_rows", make_rows_and_wait_for_the_search)
+    async with drive_app(cluster=cluster, size=(120, 36)) as driver:
+        driver.app.action_find(SECRET)
+        await driver.wait_until(lambda: "password:" in driver.text)
+        assert "In the backup 2026-11-23 02:00" in driver.text
 
 
 def test_object_page_shows_hidden_characters_as_escape_sequences() -> None:

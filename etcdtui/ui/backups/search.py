@@ -179,19 +179,21 @@ class SearchScreen(RecoveryPage):
 
     def show_results(self) -> None:
         """Show the results so far, and move the cursor to the first match when it appears."""
-        rows = [row for backup in self._backups for row in self._make_rows(backup)]
+        # A copy: if results arrived between two rows, an older backup would seem to be the first match.
+        results = self._results.copy()
+        rows = [row for backup in self._backups for row in self._make_rows(backup, results)]
         self.table.set_rows(rows)
         first_match = next((row for row in rows if row.key), None)
         if first_match and not self._cursor_on_match:
             self._cursor_on_match = True
             match_index = self.table.keys.index(self.table.row_key(first_match))
             self.table.action_step(match_index - self.table.cursor)
-        self.message_bar.set_lines(self._render_summary())
+        self.message_bar.set_lines(self._render_summary(list(results.values())))
         self._update_preview()
 
-    def _make_rows(self, backup: Backup) -> list[SearchRow]:
+    def _make_rows(self, backup: Backup, results: dict[str, SearchResult]) -> list[SearchRow]:
         """Return a row for each match in the backup, or one row that says why there is none."""
-        result = self._results.get(make_backup_row_key(backup))
+        result = results.get(make_backup_row_key(backup))
         if backup not in self._local_backups:
             locations = sanitize(" ".join(backup.location_labels), 200)
             return [SearchRow(backup, 0, f"– not searched: only on {locations}", Role.MUTED)]
@@ -208,8 +210,7 @@ class SearchScreen(RecoveryPage):
             rows.append(SearchRow(backup, index, text, Role.PLAIN, revision=main_revision, key=entry.text))
         return rows
 
-    def _render_summary(self) -> list[Line]:
-        results = list(self._results.values())
+    def _render_summary(self, results: list[SearchResult]) -> list[Line]:
         matching_count = sum(1 for result in results if result.entries)
         remote_count = len(self._backups) - len(self._local_backups)
         summary = (
