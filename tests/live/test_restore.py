@@ -265,5 +265,6 @@ def test_healing_the_lab_reports_hosts_that_came_back_with_the_cluster_from_befo
         poll_until(
             lambda: json.loads(own_lab.run_action("status"))["nodes"]["masternode2"]["etcd"] == "healthy"
         )
-        with pytest.raises(EtcdTuiError, match="list of masternode1 lacks masternode2 and masternode3"):
+        # No node is named, because the operator moves the old hosts to the restored cluster one by one.
+        with pytest.raises(EtcdTuiError, match="The nodes are running separate clusters"):
             own_lab.run_action("heal")

@@ -81,5 +81,5 @@ def _wait_for_one_cluster(lab: LabSupervisor) -> None:
     raise NotAllowed(
         f"The nodes are running separate clusters: {split_description}. "
         "This happens when a host that was off during a restore starts with its old data.",
-        "Restart the demo to get one cluster again.",
+        "The operator may still join them. Heal again in a minute, or restart the demo.",
     )
