@@ -219,8 +219,8 @@ def _list_notes(report: ExtractionReport, options: argparse.Namespace) -> Iterat
     if report.masked_count:
         yield (
             f"Secrets are masked in {format_large_count(report.masked_count, 'object')}, "
-            "which cannot be used like this. "
-            "To include them, add --with-secrets --file FILE"
+            "so do not apply those. "
+            "To include the secrets, add --with-secrets --file FILE"
         )
     if report.owned_count:
         yield (

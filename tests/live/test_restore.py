@@ -92,6 +92,8 @@ def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(
         assert monitor.cluster.runner(node.host).run(args, timeout=WAIT_TIMEOUT).ok
     for name in (decision.recovery.host, *(m.host for m in decision.others)):
         assert_no_old_data_left_behind(monitor, name, old_inodes[name])
+    # The recovery host never joins, so its pod has no reason to archive anything.
+    assert {path.name for path in Path(layout.resolve(layout.data)).iterdir()} <= {"member", "revision.json"}
     assert observed.view.members.value is not None
     assert finished.incomplete == ""
     assert_settled(monitor)

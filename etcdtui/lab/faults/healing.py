@@ -80,6 +80,6 @@ def _wait_for_one_cluster(lab: LabSupervisor) -> None:
         raise NotAllowed(f"{silent_names[0]} has stopped responding.", "Press Enter on it to diagnose it.")
     raise NotAllowed(
         f"The nodes are running separate clusters: {split_description}. "
-        "This happens when a host that was off during a restore starts with its old data.",
+        "A host that was off during a restore may have started with its old data.",
         "The operator may still join them. Heal again in a minute, or restart the demo.",
     )
