@@ -16,8 +16,12 @@ from etcdtui.lab.paths import LOOPBACK, LabNode
 NAMESPACE = "shop-staging"
 ACCOUNT = f"system:serviceaccount:{NAMESPACE}:price-sync"
 AUDIT_LOG = "/var/log/kube-apiserver/audit.log"
-WORKER_COUNT = 4
-WRITE_INTERVAL = 0.02  # seconds between two writes of one worker
+CONFIG_MAP_COUNT = 4
+WRITES_PER_SECOND = 200  # of all workers together
+# A worker waits for each response, and on a busy machine a write takes up to 200 ms. With only a few workers,
+# the rate would then drop below what counts as a loop.
+WORKER_COUNT = 32
+WRITE_INTERVAL = WORKER_COUNT / WRITES_PER_SECOND  # seconds between two writes of one worker
 VALUE_BYTES = 4096
 _REVISIONS_PER_COMPACTION = 10_000  # together with log rotation, this limits the disk space that a lab uses
 _MAX_AUDIT_LOG_BYTES = 32 << 20
@@ -32,7 +36,7 @@ class RunawayController:
         self._audit_log = node.local_path(AUDIT_LOG)
         self._audit_log.parent.mkdir(exist_ok=True)
         self._workers = [
-            threading.Thread(target=self._rewrite_loop, args=(f"prices-{number}",), daemon=True)
+            threading.Thread(target=self._rewrite_loop, args=(number,), daemon=True)
             for number in range(WORKER_COUNT)
         ]
         for worker in self._workers:
@@ -43,10 +47,11 @@ class RunawayController:
         for worker in self._workers:
             worker.join()
 
-    def _rewrite_loop(self, name: str) -> None:
+    def _rewrite_loop(self, worker_number: int) -> None:
         """Rewrite one ConfigMap with random data until stopped. Log each write, and compact regularly."""
+        name = f"prices-{worker_number % CONFIG_MAP_COUNT}"
         key = encode_base64(f"/kubernetes.io/configmaps/{NAMESPACE}/{name}".encode())
-        started_at = time.time()
+        started_at = time.time() - worker_number / WRITES_PER_SECOND  # spreads the workers over the interval
         with contextlib.closing(MemberGateway(self._node, 2.0)) as gateway:
             # Wait for the rest of the interval since the last write started.
             while not self._stop_requested.wait(

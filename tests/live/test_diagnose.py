@@ -15,6 +15,8 @@ pytestmark = [pytest.mark.live, pytest.mark.long, pytest.mark.slowness]
 
 
 def test_diagnosis_names_the_resource_and_account_of_a_controller_that_floods_etcd(tmp_path):
+    summaries = []
+
     def diagnose():
         command = [
             sys.executable,
@@ -31,13 +33,14 @@ def test_diagnosis_names_the_resource_and_account_of_a_controller_that_floods_et
         )
         assert result.returncode in (0, 1, 3) and b"Traceback" not in result.stderr, result.stderr
         diagnoses = json.loads(result.stdout)["diagnoses"] if result.stdout else []
+        summaries.extend(f"{item['summary']}: {item['evidence']}" for item in diagnoses)
         # On a busy machine, a run may end before it has sampled the writes.
         named = [item for item in diagnoses if item["cause"] == "write-load" and len(item["culprits"]) > 1]
         return (result.returncode, named[0]) if named else None
 
     with Lab(keys=100) as lab:
         lab.run_action("runaway", "masternode2")
-        code, diagnosis = poll_until(diagnose)
+        code, diagnosis = poll_until(diagnose, lambda: "\n".join(summaries))
     assert (code, diagnosis["member"]) == (1, "masternode2")
     assert diagnosis["culprits"] == [
         {"kind": "resource", "name": f"configmaps in {runaway.NAMESPACE}"},
