@@ -12,7 +12,7 @@ from textual.widget import Widget
 
 from etcdtui.model.cluster.backup_inventory import find_unavailable_locations
 from etcdtui.model.cluster.health import assess_cluster_health
-from etcdtui.model.cluster.platform import OperatorMemberReport
+from etcdtui.model.cluster.platform import OperatorFacts, OperatorMemberReport
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
@@ -320,6 +320,22 @@ async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
         assert "○ No longer reported: masternode3" in driver.text and "Cleared" not in driver.text
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
         assert "07:00:09 ✓ Cleared" in driver.text and "07:00:01 ✓" not in driver.text
+
+
+async def test_warning_that_moves_under_its_cause_is_cleared_only_when_it_ends() -> None:
+    def make_view(*, is_node_ready: bool, now: float) -> ClusterView:
+        view = fakes.make_member_down_view()
+        api = view.api.value
+        nodes = (*api.nodes[:2], replace(api.nodes[2], ready=is_node_ready))
+        operators = (OperatorFacts("kube-scheduler", True, False, True, "1 node is not ready"),)
+        return replace(view, now=now, api=Reading(replace(api, nodes=nodes, operators=operators), now))
+
+    async with drive_app(make_view(is_node_ready=True, now=fakes.NOW), LARGE) as driver:
+        await driver.show_view(make_view(is_node_ready=False, now=fakes.NOW + 1))
+        assert "07:00:00 ▲ Operator kube-scheduler is degraded" in driver.text
+        assert "Cleared" not in driver.text and "No longer reported" not in driver.text
+        await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
+        assert "07:00:09 ✓ Cleared: Operator kube-scheduler is degraded" in driver.text
 
 
 async def test_replace_key_is_refused_on_a_failed_member_while_another_is_marked() -> None:

@@ -118,7 +118,13 @@ def _attach_effects(finding: Finding, effects: Sequence[Finding]) -> Finding:
     severities = [finding.severity, *(effect.severity for effect in effects)]
     worst_severity = min(severities, key=lambda severity: _SEVERITY_RANK[severity])
     harms_clients = any(candidate.harms_clients for candidate in (finding, *effects))
-    return replace(finding, evidence=evidence, severity=worst_severity, harms_clients=harms_clients)
+    return replace(
+        finding,
+        evidence=evidence,
+        severity=worst_severity,
+        harms_clients=harms_clients,
+        effect_keys=tuple(effect.key for effect in effects),
+    )
 
 
 def _describe_effect(effect: Finding) -> str:

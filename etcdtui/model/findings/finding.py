@@ -38,7 +38,7 @@ class Finding:
 
     ``key`` distinguishes findings with the same code, and stays the same while the problem lasts.
     ``effect_of`` holds the keys of findings that would explain this one; if one of them exists, this finding
-    becomes part of its evidence.
+    becomes part of its evidence, and is listed in its ``effect_keys``.
 
     ``member_id`` is the member whose diagnosis Enter opens, and ``cause`` is what that diagnosis found.
     ``host_key`` is the fingerprint of an SSH host key that the user has to confirm.
@@ -58,6 +58,7 @@ class Finding:
     action: NextStep | None = None  # ``next_step`` in structured form, if it concerns a member
     alert: Alert | None = None
     harms_clients: bool = False  # even as mere advice, it rules out the label HEALTHY
+    effect_keys: tuple[str, ...] = ()
 
 
 Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]

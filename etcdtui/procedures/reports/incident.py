@@ -63,8 +63,11 @@ class Timeline:
         if self.since is None:
             self.since = timestamp
         current = {finding.key: finding for finding in findings}
+        effect_keys = {key for finding in findings for key in finding.effect_keys}
         for key, finding in self._active_findings.items():
-            if key not in current:
+            if key in effect_keys:
+                current[key] = finding  # it still holds, and is now listed under its cause
+            elif key not in current:
                 self._add_event(FindingEvent(timestamp, appeared=False, finding=finding))
         for key, finding in current.items():
             previous = self._active_findings.get(key)

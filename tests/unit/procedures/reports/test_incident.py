@@ -75,6 +75,16 @@ def test_timeline_records_when_findings_appear_and_disappear() -> None:
     assert timeline.since == NOW - 30
 
 
+def test_finding_that_is_listed_under_its_cause_has_neither_ended_nor_begun_again() -> None:
+    timeline = Timeline()
+    timeline.update(NOW, [SLOW])
+    timeline.update(NOW + 1, [replace(DOWN, effect_keys=("slow",))])
+    timeline.update(NOW + 2, [SLOW])
+    timeline.update(NOW + 3, [])
+    events = [(event.at - NOW, event.appeared, event.finding.key) for event in timeline.events]
+    assert events == [(0, True, "slow"), (1, True, "down"), (2, False, "down"), (3, False, "slow")]
+
+
 def test_finding_is_recorded_again_when_its_severity_increases() -> None:
     timeline = Timeline()
     timeline.update(NOW, [SLOW])
