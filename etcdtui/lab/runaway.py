@@ -34,6 +34,7 @@ class RunawayController:
         self._node = node
         self._stop_requested = threading.Event()
         self._audit_log = node.local_path(AUDIT_LOG)
+        self._audit_log_lock = threading.Lock()
         self._audit_log.parent.mkdir(exist_ok=True)
         self._workers = [
             threading.Thread(target=self._rewrite_loop, args=(number,), daemon=True)
@@ -48,7 +49,7 @@ class RunawayController:
             worker.join()
 
     def _rewrite_loop(self, worker_number: int) -> None:
-        """Rewrite one ConfigMap with random data until stopped. Log each write, and compact regularly."""
+        """Rewrite one of the ConfigMaps with random data until stopped, log each write, and compact."""
         name = f"prices-{worker_number % CONFIG_MAP_COUNT}"
         key = encode_base64(f"/kubernetes.io/configmaps/{NAMESPACE}/{name}".encode())
         started_at = time.time() - worker_number / WRITES_PER_SECOND  # spreads the workers over the interval
@@ -83,7 +84,7 @@ class RunawayController:
             "requestReceivedTimestamp": _format_time(started_at),
             "stageTimestamp": _format_time(time.time()),
         }
-        with self._audit_log.open("a", encoding="utf-8") as log:
+        with self._audit_log_lock, self._audit_log.open("a", encoding="utf-8") as log:
             log.write(json.dumps(event, separators=(",", ":")) + "\n")
             if log.tell() > _MAX_AUDIT_LOG_BYTES:
                 self._audit_log.replace(self._audit_log.with_name("audit-before.log"))

@@ -185,6 +185,7 @@ def test_wrong_certificate_is_reported_as_a_tls_error(monitor: LabMonitor) -> No
     assert code == 1 and {m["name"]: m["fault"] for m in status["members"]}[M2] == "TLS"
 
 
+@pytest.mark.long
 @pytest.mark.slowness
 def test_slow_member_is_reported_and_the_cluster_stays_healthy(monitor: LabMonitor) -> None:
     slow = sorted(get_other_nodes(get_leader_name(monitor.observe())))[0]
