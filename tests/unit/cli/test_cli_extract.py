@@ -238,21 +238,13 @@ def test_resource_kind_argument_is_accepted_before_or_after_an_option(args):
     assert (options.what, options.namespace) == ("secrets", "shop")
 
 
-def test_custom_kind_that_loses_to_a_built_in_kind_is_named(tmp_path, extract):
-    custom = encode_object("example.com/v1", "Route", "web")
-    write_backup(tmp_path, {**VALUES, "/kubernetes.io/example.com/routes/shop/web": custom})
-    code, objects, notes = extract("routes")
-    assert (code, [item["apiVersion"] for item in objects]) == (0, ["route.openshift.io/v1"])
-    assert "routes.example.com" in notes
-    assert "routes.example.com" not in extract("routes.route.openshift.io")[2]
-
-
 @pytest.mark.parametrize("name", ["", "/web"])
 def test_hint_about_a_custom_kind_of_the_same_name_selects_its_object(extract, tmp_path, name):
     custom_route = encode_object("serving.knative.dev/v1", "Route", "web", {"namespace": "shop"})
     write_backup(tmp_path, {**VALUES, "/kubernetes.io/serving.knative.dev/routes/shop/web": custom_route})
     suggested = f"routes.serving.knative.dev{name}"
-    _, objects, stderr = extract(f"routes{name}")
-    assert [item["apiVersion"] for item in objects] == ["route.openshift.io/v1"]
+    code, objects, stderr = extract(f"routes{name}")
+    assert (code, [item["apiVersion"] for item in objects]) == (0, ["route.openshift.io/v1"])
     assert f"specify {suggested}." in " ".join(stderr.split())
     assert [item["apiVersion"] for item in extract(suggested)[1]] == ["serving.knative.dev/v1"]
+    assert suggested not in extract(f"routes.route.openshift.io{name}")[2]
