@@ -168,7 +168,7 @@ class EtcdTui(AppActions, TerminalApp):
         current_state = self.read_current_state()
         self._awaits_first_verdict = current_state.is_connecting
         if not current_state.is_connecting:
-            self.extend_timeline(current_state.view.now, current_state.findings)
+            self.extend_timeline(current_state)
         if self._timeline is not None:
             current_state = replace(current_state, finding_events=self._timeline.events)
         if self._paused_since is None or self.state is None:

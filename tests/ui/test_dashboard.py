@@ -21,11 +21,14 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.reports.incident_chart import FindingEvent
 from etcdtui.ui.backups.backup_text import render_summary
+from etcdtui.ui.dashboard.events import list_recent_events
 from etcdtui.ui.dashboard.header import MAX_CONNECTING_SECONDS, is_connecting
 from etcdtui.ui.dashboard.latency import render_latency_table
 from etcdtui.ui.graphs.plot import get_member_style
 from etcdtui.ui.rendering.styled_text import to_plain_text
+from etcdtui.ui.screen_state import ScreenState
 from tests.support.ui import dashboard_views, fake_backups, fake_probes, fakes
 from tests.support.ui.driver import AppDriver, drive_app
 from tests.support.ui.frames import assert_frame
@@ -320,6 +323,27 @@ async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
         assert "○ No longer reported: masternode3" in driver.text and "Cleared" not in driver.text
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
         assert "07:00:09 ✓ Cleared" in driver.text and "07:00:01 ✓" not in driver.text
+
+
+async def test_fault_that_was_out_of_sight_is_not_shown_as_cleared_when_it_returns() -> None:
+    slow = fakes.make_slow_disk_view()
+    async with drive_app(slow, LARGE) as driver:
+        await driver.show_view(replace(fakes.with_endpoint(slow, 2, metrics=Reading()), now=fakes.NOW + 1))
+        await driver.show_view(replace(slow, now=fakes.NOW + 2))
+        assert "07:00:01 ○ No longer reported" in driver.text and "Cleared" not in driver.text
+
+
+def test_end_of_a_warning_is_an_event_even_if_it_first_eased_to_advice() -> None:
+    warning = Finding(FindingCode.MEMBER_SLOW, "slow", Severity.WARNING, "It is slow.")
+    advice = replace(warning, severity=Severity.ADVICE, summary="It was slow.")
+    changes = (
+        FindingEvent(fakes.NOW + 1, appeared=True, finding=warning),
+        FindingEvent(fakes.NOW + 2, appeared=True, finding=advice),
+        FindingEvent(fakes.NOW + 3, appeared=False, finding=advice, is_solved=True),
+    )
+    view = fakes.make_healthy_view(now=fakes.NOW + 3)
+    state = ScreenState(view, assess_cluster_health(view), finding_events=changes)
+    assert [event.text for event in list_recent_events(state, 2)] == ["Cleared: It is slow.", "It is slow."]
 
 
 async def test_warning_that_moves_under_its_cause_is_cleared_only_when_it_ends() -> None:

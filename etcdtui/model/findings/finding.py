@@ -32,6 +32,9 @@ class Severity(StrEnum):
     GOOD = "good"
 
 
+URGENT_SEVERITIES = (Severity.CRITICAL, Severity.WARNING)
+
+
 @dataclass(frozen=True, slots=True)
 class Finding:
     """Something noteworthy about the cluster. ``summary`` states it, and ``next_step`` says what to do.

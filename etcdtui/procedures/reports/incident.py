@@ -23,6 +23,7 @@ from etcdtui.model.cluster.measurements.metric_display import (
     get_thresholds,
 )
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.cleared_findings import is_fault_solved
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS
@@ -58,21 +59,22 @@ class Timeline:
         """The events, oldest first."""
         return tuple(self._events)
 
-    def update(self, timestamp: float, findings: Sequence[Finding]) -> None:
+    def update(self, view: ClusterView, health: ClusterHealth, findings: Sequence[Finding]) -> None:
         """Record how the findings differ from the previous ones. A changed severity counts as a new one."""
         if self.since is None:
-            self.since = timestamp
+            self.since = view.now
         current = {finding.key: finding for finding in findings}
+        # A finding that is now listed under its cause still holds.
         effect_keys = {key for finding in findings for key in finding.effect_keys}
+        current |= {key: finding for key, finding in self._active_findings.items() if key in effect_keys}
         for key, finding in self._active_findings.items():
-            if key in effect_keys:
-                current[key] = finding  # it still holds, and is now listed under its cause
-            elif key not in current:
-                self._add_event(FindingEvent(timestamp, appeared=False, finding=finding))
+            if key not in current:
+                is_solved = is_fault_solved(view, health, finding, current.values())
+                self._add_event(FindingEvent(view.now, appeared=False, finding=finding, is_solved=is_solved))
         for key, finding in current.items():
             previous = self._active_findings.get(key)
             if previous is None or previous.severity is not finding.severity:
-                self._add_event(FindingEvent(timestamp, appeared=True, finding=finding))
+                self._add_event(FindingEvent(view.now, appeared=True, finding=finding))
         self._active_findings = current
 
     def _add_event(self, event: FindingEvent) -> None:
@@ -158,7 +160,7 @@ def _format_member_row(row: MemberHealth, now: float) -> str:
 
 
 def _format_timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[str]:
-    """Yield the section with the chart, and a line for each time that a finding appeared or cleared."""
+    """Yield the section with the chart, and a line for each time that a finding appeared or went away."""
     yield from ("## Timeline", "")
     chart_lines = draw_chart(incident.events, runs, incident.since, incident.view.now)
     if chart_lines:
@@ -167,7 +169,8 @@ def _format_timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[
         yield from (f"({format_count(incident.dropped_count, 'older line')} dropped.)", "")
     for event in incident.events:
         finding = event.finding
-        label = f"**{finding.severity.value}**" if event.appeared else "cleared"
+        end_label = "cleared" if event.is_solved else "no longer reported"
+        label = f"**{finding.severity.value}**" if event.appeared else end_label
         text = finding.summary
         if event.appeared and finding.evidence:
             text = f"{text} {finding.evidence}"

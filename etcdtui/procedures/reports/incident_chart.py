@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
@@ -17,16 +17,19 @@ LABEL_WIDTH = 40  # cells
 BAR_WIDTH = 35  # cells
 SHORT_SPAN_SECONDS = 600.0  # the axis of a shorter chart shows seconds
 MAX_CHART_ROWS = 12  # the list below the chart is complete
-CHARTED_SEVERITIES = (Severity.CRITICAL, Severity.WARNING)
 
 
 @dataclass(frozen=True, slots=True)
 class FindingEvent:
-    """A finding appeared or cleared. ``at`` is in epoch seconds."""
+    """A finding appeared or went away. ``at`` is in epoch seconds.
+
+    ``is_solved`` means that it went away with its subject healthy, and did not just drop out of sight.
+    """
 
     at: float
     appeared: bool
     finding: Finding
+    is_solved: bool = False
 
 
 def draw_chart(
@@ -61,7 +64,7 @@ def _list_finding_spans(events: Sequence[FindingEvent], now: float) -> Iterator[
     spans: list[tuple[str, float, float]] = []
     for event in events:
         key = event.finding.key
-        is_charted = event.appeared and event.finding.severity in CHARTED_SEVERITIES
+        is_charted = event.appeared and event.finding.severity in URGENT_SEVERITIES
         if is_charted and key not in open_spans:
             open_spans[key] = len(spans)
             spans.append((event.finding.summary, event.at, now))

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass
-from itertools import islice
 
 from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.measurements.metric_display import describe_event
+from etcdtui.model.findings.finding import URGENT_SEVERITIES
 from etcdtui.text import sanitize
-from etcdtui.ui.dashboard.cleared_findings import URGENT_SEVERITIES, list_solved_findings
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
 from etcdtui.ui.screen_state import ScreenState
@@ -31,7 +30,7 @@ class RecentEvent:
 def list_recent_events(state: ScreenState, limit: int) -> list[RecentEvent]:
     """Return the newest ``limit`` events, newest first."""
     view = state.view
-    events = [*_list_finding_events(state, limit), *_list_backup_events(state)]
+    events = [*reversed(_list_finding_events(state)[-limit:]), *_list_backup_events(state)]
     for event in view.history.events[-limit:]:
         symbol = "◆" if event.is_election else "●"
         text = f"{describe_event(event)} leader" if event.is_election else f"Started: {describe_event(event)}"
@@ -50,22 +49,23 @@ def render_event(event: RecentEvent, now: float, width: int) -> Line:
     return (f"{moment:<{TIME_WIDTH}} ", Role.MUTED), (f"{symbol} ", role), (text, Role.PLAIN)
 
 
-def _list_finding_events(state: ScreenState, limit: int) -> list[RecentEvent]:
-    """Return the warnings and critical findings that appeared or cleared, newest first."""
-    urgent_changes = (
-        change for change in reversed(state.finding_events) if change.finding.severity in URGENT_SEVERITIES
-    )
-    changes = list(islice(urgent_changes, limit))
-    solved = set(list_solved_findings(state, since=changes[-1].at)) if changes else set()
+def _list_finding_events(state: ScreenState) -> list[RecentEvent]:
+    """Return when warnings and critical findings came and went, oldest first."""
+    urgent_summaries: dict[str, str] = {}  # by key, because a warning may ease to advice before it ends
     events = []
-    for change in changes:
+    for change in state.finding_events:
         finding = change.finding
+        is_urgent = finding.severity in URGENT_SEVERITIES
+        if is_urgent:
+            urgent_summaries[finding.key] = finding.summary
         if change.appeared:
-            events.append(RecentEvent(change.at, SEVERITY_SYMBOLS[finding.severity], finding.summary))
-        elif (change.at, finding.key) in solved:
-            events.append(RecentEvent(change.at, ("✓", Role.GOOD), f"Cleared: {finding.summary}"))
-        else:
-            events.append(RecentEvent(change.at, ("○", Role.MUTED), f"No longer reported: {finding.summary}"))
+            if is_urgent:
+                events.append(RecentEvent(change.at, SEVERITY_SYMBOLS[finding.severity], finding.summary))
+        elif summary := urgent_summaries.pop(finding.key, ""):
+            if change.is_solved:
+                events.append(RecentEvent(change.at, ("✓", Role.GOOD), f"Cleared: {summary}"))
+            else:
+                events.append(RecentEvent(change.at, ("○", Role.MUTED), f"No longer reported: {summary}"))
     return events
 
 

@@ -12,9 +12,9 @@ from etcdtui.ui.base import BaseApp
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, plain_line
 
 if TYPE_CHECKING:
-    from etcdtui.model.findings.finding import Finding
     from etcdtui.procedures.reports.incident import Timeline
     from etcdtui.ui.documents.document import Document
+    from etcdtui.ui.screen_state import ScreenState
 
 
 class JournalActions(BaseApp):
@@ -23,13 +23,13 @@ class JournalActions(BaseApp):
     _timeline: Timeline | None = None
     _exporting = False
 
-    def extend_timeline(self, now: float, findings: tuple[Finding, ...]) -> None:
-        """Add the current findings to the incident timeline. ``now`` is in seconds since the epoch."""
+    def extend_timeline(self, state: ScreenState) -> None:
+        """Add the current findings to the incident timeline."""
         if self._timeline is None:
             from etcdtui.procedures.reports.incident import Timeline
 
             self._timeline = Timeline()
-        self._timeline.update(now, findings)
+        self._timeline.update(state.view, state.health, state.findings)
 
     def action_journal(self) -> None:
         from etcdtui.ui.journal.screen import JournalScreen

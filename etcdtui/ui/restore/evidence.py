@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from etcdtui.model.findings.finding import URGENT_SEVERITIES
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore.options import BackupOption, RestoreOptions, list_host_options
 from etcdtui.text import sanitize
 from etcdtui.ui.backups.backup_text import render_details
-from etcdtui.ui.dashboard.cleared_findings import URGENT_SEVERITIES
 from etcdtui.ui.dashboard.events import list_recent_events, render_event
 from etcdtui.ui.finding_text import render_finding_facts
 from etcdtui.ui.procedure.steps import describe_user_input

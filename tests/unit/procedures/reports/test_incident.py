@@ -12,9 +12,11 @@ import pytest
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.measurements.history import FAILED_READ, GraphMetric, MetricHistory, TimelineEvent
+from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.monitoring.logs.session import LogSnapshot
 from etcdtui.procedures.engine.procedure import Procedure, Step
@@ -22,7 +24,7 @@ from etcdtui.procedures.journal.report_files import save_report
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.incident import Incident, Timeline, format_markdown
 from etcdtui.procedures.reports.incident_chart import draw_chart
-from tests.support.clusters.views import NOW, make_healthy_view, make_member
+from tests.support.clusters.views import NOW, make_api_reading, make_healthy_view, make_member
 from tests.support.procedures.fakes import FakeContext, FakeDecision, run_procedure
 
 DOWN = Finding(
@@ -41,6 +43,11 @@ SLOW = Finding(FindingCode.MEMBER_SLOW, "slow", Severity.WARNING, "masternode2 i
 def _utc(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TZ", "UTC")
     time.tzset()
+
+
+def record_findings(timeline: Timeline, at: float, findings: list[Finding]) -> None:
+    view = replace(make_healthy_view(), now=at)
+    timeline.update(view, assess_cluster_health(view), findings)
 
 
 def make_incident(
@@ -67,9 +74,9 @@ def test_report_states_the_times_that_each_log_covers() -> None:
 
 def test_timeline_records_when_findings_appear_and_disappear() -> None:
     timeline = Timeline()
-    timeline.update(NOW - 30, [DOWN])
-    timeline.update(NOW - 20, [replace(DOWN, evidence="other words"), SLOW])
-    timeline.update(NOW - 10, [SLOW])
+    record_findings(timeline, NOW - 30, [DOWN])
+    record_findings(timeline, NOW - 20, [replace(DOWN, evidence="other words"), SLOW])
+    record_findings(timeline, NOW - 10, [SLOW])
     events = [(event.at - NOW, event.appeared, event.finding.key) for event in timeline.events]
     assert events == [(-30, True, "down"), (-20, True, "slow"), (-10, False, "down")]
     assert timeline.since == NOW - 30
@@ -77,25 +84,49 @@ def test_timeline_records_when_findings_appear_and_disappear() -> None:
 
 def test_finding_that_is_listed_under_its_cause_has_neither_ended_nor_begun_again() -> None:
     timeline = Timeline()
-    timeline.update(NOW, [SLOW])
-    timeline.update(NOW + 1, [replace(DOWN, effect_keys=("slow",))])
-    timeline.update(NOW + 2, [SLOW])
-    timeline.update(NOW + 3, [])
+    record_findings(timeline, NOW, [SLOW])
+    record_findings(timeline, NOW + 1, [replace(DOWN, effect_keys=("slow",))])
+    record_findings(timeline, NOW + 2, [SLOW])
+    record_findings(timeline, NOW + 3, [])
     events = [(event.at - NOW, event.appeared, event.finding.key) for event in timeline.events]
     assert events == [(0, True, "slow"), (1, True, "down"), (2, False, "down"), (3, False, "slow")]
 
 
+def test_report_does_not_call_a_fault_cleared_when_the_cluster_drops_out_of_sight() -> None:
+    timeline = Timeline()
+    record_findings(timeline, NOW - 9, [DOWN])
+    record_findings(
+        timeline, NOW, [Finding(FindingCode.NO_HOST_REACHABLE, "ssh", Severity.WARNING, "No SSH.")]
+    )
+    text = format_markdown(make_incident(None, timeline), ())
+    assert "no longer reported: masternode3 is down." in text and "cleared" not in text
+
+
+@pytest.mark.parametrize("code", [FindingCode.ALERT_FIRING, FindingCode.OPERATOR_DEGRADED])
+@pytest.mark.parametrize(("age", "is_solved"), [(1, True), (600, False)])
+def test_fault_is_solved_only_if_its_source_has_responded_recently(code, age, is_solved) -> None:
+    timeline = Timeline()
+    record_findings(timeline, NOW - 900, [Finding(code, "fault", Severity.WARNING, "A fault.")])
+    view = make_healthy_view(
+        api=Reading(make_api_reading().value, NOW - age),
+        api_configured=True,
+        prometheus=PrometheusData(alerts=Reading((), NOW - age)),
+    )
+    timeline.update(view, assess_cluster_health(view), [])
+    assert (timeline.events[-1].appeared, timeline.events[-1].is_solved) == (False, is_solved)
+
+
 def test_finding_is_recorded_again_when_its_severity_increases() -> None:
     timeline = Timeline()
-    timeline.update(NOW, [SLOW])
-    timeline.update(NOW, [replace(SLOW, severity=Severity.CRITICAL)])
+    record_findings(timeline, NOW, [SLOW])
+    record_findings(timeline, NOW, [replace(SLOW, severity=Severity.CRITICAL)])
     assert [event.finding.severity for event in timeline.events] == [Severity.WARNING, Severity.CRITICAL]
 
 
 def test_timeline_is_bounded_and_the_report_counts_dropped_events() -> None:
     timeline = Timeline(max_events=4)
     for n in range(6):
-        timeline.update(NOW + n, [DOWN] if n % 2 == 0 else [])
+        record_findings(timeline, NOW + n, [DOWN] if n % 2 == 0 else [])
     assert len(timeline.events) == 4
     assert timeline.dropped_count == 2
     assert "2 older lines dropped" in format_markdown(make_incident(None, timeline), ())
@@ -109,8 +140,8 @@ def test_report_includes_members_findings_procedures_and_commands(tmp_path: Path
     )
     run_procedure(procedure, journal, context=FakeContext(make_healthy_view()))
     timeline = Timeline()
-    timeline.update(NOW - 30, [DOWN])
-    timeline.update(NOW - 5, [])
+    record_findings(timeline, NOW - 30, [DOWN])
+    record_findings(timeline, NOW - 5, [])
     command = CommandRecord(
         1, NOW - 20, "masternode1", "sudo -n etcdctl member list", "…", 1, 0.5, "refused", repeat_count=3
     )
@@ -163,7 +194,7 @@ def test_report_redacts_secrets() -> None:
         "token=t0k",
     )
     timeline = Timeline()
-    timeline.update(NOW, [replace(DOWN, evidence="secret_access_key=s3cr3t")])
+    record_findings(timeline, NOW, [replace(DOWN, evidence="secret_access_key=s3cr3t")])
     text = format_markdown(make_incident(None, timeline, command), ())
     assert not [word for word in ("abc123", "pw1", "pw2", "t0k", "s3cr3t") if word in text]
 
@@ -187,9 +218,9 @@ def test_saving_to_an_unwritable_directory_raises_an_error(tmp_path: Path) -> No
 
 def test_chart_draws_a_bar_for_the_duration_of_each_finding() -> None:
     timeline = Timeline()
-    timeline.update(NOW - 600, [])
-    timeline.update(NOW - 300, [DOWN])
-    timeline.update(NOW - 150, [SLOW])
+    record_findings(timeline, NOW - 600, [])
+    record_findings(timeline, NOW - 300, [DOWN])
+    record_findings(timeline, NOW - 150, [SLOW])
     chart = draw_chart(timeline.events, (), NOW - 600, NOW)
     axis, down, slow = chart
     assert axis.split() == ["14:03", "14:08", "14:13"]
@@ -202,15 +233,15 @@ def test_chart_draws_a_bar_for_the_duration_of_each_finding() -> None:
 
 def test_chart_is_empty_when_there_is_only_advice() -> None:
     timeline = Timeline()
-    timeline.update(NOW, [replace(SLOW, severity=Severity.ADVICE)])
+    record_findings(timeline, NOW, [replace(SLOW, severity=Severity.ADVICE)])
     assert draw_chart(timeline.events, (), NOW, NOW) == []
 
 
 def test_chart_bar_ends_when_a_finding_is_downgraded_to_advice() -> None:
     timeline = Timeline()
-    timeline.update(NOW - 600, [SLOW])
-    timeline.update(NOW - 300, [replace(SLOW, severity=Severity.ADVICE)])
-    timeline.update(NOW - 200, [])
+    record_findings(timeline, NOW - 600, [SLOW])
+    record_findings(timeline, NOW - 300, [replace(SLOW, severity=Severity.ADVICE)])
+    record_findings(timeline, NOW - 200, [])
     _, slow = draw_chart(timeline.events, (), NOW - 600, NOW)
     assert 16 <= slow.count("━") <= 19, "half of the time"
 

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
-from itertools import groupby
+from collections.abc import Collection
 
-from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.measurements.prometheus_data import ALERTS_MAX_AGE_SECONDS
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, METRICS_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.ui.screen_state import ScreenState
+from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
 
-URGENT_SEVERITIES = (Severity.CRITICAL, Severity.WARNING)
 # While one of these is reported, any other fault may be hidden.
 _CLUSTER_UNOBSERVED_CODES = frozenset(
     {
@@ -58,21 +57,11 @@ _CODES_FROM_METRICS = frozenset(
 )
 
 
-def list_solved_findings(state: ScreenState, since: float) -> Iterator[tuple[float, str]]:
-    """Yield the time and key of each finding that went away, from ``since`` on, with its subject healthy."""
-    changed_keys = {event.finding.key for event in state.finding_events}
-    active = {finding.key: finding for finding in state.findings if finding.key not in changed_keys}
-    for moment, events in groupby(state.finding_events, key=lambda event: event.at):
-        gone = []
-        for event in events:
-            if event.appeared:
-                active[event.finding.key] = event.finding
-            else:
-                active.pop(event.finding.key, None)
-                gone.append(event.finding)
-        for finding in gone if moment >= since else ():
-            if not _may_be_hidden(finding, active.values()) and not _lacks_readings(state, finding):
-                yield moment, finding.key
+def is_fault_solved(
+    view: ClusterView, health: ClusterHealth, gone: Finding, remaining: Collection[Finding]
+) -> bool:
+    """Return whether the subject of a finding that has just gone away is seen to be healthy."""
+    return not _may_be_hidden(gone, remaining) and not _lacks_readings(view, health, gone)
 
 
 def _may_be_hidden(gone: Finding, remaining: Collection[Finding]) -> bool:
@@ -98,15 +87,19 @@ def _have_same_subject(first: Finding, second: Finding) -> bool:
     return is_same_member or (bool(first.subject) and first.subject == second.subject)
 
 
-def _lacks_readings(state: ScreenState, gone: Finding) -> bool:
-    """Return whether the subject is out of sight now. That does not always have a finding of its own."""
+def _lacks_readings(view: ClusterView, health: ClusterHealth, gone: Finding) -> bool:
+    """Return whether the subject is out of sight. That does not always have a finding of its own."""
     if gone.code is FindingCode.QUORUM_LOST:
         return False
-    rows = [row for row in state.health.members if gone.member_id in (None, row.member.id)]
+    if gone.code is FindingCode.ALERT_FIRING:
+        return view.prometheus.alerts.get_if_fresh(view.now, ALERTS_MAX_AGE_SECONDS) is None
+    is_api_stale = view.api_configured and view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is None
+    if gone.code in _CODES_FROM_API and is_api_stale:
+        return True
+    rows = [row for row in health.members if gone.member_id in (None, row.member.id)]
     if gone.member_id is not None and not any(row.is_healthy for row in rows):
         return True
     return gone.code in _CODES_FROM_METRICS and any(
-        row.endpoint is None
-        or row.endpoint.metrics.get_if_fresh(state.view.now, METRICS_MAX_AGE_SECONDS) is None
+        row.endpoint is None or row.endpoint.metrics.get_if_fresh(view.now, METRICS_MAX_AGE_SECONDS) is None
         for row in rows
     )
