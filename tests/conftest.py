@@ -20,6 +20,7 @@ pytest_plugins = [
     "tests.support.lab_settings",
     "tests.support.logged_exceptions",
     "tests.support.second_run",
+    "tests.support.tiers",
 ]
 
 settings.register_profile(

@@ -36,7 +36,7 @@ from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 HOST = "masternode2"
 

@@ -102,6 +102,7 @@ def list_job_records(procedure: Procedure) -> list[Path]:
     return list(Path(procedure.decision.layout.resolve(procedure.decision.layout.jobs)).glob("*"))
 
 
+@pytest.mark.tier("quick")
 def test_backup_is_verified_stored_everywhere_and_leaves_no_job_record(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -121,7 +122,6 @@ def test_backup_is_verified_stored_everywhere_and_leaves_no_job_record(
     assert journal.read_run(plan.id).ending is Ending.DONE
 
 
-@pytest.mark.long
 def test_backup_completes_after_ssh_drops_during_the_snapshot(monitor: LabMonitor, tmp_path: Path) -> None:
     plan = plan_backup(monitor)
     host = plan.decision.host
@@ -143,7 +143,6 @@ def test_backup_completes_after_ssh_drops_during_the_snapshot(monitor: LabMonito
     assert len(list_backup_sets(monitor, plan)) == before + 1
 
 
-@pytest.mark.long
 def test_cancelled_backup_stops_the_snapshot_and_reports_leftover_files(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -171,7 +170,6 @@ def test_cancelled_backup_stops_the_snapshot_and_reports_leftover_files(
     assert monitor.cluster.runner(host).run(script, timeout=WAIT_TIMEOUT).status == 1
 
 
-@pytest.mark.long
 def test_backup_is_refused_when_its_member_goes_down_after_planning(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -185,7 +183,6 @@ def test_backup_is_refused_when_its_member_goes_down_after_planning(
     assert len(list_backup_sets(monitor, plan)) == before
 
 
-@pytest.mark.long
 def test_backup_fails_with_an_explanation_when_the_script_cannot_reach_the_api(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -243,7 +240,6 @@ print(engine.run(), flush=True)
 """
 
 
-@pytest.mark.long
 def test_backup_killed_during_the_snapshot_resumes_without_rerunning_it(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -313,7 +309,7 @@ age_recipients = ["{recipient}"]
 """
 
 
-@pytest.mark.long
+@pytest.mark.tier("ci")
 def test_backup_copies_are_identical_in_every_kind_of_store(
     lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

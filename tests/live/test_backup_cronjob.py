@@ -20,7 +20,6 @@ pytestmark = pytest.mark.live
 TOKEN = "the-token-of-the-service-account"
 
 
-@pytest.mark.long
 def test_cronjob_from_the_manual_takes_a_backup_with_its_service_account(tmp_path: Path) -> None:
     with Lab(ssh="none", keys=300) as lab:
         user = "system:serviceaccount:etcdtui:backup"

@@ -36,7 +36,7 @@ from tests.live.labs import Lab
 from tests.live.store_servers import LOGIN, make_certificate, serve_nexus
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 
 @pytest.fixture(scope="module")

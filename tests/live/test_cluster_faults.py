@@ -28,9 +28,7 @@ M1, M2, M3 = "masternode1", "masternode2", "masternode3"
 ETCD_3_4_DIRECTORY = Path("/usr/bin")
 
 
-@pytest.fixture(
-    scope="module", params=["etcd 3.5, sshd", pytest.param("etcd 3.4, built-in SSH", marks=pytest.mark.long)]
-)
+@pytest.fixture(scope="module", params=["etcd 3.5, sshd", pytest.param("etcd 3.4, built-in SSH")])
 def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
     old = "3.4" in request.param
     if old and not (ETCD_3_4_DIRECTORY / "etcdctl").exists():
@@ -62,6 +60,7 @@ def get_other_nodes(*names: str) -> set[str]:
     return {M1, M2, M3} - set(names)
 
 
+@pytest.mark.tier("ci")
 def test_stopped_member_is_down_with_connection_refused(monitor: LabMonitor) -> None:
     monitor.lab.run_action("stop", M3)
     observed = monitor.wait_until(lambda observed: observed.member(M3).state is MemberState.DOWN)
@@ -95,7 +94,6 @@ def test_frozen_leader_is_unresponsive_and_the_new_leader_is_reported(monitor: L
     monitor.wait_until(lambda observed: observed.health.level is HealthLevel.HEALTHY)
 
 
-@pytest.mark.long
 def test_frozen_ssh_server_causes_a_host_warning_and_members_stay_healthy(monitor: LabMonitor) -> None:
     query_host = monitor.observe().view.query_host
     monitor.lab.run_action("freeze-ssh", query_host)
@@ -123,7 +121,6 @@ def test_frozen_ssh_server_causes_a_host_warning_and_members_stay_healthy(monito
     monitor.wait_until_healthy()
 
 
-@pytest.mark.long
 def test_health_comes_from_the_operator_if_ssh_is_down_and_is_unknown_if_the_api_is_too(
     monitor: LabMonitor,
 ) -> None:
@@ -152,6 +149,7 @@ def test_api_outage_is_reported_while_etcd_is_still_shown_as_healthy(monitor: La
     monitor.wait_until(lambda observed: observed.view.api.problem is None)
 
 
+@pytest.mark.tier("ci")
 def test_two_stopped_members_mean_no_quorum_and_the_third_is_still_read(monitor: LabMonitor) -> None:
     stopped = sorted(get_other_nodes(get_leader_name(monitor.observe())))
     survivor = get_other_nodes(*stopped).pop()
@@ -167,7 +165,6 @@ def test_two_stopped_members_mean_no_quorum_and_the_third_is_still_read(monitor:
     assert next(m for m in status["members"] if m["name"] == survivor)["db_size"] > 0
 
 
-@pytest.mark.long
 def test_wrong_certificate_is_reported_as_a_tls_error(monitor: LabMonitor) -> None:
     monitor.lab.run_action("wrong-cert", M2)
     observed = monitor.wait_until(
@@ -185,7 +182,6 @@ def test_wrong_certificate_is_reported_as_a_tls_error(monitor: LabMonitor) -> No
     assert code == 1 and {m["name"]: m["fault"] for m in status["members"]}[M2] == "TLS"
 
 
-@pytest.mark.long
 @pytest.mark.slowness
 def test_slow_member_is_reported_and_the_cluster_stays_healthy(monitor: LabMonitor) -> None:
     slow = sorted(get_other_nodes(get_leader_name(monitor.observe())))[0]
@@ -216,7 +212,6 @@ def test_etcdctl_health_check_returns_the_host_the_command_and_the_raw_output(mo
     assert raw.endswith("exit 0")
 
 
-@pytest.mark.long
 def test_monitoring_falls_back_to_etcdctl_when_openssl_is_missing(
     monitor: LabMonitor, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -11,9 +11,10 @@ from etcdtui.lab import runaway
 from tests.live.labs import Lab
 from tests.support.waiting import poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.long, pytest.mark.slowness]
+pytestmark = [pytest.mark.live, pytest.mark.slowness]
 
 
+@pytest.mark.tier("ci")
 def test_diagnosis_names_the_resource_and_account_of_a_controller_that_floods_etcd(tmp_path):
     summaries = []
 

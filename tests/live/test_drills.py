@@ -266,7 +266,6 @@ CASES = [
 ]
 
 
-@pytest.mark.drill
 @with_each_etcd_version
 @pytest.mark.parametrize("drill", CASES)
 def test_fault_of_each_drill_is_diagnosed_correctly_and_its_solution_passes_the_drill(
@@ -276,7 +275,6 @@ def test_fault_of_each_drill_is_diagnosed_correctly_and_its_solution_passes_the_
         solve_drill(player)
 
 
-@pytest.mark.drill
 @pytest.mark.slowness
 def test_debrief_of_an_abandoned_drill_reports_that_the_cluster_is_still_degraded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -14,7 +14,6 @@ pytestmark = pytest.mark.live
 MIN_POLLS = 5
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("version", VERSIONS)
 def test_monitoring_writes_nothing_to_the_etcd_log(version: str, tmp_path: Path) -> None:
     with Lab(etcd_dir=ETCD_DIRECTORIES[version], keys=50) as lab, monitor_lab(lab, tmp_path) as monitor:

@@ -24,7 +24,7 @@ from tests.support.backups.snapshot_files import OPENSHIFT_SNAPSHOT, SNAPSHOT_OP
 from tests.support.labs.restore_runs import PhraseTypingRun, plan_lab_restore, take_lab_backup
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 STAMP = "2026-09-10_020000"
 
 

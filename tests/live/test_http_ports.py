@@ -11,7 +11,7 @@ from etcdtui.model.sources.problems import Fault
 from tests.live.lab_monitor import monitor_lab
 from tests.live.labs import Lab
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 
 def test_cluster_is_healthy_while_an_update_moves_the_http_ports(tmp_path: Path) -> None:

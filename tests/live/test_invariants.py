@@ -21,7 +21,7 @@ from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 M1, M2, M3 = "masternode1", "masternode2", "masternode3"
 CERTIFICATES = "etc/kubernetes/static-pod-resources/etcd-certs"

@@ -27,7 +27,7 @@ from etcdtui.lab.control import read_lab_file
 from tests.live.labs import Lab
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 OLD_ETCD = Path("/usr/bin") if Path("/usr/bin/etcdctl").exists() else None
 
@@ -108,7 +108,7 @@ def labs() -> Iterator[Labs]:
     assert not any(lab.directory.exists() for lab in started_labs.values())
 
 
-@pytest.fixture(params=["auto", pytest.param("builtin", marks=pytest.mark.long)])
+@pytest.fixture(params=["auto", "builtin"])
 def lab(request: pytest.FixtureRequest, labs: Labs) -> Lab:
     return labs[request.param]
 

@@ -13,7 +13,7 @@ from tests.live.lab_client import ETCD, MACHINES, NODES, SECRETS, LabClient
 from tests.live.labs import Lab
 from tests.support.waiting import poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.drill]
+pytestmark = pytest.mark.live
 
 M1, M2, M3 = "masternode1", "masternode2", "masternode3"
 ETCD_3_4_DIRECTORY = Path("/usr/bin")

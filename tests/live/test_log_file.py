@@ -13,7 +13,7 @@ from tests.live.labs import Lab
 from tests.live.store_servers import LOGIN, make_certificate, serve_nexus
 from tests.support.waiting import poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 NEXUS = """
 [[clusters.lab.stores]]

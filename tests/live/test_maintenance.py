@@ -111,7 +111,6 @@ class TriggeredRun:
         return [e.awaiting for e in self.events if isinstance(e, Progress)]
 
 
-@pytest.mark.long
 def test_leader_hands_over_before_maintenance_and_returns_as_a_follower(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -167,7 +166,7 @@ def test_leader_hands_over_before_maintenance_and_returns_as_a_follower(
 
 @pytest.mark.parametrize(
     ("start_action", "end_action"),
-    [("cordon", "uncordon"), pytest.param("pool-rollout", "pool-updated", marks=pytest.mark.long)],
+    [("cordon", "uncordon"), pytest.param("pool-rollout", "pool-updated")],
 )
 def test_member_must_not_go_down_while_another_node_is_being_drained(
     monitor: LabMonitor, start_action: str, end_action: str
@@ -187,7 +186,6 @@ def test_member_must_not_go_down_while_another_node_is_being_drained(
     assert check_take_down(monitor.cluster.refresh_backup_listings(20), first.id).allowed
 
 
-@pytest.mark.long
 def test_maintenance_is_allowed_with_a_warning_when_machine_config_pools_cannot_be_read(
     monitor: LabMonitor,
 ) -> None:
@@ -206,7 +204,6 @@ def test_maintenance_is_allowed_with_a_warning_when_machine_config_pools_cannot_
     )
 
 
-@pytest.mark.long
 def test_maintenance_of_a_follower_is_refused_while_another_is_down(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:

@@ -29,7 +29,6 @@ pytestmark = pytest.mark.live
 M1, M2, M3 = "masternode1", "masternode2", "masternode3"
 ETCD_3_4_DIRECTORY = Path("/usr/bin")
 # The other faults run with the long tests
-QUICK_TIER_ACTIONS = {"stop", "freeze", "expire-cert", "damage-data"}
 # their diagnosis depends on etcd's log
 LOG_BASED_ACTIONS = {"expire-peer-cert", "damage-data", "wipe-data"}
 
@@ -221,10 +220,7 @@ FAULT_CASES = [
 
 @pytest.mark.parametrize(
     "fault",
-    [
-        pytest.param(fault, marks=() if fault.action in QUICK_TIER_ACTIONS else pytest.mark.long)
-        for fault in FAULT_CASES
-    ],
+    FAULT_CASES,
     ids=lambda fault: fault.action,
 )
 def test_diagnosis_names_the_cause_of_an_injected_fault(monitor: LabMonitor, fault: FaultCase) -> None:
@@ -264,7 +260,7 @@ def test_healthy_member_passes_every_check_of_the_diagnosis(monitor: LabMonitor)
     assert {layer.status for layer in diagnosis.layers} == {LayerStatus.OK}, diagnosis.layers
 
 
-@pytest.mark.long
+@pytest.mark.tier("ci")
 def test_moved_manifest_is_diagnosed_as_missing(monitor: LabMonitor) -> None:
     layout = monitor.cluster.get_layout(M3)
     manifest, moved = (
@@ -299,7 +295,6 @@ def test_member_that_waits_for_its_ports_is_diagnosed_as_starting(monitor: LabMo
         monitor.lab.run_action("quick-start", M3)
 
 
-@pytest.mark.long
 @pytest.mark.slowness
 def test_slow_member_is_diagnosed_as_slow_or_short_of_cpu(monitor: LabMonitor) -> None:
     monitor.lab.run_action("slow", M3)
@@ -310,7 +305,6 @@ def test_slow_member_is_diagnosed_as_slow_or_short_of_cpu(monitor: LabMonitor) -
     assert diagnosis.advice is RecommendedAction.REPAIR and M3 in diagnosis.one_line_text
 
 
-@pytest.mark.long
 def test_frozen_member_is_diagnosed_while_the_api_is_down(monitor: LabMonitor) -> None:
     monitor.lab.run_action("api-down")
     monitor.lab.run_action("freeze", M3)
@@ -323,7 +317,6 @@ def test_frozen_member_is_diagnosed_while_the_api_is_down(monitor: LabMonitor) -
     assert get_layer_status(diagnosis, "Node") is LayerStatus.UNKNOWN
 
 
-@pytest.mark.long
 def test_diagnosis_completes_while_ssh_hangs_on_another_host(monitor: LabMonitor) -> None:
     monitor.lab.run_action("freeze-ssh", M2)
     monitor.lab.run_action("stop", M3)
@@ -351,7 +344,6 @@ def test_probe_result_contains_no_private_key_or_tls_secret(monitor: LabMonitor)
     assert "PRIVATE KEY" not in repr(probe) and "Master-Key" not in repr(probe)
 
 
-@pytest.mark.long
 def test_destroyed_machine_is_diagnosed_as_gone_and_needs_replacing(tmp_path: Path) -> None:
     with Lab(keys=20) as lab, monitor_lab(lab, tmp_path) as monitor:
         lab.run_action("destroy-node", M3)
@@ -364,7 +356,6 @@ def test_destroyed_machine_is_diagnosed_as_gone_and_needs_replacing(tmp_path: Pa
         ), diagnosis.one_line_text
 
 
-@pytest.mark.long
 def test_new_host_at_the_address_of_a_destroyed_node_is_diagnosed_as_address_reuse(tmp_path: Path) -> None:
     """The new host is not a node yet, and must not be mistaken for the destroyed node."""
     with Lab(keys=20) as lab, monitor_lab(lab, tmp_path) as monitor:
@@ -394,7 +385,6 @@ def _is_host_responding(observed: ObservedState, name: str) -> bool:
     )
 
 
-@pytest.mark.drill
 @pytest.mark.parametrize(
     "fault",
     [fault for fault in FAULT_CASES if fault.action in LOG_BASED_ACTIONS],

@@ -17,7 +17,7 @@ from tests.live.replacement_runs import assert_settled
 from tests.support.labs.restore_runs import PhraseTypingRun, read_wanted_keys, run_lab_etcdctl
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 POWERED_OFF_NODES = ("masternode2", "masternode3")
 

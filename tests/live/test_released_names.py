@@ -16,7 +16,7 @@ from etcdtui.procedures.states import Ending
 from tests.live.labs import Lab
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 RELEASE = "37de8766"
 ROOT = Path(__file__).parents[2]

@@ -27,7 +27,7 @@ from tests.live.replacement_runs import (
 from tests.support.labs.restore_runs import PhraseTypingRun, read_wanted_keys, run_lab_etcdctl
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.drill]
+pytestmark = pytest.mark.live
 
 RELEASED = ("2787d0b", "52cd7cf4", "37de8766")
 ROOT = Path(__file__).parents[2]

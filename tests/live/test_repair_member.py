@@ -40,15 +40,8 @@ CERTIFICATE_FAULTS = dict.fromkeys(("expire-cert", "expire-peer-cert", "wrong-ce
 INTERACTIVE_FAULTS = {"fill-disk": "remove", "clock-off": "clock", **CERTIFICATE_FAULTS}
 KUBELET_FAULTS = {"expire-kubelet-cert": "approve"}
 EARLY_WARNINGS = {"crowd-disk": "remove", "stop-chrony": "clock", "aging-cert": "secrets"}  # it still works
-LONG_FAULTS = (
-    {"freeze"}
-    | HANG_FAULTS.keys()
-    | INTERACTIVE_FAULTS.keys()
-    | EARLY_WARNINGS.keys()
-    | KUBELET_FAULTS.keys()
-)
 CASES = [
-    pytest.param(fault, step, marks=pytest.mark.long if fault in LONG_FAULTS else ())
+    (fault, step)
     for fault, step in (
         DOWN_FAULTS | HANG_FAULTS | INTERACTIVE_FAULTS | EARLY_WARNINGS | KUBELET_FAULTS
     ).items()
@@ -142,7 +135,6 @@ def test_healthy_voter_is_not_restarted_while_another_member_is_down(
     poll_until(needs_no_repair, lambda: diagnose(monitor).one_line_text)
 
 
-@pytest.mark.long
 def test_repair_is_refused_when_the_member_recovers_after_planning(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -165,8 +157,8 @@ def test_repair_is_refused_when_the_member_recovers_after_planning(
     poll_until(is_called_healthy, lambda: messages)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("fault", DOWN_FAULTS | HANG_FAULTS)
+@pytest.mark.tier("ci")
 def test_killed_repair_is_resumed_without_losing_keys(monitor: LabMonitor, fault: str) -> None:
     before = read_key_revisions(monitor)
     inject_fault(monitor, fault)
@@ -176,7 +168,6 @@ def test_killed_repair_is_resumed_without_losing_keys(monitor: LabMonitor, fault
     assert read_key_revisions(monitor) == before
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("fault", ["fill-disk", "clock-off", "expire-cert", "expire-kubelet-cert"])
 def test_interactive_repair_killed_at_every_step_still_completes(
     monitor: LabMonitor, tmp_path: Path, fault: str
@@ -203,7 +194,6 @@ def test_interactive_repair_killed_at_every_step_still_completes(
     assert read_key_revisions(monitor) == before
 
 
-@pytest.mark.long
 def test_repair_is_refused_while_another_user_holds_the_lock(monitor: LabMonitor) -> None:
     monitor.lab.run_action("freeze", M3)
     monitor.wait_until(lambda observed: not observed.member(M3).is_healthy)
@@ -219,7 +209,6 @@ def test_repair_is_refused_while_another_user_holds_the_lock(monitor: LabMonitor
     assert not monitor.observe().member(M3).is_healthy
 
 
-@pytest.mark.long
 def test_repair_during_a_stuck_update_cannot_be_confirmed_with_the_yes_option(
     lab: Lab, monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -241,7 +230,6 @@ def test_repair_during_a_stuck_update_cannot_be_confirmed_with_the_yes_option(
         lab.run_action("pool-updated")
 
 
-@pytest.mark.long
 def test_certificate_renewal_on_the_newest_release_is_refused_during_a_rollout(tmp_path: Path) -> None:
     with Lab(keys=300, pace=0.3, release="newest") as lab, monitor_lab(lab, tmp_path) as monitor:
         operations = Operations(monitor.cluster, tmp_path)

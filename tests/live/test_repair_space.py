@@ -38,7 +38,7 @@ DEFECTIVE_ETCD_DIRECTORIES = [
 SAFE_ETCD_DIRECTORIES = [
     directory for directory in ETCD_DIRECTORIES.values() if directory not in DEFECTIVE_ETCD_DIRECTORIES
 ]
-TRANSPORTS = [pytest.param({}, id="ssh"), pytest.param({"ssh": "none"}, id="api", marks=pytest.mark.long)]
+TRANSPORTS = [pytest.param({}, id="ssh"), pytest.param({"ssh": "none"}, id="api")]
 
 
 @pytest.fixture(params=TRANSPORTS)
@@ -84,7 +84,6 @@ def test_etcd_with_the_defrag_bug_is_defragmented_only_after_a_backup(
         assert not any(map(is_fragmented, monitor.wait_until_healthy().health.members))
 
 
-@pytest.mark.long
 def test_nospace_repair_succeeds_only_after_the_oversized_keys_are_deleted(tmp_path: Path) -> None:
     """A rollout is in progress, and cannot finish while the alarm is raised."""
     with Lab(keys=300) as lab, monitor_lab(lab, tmp_path) as monitor:
@@ -140,7 +139,6 @@ def test_defragmentation_shrinks_every_member_and_does_the_leader_last(
     assert read_key_revisions(monitor) == before
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("lab_options", TRANSPORTS)
 def test_full_database_accepts_writes_again_after_the_repair(
@@ -169,7 +167,6 @@ def test_full_database_accepts_writes_again_after_the_repair(
         monitor.wait_until_healthy()
 
 
-@pytest.mark.long
 def test_killed_defragmentation_is_resumed(
     monitor: LabMonitor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -183,7 +180,6 @@ def test_killed_defragmentation_is_resumed(
     assert not any(is_fragmented(row) for row in after.health.members)
 
 
-@pytest.mark.long
 def test_killed_nospace_repair_is_resumed_without_losing_keys(
     lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -22,7 +22,7 @@ from tests.live.replacement_runs import (
     replace_member,
 )
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 KEY_COUNT = 300
 
@@ -41,7 +41,6 @@ def monitor(
 
 
 @pytest.mark.parametrize("monitor", [Path("/usr/bin")], indirect=True, ids=["etcd 3.4"])
-@pytest.mark.drill
 def test_member_of_a_destroyed_machine_is_replaced_on_a_new_node(monitor: LabMonitor, tmp_path: Path) -> None:
     monitor.wait_until_healthy()
     before = read_key_revisions(monitor)
@@ -52,6 +51,7 @@ def test_member_of_a_destroyed_machine_is_replaced_on_a_new_node(monitor: LabMon
     assert before <= read_key_revisions(monitor)
 
 
+@pytest.mark.tier("ci")
 def test_member_with_damaged_data_is_replaced_and_its_old_data_is_kept(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -70,7 +70,6 @@ def test_member_with_damaged_data_is_replaced_and_its_old_data_is_kept(
 
 
 @pytest.mark.parametrize("fault", ["destroy-node", "damage-data"])
-@pytest.mark.drill
 def test_member_is_replaced_without_ssh_and_no_debug_pod_remains(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, fault: str
 ) -> None:
@@ -84,7 +83,6 @@ def test_member_is_replaced_without_ssh_and_no_debug_pod_remains(
         assert list_debug_pod_namespaces(lab) == []
 
 
-@pytest.mark.drill
 def test_leftover_member_without_a_node_is_removed_and_not_replaced(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -96,7 +94,6 @@ def test_leftover_member_without_a_node_is_removed_and_not_replaced(
     assert not {"guard off", "secrets", "host"} & {step.key for step in run.plan.steps}
 
 
-@pytest.mark.drill
 def test_bare_metal_replacement_is_refused_before_anything_is_deleted(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:

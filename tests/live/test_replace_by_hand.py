@@ -23,7 +23,7 @@ from tests.live.replacement_runs import (
     read_key_revisions,
 )
 
-pytestmark = [pytest.mark.live, pytest.mark.drill]
+pytestmark = pytest.mark.live
 
 ETCD_3_4_DIRECTORY = Path("/usr/bin")
 

@@ -25,7 +25,7 @@ from tests.live.replacement_runs import (
 )
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.drill]
+pytestmark = pytest.mark.live
 
 OUTAGE_SECONDS = 8.0
 LONG_OUTAGE_SECONDS = 30.0  # longer than a frozen host is waited for silently

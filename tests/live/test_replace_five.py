@@ -24,7 +24,7 @@ from tests.live.replacement_runs import (
 )
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.drill]
+pytestmark = pytest.mark.live
 
 FIRST, SECOND = "masternode4", "masternode5"
 

@@ -29,7 +29,7 @@ from tests.live.replacement_runs import (
 )
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.drill]
+pytestmark = pytest.mark.live
 
 ETCD_3_4_DIRECTORY = Path("/usr/bin")
 MAX_KILLS = 90  # more than there are kill points

@@ -32,7 +32,7 @@ from tests.support.labs.restore_runs import (
 )
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 ETCD_3_4_DIRECTORY = Path("/usr/bin")
 
 
@@ -50,6 +50,7 @@ def monitor(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterat
         yield monitor
 
 
+@pytest.mark.tier("ci")
 def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -137,7 +138,6 @@ def test_undoing_a_stopped_restore_brings_back_the_keys_from_before_the_restore(
     assert finished.incomplete == ""
 
 
-@pytest.mark.drill
 def test_restore_can_proceed_after_its_script_fails_at_the_end(monitor: LabMonitor, tmp_path: Path) -> None:
     monitor.wait_until_healthy()
     run_lab_etcdctl(monitor, "put", "/wanted/late", "1")
@@ -160,7 +160,6 @@ def test_restore_can_proceed_after_its_script_fails_at_the_end(monitor: LabMonit
     assert read_wanted_keys(monitor) == before - {"/wanted/too-late"}
 
 
-@pytest.mark.drill
 def test_restore_interrupted_at_every_step_completes_and_starts_each_job_once(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -187,7 +186,6 @@ def test_restore_interrupted_at_every_step_completes_and_starts_each_job_once(
     assert read_wanted_keys(monitor) == before - {"/wanted/later"}
 
 
-@pytest.mark.drill
 def test_stopped_members_are_ranked_by_the_data_on_their_disks(monitor: LabMonitor, tmp_path: Path) -> None:
     monitor.wait_until_healthy()
     take_lab_backup(monitor, tmp_path)
@@ -219,7 +217,6 @@ def test_stopped_members_are_ranked_by_the_data_on_their_disks(monitor: LabMonit
 
 
 @pytest.mark.parametrize("directory", [None, ETCD_3_4_DIRECTORY], ids=["new", "old"])
-@pytest.mark.drill
 def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node(
     directory: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -253,7 +250,6 @@ def restore_with_two_nodes_off(monitor: LabMonitor, tmp_path: Path) -> None:
     assert len(monitor.observe().health.members) == 1
 
 
-@pytest.mark.drill
 def test_healing_the_lab_reports_hosts_that_came_back_with_the_cluster_from_before_the_restore(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

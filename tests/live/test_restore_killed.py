@@ -32,7 +32,7 @@ from tests.support.labs.restore_runs import (
 )
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.drill]
+pytestmark = pytest.mark.live
 
 ROOT = Path(__file__).parents[2]
 MAX_KILLS = 90  # more than there are kill points

@@ -27,7 +27,7 @@ from tests.support.labs.restore_runs import (
 )
 from tests.support.waiting import poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 ETCD_3_4_DIRECTORY = Path("/usr/bin")
 # Names a directory with an etcd whose restore can raise the revision: 3.5.10 and later.
 NEWER_ETCD_VARIABLE = "ETCDTUI_TEST_NEWER_ETCD"
@@ -51,7 +51,6 @@ LAST_WRITTEN_KEY = "shop-production/late-order-039"  # what more-keys writes las
 
 
 @pytest.mark.parametrize("case", CASES)
-@pytest.mark.drill
 def test_restore_brings_back_exactly_the_keys_of_the_backup_on_three_members(
     case: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -83,7 +82,6 @@ def test_restore_brings_back_exactly_the_keys_of_the_backup_on_three_members(
                 assert_reflector_is_current(lab, new_reflector)
 
 
-@pytest.mark.drill
 def test_restore_moves_back_the_static_pod_manifests_that_the_restore_script_forgets(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -135,6 +133,7 @@ def change_keys_and_restore(monitor: LabMonitor, state: Path, reflector: Reflect
     return run
 
 
+@pytest.mark.tier("ci")
 def test_quorum_restore_from_a_surviving_member_loses_no_keys(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -25,7 +25,7 @@ from tests.live.lab_monitor import LabMonitor
 from tests.live.labs import Lab
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 
 @pytest.fixture(scope="module")

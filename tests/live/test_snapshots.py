@@ -37,7 +37,7 @@ from tests.live.versions import VERSIONS
 from tests.support.backups.snapshot_files import damage_randomly, recompute_digest
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 BINARIES = find_etcd_binaries()
 CASES = (
     "empty",
@@ -325,7 +325,6 @@ def test_random_damage_that_snapshot_status_rejects_also_fails_verification(
     assert refused > 5
 
 
-@pytest.mark.drill
 @pytest.mark.parametrize("case", CASES)
 def test_every_good_snapshot_passes_the_rehearsal(recorded: RecordedSnapshots, case: str) -> None:
     tool = recorded.binaries / "etcdutl"

@@ -20,7 +20,6 @@ from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = [
     pytest.mark.live,
-    pytest.mark.long,
     pytest.mark.skipif(not SSHD, reason="no sshd on this machine"),
 ]
 

@@ -17,7 +17,7 @@ from tests.live.labs import Lab
 from tests.live.replacement_runs import AutoAnsweredRun
 from tests.support.waiting import HANG_SECONDS
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 HOST = "masternode2"
 LEFTOVER_NAME = "member-replaced-2026-09-01_120000"

@@ -11,7 +11,7 @@ from tests.live.labs import Lab
 from tests.support.labs.command_line import run_etcdtui
 from tests.support.waiting import poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
 from tests.support.labs.command_line import run_etcdtui
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 HOST = "masternode1"
 

@@ -20,7 +20,7 @@ from tests.live.labs import Lab
 from tests.live.reflector import CONFIGMAPS, ApiConnection, Reflector, get_object_key, list_current_objects
 from tests.support.waiting import HANG_SECONDS, assert_does_not_hang, poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = pytest.mark.live
 
 ETCD_3_4_DIRECTORY = Path("/usr/bin")
 NODE = "masternode1"
@@ -28,8 +28,7 @@ KEY_PREFIX = "/kubernetes.io/configmaps"
 API_SERVERS = "/apis/operator.openshift.io/v1/kubeapiservers/cluster"
 
 
-ETCD_3_4_PARAM = pytest.param("etcd 3.4", marks=pytest.mark.long)
-with_each_etcd_version = pytest.mark.parametrize("lab", ["etcd 3.5", ETCD_3_4_PARAM], indirect=True)
+with_each_etcd_version = pytest.mark.parametrize("lab", ["etcd 3.5", "etcd 3.4"], indirect=True)
 with_etcd_3_5 = pytest.mark.parametrize("lab", ["etcd 3.5"], indirect=True)
 
 

@@ -76,5 +76,5 @@ if sys.argv[1:] == ["up"]:
     print("Ctrl-C ends it. In another terminal: tests/rig/run enter", flush=True)
     threading.Event().wait()
 sys.exit(
-    subprocess.call(["pytest", "-x", "-m", "rig and not drill", "-o", "testpaths=tests/rig", *sys.argv[1:]])
+    subprocess.call(["pytest", "-x", "-m", "rig", "--tier=all", "-o", "testpaths=tests/rig", *sys.argv[1:]])
 )

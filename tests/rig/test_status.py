@@ -34,7 +34,7 @@ def busy_cores():
 
 
 @pytest.mark.slowness
-@pytest.mark.parametrize("runs", [3, pytest.param(20, marks=pytest.mark.drill)])
+@pytest.mark.parametrize("runs", [3, 20])
 def test_first_status_command_without_ssh_reports_a_healthy_cluster_under_cpu_load(
     runs, busy_cores, tmp_path, monkeypatch
 ):

@@ -28,7 +28,7 @@ from tests.support.ui.fake_backups import NEW_STAMP, OLD_STAMP, FakeClusterWithK
 from tests.support.ui.frames import assert_frame
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 SIZES = [(80, 24), (120, 36)]
 WEB_KEY = "/kubernetes.io/deployments/prod/web"

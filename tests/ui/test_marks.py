@@ -24,7 +24,7 @@ from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, drive_app
 from tests.support.ui.frames import assert_frame
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 THIRD_MEMBER_ID = 0xA3
 SAFE_MESSAGE = "Safe to remove masternode3: quorum holds."

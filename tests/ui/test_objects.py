@@ -27,7 +27,7 @@ from tests.support.ui.fake_backups import NEW_STAMP, OLD_STAMP, FakeClusterWithK
 from tests.support.ui.frames import assert_frame
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 PASSWORD, NEW_PASSWORD = (b64encode(word).decode() for word in (b"hunter2-old", b"hunter2-new"))
 NAMESPACE = "/kubernetes.io/namespaces/shop"

@@ -16,7 +16,7 @@ from etcdtui.ui.widgets.item_list import ItemList
 from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, drive_app
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 
 async def open_plan(driver: AppDriver) -> None:

@@ -20,7 +20,7 @@ from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app, poll_until
 from tests.support.waiting import NO_HANG_SECONDS, assert_does_not_hang
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 
 async def test_keys_work_while_a_source_hangs() -> None:

@@ -31,7 +31,7 @@ from tests.support.ui.fake_backups import FakeClusterWithKeys, make_view_with_ba
 from tests.support.ui.frames import assert_frame
 from tests.support.waiting import assert_does_not_hang
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 SIZES = [(80, 24), (120, 36)]
 

@@ -23,7 +23,7 @@ from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, drive_app
 from tests.support.ui.frames import assert_frame
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 SIZES = [(80, 24), (120, 36), (200, 55)]
 START_GATE = Gate(GateKind.CONFIRM, prompt="Start the kubelet on masternode3?", action="Start the kubelet")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-PLUGINS = [f"-ptests.support.{name}" for name in ("lab_settings", "logged_exceptions", "second_run")]
+PLUGINS = [f"-ptests.support.{name}" for name in ("lab_settings", "logged_exceptions", "second_run", "tiers")]
 
 
 @pytest.fixture
@@ -16,7 +16,7 @@ def run_pytest(pytester, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
 
     def run(*options):
-        output = pytester.runpytest_subprocess(*PLUGINS, "-rA", *options).stdout.str()
+        output = pytester.runpytest_subprocess(*PLUGINS, "-rA", "--tier=all", *options).stdout.str()
         passed = set(re.findall(r"^PASSED \S+::(\w+)", output, re.MULTILINE))
         failed = set(re.findall(r"^(?:FAILED|ERROR) \S+::(\w+)", output, re.MULTILINE))
         return passed - failed, failed
@@ -116,9 +116,13 @@ EQUIPPED = "EQUIPPED" in os.environ
 def test_quick(): pass
 
 @pytest.mark.live
+@pytest.mark.tier("quick")
 def test_live(): pass
 
-@pytest.mark.long
+@pytest.mark.live
+def test_real_variant(): pass
+
+@pytest.mark.tier("ci")
 def test_long(): pass
 
 @pytest.mark.skipif(not EQUIPPED, reason="no sshd")
@@ -131,9 +135,9 @@ if EQUIPPED:
 
 def test_second_run_omits_tests_that_passed_unless_they_are_live(pytester, run_pytest, monkeypatch):
     pytester.makepyfile(test_it=TWO_MACHINES)
-    run_pytest("-pxdist.plugin", "-n1", "-m", "not long", "--record-passed=build/passed.json")
+    run_pytest("-pxdist.plugin", "-n1", "--tier=quick", "--record-passed=build/passed.json")
     recorded = json.loads((pytester.path / "build/passed.json").read_text())
     assert recorded == ["test_it.py::test_live", "test_it.py::test_quick"]
     monkeypatch.setenv("EQUIPPED", "1")
-    passed, _ = run_pytest("--omit-passed=build/passed.json")
+    passed, _ = run_pytest("--tier=ci", "--omit-passed=build/passed.json")
     assert passed == {"test_live", "test_long", "test_skipped_at_first", "test_not_collected_at_first"}

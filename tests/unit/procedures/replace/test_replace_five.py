@@ -28,7 +28,7 @@ from tests.support.procedures.five_member_cluster import (
     make_view_with_two_members_down,
 )
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 PHRASES = {
     "remove": "masternode4",

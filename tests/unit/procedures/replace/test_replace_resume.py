@@ -22,7 +22,7 @@ from tests.support.procedures.fake_replacement import (
 )
 from tests.support.procedures.fakes import CrashingJournal, FakeUser, Killed, run_procedure
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 MAX_JOURNAL_LINES = 140  # more than an uninterrupted run writes
 

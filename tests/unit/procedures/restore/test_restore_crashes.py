@@ -37,7 +37,7 @@ from tests.support.restore.fast_io import fake_digests_and_fsync
 
 __all__ = ["fake_digests_and_fsync"]
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 STEPS = [
     *(f"stop {pod} masternode2" for pod in STATIC_PODS),
@@ -259,7 +259,7 @@ def test_undo_restores_the_hosts_after_the_script_has_run(hosts: FakeRestore, fa
     assert finished.ending is Ending.DONE and hosts.is_unchanged, finished.message
 
 
-@pytest.mark.drill  # slow, because it crashes fifty times
+@pytest.mark.tier("all")  # slow, because it crashes fifty times
 def test_undo_killed_around_any_command_resumes_without_repeating_it(tmp_path: Path) -> None:
     first = FakeRestore(tmp_path / "first")
     first.run()

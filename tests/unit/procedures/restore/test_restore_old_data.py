@@ -28,7 +28,7 @@ from tests.support.restore.sandbox_undo import (
     simulate_restore_script,
 )
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.tier("ci")
 
 __all__ = ["sandbox"]
 
