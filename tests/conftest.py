@@ -12,21 +12,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, given, settings, strategies
+from hypothesis import given, strategies
 from xdist.scheduler import LoadFileScheduling
 
 pytest_plugins = [
     "pytester",
-    "tests.support.lab_settings",
-    "tests.support.logged_exceptions",
-    "tests.support.second_run",
     "tests.support.tiers",
+    "tests.support.logged_exceptions",
+    "tests.support.lab_settings",
+    "tests.support.second_run",
 ]
-
-settings.register_profile(
-    "any machine", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow]
-)
-settings.load_profile("any machine")
 
 # Hundreds of tests start the program, so cache its bytecode whatever the environment asks for.
 sys.dont_write_bytecode = False
@@ -82,12 +77,17 @@ def pytest_xdist_make_scheduler(config, log):
     return LabAwareScheduling(config, log) if config.getoption("dist") == "loadfile" else None
 
 
-def pytest_collection_finish() -> None:
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Iterator[None]:
     """Keep the garbage collector from looking through thousands of tests again and again."""
-    # From Python 3.14 on, Hypothesis cannot register its generator once the objects are frozen.
-    given(strategies.none())(lambda _: None)()
-    gc.collect()
-    gc.freeze()
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        # From Python 3.14 on, Hypothesis cannot register its generator once the objects are frozen.
+        given(strategies.none())(lambda _: None)()
+        gc.freeze()
+        gc.enable()
 
 
 @pytest.fixture(scope="session")

@@ -13,12 +13,12 @@ import pkgutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import IO
 
 import pytest
 
 import etcdtui
 from tests.support.child_startup.slowness_limits import LIMITS
+from tests.support.logged_exceptions import EXCEPTIONS_FILE
 
 SLOWNESS_FACTOR = 10.0
 FACTOR_VARIABLE = "ETCDTUI_TEST_SLOWNESS_FACTOR"
@@ -26,12 +26,12 @@ CHILD_STARTUP = Path(__file__).with_name("child_startup")
 
 
 @pytest.fixture(scope="module", autouse=True)
-def prepare_child_processes(request: pytest.FixtureRequest, exceptions_file: IO[str]) -> Iterator[None]:
+def prepare_child_processes(request: pytest.FixtureRequest) -> Iterator[None]:
     """For a whole file, because its lab may start before its first test."""
     with pytest.MonkeyPatch.context() as patch:
         if _runs_real_processes(request.node):
             patch.setenv("PYTHONPATH", str(CHILD_STARTUP), prepend=os.pathsep)
-            patch.setenv("ETCDTUI_TEST_EXCEPTIONS_FILE", exceptions_file.name)
+            patch.setenv("ETCDTUI_TEST_EXCEPTIONS_FILE", request.config.stash[EXCEPTIONS_FILE].name)
             patch.setenv(FACTOR_VARIABLE, str(SLOWNESS_FACTOR))
         yield
 

@@ -7,7 +7,9 @@ failed assertion in a listener, or a fake's "unexpected command".
 from __future__ import annotations
 
 import json
+import tempfile
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import IO
 
 import pytest
@@ -15,26 +17,27 @@ import pytest
 from tests.support.child_startup.exception_report import ExceptionHandler
 
 MAX_REPORTED = 3  # a watcher logs the same one in every round
+EXCEPTIONS_FILE = pytest.StashKey[IO[str]]()
 
 
-@pytest.fixture(scope="session")
-def exceptions_file(tmp_path_factory: pytest.TempPathFactory) -> Iterator[IO[str]]:
-    """Also written between tests: the threads of a lab that a whole file shares never pause."""
-    path = tmp_path_factory.mktemp("logged") / "exceptions"
-    path.touch()
-    handler = ExceptionHandler(path)
+def pytest_configure(config: pytest.Config) -> None:
+    """The file is also written between tests: the threads of a lab that a whole file shares never pause."""
+    file = tempfile.NamedTemporaryFile("r", prefix="etcdtui-exceptions-")  # noqa: SIM115
+    config.stash[EXCEPTIONS_FILE] = file
+    config.add_cleanup(file.close)
+    handler = ExceptionHandler(Path(file.name))
     handler.attach()
-    with path.open() as file:
-        yield file
-        handler.detach()
-        _check_new_exceptions(file, ())
+    config.add_cleanup(handler.detach)
 
 
-@pytest.fixture(autouse=True)
-def fail_on_logged_exception(request: pytest.FixtureRequest, exceptions_file: IO[str]) -> Iterator[None]:
-    yield
-    marks = request.node.iter_markers("logs_exception")
-    _check_new_exceptions(exceptions_file, [name for mark in marks for name in mark.args])
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item: pytest.Item) -> Iterator[None]:
+    """A hook, because an autouse fixture costs more time than most tests."""
+    try:
+        return (yield)
+    finally:
+        expected_types = [name for mark in item.iter_markers("logs_exception") for name in mark.args]
+        _check_new_exceptions(item.config.stash[EXCEPTIONS_FILE], expected_types)
 
 
 def _check_new_exceptions(file: IO[str], expected_types: Sequence[str]) -> None:

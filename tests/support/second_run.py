@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.tiers import is_property_test
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--record-passed", type=Path, metavar="FILE", help="write the tests that passed to FILE")
@@ -14,7 +16,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--omit-passed",
         type=Path,
         metavar="FILE",
-        help="leave out the tests in FILE, except the live ones: they use this machine's etcd and sshd",
+        help="leave out the tests in FILE, except live and property tests, which now check more",
     )
 
 
@@ -25,7 +27,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     passed = set(json.loads(path.read_text()))
     kept, omitted = [], []
     for item in items:
-        if item.nodeid in passed and not item.get_closest_marker("live"):
+        if item.nodeid in passed and not item.get_closest_marker("live") and not is_property_test(item):
             omitted.append(item)
         else:
             kept.append(item)

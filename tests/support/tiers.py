@@ -2,13 +2,23 @@
 
 A test on real parts (``live`` or ``rig``) is in the last tier and any other test is in the first, unless it
 is marked with ``tier``. So a new real scenario costs CI no time until somebody decides that it should.
+A property test runs again in each later tier, with more examples.
 """
 
 from __future__ import annotations
 
-import pytest
+import functools
+import re
+from pathlib import Path
 
-TIERS = ("quick", "ci", "all")
+import pytest
+from hypothesis import HealthCheck, is_hypothesis_test, settings
+
+EXAMPLES_PER_TIER = {"quick": 20, "ci": 100, "all": 500}
+TIERS = tuple(EXAMPLES_PER_TIER)
+LATER_TIER_PATTERN = re.compile(
+    r'^pytestmark = \[?\s*pytest\.mark\.(live|rig|tier\("(ci|all)"\))', re.MULTILINE
+)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -18,11 +28,59 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--only-tier", choices=TIERS, help="run this tier without those before it")
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    tier = _get_last_tier(config)
+    settings.register_profile(
+        tier,
+        max_examples=EXAMPLES_PER_TIER[tier],
+        deadline=None,
+        derandomize=True,
+        suppress_health_check=[HealthCheck.too_slow],
+    )
+    settings.load_profile(tier)
+
+
+def scale_examples(factor: float) -> settings:
+    """Return a decorator that gives a property test this multiple of the tier's examples."""
+    return settings(max_examples=round(factor * settings().max_examples))
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Importing files only to deselect their tests would cost every worker of the quick tier seconds."""
+    if _get_last_tier(config) == "quick" and collection_path.match("test_*.py"):
+        return _lacks_quick_tests(collection_path) or None
+    return None
+
+
+@functools.cache
+def _lacks_quick_tests(path: Path) -> bool:
+    source = path.read_text(encoding="utf-8")
+    return bool(LATER_TIER_PATTERN.search(source)) and 'tier("quick")' not in source
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    only_tier = config.getoption("only_tier")
-    wanted = (only_tier,) if only_tier else TIERS[: TIERS.index(config.getoption("tier")) + 1]
-    config.hook.pytest_deselected(items=[item for item in items if get_tier(item) not in wanted])
-    items[:] = [item for item in items if get_tier(item) in wanted]
+    last_tier = _get_last_tier(config)
+    tiers = TIERS[: TIERS.index(last_tier) + 1]
+    only_last = config.getoption("only_tier") is not None
+    selected, deselected = [], []
+    for item in items:
+        tier = get_tier(item)
+        if tier == "quick" and _lacks_quick_tests(item.path):
+            raise pytest.UsageError(
+                f'{item.nodeid}: write tier("quick") in this file, or it is not imported.'
+            )
+        is_wanted = tier == last_tier or (tier in tiers and (not only_last or is_property_test(item)))
+        (selected if is_wanted else deselected).append(item)
+    config.hook.pytest_deselected(items=deselected)
+    items[:] = selected
+
+
+def _get_last_tier(config: pytest.Config) -> str:
+    return config.getoption("only_tier") or config.getoption("tier")
+
+
+def is_property_test(item: pytest.Item) -> bool:
+    return isinstance(item, pytest.Function) and is_hypothesis_test(item.obj)
 
 
 def get_tier(item: pytest.Item) -> str:

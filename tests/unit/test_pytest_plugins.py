@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-PLUGINS = [f"-ptests.support.{name}" for name in ("lab_settings", "logged_exceptions", "second_run", "tiers")]
+PLUGINS = [f"-ptests.support.{name}" for name in ("tiers", "logged_exceptions", "lab_settings", "second_run")]
 
 
 @pytest.fixture
@@ -28,7 +28,7 @@ SWALLOWING = """
 import logging, subprocess, sys
 import pytest
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.slowness]  # widening the limits would import everything
 LOG = "logging.getLogger('etcdtui.engine').error('failed', exc_info=KeyError())"
 THREAD = "threading.Thread(target=lambda: 1 / 0).start()"
 
@@ -102,6 +102,7 @@ def test_unit(): assert ask_here_and_in_a_child() == (True, True)
 """
 
 
+@pytest.mark.tier("ci")
 def test_slowness_thresholds_are_relaxed_only_in_live_tests_that_do_not_test_slowness(pytester, run_pytest):
     pytester.makepyfile(slow_cluster=SLOW_CLUSTER, test_live=LIVE, test_unit=UNIT)
     assert run_pytest() == ({"test_wider", "test_slowness", "test_wider_again", "test_unit"}, set())
@@ -110,12 +111,17 @@ def test_slowness_thresholds_are_relaxed_only_in_live_tests_that_do_not_test_slo
 TWO_MACHINES = """
 import os
 import pytest
+from hypothesis import given, settings, strategies
 
 EQUIPPED = "EQUIPPED" in os.environ
 
 def test_quick(): pass
 
+@given(strategies.none())
+def test_property(value): assert settings().max_examples == (100 if EQUIPPED else 20)
+
 @pytest.mark.live
+@pytest.mark.slowness
 @pytest.mark.tier("quick")
 def test_live(): pass
 
@@ -133,11 +139,18 @@ if EQUIPPED:
 """
 
 
-def test_second_run_omits_tests_that_passed_unless_they_are_live(pytester, run_pytest, monkeypatch):
+@pytest.mark.tier("ci")
+def test_second_run_omits_tests_that_passed_except_live_and_property_tests(pytester, run_pytest, monkeypatch):
     pytester.makepyfile(test_it=TWO_MACHINES)
     run_pytest("-pxdist.plugin", "-n1", "--tier=quick", "--record-passed=build/passed.json")
     recorded = json.loads((pytester.path / "build/passed.json").read_text())
-    assert recorded == ["test_it.py::test_live", "test_it.py::test_quick"]
+    assert recorded == ["test_it.py::test_live", "test_it.py::test_property", "test_it.py::test_quick"]
     monkeypatch.setenv("EQUIPPED", "1")
     passed, _ = run_pytest("--tier=ci", "--omit-passed=build/passed.json")
-    assert passed == {"test_live", "test_long", "test_skipped_at_first", "test_not_collected_at_first"}
+    assert passed == {
+        "test_live",
+        "test_property",
+        "test_long",
+        "test_skipped_at_first",
+        "test_not_collected_at_first",
+    }

@@ -1,13 +1,20 @@
-"""Messages use the terms of the manual, and none of the words that the project has retired."""
+"""Rules for the messages in the source code. They share one file, so that the package is parsed once."""
 
 from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 import pytest
+
+from etcdtui.cli.main import COMMANDS, build_parser
+from etcdtui.guidance.hints import HintStyle
+from etcdtui.model.diagnosis.causes import Cause, format_default_step
+
+pytestmark = pytest.mark.tier("ci")  # like the other linters
 
 PACKAGE = Path(__file__).parents[2] / "etcdtui"
 
@@ -21,40 +28,82 @@ RETIRED_WORDS_PATTERN = re.compile(
 )
 
 EXEMPT = (
-    "lab",  # imitates the output of real systems
+    "lab/",  # imitates the output of real systems
     "procedures/journal/migration.py",  # reads the messages of older versions
 )
-STORED_KEYS = {"guard off", "guard on", "prove anew", " goes on from "}
+STORED_KEYS = {"guard off", "guard on", "prove anew", "… goes on from …"}
 """Step keys and a typed phrase. They are not messages, and must match older records."""
 
-
-def list_strings(path: Path) -> Iterator[tuple[int, str]]:
-    """Strings of several words, without docstrings; what an f-string fills in is left out."""
-    tree = ast.parse(path.read_text(encoding="utf-8"))
-    skipped: set[int] = set()
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
-            skipped.add(id(node.value))
-        if isinstance(node, ast.JoinedStr):
-            parts = [part for part in node.values if isinstance(part, ast.Constant)]
-            skipped |= {id(part) for part in parts}
-            yield node.lineno, "…".join(str(part.value) for part in parts)
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in skipped:
-            yield node.lineno, node.value
+PRINTED_PACKAGES = ("model/", "procedures/", "monitoring/", "remote/", "openshift/", "stores/", "config/")
+# Only the dashboard plans a replacement.
+NOT_PRINTED = tuple(f"replace/{name}.py" for name in ("replace_plan", "machine_steps", "verdict", "reasons"))
+KEY_PATTERN = re.compile(
+    r"(?:^|\(|: |\. |, or |, then |\b[Pp]ress |with )"
+    r"(?:[B-HJ-Zb-z]|enter|esc)(?:: |\)| on | in its|\.(?: |$)|,|$| shows)"
+    r"|\b[Pp]ress (?:[A-Za-z]|[Ee]nter|[Ee]sc)\b"
+    r"|(?<![\w/]):[a-z]{3,}\b(?! in the dashboard| and :)"
+)
+COMMAND_PATTERN = re.compile(rf"\betcdtui (?:{'|'.join(set(COMMANDS) - {'help', 'lab', 'demo'})})\b")
 
 
-def list_source_files() -> list[Path]:
-    exempt = [PACKAGE / name for name in EXEMPT]
-    return [p for p in PACKAGE.rglob("*.py") if not any(p == f or f in p.parents for f in exempt)]
+class Source:
+    """The syntax nodes of one module, by type."""
+
+    def __init__(self, text: str) -> None:
+        self.nodes: dict[type, list] = defaultdict(list)
+        for node in ast.walk(ast.parse(text)):
+            self.nodes[type(node)].append(node)
+
+    def list_calls(self, *names: str) -> list[ast.Call]:
+        return [call for call in self.nodes[ast.Call] if get_name(call.func) in names]
+
+    def list_strings(self, fill: Callable[[ast.expr], str], skipped: Iterable[ast.AST] = ()) -> list[str]:
+        """Return the strings of several words, without docstrings. ``fill`` replaces placeholders."""
+        skipped = {*skipped, *(statement.value for statement in self.nodes[ast.Expr])}
+        joined = [node for node in self.nodes[ast.JoinedStr] if node not in skipped]
+        skipped.update(part for node in joined for part in node.values)
+        strings = [node.value for node in self.nodes[ast.Constant] if node not in skipped]
+        strings += [
+            "".join(p.value if isinstance(p, ast.Constant) else fill(p) for p in node.values)
+            for node in joined
+        ]
+        return [text for text in strings if isinstance(text, str) and " " in text.strip()]
 
 
-def test_messages_contain_no_retired_terms() -> None:
+def get_name(node: ast.expr) -> str | None:
+    return node.attr if isinstance(node, ast.Attribute) else getattr(node, "id", None)
+
+
+@pytest.fixture(scope="module")
+def sources() -> dict[str, Source]:
+    paths = PACKAGE.rglob("*.py")
+    return {path.relative_to(PACKAGE).as_posix(): Source(path.read_text(encoding="utf-8")) for path in paths}
+
+
+@pytest.fixture(scope="module")
+def printed_messages(sources) -> set[str]:
+    """The strings that the command line can print, with a node's name for each placeholder."""
+    messages: set[str] = set()
+    for name, source in sources.items():
+        if name.startswith(PRINTED_PACKAGES) and not name.endswith(NOT_PRINTED):
+            patterns = [c for c in source.nodes[ast.Call] if get_name(getattr(c.func, "value", c)) == "re"]
+            for_dashboard = [call.args[0] for call in source.list_calls("choose_wording", "format_key_hint")]
+            skipped = [node for root in (*patterns, *for_dashboard) for node in ast.walk(root)]
+            messages.update(
+                source.list_strings(
+                    lambda part: "" if isinstance(part.value, ast.IfExp) else "node1", skipped
+                )
+            )
+    return {message for message in messages if not re.search(r"\n|\(\?|^:leader", message)}
+
+
+def test_messages_contain_no_retired_terms(sources) -> None:
     violations = [
-        f"{path.relative_to(PACKAGE)}:{line}: {match[0]!r} in {text[:90]!r}"
-        for path in list_source_files()
-        for line, text in list_strings(path)
-        if " " in text.strip() and text not in STORED_KEYS and (match := RETIRED_WORDS_PATTERN.search(text))
+        f"{name}: {match[0]!r} in {text[:90]!r}"
+        for name, source in sources.items()
+        if not name.startswith(EXEMPT)
+        for text in source.list_strings(lambda _: "…")
+        if text not in STORED_KEYS and (match := RETIRED_WORDS_PATTERN.search(text))
     ]
     assert not violations, "\n".join(violations)
 
@@ -70,3 +119,67 @@ def test_messages_contain_no_retired_terms() -> None:
 )
 def test_pattern_flags_retired_terms_and_accepts_current_terms(text: str, is_flagged: bool) -> None:
     assert bool(RETIRED_WORDS_PATTERN.search(text)) is is_flagged
+
+
+def test_printed_messages_do_not_hard_code_dashboard_keys(printed_messages) -> None:
+    assert all(
+        map(KEY_PATTERN.search, ("Press F to start etcd.", "Wait (r).", "Stopped. :resume continues."))
+    )
+    with_keys = filter(KEY_PATTERN.search, printed_messages)
+    assert [message for message in with_keys if "its details in the dashboard" not in message] == []
+
+
+def test_default_next_steps_name_no_dashboard_key_on_the_command_line() -> None:
+    in_dashboard = format_default_step(Cause.HOST_OVERLOADED, HintStyle())
+    assert in_dashboard == "Wait, then diagnose again (r). Do not restart etcd"
+    steps = [format_default_step(cause, HintStyle(())) for cause in Cause]
+    assert [step for step in steps if KEY_PATTERN.search(step)] == []
+
+
+def test_printed_messages_do_not_hard_code_suggested_commands(printed_messages) -> None:
+    """Otherwise the suggested command would act on the default cluster."""
+    script_heading = "etcdtui restore"
+    assert set(filter(COMMAND_PATTERN.search, printed_messages)) == {script_heading}
+
+
+def test_suggested_commands_have_their_required_arguments(sources) -> None:
+    commands = []
+    for name, source in sources.items():
+        for call in source.list_calls("format_cli_command", "format_key_hint"):
+            parts = call.args[1:] if get_name(call.func) == "format_key_hint" else call.args
+            if name.startswith((*PRINTED_PACKAGES, "cli/")) and parts and isinstance(parts[0], ast.Constant):
+                arguments = [part.value if isinstance(part, ast.Constant) else "node1" for part in parts[1:]]
+                commands.append((*parts[0].value.split(), *arguments))
+    commands = [command for command in commands if not command[0].startswith(":")]
+    assert len(commands) > 30
+    for command in set(commands):
+        build_parser(command).parse_args(command)
+
+
+def test_no_key_or_command_hint_is_formatted_at_import_time(sources) -> None:
+    hint_pattern = re.compile(
+        r"\{(?:Read|Write)Key\."
+        r"|\b(?:choose_wording|format_(?:key|diagnosis|repair)_hint|format_(?:cli|help)_command)\("
+    )
+    statements = [
+        ast.unparse(statement)
+        for name, source in sources.items()
+        for statement in source.nodes[ast.Module][0].body
+        if name.startswith(PRINTED_PACKAGES) and isinstance(statement, ast.Assign | ast.AnnAssign)
+    ]
+    assert list(filter(hint_pattern.search, statements)) == []
+
+
+def list_keys_used_as_text(source: Source) -> list[str]:
+    """Return each key that is passed directly to an f-string, to ``str`` or to ``format``."""
+    values = [node.value for node in source.nodes[ast.FormattedValue]]
+    for call in source.list_calls("str", "format"):
+        values += [*call.args, *(keyword.value for keyword in call.keywords)]
+    attributes = [value for value in values if isinstance(value, ast.Attribute)]
+    return [ast.unparse(node) for node in attributes if get_name(node.value) in ("ReadKey", "WriteKey")]
+
+
+def test_source_code_never_formats_a_key_binding_without_a_hint_style(sources) -> None:
+    """Such a key would appear as "WriteKey.RESUME", which the type checker does not notice."""
+    assert len(list_keys_used_as_text(Source('f"{WriteKey.RESUME}", text.format(logs=ReadKey.LOGS)'))) == 2
+    assert [(name, key) for name, source in sources.items() for key in list_keys_used_as_text(source)] == []

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.drill import drill_text, fact_collection
@@ -33,6 +33,7 @@ from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.text import sanitize
 from tests.support.procedures.fakes import FakeDecision
+from tests.support.tiers import scale_examples
 
 UNCHANGED_KEYS = KeyComparison(3000, 0, 0, "abcdef0123456789")
 HEALTHY_STATE = LabState(3, 3, keys=UNCHANGED_KEYS)
@@ -259,7 +260,7 @@ lab_states = st.builds(
 )
 
 
-@settings(max_examples=50)
+@scale_examples(0.5)
 @given(
     st.sampled_from(DRILLS),
     lab_states,

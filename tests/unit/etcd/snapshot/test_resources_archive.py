@@ -11,7 +11,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.errors import Cancelled
@@ -20,6 +20,7 @@ from etcdtui.etcd.snapshot.bbolt import UnreadableDatabase
 from etcdtui.etcd.snapshot.resources_archive import STATIC_PODS, is_outside_target, verify_resources
 from etcdtui.model.backups.verification import CheckOutcome, ResourcesVerification
 from tests.support.backups.sample_archive import POD_REVISIONS, VALID_ARCHIVE, make_resources_archive
+from tests.support.tiers import scale_examples
 
 
 def make_link_entry(name: str, target: str, kind: bytes = tarfile.SYMTYPE) -> dict[str, tarfile.TarInfo]:
@@ -210,7 +211,7 @@ def test_absolute_and_parent_paths_count_as_outside_the_target() -> None:
 
 
 @given(seed=st.integers(0, 1 << 48), inside=st.booleans())
-@settings(max_examples=150)
+@scale_examples(1.5)
 def test_verifying_a_randomly_damaged_archive_always_returns_a_result(seed: int, inside: bool) -> None:
     rng = random.Random(seed)
     data = bytearray(gzip.decompress(VALID_ARCHIVE) if inside else VALID_ARCHIVE)

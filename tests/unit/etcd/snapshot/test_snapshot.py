@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcdtui.errors import Cancelled, EtcdTuiError
@@ -39,6 +39,7 @@ from tests.support.backups.snapshot_files import (
     write_snapshot_file,
 )
 from tests.support.recorded_output import RECORDED_VERSIONS
+from tests.support.tiers import scale_examples
 
 # The hash, revision and entry count that etcdctl 3.4.23 and etcdutl 3.5.1 print for these files.
 ETCDCTL_STATUS = {"3.4.23": (1550294841, 9, 90), "3.5.1": (4054916499, 9, 92)}
@@ -196,7 +197,7 @@ def test_members_bucket_is_required_but_the_cluster_bucket_is_optional(path: Pat
 
 
 @given(seed=st.integers(0, 1 << 48), good=st.sampled_from(INTACT_SNAPSHOTS), times=st.integers(1, 3))
-@settings(max_examples=300)
+@scale_examples(3)
 def test_randomly_damaged_snapshot_never_passes(seed: int, good: bytes, times: int) -> None:
     rng, damaged = random.Random(seed), good
     for _ in range(times):
@@ -211,7 +212,7 @@ def test_randomly_damaged_snapshot_never_passes(seed: int, good: bytes, times: i
 
 
 @given(seed=st.integers(0, 1 << 48), good=st.sampled_from(INTACT_SNAPSHOTS), times=st.integers(1, 3))
-@settings(max_examples=300)
+@scale_examples(3)
 def test_random_damage_with_a_valid_digest_raises_only_etcdtui_errors(
     seed: int, good: bytes, times: int
 ) -> None:
@@ -241,7 +242,7 @@ def test_random_damage_with_a_valid_digest_raises_only_etcdtui_errors(
 
 @given(data=st.binary(max_size=3 * PAGE_SIZE))
 @example(data=b"BZh")
-@settings(max_examples=50)
+@scale_examples(0.5)
 def test_arbitrary_bytes_fail_verification_or_are_rejected_as_compressed(data: bytes) -> None:
     with tempfile.TemporaryDirectory() as directory:
         path = write_snapshot_file(Path(directory), data)

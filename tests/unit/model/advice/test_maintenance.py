@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.errors import NotAllowed, Unreachable
@@ -60,6 +60,7 @@ from tests.support.clusters.views import (
 )
 from tests.support.procedures.fakes import FakeContext, FakeRunner, FakeUser, run_procedure
 from tests.support.records import rebuild_from_record
+from tests.support.tiers import scale_examples
 
 RUN_ID = "maintenance-20260921-101112-ab12"
 NODE1_ID, NODE2_ID, NODE3_ID = 0xA1, 0xA2, 0xA3
@@ -629,7 +630,7 @@ def make_view_from_states(states: list[str], learners: int, stale: str) -> Clust
     return make_healthy_view(**(base | changes))
 
 
-@settings(max_examples=300)
+@scale_examples(3)
 @given(
     st.lists(st.sampled_from([*MEMBER_STATES, *["healthy"] * 12]), min_size=1, max_size=9),
     st.integers(0, 2),

@@ -7,7 +7,7 @@ import json
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.model.backups.manifest import (
@@ -17,6 +17,7 @@ from etcdtui.model.backups.manifest import (
     manifest_to_json,
 )
 from tests.support.backups.sample_manifest import FULL_MANIFEST, TAKEN_AT
+from tests.support.tiers import scale_examples
 
 
 def test_manifest_survives_a_json_round_trip() -> None:
@@ -81,7 +82,7 @@ _JSON = st.recursive(
 
 
 @given(key=st.sampled_from(sorted(manifest_to_json(FULL_MANIFEST))), value=_JSON, whole=st.booleans())
-@settings(max_examples=200)
+@scale_examples(2)
 def test_parsing_arbitrary_json_raises_only_bad_manifest_errors(key: str, value: object, whole: bool) -> None:
     try:
         manifest_from_json(value if whole else {**manifest_to_json(FULL_MANIFEST), key: value})
