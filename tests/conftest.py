@@ -26,6 +26,8 @@ pytest_plugins = [
 # Hundreds of tests start the program, so cache its bytecode whatever the environment asks for.
 sys.dont_write_bytecode = False
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+# argparse searches the disk for a translation of each of its texts, whenever a test calls main().
+os.environ["LANGUAGE"] = "C"
 # Procedures sync every line of their journal, which is slow, and no test cuts the power.
 os.fsync = lambda descriptor: None
 # Drawing makes many short-lived objects: by default the collector takes an eighth of a screen test's time.

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from pathlib import Path
 
 
@@ -25,3 +26,12 @@ def read_proc_files(name: str) -> dict[int, bytes]:
 def has_exited(pid: int) -> bool:
     """Return whether the process has exited. A zombie counts as exited."""
     return read_proc_file(pid, "stat").rpartition(b")")[2].split()[:1] in ([], [b"Z"])
+
+
+def read_terminal(terminal) -> str:
+    """Read from a pseudo-terminal until its other end is closed."""
+    received = bytearray()
+    with suppress(OSError):  # Linux reports the end as an error
+        while block := terminal.read(1 << 16):
+            received += block
+    return received.decode()

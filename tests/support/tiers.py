@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import functools
 import re
+from collections.abc import Container, Iterable
 from pathlib import Path
 
 import pytest
@@ -43,6 +44,16 @@ def pytest_configure(config: pytest.Config) -> None:
 def scale_examples(factor: float) -> settings:
     """Return a decorator that gives a property test this multiple of the tier's examples."""
     return settings(max_examples=round(factor * settings().max_examples))
+
+
+def parametrize_by_tier(names: str | tuple[str, ...], cases: Iterable, quick: Container[int]):
+    """Parametrize a slow test. The cases at the positions in ``quick`` are quick, and CI runs the others."""
+    has_one_name = isinstance(names, str)
+    parameters = []
+    for index, case in enumerate(cases):
+        values = [case] if has_one_name else case
+        parameters.append(pytest.param(*values, marks=() if index in quick else pytest.mark.tier("ci")))
+    return pytest.mark.parametrize(names, parameters)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

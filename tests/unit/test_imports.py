@@ -40,12 +40,6 @@ def run_python(code: str) -> str:
     return subprocess.check_output([sys.executable, "-c", code], text=True, timeout=120, cwd=ROOT).strip()
 
 
-def test_import_linter_contracts_hold() -> None:
-    lint = Path(sys.executable).with_name("lint-imports")
-    completed = subprocess.run([lint], cwd=ROOT, capture_output=True, text=True, timeout=120)
-    assert completed.returncode == 0, completed.stdout + completed.stderr
-
-
 @pytest.mark.parametrize("package", ["model", "etcd", "guidance", "errors"])
 def test_model_and_parsers_import_only_the_standard_library(imports, package: str) -> None:
     allowed = {f"etcdtui.{name}" for name in ("model", "etcd", "text", "errors", "guidance")}

@@ -3,24 +3,31 @@
 from __future__ import annotations
 
 import hashlib
+import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Self
 
 import pytest
 
-from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
 from etcdtui.model.backups.listing import build_backup_copies, is_manifest, parse_manifest
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Location, LocationKind, LocationView
+from etcdtui.model.backups.origin import Origin, OriginVerdict
+from etcdtui.model.backups.verification import CheckOutcome
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.backup import backup_plan
+from etcdtui.procedures.backup import backup_plan, download, download_plan
+from etcdtui.procedures.backup.rehearsal import RehearsalResult, _save_result
+from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Finished, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.states import Ending
 from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.base import BackupStore
@@ -114,6 +121,26 @@ class BackupSandbox:
             self.plan_backup(), journal, *answers, context=self.context, jobs=self.jobs, user=user
         )
 
+    @classmethod
+    def with_backup(cls, tmp_path: Path) -> Self:
+        """Return a sandbox with a finished backup, which is taken once and then copied for each test."""
+        root = tmp_path.with_name(cls.__name__)  # always the same, because the manifest records paths
+        saved = root.with_suffix(".saved")
+        shutil.rmtree(root, ignore_errors=True)
+        root.mkdir()
+        sandbox = cls(root)
+        if saved.exists():
+            shutil.copytree(saved, root, dirs_exist_ok=True)
+        else:
+            assert sandbox.take_backup()[0].ending is Ending.DONE
+            shutil.copytree(root, saved)
+        return sandbox
+
+    def has_identical_copies(self, *directories: Path) -> bool:
+        """Return whether the directories, by default the host's and the store's, equal the local copy."""
+        others = directories or (self.host_directory, self.store_copy)
+        return all(hash_backup_files(other) == hash_backup_files(self.local_copy) for other in others)
+
     def resume(self, *answers: UserAnswer) -> tuple[Finished, FakeUser]:
         journal = Journal(self.root / "journal")
         interrupted_run = journal.list_runs("prod")[0]
@@ -205,11 +232,27 @@ def make_small_cluster_view() -> ClusterView:
 @pytest.fixture
 def sandbox(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> BackupSandbox:
     # The recorded snapshot does not come from the fake cluster. The origin check has its own tests.
-    from etcdtui.model.backups.origin import Origin, OriginVerdict
-    from etcdtui.procedures.backup import download
-
     monkeypatch.setattr(download, "identify_origin", lambda *_: OriginVerdict(Origin.THIS, "not asked"))
     return BackupSandbox(tmp_path)
+
+
+@pytest.fixture
+def backed_up(sandbox: BackupSandbox) -> BackupSandbox:
+    return BackupSandbox.with_backup(sandbox.root)
+
+
+def react_to_step(
+    step: str, state: str, action: Callable[[Engine], object], *answers: UserAnswer
+) -> FakeUser:
+    """Return a user who calls ``action`` when the step reaches that state."""
+    user = FakeUser(*answers)
+    user.reactions.append(
+        (
+            lambda event: (getattr(event, "step", ""), str(getattr(event, "state", ""))) == (step, state),
+            action,
+        )
+    )
+    return user
 
 
 def hash_backup_files(directory: Path) -> dict[str, str]:
@@ -218,30 +261,28 @@ def hash_backup_files(directory: Path) -> dict[str, str]:
     return {path.name: hashlib.sha256(path.read_bytes()).hexdigest() for path in paths}
 
 
-def download_again(sandbox: BackupSandbox, *answers: UserAnswer, stamp: str = STAMP) -> Finished:
-    from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
-    from etcdtui.procedures.backup import download_plan
-
+def plan_download(sandbox: BackupSandbox, stamp: str = STAMP) -> Procedure:
     files = [
         ListedFile(HOST, str(sandbox.host_directory), path.name, path.stat().st_size, 1.0)
         for path in sandbox.host_directory.iterdir()
     ]
     file_set = next(candidate for candidate in group_files_into_sets(files) if candidate.stamp == stamp)
-    sandbox.context.backup_locations = sandbox.backup_locations
-    plan = download_plan.plan_download(
+    locations = sandbox.context.backup_locations = sandbox.backup_locations
+    return download_plan.plan_download(
         make_small_cluster_view(),
         lambda _: sandbox.layout,
-        sandbox.backup_locations,
+        locations,
         file_set,
         procedure_id=f"bring-{stamp}",
     )
+
+
+def download_again(sandbox: BackupSandbox, *answers: UserAnswer, stamp: str = STAMP) -> Finished:
+    plan = plan_download(sandbox, stamp)
     return run_procedure(plan, Journal(sandbox.root / "journal"), *answers, context=sandbox.context)[0]
 
 
 def record_failed_rehearsal(sandbox: BackupSandbox) -> None:
-    from etcdtui.model.backups.verification import CheckOutcome
-    from etcdtui.procedures.backup.rehearsal import RehearsalResult, _save_result
-
     result = _save_result(
         RehearsalResult(
             sandbox.local_copy / BACKUP_FILE_NAMES[0], CheckOutcome.FAILED, "It does NOT match the backup."

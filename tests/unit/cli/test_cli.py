@@ -110,6 +110,7 @@ def test_status_fails_immediately_without_hosts_or_a_kubeconfig(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.setattr("etcdtui.monitoring.readiness.CONFIRMATION_SECONDS", 0)
     (tmp_path / "clusters.toml").write_text("[clusters.prod.ssh]\nuser = 'core'\n")
     with assert_does_not_hang():
         assert (

@@ -7,7 +7,6 @@ import signal
 import subprocess
 import sys
 import tracemalloc
-from contextlib import suppress
 
 import pytest
 import yaml
@@ -16,20 +15,23 @@ from etcdtui.cli.main import main
 from etcdtui.local_files import PartialFile
 from etcdtui.openshift.objects.encode import encode_value
 from tests.support.objects import write_backup
+from tests.support.proc import read_terminal
 
-OBJECT_COUNT, OBJECT_BYTES = 400, 50_000
+OBJECT_COUNT, OBJECT_BYTES = 50, 50_000
+
+
+def write_snapshot(directory, object_count):
+    body = {"apiVersion": "v1", "kind": "ConfigMap", "data": {"a": "x" * OBJECT_BYTES}}
+    values = {
+        f"/kubernetes.io/configmaps/shop/{n:03}": encode_value({**body, "metadata": {"name": f"c{n}"}})
+        for n in reversed(range(object_count))
+    }
+    return str(write_backup(directory, values)[0])
 
 
 @pytest.fixture(scope="module")
 def snapshot(tmp_path_factory):
-    body = {"apiVersion": "v1", "kind": "ConfigMap", "data": {"a": "x" * OBJECT_BYTES}}
-    values = {
-        f"/kubernetes.io/configmaps/shop/{number:03}": encode_value(
-            {**body, "metadata": {"name": f"c{number}"}}
-        )
-        for number in reversed(range(OBJECT_COUNT))
-    }
-    return str(write_backup(tmp_path_factory.mktemp("backup"), values)[0])
+    return write_snapshot(tmp_path_factory.mktemp("backup"), OBJECT_COUNT)
 
 
 def start(*args, stderr=subprocess.PIPE, **options):
@@ -41,7 +43,9 @@ def limit_file_size():
     resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 20, 1 << 20))
 
 
-def test_memory_does_not_grow_with_the_output(snapshot, tmp_path):
+@pytest.mark.tier("ci")
+def test_memory_does_not_grow_with_the_output(tmp_path):
+    snapshot = write_snapshot(tmp_path, 400)
     assert main(["extract", snapshot, "cm/000", f"--file={tmp_path}/first"]) == 0  # imports the modules
     tracemalloc.start()
     try:
@@ -49,9 +53,9 @@ def test_memory_does_not_grow_with_the_output(snapshot, tmp_path):
         _, peak = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert peak < OBJECT_COUNT * OBJECT_BYTES / 2
+    assert peak < 400 * OBJECT_BYTES / 2
     names = [line for line in (tmp_path / "all").read_text().splitlines() if "name:" in line]
-    assert names == [f"  name: c{number}" for number in range(OBJECT_COUNT)]
+    assert names == [f"  name: c{number}" for number in range(400)]
 
 
 def test_closed_pipe_ends_the_command_silently(snapshot):
@@ -67,6 +71,7 @@ def test_failed_write_to_the_file_is_reported_and_leaves_nothing(snapshot, tmp_p
     assert (process.returncode, os.listdir(tmp_path)) == (2, [])
 
 
+@pytest.mark.tier("ci")
 def test_failed_write_to_standard_output_is_reported(snapshot, tmp_path):
     with (
         (tmp_path / "out").open("w") as file,
@@ -105,17 +110,14 @@ def test_no_file_is_created_if_nothing_matches(snapshot, tmp_path):
 def run_in_terminal(*args, stdout=None):
     """Return what a terminal receives. Without ``stdout``, that includes the standard output."""
     primary, secondary = pty.openpty()
-    received = bytearray()
     with (
         start(*args, stdout=stdout or secondary, stderr=secondary) as process,
         open(primary, "rb", 0) as terminal,
     ):
         os.close(secondary)
-        with suppress(OSError):  # Linux reports the end as an error
-            while block := terminal.read(1 << 16):
-                received += block
+        received = read_terminal(terminal)
         assert process.wait() == 0
-    return received.decode()
+    return received
 
 
 def test_progress_is_shown_and_erased_while_the_output_goes_to_a_file(snapshot, tmp_path):
@@ -125,6 +127,7 @@ def test_progress_is_shown_and_erased_while_the_output_goes_to_a_file(snapshot, 
     assert "\x1b" not in (tmp_path / "out").read_text()
 
 
+@pytest.mark.tier("ci")
 def test_progress_ends_before_the_first_document_on_a_terminal(snapshot):
     progress, _, documents = run_in_terminal(snapshot, "cm/007").rpartition("\r\x1b[K")
     assert "verified" in progress and "apiVersion" not in progress

@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import io
 import json
-import os
 import pty
 import random
 import re
-import subprocess
-import sys
-from contextlib import suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import redirect_stderr, redirect_stdout, suppress
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from etcdtui.cli.main import main
 from etcdtui.cli.runs.plan_text import print_plan
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.cli.status_text import format_status
@@ -28,6 +27,7 @@ from etcdtui.terminal_output import ColouredText, Tone, apply_colours, wrap_for_
 from tests.support.backups.local_backups import write_local_copy
 from tests.support.clusters.run_starter import FakeTerminal
 from tests.support.clusters.views import make_healthy_view
+from tests.support.proc import read_terminal
 from tests.support.procedures.fakes import make_job_step, make_procedure
 from tests.support.recorded_output import RECORDED_VERSIONS
 from tests.support.waiting import WAIT_TIMEOUT
@@ -48,19 +48,16 @@ def find_text_in_tone(output: str, tone: Tone) -> list[str]:
 
 
 def run_on_pty(*args: str, **variables: str) -> str:
-    """Run etcdtui with a real pseudo-terminal as its output, and return what it printed."""
-    reading_end, child_end = pty.openpty()
-    environment = {**os.environ, "COLUMNS": "200", **variables}
-    argv = [sys.executable, "-m", "etcdtui", *args]
-    output = b""
-    with subprocess.Popen(argv, stdout=child_end, stderr=child_end, env=environment) as process:
-        os.close(child_end)
-        with suppress(OSError):  # Linux reports the end of the output as an error
-            while block := os.read(reading_end, 65536):
-                output += block
-        process.wait(WAIT_TIMEOUT)
-    os.close(reading_end)
-    return output.decode()
+    """Run a command with a real pseudo-terminal as its output, and return what it printed."""
+    reading_end, writing_end = pty.openpty()
+    with open(reading_end, "rb", 0) as screen, ThreadPoolExecutor() as pool:
+        output = pool.submit(read_terminal, screen)
+        with open(writing_end, "w", encoding="utf-8") as terminal, pytest.MonkeyPatch.context() as patch:
+            for name, value in {"COLUMNS": "200", **variables}.items():
+                patch.setenv(name, value)
+            with redirect_stdout(terminal), redirect_stderr(terminal), suppress(SystemExit):
+                main(list(args))
+        return output.result(WAIT_TIMEOUT)
 
 
 def test_verify_on_a_pty_is_coloured_unless_colour_is_turned_off_or_json_is_printed(tmp_path: Path) -> None:

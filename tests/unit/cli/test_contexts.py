@@ -13,6 +13,7 @@ from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.contexts import Contexts
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError
+from tests.support.tiers import parametrize_by_tier
 
 SERVERS = {"one": "https://api.one.invalid:6443", "two": "https://api.two.invalid:6443"}
 
@@ -136,7 +137,7 @@ def test_initial_cluster_keeps_its_context_when_the_current_context_changes(home
     assert switch_context(contexts, "one").name == "one.invalid"
 
 
-@pytest.mark.parametrize("text", ["token: [secret", "- secret", "contexts: [secret]", "[" * 5000])
+@parametrize_by_tier("text", ["token: [secret", "- secret", "contexts: [secret]", "[" * 5000], quick=range(3))
 def test_broken_config_files_are_reported_without_their_content_and_other_clusters_are_listed(
     home: Path, text: str
 ) -> None:

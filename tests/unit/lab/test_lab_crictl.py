@@ -13,6 +13,7 @@ import pytest
 
 from etcdtui.lab import host_files, paths
 from etcdtui.lab.hosts.kubelet import Kubelet
+from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import poll_until
 
 _PYTHON_CRICTL = Path(host_files.__file__).parent / "files" / "crictl.py"
@@ -43,7 +44,7 @@ def run_crictl(command: list[str], *args: str) -> tuple[int, str, str]:
     return result.returncode, result.stdout, result.stderr
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     "args",
     [
         "ps -q",
@@ -62,6 +63,7 @@ def run_crictl(command: list[str], *args: str) -> tuple[int, str, str]:
         "ps -q --label",
         "ps -q --wrong",
     ],
+    quick=[1, 3, 7, 10],
 )
 def test_shell_fast_path_and_python_implementation_give_the_same_output(
     node: paths.LabNode, args: str

@@ -148,6 +148,7 @@ def test_data_of_a_removed_member_is_archived_and_never_deleted(layout: LabLayou
     assert run_etcd_container(layout).etcd_settings[1] == "existing"
 
 
+@pytest.mark.tier("ci")
 def test_pod_prints_dots_while_it_waits_for_ports_in_use(layout: LabLayout) -> None:
     (layout.directory / "list").write_text(format_member_list(layout, "unstarted, "))
     assert "to be released..\n" in run_etcd_container(layout, LAB_PORTS_TAKEN="1").log

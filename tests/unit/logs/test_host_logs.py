@@ -181,6 +181,7 @@ def test_read_command_stays_in_the_process_group_that_is_killed_on_disconnect() 
     assert int(output.split()[0]) == os.getpgrp()
 
 
+@pytest.mark.tier("ci")
 def test_flood_drops_lines_with_a_notice_and_a_mark(
     host: SimulatedHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -18,6 +18,7 @@ from etcdtui.openshift.host.failure_output import parse_host_evidence
 from etcdtui.openshift.host.probe_scripts import build_failure_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.pod_containers import list_pod_containers
+from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
 
 needs_linux = pytest.mark.skipif(sys.platform != "linux", reason="the script reads /proc")
@@ -51,11 +52,11 @@ def test_queries_that_hang_are_recorded_as_not_checked(tmp_path):
 
 
 @needs_linux
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("pod_name", "hostname", "name", "is_init"),
     [("etcd-m", "m", "setup", True), ("etcd-m.example.com", "m", "setup", True),
      ("etcd", "m", "etcd", False), ("etcd-m", "localhost", "etcd-ensure-env-vars", True),
-     ("etcd-m", "m", "etcd-backup-server", False)],
+     ("etcd-m", "m", "etcd-backup-server", False)], quick=[0, 2],
 )  # fmt: skip
 def test_newest_containers_of_the_etcd_pod_are_read_and_other_pods_are_ignored(
     tmp_path, pod_name, hostname, name, is_init
@@ -112,7 +113,7 @@ def test_manifest_counts_as_edited_if_it_equals_no_revision(tmp_path, text, is_e
 
 
 @needs_linux
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("directory", "is_moved"),
     [("etcd/member.old", True), ("etcd.old/member", True), ("etcd/member", False),
      ("etcd-backup/member", False), ("etcd/member-replaced-2026-12-27_031500", False),
@@ -120,6 +121,7 @@ def test_manifest_counts_as_edited_if_it_equals_no_revision(tmp_path, text, is_e
      ("etcd-restore-20261227-031500", False), ("etcd/member-removed-archive-2026-12-27-031500", False),
      ("etcd-leftover-member-removed-archive-2026-12-27-031500", False),
      ("etcd/member.bak-20261227", True), ("etcd/member-backup", True), ("etcd-before-resize/member", True)],
+    quick=[0, 2, 4, 12],
 )  # fmt: skip
 def test_database_counts_as_moved_unless_it_is_in_place_or_superseded(tmp_path, directory, is_moved):
     write_file(tmp_path / "var/lib" / directory / "snap/db", "data")

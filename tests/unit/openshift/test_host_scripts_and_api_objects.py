@@ -44,6 +44,7 @@ from etcdtui.remote.background_jobs import Job, cancel_job, poll_job, start_job
 from etcdtui.remote.command_wrapping import split_sudo_prefix
 from etcdtui.remote.local import LocalRunner
 from tests.support.recorded_output import HOSTILE_STRINGS
+from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
 
 POD_CERTS_DIR = "/etc/kubernetes/static-pod-certs"
@@ -251,7 +252,7 @@ class TestAccess:
         # A key that is not a path falls back to the key file named after this host.
         assert access.key.endswith("etcd-peer-master-1.example.com.key")
 
-    @pytest.mark.parametrize("text", HOSTILE_STRINGS)
+    @parametrize_by_tier("text", HOSTILE_STRINGS, quick=range(3))
     def test_endpoints_are_parsed_despite_garbage_in_etcd_env(self, fake_host: FakeHost, text: str) -> None:
         fake_host.write(f"{fake_host.layout.etcd_scripts}/etcd.env", f'{text}\nexport X="{text}"\n{ETCD_ENV}')
         assert fake_host.read_access().endpoints
@@ -395,9 +396,10 @@ class TestProbes:
         assert later.data_disk.path == full_facts.data_disk.path and later.data_disk.free > 0
         assert (later.manifests, later.certificates) == (full_facts.manifests, full_facts.certificates)
 
-    @pytest.mark.parametrize(
+    @parametrize_by_tier(
         "changed",
         ["{manifests}/new.yaml", "{backups}/snapshot_x.db", "{other_backups}/day/x", "{backup_script}"],
+        quick=[0, 2],
     )
     def test_quick_probe_requests_a_full_probe_when_files_change(
         self, fake_host: FakeHost, changed: str
@@ -481,17 +483,16 @@ class TestProbes:
         facts = self.run_full_probe(fake_host)
         assert facts.running_jobs == () and facts.writing_since is None
 
-    @pytest.mark.parametrize("payload", ["a[$(touch {mark})]", "$(touch {mark})", "08", "9" * 30, "-1", ""])
     @pytest.mark.parametrize("shell", ["bash", "dash"])
     def test_content_of_job_files_is_never_executed(
-        self, fake_host: FakeHost, tmp_path: Path, payload: str, shell: str
+        self, fake_host: FakeHost, tmp_path: Path, shell: str
     ) -> None:
         marker = tmp_path / "ran"
         (fake_host.bin / "sh").symlink_to(shutil.which(shell) or pytest.skip(f"no {shell}"))
-        for name in ("start", "pid"):
-            fake_host.write(
-                f"{fake_host.layout.jobs}/backup-1/{name}", payload.format(mark=marker) + " x.1\n"
-            )
+        payloads = [f"a[$(touch {marker})]", f"$(touch {marker})", "08", "9" * 30, "-1", ""]
+        for number, payload in enumerate(payloads):
+            for name in ("start", "pid"):
+                fake_host.write(f"{fake_host.layout.jobs}/backup-{number}/{name}", f"{payload} x.1\n")
         os.mkfifo(Path(fake_host.layout.resolve(fake_host.layout.jobs)) / "start")
         facts = self.run_full_probe(fake_host)
         assert not marker.exists() and facts.running_jobs == () and facts.etcdctl is not None
@@ -529,7 +530,7 @@ class TestProbes:
         assert certificate.path == str(certs / "etcd-peer-master-1.example.com.crt")
         assert certificate.not_after == pytest.approx(now + 30 * 86400, abs=60)
 
-    @pytest.mark.parametrize("days", [(-3, 300), (300, -3), (20, 300), (300,), (-3, -1)])
+    @parametrize_by_tier("days", [(-3, 300), (300, -3), (20, 300), (300,), (-3, -1)], quick=[0, 1])
     def test_ca_bundle_expires_with_its_longest_lived_certificate(
         self, fake_host: FakeHost, days: tuple[int, ...]
     ) -> None:

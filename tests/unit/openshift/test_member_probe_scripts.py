@@ -377,6 +377,7 @@ def test_connect_script_does_not_print_tls_session_secrets(tmp_path: Path) -> No
     assert client.connected and client.health is not None and client.health.body == '{"health":"true"}'
 
 
+@pytest.mark.tier("ci")
 def test_member_probe_reports_host_facts_when_the_container_runtime_hangs(tmp_path: Path) -> None:
     _write_stub(tmp_path, "crictl", "exec sleep 60")
     argv = build_member_script(Layout(root=str(tmp_path), sudo=()), 3)
@@ -405,7 +406,7 @@ def test_log_noise_does_not_push_out_the_panic_message(tmp_path: Path) -> None:
     assert [s.name for s in probe.signatures] == ["damaged"]
 
 
-def _probe_container(tmp_path: Path, logs: str) -> ContainerInfo:
+def _probe_container(tmp_path: Path, logs: str, seconds: int = 30) -> ContainerInfo:
     """Probe a running container for which ``crictl logs`` runs the given shell code."""
     _write_stub(
         tmp_path,
@@ -414,7 +415,9 @@ def _probe_container(tmp_path: Path, logs: str) -> ContainerInfo:
         f"logs) {logs};; esac",
     )
     probe = parse_member_probe(
-        _run_with_stubs(build_member_script(Layout(root=str(tmp_path), sudo=()), 1), tmp_path), "m", Layout()
+        _run_with_stubs(build_member_script(Layout(root=str(tmp_path), sudo=()), seconds), tmp_path),
+        "m",
+        Layout(),
     )
     assert probe.latest_container is not None
     return probe.latest_container
@@ -453,6 +456,7 @@ def test_wait_for_the_database_lock_is_detected_despite_later_connection_warning
     assert container.startup is StartupPhase.OPENING_DATABASE
 
 
+@pytest.mark.tier("ci")
 def test_partially_read_log_yields_no_lines_and_no_recognised_errors(tmp_path: Path) -> None:
-    container = _probe_container(tmp_path, "echo 'panic: crc mismatch'; exec sleep 60")
+    container = _probe_container(tmp_path, "echo 'panic: crc mismatch'; exec sleep 60", seconds=2)
     assert (container.last_lines, container.signatures) == ((), ())

@@ -20,6 +20,7 @@ from etcdtui.remote.command_wrapping import (
     wrap_with_timeout,
 )
 from tests.support.proc import has_exited
+from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import HANG_SECONDS, WAIT_TIMEOUT, poll_until
 
 
@@ -55,8 +56,8 @@ def test_shell_fallback_for_timeout_passes_through_io_and_exit_status():
     assert (result.returncode, result.stdout, result.stderr) == (7, b"in", b"err\n")
 
 
-@pytest.mark.parametrize("has_timeout", [True, False])
-@pytest.mark.parametrize("trap", ["", "trap '' TERM; "])
+@parametrize_by_tier("has_timeout", [True, False], quick=[1])
+@parametrize_by_tier("trap", ["", "trap '' TERM; "], quick=[0])
 def test_timeout_kills_the_command_and_its_children(has_timeout, trap, tmp_path):
     pid_file = tmp_path / "child"
     script = f'{trap}sleep 60 & echo $! >"$1"; cat "$2"'  # hangs like df on a lost NFS server

@@ -335,6 +335,7 @@ def wait_for_openssl_exit(needle: str) -> None:
     poll_until(lambda: not find_openssl_pids(needle), "openssl outlived its pipe")
 
 
+@pytest.mark.tier("ci")
 @pytest.mark.live
 def test_pipelined_requests_to_a_real_etcd_are_answered_in_order(
     cluster: EtcdCluster, runner: LocalRunner
@@ -398,6 +399,7 @@ def test_openssl_exits_when_its_stdin_is_closed(cluster: EtcdCluster) -> None:
     assert process.wait(WAIT_TIMEOUT) == 0
 
 
+@pytest.mark.tier("ci")
 @pytest.mark.live
 def test_real_connection_tls_and_command_failures_raise_specific_errors(
     cluster: EtcdCluster, runner: LocalRunner, tmp_path: Path

@@ -35,11 +35,13 @@ from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.lock import LockClaim, LockResult
 from etcdtui.remote.runner import CommandResult
 from tests.support.clusters.views import NOW, make_healthy_view, make_host_view
+from tests.support.tiers import parametrize_by_tier
+from tests.support.waiting import WAIT_TIMEOUT
 
-SHELLS = [name for name in ("dash", "bash", "busybox") if shutil.which(name)]
+# The hosts' sh is bash.
+SHELLS = ["bash", *(pytest.param(sh, marks=pytest.mark.tier("ci")) for sh in ("dash", "busybox"))]
 JANE = LockClaim("replace-2026-11-24-a", "jane@laptop", 'Replace "m3"', "prod")
 JOHN = LockClaim("replace-2026-11-24-b", "john@desk", "Replace m2", "prod")
-TIMEOUT = 10.0
 
 
 class ShellRunner(LocalRunner):
@@ -58,14 +60,16 @@ class ShellRunner(LocalRunner):
 
 @pytest.fixture(params=SHELLS)
 def runner(request: pytest.FixtureRequest):
+    if not shutil.which(request.param):
+        pytest.skip(f"no {request.param} on this machine")
     shell_runner = ShellRunner(request.param)
     yield shell_runner
     shell_runner.close()
 
 
 @pytest.fixture
-def jobs_dir(tmp_path: Path) -> str:
-    return str(tmp_path / "var" / "etcdtui")
+def layout(tmp_path: Path) -> Layout:
+    return make_layout(str(tmp_path / "var" / "etcdtui"))
 
 
 def make_layout(directory: str) -> Layout:
@@ -78,9 +82,9 @@ def backdate_lock(directory: str, seconds: float = LOCK_STALE_SECONDS + 60) -> N
     os.utime(path, (mtime, mtime))
 
 
-def test_second_acquirer_sees_who_holds_the_lock(runner: ShellRunner, jobs_dir: str) -> None:
-    assert lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT).result is LockResult.TAKEN
-    answer = lock.acquire_lock(runner, make_layout(jobs_dir), JOHN, TIMEOUT)
+def test_second_acquirer_sees_who_holds_the_lock(runner: ShellRunner, layout: Layout) -> None:
+    assert lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT).result is LockResult.TAKEN
+    answer = lock.acquire_lock(runner, layout, JOHN, WAIT_TIMEOUT)
     assert answer.result is LockResult.HELD
     held = answer.lock
     assert held is not None
@@ -91,129 +95,114 @@ def test_second_acquirer_sees_who_holds_the_lock(runner: ShellRunner, jobs_dir: 
         "prod",
     )
     assert held.age < 60 and held.seconds_since_refresh < 60 and not held.is_stale
-    assert os.listdir(jobs_dir) == ["lock"]  # no temporary files are left
-    assert stat.S_IMODE(os.stat(f"{jobs_dir}/lock").st_mode) == 0o600
-    assert stat.S_IMODE(os.stat(jobs_dir).st_mode) == 0o700
+    assert os.listdir(layout.jobs) == ["lock"]  # no temporary files are left
+    assert stat.S_IMODE(os.stat(f"{layout.jobs}/lock").st_mode) == 0o600
+    assert stat.S_IMODE(os.stat(layout.jobs).st_mode) == 0o700
 
 
-def test_same_run_reacquires_and_refreshes_its_stale_lock(runner: ShellRunner, jobs_dir: str) -> None:
-    lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
-    backdate_lock(jobs_dir)
-    answer = lock.acquire_lock(
-        runner, make_layout(jobs_dir), JANE, TIMEOUT
-    )  # after a kill -9, from another process
+def test_same_run_reacquires_and_refreshes_its_stale_lock(runner: ShellRunner, layout: Layout) -> None:
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
+    backdate_lock(layout.jobs)
+    answer = lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)  # after a kill -9, from another process
     assert answer.result is LockResult.MINE
     assert answer.lock is not None and not answer.lock.is_stale
 
 
-def test_run_id_that_only_shares_a_prefix_does_not_own_the_lock(runner: ShellRunner, jobs_dir: str) -> None:
-    lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
+def test_run_id_that_only_shares_a_prefix_does_not_own_the_lock(runner: ShellRunner, layout: Layout) -> None:
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     longer = LockClaim(JANE.run + "1", "jane@laptop", "x", "prod")
-    assert lock.acquire_lock(runner, make_layout(jobs_dir), longer, TIMEOUT).result is LockResult.HELD
+    assert lock.acquire_lock(runner, layout, longer, WAIT_TIMEOUT).result is LockResult.HELD
 
 
-def test_only_the_owner_can_refresh_the_lock(runner: ShellRunner, jobs_dir: str) -> None:
-    assert lock.refresh_lock(runner, make_layout(jobs_dir), JANE.run, TIMEOUT).result is LockResult.GONE
-    lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
-    backdate_lock(jobs_dir)
-    assert lock.refresh_lock(runner, make_layout(jobs_dir), JOHN.run, TIMEOUT).result is LockResult.HELD
-    refreshed = lock.refresh_lock(runner, make_layout(jobs_dir), JANE.run, TIMEOUT)
+def test_only_the_owner_can_refresh_the_lock(runner: ShellRunner, layout: Layout) -> None:
+    assert lock.refresh_lock(runner, layout, JANE.run, WAIT_TIMEOUT).result is LockResult.GONE
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
+    backdate_lock(layout.jobs)
+    assert lock.refresh_lock(runner, layout, JOHN.run, WAIT_TIMEOUT).result is LockResult.HELD
+    refreshed = lock.refresh_lock(runner, layout, JANE.run, WAIT_TIMEOUT)
     assert refreshed.result is LockResult.MINE
     assert refreshed.lock is not None and refreshed.lock.seconds_since_refresh < 60
 
 
-def test_only_the_owner_can_release_the_lock(runner: ShellRunner, jobs_dir: str) -> None:
-    lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
-    assert lock.release_lock(runner, make_layout(jobs_dir), JOHN.run, TIMEOUT).result is LockResult.HELD
-    assert lock.release_lock(runner, make_layout(jobs_dir), JANE.run, TIMEOUT).result is LockResult.GONE
-    assert lock.release_lock(runner, make_layout(jobs_dir), JANE.run, TIMEOUT).result is LockResult.GONE
-    assert os.listdir(jobs_dir) == []
-    assert lock.acquire_lock(runner, make_layout(jobs_dir), JOHN, TIMEOUT).result is LockResult.TAKEN
+def test_only_the_owner_can_release_the_lock(runner: ShellRunner, layout: Layout) -> None:
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
+    assert lock.release_lock(runner, layout, JOHN.run, WAIT_TIMEOUT).result is LockResult.HELD
+    assert lock.release_lock(runner, layout, JANE.run, WAIT_TIMEOUT).result is LockResult.GONE
+    assert lock.release_lock(runner, layout, JANE.run, WAIT_TIMEOUT).result is LockResult.GONE
+    assert os.listdir(layout.jobs) == []
+    assert lock.acquire_lock(runner, layout, JOHN, WAIT_TIMEOUT).result is LockResult.TAKEN
 
 
-def test_lock_that_is_not_stale_cannot_be_broken(runner: ShellRunner, jobs_dir: str) -> None:
-    lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
-    backdate_lock(jobs_dir, LOCK_STALE_SECONDS - 60)
+def test_lock_that_is_not_stale_cannot_be_broken(runner: ShellRunner, layout: Layout) -> None:
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
+    backdate_lock(layout.jobs, LOCK_STALE_SECONDS - 60)
     assert (
-        lock.break_stale_lock(runner, make_layout(jobs_dir), JOHN, JANE.run, "in my way", TIMEOUT).result
+        lock.break_stale_lock(runner, layout, JOHN, JANE.run, "in my way", WAIT_TIMEOUT).result
         is LockResult.HELD
     )
-    assert lock.refresh_lock(runner, make_layout(jobs_dir), JANE.run, TIMEOUT).result is LockResult.MINE
+    assert lock.refresh_lock(runner, layout, JANE.run, WAIT_TIMEOUT).result is LockResult.MINE
 
 
-def test_stale_lock_is_broken_and_the_reason_is_recorded(runner: ShellRunner, jobs_dir: str) -> None:
-    lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
-    backdate_lock(jobs_dir)
-    answer = lock.break_stale_lock(
-        runner, make_layout(jobs_dir), JOHN, JANE.run, 'Jane\'s laptop "died"', TIMEOUT
-    )
+def test_stale_lock_is_broken_and_the_reason_is_recorded(runner: ShellRunner, layout: Layout) -> None:
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
+    backdate_lock(layout.jobs)
+    answer = lock.break_stale_lock(runner, layout, JOHN, JANE.run, 'Jane\'s laptop "died"', WAIT_TIMEOUT)
     assert answer.result is LockResult.TAKEN
     assert answer.lock is not None and answer.lock.break_reason == 'Jane\'s laptop "died"'
-    assert lock.refresh_lock(runner, make_layout(jobs_dir), JANE.run, TIMEOUT).result is LockResult.HELD
-    assert os.listdir(jobs_dir) == ["lock"]
+    assert lock.refresh_lock(runner, layout, JANE.run, WAIT_TIMEOUT).result is LockResult.HELD
+    assert os.listdir(layout.jobs) == ["lock"]
 
 
 def test_lock_can_be_taken_over_only_by_naming_the_run_that_holds_it(
-    runner: ShellRunner, jobs_dir: str
+    runner: ShellRunner, layout: Layout
 ) -> None:
-    lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
-    answer = lock.take_over_lock(runner, make_layout(jobs_dir), JOHN, JANE.run, TIMEOUT)
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
+    answer = lock.take_over_lock(runner, layout, JOHN, JANE.run, WAIT_TIMEOUT)
     assert answer.result is LockResult.TAKEN
     assert answer.lock is not None and (answer.lock.run, answer.lock.break_reason) == (JOHN.run, "")
-    assert (
-        lock.take_over_lock(runner, make_layout(jobs_dir), JANE, "another", TIMEOUT).result is LockResult.HELD
-    )
-    assert os.listdir(jobs_dir) == ["lock"]
+    assert lock.take_over_lock(runner, layout, JANE, "another", WAIT_TIMEOUT).result is LockResult.HELD
+    assert os.listdir(layout.jobs) == ["lock"]
 
 
 def test_stale_lock_is_not_broken_if_its_holder_is_not_the_expected_run(
-    runner: ShellRunner, jobs_dir: str
+    runner: ShellRunner, layout: Layout
 ) -> None:
-    lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
-    backdate_lock(jobs_dir)
-    answer = lock.break_stale_lock(
-        runner, make_layout(jobs_dir), JOHN, "replace-of-somebody-else", "why not", TIMEOUT
-    )
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
+    backdate_lock(layout.jobs)
+    answer = lock.break_stale_lock(runner, layout, JOHN, "replace-of-somebody-else", "why not", WAIT_TIMEOUT)
     assert answer.result is LockResult.HELD
     assert answer.lock is not None and answer.lock.run == JANE.run
 
 
-def test_breaking_a_lock_that_was_already_released_acquires_it(runner: ShellRunner, jobs_dir: str) -> None:
-    os.makedirs(jobs_dir, mode=0o700)
-    assert (
-        lock.break_stale_lock(runner, make_layout(jobs_dir), JOHN, JANE.run, "x", TIMEOUT).result
-        is LockResult.TAKEN
-    )
+def test_breaking_a_lock_that_was_already_released_acquires_it(runner: ShellRunner, layout: Layout) -> None:
+    os.makedirs(layout.jobs, mode=0o700)
+    assert lock.break_stale_lock(runner, layout, JOHN, JANE.run, "x", WAIT_TIMEOUT).result is LockResult.TAKEN
 
 
-@pytest.mark.parametrize("text", ["", "garbage", '{"run": 7}', "\x00\xff"])
+@parametrize_by_tier("text", ["", "garbage", '{"run": 7}', "\x00\xff"], quick=[0, 3])
 def test_unreadable_lock_file_counts_as_held_until_it_is_stale(
-    runner: ShellRunner, jobs_dir: str, text: str
+    runner: ShellRunner, layout: Layout, text: str
 ) -> None:
-    os.makedirs(jobs_dir, mode=0o700)
-    Path(jobs_dir, "lock").write_bytes(text.encode("latin-1"))
-    answer = lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
+    os.makedirs(layout.jobs, mode=0o700)
+    Path(layout.jobs, "lock").write_bytes(text.encode("latin-1"))
+    answer = lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     assert answer.result is LockResult.HELD
     assert answer.lock is not None and answer.lock.run == ""
     assert "unreadable lock" in answer.lock.description
+    assert lock.break_stale_lock(runner, layout, JANE, "", "nobody's", WAIT_TIMEOUT).result is LockResult.HELD
+    backdate_lock(layout.jobs)
     assert (
-        lock.break_stale_lock(runner, make_layout(jobs_dir), JANE, "", "nobody's", TIMEOUT).result
-        is LockResult.HELD
-    )
-    backdate_lock(jobs_dir)
-    assert (
-        lock.break_stale_lock(runner, make_layout(jobs_dir), JANE, "", "nobody's", TIMEOUT).result
-        is LockResult.TAKEN
+        lock.break_stale_lock(runner, layout, JANE, "", "nobody's", WAIT_TIMEOUT).result is LockResult.TAKEN
     )
 
 
-def test_concurrent_attempts_to_acquire_the_lock_have_a_single_winner(jobs_dir: str) -> None:
+def test_concurrent_attempts_to_acquire_the_lock_have_a_single_winner(layout: Layout) -> None:
     runner = LocalRunner("masternode1")
     results: list[LockResult] = []
 
     def acquire(number: int) -> None:
         claim = LockClaim(f"run-{number}", "jane@laptop", "x", "prod")
-        results.append(lock.acquire_lock(runner, make_layout(jobs_dir), claim, TIMEOUT).result)
+        results.append(lock.acquire_lock(runner, layout, claim, WAIT_TIMEOUT).result)
 
     threads = [threading.Thread(target=acquire, args=(n,)) for n in range(8)]
     for thread in threads:
@@ -224,21 +213,21 @@ def test_concurrent_attempts_to_acquire_the_lock_have_a_single_winner(jobs_dir: 
     assert sorted(results) == [LockResult.HELD] * 7 + [LockResult.TAKEN]
 
 
-def test_concurrent_attempts_to_break_a_stale_lock_have_a_single_winner(jobs_dir: str) -> None:
+def test_concurrent_attempts_to_break_a_stale_lock_have_a_single_winner(layout: Layout) -> None:
     runner = LocalRunner("masternode1")
-    lock.acquire_lock(runner, make_layout(jobs_dir), JANE, TIMEOUT)
-    backdate_lock(jobs_dir)
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
+    backdate_lock(layout.jobs)
 
     def break_lock(number: int) -> None:
         claim = LockClaim(f"run-{number}", "john@desk", "x", "prod")
-        lock.break_stale_lock(runner, make_layout(jobs_dir), claim, JANE.run, "x", TIMEOUT)
+        lock.break_stale_lock(runner, layout, claim, JANE.run, "x", WAIT_TIMEOUT)
 
     threads = [threading.Thread(target=break_lock, args=(n,)) for n in range(6)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
-    results = [lock.refresh_lock(runner, make_layout(jobs_dir), f"run-{n}", TIMEOUT).result for n in range(6)]
+    results = [lock.refresh_lock(runner, layout, f"run-{n}", WAIT_TIMEOUT).result for n in range(6)]
     runner.close()
     assert sorted(results) == [LockResult.HELD] * 5 + [LockResult.MINE]
 
@@ -248,22 +237,22 @@ def test_world_writable_or_symlinked_lock_directory_is_refused(runner: ShellRunn
     open_to_all.mkdir()
     open_to_all.chmod(0o777)
     with pytest.raises(CommandFailed, match=r"masternode1 cannot be locked: .*others may write into it"):
-        lock.acquire_lock(runner, make_layout(str(open_to_all)), JANE, TIMEOUT)
+        lock.acquire_lock(runner, make_layout(str(open_to_all)), JANE, WAIT_TIMEOUT)
     link = tmp_path / "link"
     link.symlink_to(tmp_path)
     with pytest.raises(CommandFailed, match="symbolic link"):
-        lock.acquire_lock(runner, make_layout(f"{link}/"), JANE, TIMEOUT)
+        lock.acquire_lock(runner, make_layout(f"{link}/"), JANE, WAIT_TIMEOUT)
 
 
 def test_shell_code_in_the_owner_or_title_is_not_executed(
-    runner: ShellRunner, jobs_dir: str, tmp_path: Path
+    runner: ShellRunner, layout: Layout, tmp_path: Path
 ) -> None:
     marker = tmp_path / "ran"
     evil = LockClaim(JANE.run, f"$(touch {marker})", f"`touch {marker}`'; touch {marker} #%s%n", "prod")
-    answer = lock.acquire_lock(runner, make_layout(jobs_dir), evil, TIMEOUT)
+    answer = lock.acquire_lock(runner, layout, evil, WAIT_TIMEOUT)
     assert answer.lock is not None and answer.lock.title == evil.title
     assert not marker.exists()
-    assert json.loads(Path(jobs_dir, "lock").read_text())["run"] == JANE.run
+    assert json.loads(Path(layout.jobs, "lock").read_text())["run"] == JANE.run
 
 
 @pytest.mark.parametrize("run", ["", "a b", "../x", '"', "*", "a" * 200])
@@ -272,7 +261,7 @@ def test_invalid_run_id_is_refused(run: str) -> None:
         LockClaim(run, "jane", "x", "prod")
 
 
-def test_unexpected_host_output_raises_an_error(jobs_dir: str) -> None:
+def test_unexpected_host_output_raises_an_error(layout: Layout) -> None:
     class BannerOnlyRunner(LocalRunner):
         def run(
             self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = 0
@@ -280,7 +269,7 @@ def test_unexpected_host_output_raises_an_error(jobs_dir: str) -> None:
             return CommandResult(tuple(argv), 0, b"Welcome to masternode1!\n", b"")
 
     with pytest.raises(UnexpectedOutput, match="masternode1 returned an unreadable lock status"):
-        lock.acquire_lock(BannerOnlyRunner("masternode1"), make_layout(jobs_dir), JANE, TIMEOUT)
+        lock.acquire_lock(BannerOnlyRunner("masternode1"), layout, JANE, WAIT_TIMEOUT)
 
 
 @pytest.mark.parametrize("line", ["", "x", "1 ", " "])
@@ -302,12 +291,12 @@ class TestLockVisibility:
 
     def probe_lock(self, runner: ShellRunner, root: Path) -> Lock | None:
         layout = Layout(root=str(root), sudo=())
-        result = runner.run(build_full_probe_script(layout), timeout=TIMEOUT)
+        result = runner.run(build_full_probe_script(layout), timeout=WAIT_TIMEOUT)
         return parse_full_probe(result.stdout, RequestTimes(time.time(), time.time()), "masternode1").lock
 
     def test_host_probe_reports_the_lock(self, runner: ShellRunner, tmp_path: Path) -> None:
         assert self.probe_lock(runner, tmp_path) is None
-        lock.acquire_lock(runner, make_layout(f"{tmp_path}/var/tmp/etcdtui"), JANE, TIMEOUT)
+        lock.acquire_lock(runner, make_layout(f"{tmp_path}/var/tmp/etcdtui"), JANE, WAIT_TIMEOUT)
         probed = self.probe_lock(runner, tmp_path)
         assert probed is not None and (probed.run, probed.owner) == (JANE.run, "jane@laptop")
 

@@ -26,6 +26,8 @@ OTHER_UIDS = sorted({user.pw_uid for user in pwd.getpwall() if user.pw_uid > 0})
 if os.getuid() != 0 or len(OTHER_UIDS) < 3:
     pytest.skip("needs root, and three other users to act as", allow_module_level=True)
 
+pytestmark = pytest.mark.tier("ci")  # the README's command does not run as root
+
 USERS = {"debug pod": 0, "core": OTHER_UIDS[0], "second user": OTHER_UIDS[1]}
 UNPRIVILEGED_UID = OTHER_UIDS[2]
 JANE = LockClaim("replace-a", "jane@laptop", "Replace m3", "prod")

@@ -32,6 +32,7 @@ def test_every_script_passes_the_syntax_check_of_each_shell(shell):
         assert (completed.returncode, completed.stderr) == (0, ""), file
 
 
+@pytest.mark.tier("ci")
 @pytest.mark.skipif(not shutil.which("shellcheck"), reason="shellcheck is not installed")
 def test_shellcheck_reports_no_warnings():
     completed = subprocess.run(

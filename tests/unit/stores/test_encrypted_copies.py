@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -26,6 +26,7 @@ from tests.support.backups.backup_sandbox import BACKUP_FILE_NAMES, BackupSandbo
 from tests.support.backups.backup_sandbox import sandbox as sandbox  # a fixture
 from tests.support.backups.encrypted_sandbox import IDENTITY, PUBLIC_KEY, EncryptedSandbox
 from tests.support.backups.listed_copies import make_manifest
+from tests.support.tiers import parametrize_by_tier
 
 DATA = b"a database" * 40_000
 
@@ -104,11 +105,16 @@ class FullStore(DirectoryStore):
 
 
 @pytest.fixture
-def uploaded(sandbox: BackupSandbox) -> Iterator[EncryptedSandbox]:
-    (sandbox.root / "sealed").mkdir()
-    environment = EncryptedSandbox(sandbox.root / "sealed")
-    assert environment.take_backup()[0].ending is Ending.DONE and environment.manifests_match_store()
-    yield environment
+def uploaded(sandbox: BackupSandbox) -> EncryptedSandbox:
+    return EncryptedSandbox.with_backup(sandbox.root)
+
+
+def test_store_gets_only_encrypted_files_and_a_manifest_that_lists_them(uploaded: EncryptedSandbox) -> None:
+    assert set(uploaded.store_copy.iterdir()) == {*uploaded.encrypted_files, uploaded.store_manifest_path}
+    assert uploaded.manifests_match_store() and not list(uploaded.local_copy.glob(".*.age"))
+    (uploaded.root / "identity").write_text(str(IDENTITY))
+    decrypted = decrypt_file(uploaded.encrypted_files[0], uploaded.root / "back", uploaded.root / "identity")
+    assert decrypted.sha256 == manifests.load_manifest(uploaded.local_copy)[1].snapshot.sha256
 
 
 @pytest.mark.parametrize("without_local_copy", [False, True])
@@ -133,7 +139,7 @@ def test_objects_uploaded_before_their_manifest_are_not_sent_again(uploaded: Enc
     assert uploaded.manifests_match_store()
 
 
-@pytest.mark.parametrize("damaged", [0, 1])
+@parametrize_by_tier("damaged", [0, 1], quick=[0])
 @pytest.mark.parametrize("damage", [lambda b: b[:-1], lambda b: b[:-1] + bytes([b[-1] ^ 1]), None])
 @pytest.mark.parametrize("without_local_copy", [False, True])
 def test_only_the_corrupt_object_is_uploaded_again_and_the_manifest_is_updated(

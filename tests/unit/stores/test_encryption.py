@@ -247,6 +247,7 @@ def test_changed_recipients_do_not_reuse_the_earlier_ciphertext(plain_file, tmp_
     assert len(set(paths)) == 2
 
 
+@pytest.mark.tier("ci")
 def test_memory_use_does_not_grow_with_file_size(tmp_path):
     """A file sixteen times as large needs no more memory."""
     code = """

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 import types
 
@@ -12,6 +13,12 @@ from etcdtui.stores.http import find_login, make_status_error
 from etcdtui.stores.nexus import NexusStore
 
 URL = "https://nexus.example.com/repository/etcd"
+
+
+@pytest.fixture(autouse=True)
+def ignore_system_certificates(monkeypatch):
+    """Loading them takes a tenth of a second for each store."""
+    monkeypatch.setenv("SSL_CERT_FILE", os.devnull)
 
 
 @pytest.mark.parametrize(

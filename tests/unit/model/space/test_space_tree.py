@@ -15,8 +15,9 @@ from etcdtui.model.space.nodes import NodeType, SortOrder, SpaceNode
 from etcdtui.model.space.position import TreePosition
 from etcdtui.model.space.tree import Grouping, SpaceTree, build_tree, find_path
 from tests.support.sample_inventories import DELETED, Revisions, make_ci_cluster, make_inventory
+from tests.support.tiers import parametrize_by_tier
 
-SEEDS = range(25)
+with_seeds = parametrize_by_tier("seed", range(25), quick=range(5))
 SUMMED_FIELDS = ("size", "history", "objects", "rewrites", "growth")
 PREFIXES = (
     *(f"/kubernetes.io/secrets/{namespace}/" for namespace in ("a", "b")),
@@ -62,7 +63,7 @@ def open_path(tree: SpaceTree, *names: str) -> TreePosition:
 
 
 @pytest.mark.parametrize("max_keys", [10_000, 40])
-@pytest.mark.parametrize("seed", SEEDS)
+@with_seeds
 def test_children_add_up_to_their_parent_and_roots_to_the_database(seed: int, max_keys: int) -> None:
     rng = random.Random(seed)
     revisions, earlier_revisions = make_random_revisions(rng), make_random_revisions(rng)
@@ -86,7 +87,7 @@ def test_children_add_up_to_their_parent_and_roots_to_the_database(seed: int, ma
 
 
 @pytest.mark.parametrize("max_keys", [10_000, 40])
-@pytest.mark.parametrize("seed", SEEDS)
+@with_seeds
 def test_each_listed_object_has_its_true_size_and_growth_or_an_unknown_growth(
     seed: int, max_keys: int
 ) -> None:
@@ -108,7 +109,7 @@ def test_each_listed_object_has_its_true_size_and_growth_or_an_unknown_growth(
             }
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@with_seeds
 def test_presorted_rows_equal_those_sorted_on_demand(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     inventory = make_inventory(make_random_revisions(random.Random(seed)))
     on_demand = TreePosition.at_root(build_tree(inventory)).with_next_grouping().with_next_grouping()
@@ -123,7 +124,7 @@ def test_presorted_rows_equal_those_sorted_on_demand(seed: int, monkeypatch: pyt
         assert values == sorted(values, reverse=order is not SortOrder.NAME)
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@with_seeds
 def test_filtered_rows_are_the_matching_ones_in_the_same_order_and_can_be_found(
     seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -10,13 +10,15 @@ import yaml
 
 from etcdtui.openshift.objects.yaml_writer import dump_yaml
 from tests.support.random_json import make_text, make_value
+from tests.support.tiers import parametrize_by_tier
 
 
+@parametrize_by_tier("rounds", [200, 1500], quick=[0])
 @pytest.mark.parametrize("loader", ["SafeLoader", "CSafeLoader"])
-def test_random_documents_are_loaded_unchanged_and_have_no_hidden_characters(loader):
+def test_random_documents_are_loaded_unchanged_and_have_no_hidden_characters(loader, rounds):
     """ETCDTUI_FUZZ sets the number of rounds."""
     rng = random.Random(37)
-    for _ in range(int(os.environ.get("ETCDTUI_FUZZ", 1500))):
+    for _ in range(int(os.environ.get("ETCDTUI_FUZZ", rounds))):
         bodies = [{make_text(rng): make_value(rng) for _ in range(rng.randrange(4))} for _ in range(2)]
         text = "---\n".join(map(dump_yaml, bodies))
         loaded = list(yaml.load_all(text, getattr(yaml, loader, yaml.SafeLoader)))

@@ -2,25 +2,37 @@
 
 from __future__ import annotations
 
+import random
 import stat
 from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from threading import Thread
 
 import pytest
 
-from etcdtui.errors import Unreachable
+from etcdtui.errors import CommandFailed, NotAllowed, Unreachable
 from etcdtui.guidance.current_hints import use_hint_style
-from etcdtui.local_files import PART_SUFFIX
-from etcdtui.model.backups.host_files import BackupSet, ListedFile
-from etcdtui.model.backups.locations import LOCAL_MACHINE
+from etcdtui.local_files import (
+    PART_SUFFIX,
+    PartialFile,
+    ensure_private_directory,
+    lock_directory,
+    write_file_atomically,
+)
+from etcdtui.model.backups import origin
+from etcdtui.model.backups.host_files import BackupSet, ListedFile, group_files_into_sets
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
+from etcdtui.model.backups.origin import Origin, OriginVerdict
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.backup import manifests
+from etcdtui.procedures.backup import download, manifests, upload_plan
 from etcdtui.procedures.backup.decision import BackupPaths
 from etcdtui.procedures.backup.download import _estimate_time_taken, verify_local_backup
+from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.backup.verified_copies import describe_copy_locations
 from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
@@ -39,13 +51,28 @@ from tests.support.backups.backup_sandbox import (
     download_again,
     hash_backup_files,
     make_small_cluster_view,
+    plan_download,
+    react_to_step,
     record_failed_rehearsal,
 )
+from tests.support.backups.backup_sandbox import backed_up as backed_up  # a fixture
 from tests.support.backups.backup_sandbox import sandbox as sandbox  # a fixture
+from tests.support.backups.listed_copies import (
+    make_forced_copy,
+    make_local_copy,
+    make_view_with_copies,
+    stamp_after_days,
+)
 from tests.support.backups.sample_archive import VALID_ARCHIVE, make_resources_archive
 from tests.support.backups.snapshot_files import OPENSHIFT_SNAPSHOT, SNAPSHOT_OPENSHIFT_ID, damage_randomly
-from tests.support.procedures.fakes import FakeContext, FakeDecision, FakeUser, run_procedure
+from tests.support.procedures.fakes import (
+    FakeContext,
+    FakeDecision,
+    make_plan_without_history,
+    run_procedure,
+)
 from tests.support.records import rebuild_from_record
+from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
 
 
@@ -57,11 +84,7 @@ def test_backup_has_identical_files_and_a_manifest_in_every_location(sandbox: Ba
         *BACKUP_FILE_NAMES,
         f"snapshot_{STAMP}{MANIFEST_SUFFIX}",
     }
-    assert (
-        hash_backup_files(sandbox.local_copy)
-        == hash_backup_files(sandbox.store_copy)
-        == hash_backup_files(sandbox.host_directory)
-    )
+    assert sandbox.has_identical_copies()
     modes = {
         stat.S_IMODE(p.stat().st_mode)
         for p in (*sandbox.local_copy.iterdir(), *sandbox.host_directory.iterdir())
@@ -75,8 +98,6 @@ def test_backup_has_identical_files_and_a_manifest_in_every_location(sandbox: Ba
 
 
 def test_corrupt_snapshot_gets_no_manifest_and_is_not_uploaded(sandbox: BackupSandbox) -> None:
-    import random
-
     sandbox.snapshot = damage_randomly(SNAPSHOT, random.Random(7))
     finished, _ = sandbox.take_backup(UserAnswer(UserChoice.STOP))
     assert finished.ending is not Ending.DONE
@@ -84,12 +105,13 @@ def test_corrupt_snapshot_gets_no_manifest_and_is_not_uploaded(sandbox: BackupSa
     assert not list(sandbox.store_directory.rglob("*"))
 
 
-def test_verified_backup_that_becomes_corrupt_loses_its_manifest(sandbox: BackupSandbox) -> None:
-    sandbox.take_backup()
-    snapshot = sandbox.local_copy / BACKUP_FILE_NAMES[0]
+def test_verified_backup_that_becomes_corrupt_loses_its_manifest(backed_up: BackupSandbox) -> None:
+    snapshot = backed_up.local_copy / BACKUP_FILE_NAMES[0]
     content = snapshot.read_bytes()
     snapshot.write_bytes(content[:4096] + bytes([content[4096] ^ 1]) + content[4097:])
-    work = verify_local_backup(lambda context: BackupPaths.for_backup(sandbox.backup_locations, STAMP, HOST))
+    work = verify_local_backup(
+        lambda context: BackupPaths.for_backup(backed_up.backup_locations, STAMP, HOST)
+    )
     step = Step(
         key="prove",
         title="Verify the files",
@@ -98,11 +120,11 @@ def test_verified_backup_that_becomes_corrupt_loses_its_manifest(sandbox: Backup
     )
     procedure = Procedure("test", "test-1", "prod", "Verify again", FakeDecision(), (step,), ())
     finished, human = run_procedure(
-        procedure, Journal(sandbox.root / "other"), UserAnswer(UserChoice.STOP), context=sandbox.context
+        procedure, Journal(backed_up.root / "other"), UserAnswer(UserChoice.STOP), context=backed_up.context
     )
     assert finished.ending is not Ending.DONE
     assert "no longer counts as verified. Its manifest was renamed" in human.questions[0].message
-    assert not list(sandbox.local_copy.glob(f"*{MANIFEST_SUFFIX}"))
+    assert not list(backed_up.local_copy.glob(f"*{MANIFEST_SUFFIX}"))
 
 
 def test_snapshot_of_another_cluster_is_refused(
@@ -126,17 +148,11 @@ def test_unreachable_store_can_be_skipped_and_is_named_in_the_result(sandbox: Ba
     assert finished.ending is Ending.DONE
     assert "connection refused" in human.questions[0].message
     assert "It is NOT in “nexus”. The upload is offered again at the next start." in finished.message
-    assert (
-        hash_backup_files(sandbox.local_copy)
-        == hash_backup_files(sandbox.store_copy)
-        == hash_backup_files(sandbox.host_directory)
-    )
+    assert sandbox.has_identical_copies()
 
 
 def upload_to_share(ground: BackupSandbox) -> Finished:
     """Upload the local backup to the store “share”, as offered when a store lacks it."""
-    from etcdtui.procedures.backup import upload_plan
-
     backup = next(b for b in ground.context.refresh_backup_listings(0.0).known_backups if b.is_verified)
     ground.context.backup_locations = ground.backup_locations
     procedure = upload_plan.plan_upload(ground.backup_locations, backup, ["share"], procedure_id="upload-2")
@@ -158,30 +174,29 @@ def test_upload_result_lists_only_copies_that_still_exist_in_full(sandbox: Backu
 
 
 def test_store_copy_is_not_counted_if_the_store_is_unreachable_or_lacks_the_manifest(
-    sandbox: BackupSandbox,
+    backed_up: BackupSandbox,
 ) -> None:
     def describe_copies() -> str:
-        manifest = manifests.load_manifest(sandbox.local_copy)[1]
+        manifest = manifests.load_manifest(backed_up.local_copy)[1]
         return describe_copy_locations(
-            sandbox.context.refresh_backup_listings(0.0), sandbox.backup_locations, manifest, ["share"]
+            backed_up.context.refresh_backup_listings(0.0), backed_up.backup_locations, manifest, ["share"]
         )
 
-    sandbox.take_backup()
-    sandbox.context.unreachable_locations = ("share",)
+    backed_up.context.unreachable_locations = ("share",)
     # each file is checked in the store
     assert describe_copies() == "stored on masternode2, here and in “share”: 3 copies."
-    sandbox.stores["share"] = lambda: UnreachableStore("share", sandbox.store_directory)
+    backed_up.stores["share"] = lambda: UnreachableStore("share", backed_up.store_directory)
     assert describe_copies() == (
         "stored on masternode2 and here: 2 copies. "
         "share is not responding, so it may or may not have the backup."
     )
-    sandbox.context.unreachable_locations = ()
-    sandbox.stores["share"] = lambda: DirectoryStore("share", sandbox.store_directory)
-    next(sandbox.store_copy.glob(f"*{MANIFEST_SUFFIX}")).unlink()
+    backed_up.context.unreachable_locations = ()
+    backed_up.stores["share"] = lambda: DirectoryStore("share", backed_up.store_directory)
+    next(backed_up.store_copy.glob(f"*{MANIFEST_SUFFIX}")).unlink()
     assert (
         "stored on masternode2 and here: 2 copies. share has the files but no manifest" in describe_copies()
     )
-    for path in sandbox.store_copy.iterdir():
+    for path in backed_up.store_copy.iterdir():
         path.unlink()
     assert "It is NOT in “share”. The upload is offered again at the next start." in describe_copies()
 
@@ -206,25 +221,16 @@ def test_upload_succeeds_on_retry_when_the_store_is_back(sandbox: BackupSandbox)
     )
 
 
-@pytest.mark.parametrize("step", ["bring", "prove", "store share", "manifest"])
+@parametrize_by_tier("step", ["bring", "prove", "store share", "manifest"], quick=[0, 2])
 def test_backup_interrupted_at_any_step_resumes_without_a_second_snapshot(
     sandbox: BackupSandbox, step: str
 ) -> None:
-    human = FakeUser()
-
-    def is_step_started(event: object) -> bool:
-        return getattr(event, "step", "") == step and str(getattr(event, "state", "")) == "running"
-
-    human.reactions.append((is_step_started, lambda engine: engine.leave()))
+    human = react_to_step(step, "running", lambda engine: engine.leave())
     first, _ = sandbox.take_backup(user=human)
     assert first.ending is Ending.STOPPED
     finished, _ = sandbox.resume()
     assert finished.ending is Ending.DONE
-    assert (
-        hash_backup_files(sandbox.local_copy)
-        == hash_backup_files(sandbox.store_copy)
-        == hash_backup_files(sandbox.host_directory)
-    )
+    assert sandbox.has_identical_copies()
     assert len(sandbox.jobs.started) == 1
 
 
@@ -260,16 +266,11 @@ def test_backup_names_a_rehearsal_as_the_next_step_if_there_has_been_none(
 
 
 def test_download_fails_when_the_backup_was_deleted_from_the_host(sandbox: BackupSandbox) -> None:
-    human = FakeUser(UserAnswer(UserChoice.STOP))
-
-    def is_step_started(event: object) -> bool:
-        return getattr(event, "step", "") == "bring" and str(getattr(event, "state", "")) == "running"
-
-    human.reactions.append(
-        (
-            is_step_started,
-            lambda engine: [(sandbox.host_directory / name).unlink() for name in BACKUP_FILE_NAMES],
-        )
+    human = react_to_step(
+        "bring",
+        "running",
+        lambda engine: [(sandbox.host_directory / name).unlink() for name in BACKUP_FILE_NAMES],
+        UserAnswer(UserChoice.STOP),
     )
     finished, _ = sandbox.take_backup(user=human)
     assert finished.ending is Ending.FAILED
@@ -277,8 +278,6 @@ def test_download_fails_when_the_backup_was_deleted_from_the_host(sandbox: Backu
 
 
 def test_download_fails_while_another_process_writes_the_same_file(sandbox: BackupSandbox) -> None:
-    from etcdtui.local_files import PartialFile, ensure_private_directory
-
     ensure_private_directory(sandbox.local_copy)
     with PartialFile(sandbox.local_copy / BACKUP_FILE_NAMES[0]) as other:
         other.write(b"somebody else's")
@@ -288,10 +287,6 @@ def test_download_fails_while_another_process_writes_the_same_file(sandbox: Back
 
 
 def test_skipped_upload_can_be_completed_later(sandbox: BackupSandbox) -> None:
-    from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
-    from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy
-    from etcdtui.procedures.backup import upload_plan
-
     sandbox.stores = {"share": lambda: UnreachableStore("share", sandbox.store_directory)}
     sandbox.take_backup(UserAnswer(UserChoice.SKIP, "it is down"))
     assert not list(sandbox.store_directory.rglob("*.db"))
@@ -315,97 +310,22 @@ def test_skipped_upload_can_be_completed_later(sandbox: BackupSandbox) -> None:
     assert hash_backup_files(sandbox.local_copy) == hash_backup_files(sandbox.store_copy)
 
 
-def test_encrypted_upload_decrypts_to_the_original_snapshot(
-    sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    pyrage = pytest.importorskip("pyrage")
-    from etcdtui.stores.directory import DirectorySettings
-    from etcdtui.stores.encryption import decrypt_file
-    from etcdtui.stores.factory import Encryption, StoreConfig, _make_encryptor
-
-    identity = pyrage.x25519.Identity.generate()
-    encryption = Encryption((str(identity.to_public()),))
-    encryptor = _make_encryptor(
-        StoreConfig("share", DirectorySettings(sandbox.store_directory), encryption=encryption)
-    )
-    store = ConfiguredStore(
-        "share", lambda: DirectoryStore("share", sandbox.store_directory), encrypt=encryptor
-    )
-    procedure = sandbox.plan_backup()
-    sandbox.context.backup_locations = replace(sandbox.backup_locations, stores=(store,))
-    finished, _ = run_procedure(
-        procedure, Journal(sandbox.root / "journal"), context=sandbox.context, jobs=sandbox.jobs
-    )
-    assert finished.ending is Ending.DONE
-    assert set(hash_backup_files(sandbox.store_copy)) == {
-        f"{BACKUP_FILE_NAMES[0]}.age",
-        f"{BACKUP_FILE_NAMES[1]}.age",
-        f"snapshot_{STAMP}{MANIFEST_SUFFIX}",
-    }
-    assert not list(sandbox.local_copy.glob(".*.age"))
-    _, manifest = manifests.load_manifest(sandbox.local_copy)
-    (copy,) = (copy for copy in manifest.copies if copy.location_name == "share")
-    encrypted_digests = {
-        name: digest
-        for name, digest in hash_backup_files(sandbox.store_copy).items()
-        if name.endswith(".age")
-    }
-    assert {file.name: file.sha256 for file in copy.encrypted} == encrypted_digests
-    key = sandbox.root / "identity"
-    key.write_text(str(identity))
-    decrypted = decrypt_file(
-        sandbox.store_copy / f"{BACKUP_FILE_NAMES[0]}.age", sandbox.root / "opened.db", key
-    )
-    assert decrypted.sha256 == manifest.snapshot.sha256
-
-
 def test_existing_backup_on_a_host_is_downloaded_verified_and_uploaded(sandbox: BackupSandbox) -> None:
-    from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
-    from etcdtui.procedures.backup import download_plan
-
     sandbox.write_backup_files()
-    files = [
-        ListedFile(HOST, str(sandbox.host_directory), p.name, p.stat().st_size, 1.0)
-        for p in sandbox.host_directory.iterdir()
-    ]
-    (file_set,) = group_files_into_sets(files)
-    plan = download_plan.plan_download(
-        make_small_cluster_view(),
-        lambda _: sandbox.layout,
-        sandbox.backup_locations,
-        file_set,
-        procedure_id="bring-1",
-    )
+    plan = plan_download(sandbox)
     rebuilt = rebuild_from_record(plan)
     assert [(s.key, s.host) for s in rebuilt.steps] == [(s.key, s.host) for s in plan.steps]
-    sandbox.context.backup_locations = sandbox.backup_locations
     finished, _ = run_procedure(plan, Journal(sandbox.root / "journal"), context=sandbox.context)
     assert finished.ending is Ending.DONE
-    assert (
-        hash_backup_files(sandbox.local_copy)
-        == hash_backup_files(sandbox.store_copy)
-        == hash_backup_files(sandbox.host_directory)
-    )
+    assert sandbox.has_identical_copies()
     _, manifest = manifests.load_manifest(sandbox.local_copy)
     assert manifest.openshift_version == manifest.etcd_version == ""
 
 
 def test_download_of_an_incomplete_backup_is_refused(sandbox: BackupSandbox) -> None:
-    from etcdtui.errors import NotAllowed
-    from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
-    from etcdtui.procedures.backup import download_plan
-
-    (incomplete,) = group_files_into_sets(
-        [ListedFile(HOST, str(sandbox.host_directory), BACKUP_FILE_NAMES[0], 512 + 32, 1.0)]
-    )
+    (sandbox.host_directory / BACKUP_FILE_NAMES[0]).write_bytes(SNAPSHOT)
     with pytest.raises(NotAllowed, match="is incomplete"):
-        download_plan.plan_download(
-            make_small_cluster_view(),
-            lambda _: sandbox.layout,
-            sandbox.backup_locations,
-            incomplete,
-            procedure_id="bring-2",
-        )
+        plan_download(sandbox)
 
 
 def test_partial_file_from_an_interrupted_upload_is_replaced(sandbox: BackupSandbox) -> None:
@@ -445,29 +365,24 @@ class SwitchableHost(LocalRunner):
 
 
 def test_backup_completes_when_the_host_fails_after_the_download(sandbox: BackupSandbox) -> None:
-    failing_host, human = SwitchableHost(HOST), FakeUser(UserAnswer(UserChoice.SKIP, "it died"))
-    sandbox.context.runners = {HOST: failing_host}  # type: ignore[dict-item]
-
-    def is_download_done(event: object) -> bool:
-        return getattr(event, "step", "") == "bring" and str(getattr(event, "state", "")) == "done"
-
-    human.reactions.append((is_download_done, lambda engine: setattr(failing_host, "off", True)))
+    host = sandbox.context.runners[HOST] = SwitchableHost(HOST)
+    skip = UserAnswer(UserChoice.SKIP, "it died")
     sandbox.context.unreachable_locations = (HOST,)
-    finished, _ = sandbox.take_backup(user=human)
+    finished, _ = sandbox.take_backup(
+        user=react_to_step("bring", "done", lambda _: setattr(host, "off", True), skip)
+    )
     assert finished.ending is Ending.DONE
     assert "is verified and stored here and in “share”" in finished.message
-    assert hash_backup_files(sandbox.local_copy) == hash_backup_files(sandbox.store_copy)
+    assert sandbox.has_identical_copies(sandbox.store_copy)
 
 
 def test_file_modified_after_the_download_fails_verification(sandbox: BackupSandbox) -> None:
-    human = FakeUser(UserAnswer(UserChoice.STOP))
-
-    def is_download_done(event: object) -> bool:
-        return getattr(event, "step", "") == "bring" and str(getattr(event, "state", "")) == "done"
-
     other = make_resources_archive({"more": b"x"})
-    human.reactions.append(
-        (is_download_done, lambda engine: (sandbox.local_copy / BACKUP_FILE_NAMES[1]).write_bytes(other))
+    human = react_to_step(
+        "bring",
+        "done",
+        lambda engine: (sandbox.local_copy / BACKUP_FILE_NAMES[1]).write_bytes(other),
+        UserAnswer(UserChoice.STOP),
     )
     finished, _ = sandbox.take_backup(user=human)
     assert finished.ending is Ending.FAILED
@@ -478,9 +393,6 @@ def test_file_modified_after_the_download_fails_verification(sandbox: BackupSand
 def test_backup_of_unknown_origin_gives_a_warning_and_is_marked_unidentified(
     sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from etcdtui.model.backups.origin import Origin, OriginVerdict
-    from etcdtui.procedures.backup import download
-
     monkeypatch.setattr(
         download, "identify_origin", lambda *_: OriginVerdict(Origin.UNKNOWN, "Origin unknown.")
     )
@@ -495,9 +407,6 @@ def test_backup_of_unknown_origin_gives_a_warning_and_is_marked_unidentified(
 def test_download_of_a_previous_installations_backup_fails_but_records_its_cluster_id(
     sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from etcdtui.model.backups import origin
-    from etcdtui.procedures.backup import download
-
     monkeypatch.setattr(download, "identify_origin", origin.identify_origin)
     sandbox.snapshot = OPENSHIFT_SNAPSHOT
     sandbox.write_backup_files()
@@ -529,16 +438,15 @@ def test_new_backup_belongs_to_this_cluster_despite_a_stale_saved_cluster_id(san
     assert (manifest.openshift_id, manifest.cluster) == (SNAPSHOT_OPENSHIFT_ID, "prod")
 
 
-def test_downloading_a_backup_again_keeps_its_manifest_details(sandbox: BackupSandbox) -> None:
-    sandbox.take_backup()
-    _, before = manifests.load_manifest(sandbox.local_copy)
-    stored = hash_backup_files(sandbox.store_copy)
-    finished = download_again(sandbox)
+def test_downloading_a_backup_again_keeps_its_manifest_details(backed_up: BackupSandbox) -> None:
+    _, before = manifests.load_manifest(backed_up.local_copy)
+    stored = hash_backup_files(backed_up.store_copy)
+    finished = download_again(backed_up)
     assert finished.ending is Ending.DONE
-    _, after = manifests.load_manifest(sandbox.local_copy)
+    _, after = manifests.load_manifest(backed_up.local_copy)
     assert after.openshift_version == before.openshift_version == "4.16.3"
     assert {copy.location_name for copy in after.copies} == {copy.location_name for copy in before.copies}
-    assert hash_backup_files(sandbox.store_copy) == stored
+    assert hash_backup_files(backed_up.store_copy) == stored
 
 
 def test_old_backup_copied_to_a_host_is_dated_by_its_file_name(sandbox: BackupSandbox) -> None:
@@ -586,8 +494,6 @@ def test_mtime_is_the_backup_time_only_if_it_matches_the_file_name_in_some_time_
 
 
 def test_truncated_manifest_does_not_replace_the_manifest_on_the_host(tmp_path: Path) -> None:
-    from etcdtui.errors import CommandFailed
-
     path = tmp_path / f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
     path.write_text("the good one")
     with pytest.raises(CommandFailed, match="does not match its checksum"):
@@ -597,24 +503,14 @@ def test_truncated_manifest_does_not_replace_the_manifest_on_the_host(tmp_path: 
 
 
 def test_backup_fails_while_another_process_locks_its_directory(sandbox: BackupSandbox) -> None:
-    from etcdtui.local_files import lock_directory
+    with ExitStack() as locks:
 
-    human = FakeUser(UserAnswer(UserChoice.STOP))
+        def lock(engine: object) -> None:
+            locks.enter_context(lock_directory(sandbox.local_copy))
 
-    def is_verification_done(event: object) -> bool:
-        return getattr(event, "step", "") == "prove" and str(getattr(event, "state", "")) == "done"
-
-    held_locks = []
-
-    def lock(engine: object) -> None:
-        held = lock_directory(sandbox.local_copy)
-        held.__enter__()
-        held_locks.append(held)
-
-    human.reactions.append((is_verification_done, lock))
-    finished, _ = sandbox.take_backup(user=human)
-    for held in held_locks:
-        held.__exit__(None, None, None)
+        finished, _ = sandbox.take_backup(
+            user=react_to_step("prove", "done", lock, UserAnswer(UserChoice.STOP))
+        )
     assert finished.ending is Ending.FAILED and "Another etcdtui process is working on" in finished.message
 
 
@@ -649,13 +545,12 @@ def test_backup_invalidated_during_its_upload_stays_invalid(
 
 
 def test_failed_rehearsal_is_remembered_when_the_backup_is_verified_again(
-    sandbox: BackupSandbox,
+    backed_up: BackupSandbox,
 ) -> None:
-    sandbox.take_backup()
-    record_failed_rehearsal(sandbox)
-    finished = download_again(sandbox, UserAnswer(UserChoice.STOP))
+    record_failed_rehearsal(backed_up)
+    finished = download_again(backed_up, UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED and "a rehearsal could not restore it" in finished.message
-    _, manifest = manifests.load_manifest(sandbox.local_copy)
+    _, manifest = manifests.load_manifest(backed_up.local_copy)
     assert not manifest.is_good and {check.name for check in manifest.checks} >= {
         "digest",
         "identity",
@@ -663,23 +558,18 @@ def test_failed_rehearsal_is_remembered_when_the_backup_is_verified_again(
     }
 
 
-def test_manifest_update_waits_for_the_manifest_lock(sandbox: BackupSandbox) -> None:
-    from threading import Thread
-
-    sandbox.take_backup()
-    path, _ = manifests.load_manifest(sandbox.local_copy)
+def test_manifest_update_waits_for_the_manifest_lock(backed_up: BackupSandbox) -> None:
+    path, _ = manifests.load_manifest(backed_up.local_copy)
     with manifests.lock_manifest(path):
-        other = Thread(target=record_failed_rehearsal, args=(sandbox,))
+        other = Thread(target=record_failed_rehearsal, args=(backed_up,))
         other.start()
         other.join(0.2)
-        assert other.is_alive() and manifests.load_manifest(sandbox.local_copy)[1].is_good
+        assert other.is_alive() and manifests.load_manifest(backed_up.local_copy)[1].is_good
     other.join(WAIT_TIMEOUT)
-    assert not manifests.load_manifest(sandbox.local_copy)[1].is_good
+    assert not manifests.load_manifest(backed_up.local_copy)[1].is_good
 
 
 def test_atomic_write_leaves_the_partial_file_of_another_process_alone(tmp_path: Path) -> None:
-    from etcdtui.local_files import write_file_atomically
-
     theirs = tmp_path / f"x{MANIFEST_SUFFIX}.1{PART_SUFFIX}"
     theirs.write_text("half")
     write_file_atomically(tmp_path / f"x{MANIFEST_SUFFIX}", b"whole")
@@ -687,15 +577,6 @@ def test_atomic_write_leaves_the_partial_file_of_another_process_alone(tmp_path:
 
 
 def test_upload_prefers_the_last_clean_backup_over_a_newer_forced_backup() -> None:
-    from etcdtui.procedures.backup.upload_plan import UploadRequest
-    from tests.support.backups.listed_copies import (
-        make_forced_copy,
-        make_local_copy,
-        make_view_with_copies,
-        stamp_after_days,
-    )
-    from tests.support.procedures.fakes import make_plan_without_history
-
     context = FakeContext(make_view_with_copies(make_forced_copy(LOCAL_MACHINE, 0), make_local_copy(-1)))
     context.backup_locations = BackupLocations("prod", Path("/b"), (ConfiguredStore("nexus", lambda: None),))  # type: ignore[arg-type,return-value]
     assert make_plan_without_history(UploadRequest(), context).decision.stamp == stamp_after_days(-1)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import shutil
 import stat
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -43,50 +44,33 @@ SHARE = Location(LocationKind.STORE, "share")
 MANIFEST_NAME = f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
 
 
-def make_view_without_hosts(ground: BackupSandbox, *locations: Location) -> ClusterView:
+def make_view_without_hosts(ground: BackupSandbox) -> ClusterView:
     """Return a view without hosts that lists only the local backups and those in the store."""
-    roots = {LOCAL_MACHINE: ground.local_directory, SHARE: ground.store_directory}
     views = []
-    for location, root in roots.items():
-        files = [
-            ListedFile(
-                location.name,
-                _get_listed_directory(location, root, path),
-                path.name,
-                path.stat().st_size,
-                1.0,
-            )
-            for path in sorted(root.rglob("*"))
-            if path.is_file()
-        ]
+    for location, root in {LOCAL_MACHINE: ground.local_directory, SHARE: ground.store_directory}.items():
+        paths = {}
+        for path in filter(Path.is_file, sorted(root.rglob("*"))):
+            directory = path.parent.relative_to(root) if location == SHARE else path.parent
+            paths[ListedFile(location.name, str(directory), path.name, path.stat().st_size, 1.0)] = path
         readings = {
-            f: parse_manifest((root / _get_listed_path(location, root, f)).read_bytes(), f.name)
-            for f in files
-            if is_manifest(f)
+            f: parse_manifest(path.read_bytes(), f.name) for f, path in paths.items() if is_manifest(f)
         }
         views.append(
-            LocationView(location, Reading(build_backup_copies(location, files, readings, NOW), NOW))
+            LocationView(location, Reading(build_backup_copies(location, paths, readings, NOW), NOW))
         )
     return replace(make_small_cluster_view(), locations=tuple(views), hosts=())
 
 
-def _get_listed_directory(location: Location, root: Path, path: Path) -> str:
-    return path.parent.relative_to(root).as_posix() if location == SHARE else str(path.parent)
-
-
-def _get_listed_path(location: Location, root: Path, file: ListedFile) -> Path:
-    return Path(file.directory) / file.name
+def delete_all_but_the_store_copy(sandbox: BackupSandbox) -> BackupSandbox:
+    shutil.rmtree(sandbox.local_copy)
+    for path in sandbox.host_directory.iterdir():
+        path.unlink()
+    return sandbox
 
 
 @pytest.fixture
 def store_only(sandbox: BackupSandbox) -> BackupSandbox:
-    """A backup whose only remaining copy is in the store."""
-    assert sandbox.take_backup()[0].ending is Ending.DONE
-    for directory in (sandbox.local_copy, sandbox.host_directory):
-        for path in directory.iterdir():
-            path.unlink()
-    sandbox.local_copy.rmdir()
-    return sandbox
+    return delete_all_but_the_store_copy(BackupSandbox.with_backup(sandbox.root))
 
 
 def run_fetch(
@@ -333,13 +317,7 @@ class TestEncrypted:
         pyrage = pytest.importorskip("pyrage", reason="pyrage is not installed")
         from tests.support.backups.encrypted_sandbox import IDENTITY, EncryptedSandbox
 
-        (sandbox.root / "sealed").mkdir()
-        environment = EncryptedSandbox(sandbox.root / "sealed")
-        assert environment.take_backup()[0].ending is Ending.DONE
-        for directory in (environment.local_copy, environment.host_directory):
-            for path in directory.iterdir():
-                path.unlink()
-        environment.local_copy.rmdir()
+        environment = delete_all_but_the_store_copy(EncryptedSandbox.with_backup(sandbox.root))
         (environment.root / "mine").write_text(f"# mine\n{IDENTITY}\n")
         (environment.root / "other").write_text(str(pyrage.x25519.Identity.generate()))
         return environment

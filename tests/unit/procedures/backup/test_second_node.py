@@ -25,6 +25,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.remote.local import LocalRunner
+from tests.support.backups import backup_sandbox
 from tests.support.backups.backup_requests import plan_backup_request
 from tests.support.backups.backup_sandbox import (
     BACKUP_FILE_NAMES,
@@ -32,6 +33,7 @@ from tests.support.backups.backup_sandbox import (
     STAMP,
     BackupSandbox,
     hash_backup_files,
+    react_to_step,
 )
 from tests.support.backups.backup_sandbox import sandbox as sandbox  # a fixture
 from tests.support.backups.backup_scenarios import (
@@ -49,7 +51,6 @@ from tests.support.clusters.views import (
     make_member,
     make_view_with_endpoints,
 )
-from tests.support.procedures.fakes import FakeUser
 from tests.support.records import rebuild_from_record
 
 SECOND_HOST = "masternode3"
@@ -163,11 +164,7 @@ def test_backup_ends_with_three_identical_verified_copies(two_nodes: BackupSandb
     finished, _ = two_nodes.take_backup()
     assert finished.ending is Ending.DONE
     assert "stored on masternode2, on masternode3 and here: 3 copies." in finished.message
-    assert (
-        hash_backup_files(get_second_copy_directory(two_nodes))
-        == hash_backup_files(two_nodes.host_directory)
-        == hash_backup_files(two_nodes.local_copy)
-    )
+    assert two_nodes.has_identical_copies(get_second_copy_directory(two_nodes), two_nodes.host_directory)
     assert set(hash_backup_files(get_second_copy_directory(two_nodes))) == {
         *BACKUP_FILE_NAMES,
         f"snapshot_{STAMP}{MANIFEST_SUFFIX}",
@@ -215,8 +212,6 @@ def test_failed_second_copy_can_be_skipped_and_is_named_in_the_result(two_nodes:
 def test_nothing_is_copied_to_a_disk_that_filled_up_after_planning(
     two_nodes: BackupSandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from tests.support.backups import backup_sandbox
-
     procedure = two_nodes.plan_backup()
     full = DiskSpace("/var", 1000 * MIB, 50 * MIB)
     monkeypatch.setattr(
@@ -233,12 +228,7 @@ def test_nothing_is_copied_to_a_disk_that_filled_up_after_planning(
 
 
 def test_interrupted_second_copy_completes_on_resume(two_nodes: BackupSandbox) -> None:
-    human = FakeUser()
-
-    def is_step_started(event: object) -> bool:
-        return getattr(event, "step", "") == "second node" and str(getattr(event, "state", "")) == "running"
-
-    human.reactions.append((is_step_started, lambda engine: engine.leave()))
+    human = react_to_step("second node", "running", lambda engine: engine.leave())
     assert two_nodes.take_backup(user=human)[0].ending is Ending.STOPPED
     finished, _ = two_nodes.resume()
     assert finished.ending is Ending.DONE and "3 copies" in finished.message
@@ -262,6 +252,4 @@ def test_removing_the_second_copy_deletes_its_directory_and_keeps_the_others(
     directory = str(get_second_copy_directory(two_nodes))
     remove_backup_copy(two_nodes.context, replace(copy, file_set=replace(copy.file_set, directory=directory)))  # type: ignore[arg-type]
     assert list(two_nodes.host_directories[SECOND_HOST].iterdir()) == []
-    assert backup.find_copy(LOCAL_MACHINE) is not None and hash_backup_files(
-        two_nodes.host_directory
-    ) == hash_backup_files(two_nodes.local_copy)
+    assert backup.find_copy(LOCAL_MACHINE) and two_nodes.has_identical_copies(two_nodes.host_directory)

@@ -27,6 +27,7 @@ from tests.support.shop_namespace import (
     make_object,
     make_owned_metadata,
 )
+from tests.support.tiers import parametrize_by_tier
 
 REPLICAS = make_object("ReplicaSet", "web-old", make_owned_metadata(DEPLOYMENT))
 PODS = [make_object("Pod", f"web-old-{number}", make_owned_metadata(REPLICAS)) for number in range(2)]
@@ -163,7 +164,7 @@ def make_random_namespace(generator):
     return bodies
 
 
-@pytest.mark.parametrize("seed", range(60))
+@parametrize_by_tier("seed", range(60), quick=range(10))
 def test_outcome_groups_add_up_to_the_objects_in_scope(cluster, seed):
     generator = random.Random(seed)
     bodies = make_random_namespace(generator)

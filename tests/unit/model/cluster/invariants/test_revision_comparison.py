@@ -10,6 +10,7 @@ import pytest
 from etcdtui.model.cluster.invariants.observations import MemberProgress, RaftPosition
 from etcdtui.model.cluster.invariants.revisions import RevisionGap, compare_positions
 from tests.support.clusters.views import NOW, make_member_status
+from tests.support.tiers import parametrize_by_tier
 
 VOTERS = frozenset({1, 2, 3})
 
@@ -36,13 +37,13 @@ def poll_busy_cluster(seed: int, missed_by_third: int) -> dict[int, list[RaftPos
     return positions
 
 
-@pytest.mark.parametrize("seed", range(100))
+@parametrize_by_tier("seed", range(100), quick=range(25))
 def test_members_with_equal_data_never_show_a_gap_under_load(seed: int) -> None:
     comparison = compare_positions(poll_busy_cluster(seed, missed_by_third=0), VOTERS)
     assert (comparison.gaps, comparison.is_in_doubt) == ((), False)
 
 
-@pytest.mark.parametrize("seed", range(100))
+@parametrize_by_tier("seed", range(100), quick=range(25))
 def test_member_that_missed_a_few_writes_is_found_under_load(seed: int) -> None:
     comparison = compare_positions(poll_busy_cluster(seed, missed_by_third=5), VOTERS)
     assert comparison.minority_ids == {3}
