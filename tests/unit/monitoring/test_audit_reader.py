@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import http.server
 import json
 import subprocess
 import threading
@@ -18,8 +17,12 @@ from etcdtui.monitoring import audit_reader
 from etcdtui.openshift.etcd_pod import build_pod_layout
 from etcdtui.openshift.host import audit_log
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.kubernetes.api_client import ApiClient
 from tests.support.clusters.views import NODE_NAMES, make_healthy_view
+from tests.support.http_servers import (
+    QuietHandler,
+    load_client,
+    serve,
+)
 from tests.support.waiting import WAIT_TIMEOUT
 
 TAIL_BYTES = 2000
@@ -42,41 +45,24 @@ def make_event(account: str, verb: str = "list", **changes) -> bytes:
 LOG = make_event("earlier") * 100 + make_event("scanner") * 20
 
 
-class NodeProxyHandler(http.server.BaseHTTPRequestHandler):
+class NodeProxyHandler(QuietHandler):
     def do_GET(self):
-        self.server.paths.append(self.path)
+        self.server.requests.append(self.path)
         status, body = self.server.respond(int(self.headers["Range"].removeprefix("bytes=-")))
         with contextlib.suppress(ConnectionError):
-            self.send_response(status)
-            self.send_header("Content-Length", str(len(body)))
-            self.end_headers()
-            self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
+            self.respond(status, body)
 
 
 @pytest.fixture
 def server():
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), NodeProxyHandler) as server:
-        server.paths = []
-        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+    with serve(NodeProxyHandler) as server:
         yield server
-        server.shutdown()
 
 
 @pytest.fixture
 def read_audit(server, tmp_path, monkeypatch):
     monkeypatch.setattr(audit_log, "API_TAIL_BYTES", TAIL_BYTES)
-    kubeconfig = {
-        "current-context": "test",
-        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
-        "clusters": [{"name": "test", "cluster": {"server": f"http://127.0.0.1:{server.server_port}"}}],
-        "users": [{"name": "test", "user": {"token": "test"}}],
-    }
-    (tmp_path / "kubeconfig").write_text(json.dumps(kubeconfig))
-    api = ApiClient(str(tmp_path / "kubeconfig"))
-    api.load()
+    api = load_client(tmp_path, f"http://{server.address}")
     cluster = SimpleNamespace(
         view=make_healthy_view,
         get_read_layout=lambda host: build_pod_layout(f"etcd-{host}"),
@@ -92,7 +78,7 @@ def test_only_the_end_of_each_log_is_read_through_the_node_proxy(server, read_au
     event_count = len(NODE_NAMES) * (TAIL_BYTES // len(make_event("scanner")))
     assert [(row.account, row.count) for row in audit.requests] == [("scanner", event_count)]
     assert not audit.read_errors
-    assert sorted(server.paths) == [
+    assert sorted(server.requests) == [
         f"/api/v1/nodes/{name}/proxy/logs/kube-apiserver/audit.log" for name in NODE_NAMES
     ]
 
@@ -112,7 +98,9 @@ def test_log_that_cannot_be_read_is_explained_and_names_no_account(server, read_
     assert message in audit.read_errors[0] and not audit.requests and not audit.is_outdated
 
 
-@pytest.mark.parametrize(("limit", "value"), [("_API_TIMEOUTS", (3.0, 0.1)), ("AUDIT_READ_TIMEOUT", 0.1)])
+@pytest.mark.parametrize(
+    ("limit", "value"), [("_API_TIMEOUTS", (WAIT_TIMEOUT, 0.1)), ("AUDIT_READ_TIMEOUT", 0.1)]
+)
 def test_log_that_does_not_arrive_is_given_up(server, read_audit, monkeypatch, limit, value):
     released = threading.Event()
     server.respond = lambda size: (206, b"") if released.wait(WAIT_TIMEOUT) else (500, b"")

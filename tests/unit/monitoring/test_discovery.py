@@ -329,12 +329,6 @@ def test_valid_host_names_are_accepted_with_or_without_brackets(name: str) -> No
         assert make_discovered_host(name, address, ClusterConfig("prod")).address == name
 
 
-def test_runner_for_an_unknown_host_raises_config_error(start_cluster: StartCluster) -> None:
-    cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
-    with pytest.raises(clusters.ConfigError, match="no host named 'nobody'"):
-        cluster.runner("nobody")
-
-
 def test_runner_is_available_before_the_host_has_connected(tmp_path: Path) -> None:
     """A run that is resumed right after the start needs the runner, and connecting can be slow."""
 

@@ -7,7 +7,6 @@ import os
 import shutil
 import subprocess
 import threading
-import time
 from types import SimpleNamespace
 
 import pytest
@@ -34,6 +33,7 @@ from etcdtui.remote import host_download
 from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.runner import CommandResult
+from etcdtui.stores import pipeline
 from tests.support.backups.local_backups import make_reproducible_resources_archive
 from tests.support.backups.snapshot_files import REAL_SNAPSHOTS, write_snapshot_file
 
@@ -160,7 +160,16 @@ def test_download_raises_sudo_refused_when_sudo_needs_a_password(tmp_path):
         download_file(host, "/b/x", tmp_path / "here" / "x", size=5, sudo=("sudo", "-n"))
 
 
-def test_download_gives_up_after_the_retry_timeout(tmp_path):
+@pytest.fixture
+def clock(monkeypatch):
+    """Makes the delays between retries pass at once."""
+    delays = []
+    clock = SimpleNamespace(monotonic=lambda: sum(delays), sleep=delays.append)
+    monkeypatch.setattr(pipeline, "time", clock)
+    return clock
+
+
+def test_download_gives_up_after_the_retry_timeout(tmp_path, clock):
     updates: list[TransferProgress] = []
     host = ScriptedHost(*[ConnectionRefused("master1 refuses the connection.")] * 9)
     with pytest.raises(
@@ -172,12 +181,12 @@ def test_download_gives_up_after_the_retry_timeout(tmp_path):
     assert updates[0].note == "master1 refuses the connection. Trying again in 0.5 s."
 
 
-def test_local_hashing_time_does_not_count_toward_the_retry_timeout(tmp_path, monkeypatch):
+def test_local_hashing_time_does_not_count_toward_the_retry_timeout(tmp_path, monkeypatch, clock):
     """Hashing a large file takes minutes. A dropped connection after that is still the first failure."""
     target, digest = tmp_path / "here" / "x", hashlib.sha256(b"whole").hexdigest()
     ensure_private_directory(target.parent)
     target.write_bytes(b"whole")
-    monkeypatch.setattr("etcdtui.stores.pipeline.compute_sha256", lambda *_: time.sleep(0.5) or digest)
+    monkeypatch.setattr(pipeline, "compute_sha256", lambda *_: clock.sleep(0.5) or digest)
     host = ScriptedHost(ConnectionRefused("no."), (0, digest.encode(), b""))
     assert download_file(host, "/b/x", target, size=5, retry_timeout=0.4).sha256 == digest
 

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-import threading
 from email.utils import formatdate
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, unquote, urlsplit
 
 import pytest
@@ -13,6 +11,10 @@ import pytest
 from etcdtui.errors import NotFound
 from etcdtui.stores import s3
 from etcdtui.stores.s3 import S3Store
+from tests.support.http_servers import (
+    QuietHandler,
+    serve,
+)
 
 pytest.importorskip("boto3")
 pytestmark = pytest.mark.usefixtures("shared_boto_loader")
@@ -21,21 +23,14 @@ pytestmark = pytest.mark.usefixtures("shared_boto_loader")
 LOST_RESPONSE = (0, "", "")
 
 
-class FakeS3Server(ThreadingHTTPServer):
+class S3RequestHandler(QuietHandler):
     """A minimal S3 server.
 
-    ``rule(method, query, headers)`` returns the status, code and message of a refusal, or None to accept. If
-    it returns LOST_RESPONSE, the request is carried out but gets no response.
+    The server's ``rule(method, query, headers)`` returns the status, code and message of a refusal, or None
+    to accept. If it returns LOST_RESPONSE, the request is carried out but gets no response.
     """
 
-    def __init__(self, rule):
-        super().__init__(("127.0.0.1", 0), S3RequestHandler)
-        self.rule, self.objects, self.parts = rule, {}, {}
-
-
-class S3RequestHandler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
 
     def respond(self, status, body=b"", **headers):
         if self.lost:
@@ -81,9 +76,6 @@ class S3RequestHandler(BaseHTTPRequestHandler):
 
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = handle_s3_request
 
-    def log_message(self, *_):
-        pass
-
 
 @pytest.fixture
 def upload(tmp_path, monkeypatch):
@@ -95,16 +87,11 @@ def upload(tmp_path, monkeypatch):
     def upload_twice(rule, size):
         (tmp_path / "file").write_bytes(b"x" * size)
         digest = hashlib.sha256(b"x" * size).hexdigest()
-        with FakeS3Server(rule) as bucket:
-            threading.Thread(target=bucket.serve_forever, args=(0.02,), daemon=True).start()
-            endpoint = f"http://127.0.0.1:{bucket.server_address[1]}"
-            store = S3Store("s", "etcd", endpoint=endpoint, plain=True, region="eu")
-            try:
-                store.put(tmp_path / "file", "prod/file", digest)
-                # already exists: read back and compared
-                store.put(tmp_path / "file", "prod/file", digest)
-            finally:
-                bucket.shutdown()
+        with serve(S3RequestHandler) as bucket:
+            bucket.rule, bucket.objects, bucket.parts = rule, {}, {}
+            store = S3Store("s", "etcd", endpoint=f"http://{bucket.address}", plain=True, region="eu")
+            store.put(tmp_path / "file", "prod/file", digest)
+            store.put(tmp_path / "file", "prod/file", digest)  # already exists: read back and compared
             return bucket
 
     return upload_twice

@@ -213,8 +213,8 @@ def test_retry_gets_the_longer_timeout_only_if_the_tcp_connection_succeeded() ->
 
 
 def test_probe_gives_up_on_a_hanging_host_after_the_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(member_probe, "QUICK_RESULT_SECONDS", 0.1)
-    monkeypatch.setattr(member_probe, "PROBE_TIMEOUT", 0.3)
+    monkeypatch.setattr(member_probe, "QUICK_RESULT_SECONDS", 0.02)
+    monkeypatch.setattr(member_probe, "PROBE_TIMEOUT", 0.06)
     cluster, blocked = (
         FakeCluster(
             current_view=make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
@@ -299,8 +299,8 @@ def test_probe_skips_unlisted_members_and_the_client_port_of_unstarted_members()
 
 
 def test_results_that_arrive_after_the_timeout_are_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(member_probe, "QUICK_RESULT_SECONDS", 0.1)
-    monkeypatch.setattr(member_probe, "PROBE_TIMEOUT", 0.3)
+    monkeypatch.setattr(member_probe, "QUICK_RESULT_SECONDS", 0.02)
+    monkeypatch.setattr(member_probe, "PROBE_TIMEOUT", 0.06)
     cluster, connect, inspect = (
         FakeCluster(),
         BlockedResponse(CONNECT_OUTPUT),

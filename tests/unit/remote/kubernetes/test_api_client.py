@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import base64
 import datetime
-import http.server
 import ipaddress
 import json
 import socket
 import ssl
-import threading
-import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
+from unittest.mock import Mock
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
@@ -32,18 +32,18 @@ from etcdtui.errors import (
     UnexpectedOutput,
     Unreachable,
 )
+from etcdtui.remote.kubernetes import api_client
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
+from tests.support.http_servers import (
+    QuietHandler,
+    find_closed_address,
+    load_client,
+    serve,
+    write_kubeconfig,
+)
 from tests.support.proc import has_exited
 from tests.support.waiting import WAIT_TIMEOUT, assert_does_not_hang, poll_until
-
-SHORT_TIMEOUTS = (1.0, 0.5)
-
-
-def load_client(*args: str | None) -> ApiClient:
-    api = ApiClient(*args)
-    api.load()
-    return api
 
 
 def make_ca(name: str):
@@ -89,131 +89,89 @@ def to_pem(key_or_certificate) -> bytes:
     )
 
 
-class FakeApiServer:
-    """Serves ``pages``, which maps a path to (status, body)."""
+class PageHandler(QuietHandler):
+    """Serves the server's ``pages``, which maps a path to (status, body)."""
 
-    def __init__(self, directory: Path, *, days: int = 2) -> None:
-        self.pages: dict[str, tuple[int, bytes]] = {}
-        self.requests: list[tuple[str, dict[str, list[str]], str]] = []
-        self.hang = threading.Event()
-        self.resets_reused_connections = False  # closes a connection at its second request
-        ca_key, self.ca = make_ca("ca")
-        key = ec.generate_private_key(ec.SECP256R1())
-        (directory / "server.pem").write_bytes(
-            to_pem(key) + to_pem(make_certificate("api", key, "ca", ca_key, days=days))
-        )
-        outer = self
+    protocol_version = "HTTP/1.1"
+    answered = False
 
-        class Handler(http.server.BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            answered = False
-            disable_nagle_algorithm = True
-
-            def do_GET(self):
-                if outer.resets_reused_connections and self.answered:
-                    self.close_connection = True
-                    return
-                self.answered = True
-                url = urlsplit(self.path)
-                query = parse_qs(url.query)
-                outer.requests.append((url.path, query, self.headers.get("Authorization", "")))
-                if url.path == "/hang":
-                    outer.hang.wait(WAIT_TIMEOUT)
-                    self.close_connection = True
-                    return
-                if url.path == "/drip":
-                    self.send_response(200)
-                    self.send_header("Content-Length", "1000")
-                    self.end_headers()
-                    while not outer.hang.wait(0.2):
-                        try:
-                            self.wfile.write(b" ")
-                        except OSError:
-                            break
-                    self.close_connection = True
-                    return
-                status, body = outer.pages.get(url.path + "?" + "".join(query.get("continue", [])), (0, b""))
-                if not status:
-                    status, body = outer.pages.get(url.path, (404, b'{"message": "no such page"}'))
-                self.send_response(status)
-                if url.path == "/chunks":
-                    self.send_header("Transfer-Encoding", "chunked")
-                    self.end_headers()
-                    for start in range(0, len(body), 1000):
-                        part = body[start : start + 1000]
-                        self.wfile.write(b"%x\r\n%s\r\n" % (len(part), part))
-                    self.wfile.write(b"0\r\n\r\n")
-                    return
-                self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                self.wfile.write(body)
-
-            def log_message(self, *_):
-                pass
-
-        class QuietServer(http.server.ThreadingHTTPServer):
-            daemon_threads = True
-
-            def handle_error(self, *_):
-                pass  # some tests break the handshake on purpose
-
-        self.http = QuietServer(("127.0.0.1", 0), Handler)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(directory / "server.pem")
-        self.http.socket = context.wrap_socket(
-            self.http.socket, server_side=True, do_handshake_on_connect=False
-        )
-        self.port = self.http.server_address[1]
-        self.thread = threading.Thread(target=self.http.serve_forever, args=(0.02,), daemon=True)
-        self.thread.start()
-
-    def stop(self) -> None:
-        self.hang.set()
-        self.http.shutdown()
-        self.http.server_close()
-        self.thread.join()
+    def do_GET(self):
+        server, url = self.server, urlsplit(self.path)
+        if server.resets_reused_connections and self.answered:
+            self.close_connection = True
+            return
+        self.answered = True
+        query = parse_qs(url.query)
+        server.requests.append((url.path, query, self.headers.get("Authorization", "")))
+        first_page = server.pages.get(url.path, (404, b'{"message": "no such page"}'))
+        status, body = server.pages.get(url.path + "?" + "".join(query.get("continue", [])), first_page)
+        self.close_connection = url.path in ("/hang", "/drip")
+        if url.path == "/hang":
+            server.stopped.wait(WAIT_TIMEOUT)
+        elif url.path == "/drip":
+            self.respond(200, length=100_000)
+            with suppress(OSError):
+                while not server.stopped.wait(0.02):
+                    self.wfile.write(b" ")
+        elif url.path == "/chunks":
+            self.send_response(status)
+            self.send_header("Transfer-Encoding", "chunked")
+            self.end_headers()
+            parts = [body[start : start + 1000] for start in range(0, len(body), 1000)]
+            self.wfile.write(b"".join(b"%x\r\n%s\r\n" % (len(part), part) for part in (*parts, b"")))
+        else:
+            self.respond(status, body)
 
 
-def write_kubeconfig(
-    directory: Path, server: str, ca: x509.Certificate | None, *, name="config", user=None, context="a"
-):
-    cluster = {"server": server}
-    if ca is not None:
-        cluster["certificate-authority-data"] = base64.b64encode(to_pem(ca)).decode()
-    text = {
-        "apiVersion": "v1",
-        "kind": "Config",
-        "current-context": context,
-        "clusters": [{"name": f"c-{context}", "cluster": cluster}],
-        "users": [{"name": f"u-{context}", "user": {"token": f"secret-{context}"} if user is None else user}],
-        "contexts": [{"name": context, "context": {"cluster": f"c-{context}", "user": f"u-{context}"}}],
+@contextmanager
+def serve_api(directory: Path, days: int = 2):
+    ca_key, ca = make_ca("ca")
+    key = ec.generate_private_key(ec.SECP256R1())
+    certificate = make_certificate("api", key, "ca", ca_key, days=days)
+    (directory / "server.pem").write_bytes(to_pem(key) + to_pem(certificate))
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(directory / "server.pem")
+    with serve(PageHandler, context) as server:
+        server.ca, server.pages, server.resets_reused_connections = ca, {"/x": (200, b"{}")}, False
+        yield server
+
+
+def describe_cluster(address: str, ca: x509.Certificate) -> dict[str, str]:
+    return {
+        "server": f"https://{address}",
+        "certificate-authority-data": base64.b64encode(to_pem(ca)).decode(),
     }
-    path = directory / name
-    path.write_text(json.dumps(text))
-    return str(path)
-
-
-@pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    server = FakeApiServer(tmp_path_factory.mktemp("api"))
-    yield server
-    server.stop()
 
 
 @pytest.fixture
-def api(server, tmp_path):
-    api = load_client(write_kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", server.ca))
-    server.requests.clear()
-    server.pages.clear()
-    yield api
-    api.close()
+def server(tmp_path):
+    with serve_api(tmp_path) as server:
+        yield server
+
+
+@pytest.fixture
+def connect(server, tmp_path):
+    """Return a function that loads a client, by default for the server."""
+
+    def connect(address=server.address, ca=server.ca, user=None):
+        api = load_client(tmp_path, "", user, describe_cluster(address, ca))
+        clients.callback(api.close)
+        return api
+
+    with ExitStack() as clients:
+        yield connect
+
+
+@pytest.fixture
+def api(connect):
+    return connect()
 
 
 def test_get_returns_the_json_object_unchanged(api, server):
     server.pages["/version"] = (200, b'{"major": "1", "unknown": null}')
     assert api.get("/version", [("a", "b c")]) == {"major": "1", "unknown": None}
-    assert server.requests == [("/version", {"a": ["b c"]}, "Bearer secret-a")]
-    assert api.server == f"127.0.0.1:{server.port}"
+    assert server.requests == [("/version", {"a": ["b c"]}, "Bearer secret")]
+    assert api.server == server.address
     assert api.credentials_source.endswith("/config")
 
 
@@ -259,12 +217,8 @@ def test_watch_returns_events_and_converts_status_410_to_an_error_event(api, ser
 
 def test_request_is_retried_when_an_idle_connection_is_reset(api, server):
     """When a node restarts, the virtual IP moves to a server that does not know the connection."""
-    server.pages["/x"] = (200, b"{}")
     server.resets_reused_connections = True
-    try:
-        assert [api.get("/x") for _ in range(3)] == [{}] * 3
-    finally:
-        server.resets_reused_connections = False
+    assert [api.get("/x") for _ in range(3)] == [{}] * 3
 
 
 def test_endless_list_raises_at_the_object_limit(api, server):
@@ -293,7 +247,8 @@ def test_list_whose_continue_token_keeps_expiring_raises_after_a_retry(api, serv
         (302, UnexpectedOutput, "status 302"),
     ],
 )
-def test_http_error_status_maps_to_a_specific_error(api, server, status, error, expected):
+def test_http_error_status_maps_to_a_specific_error(api, server, monkeypatch, status, error, expected):
+    monkeypatch.setattr(api_client, "BUSY_RETRY_DELAY", 0)
     server.pages["/x"] = (status, b'{"kind": "Status", "message": "why."}')
     with pytest.raises(error, match=expected):
         api.get("/x")
@@ -321,107 +276,65 @@ def test_malformed_response_body_raises_unexpected_output(api, server, body):
 
 @pytest.mark.parametrize("path", ["/hang", "/drip"])
 def test_hanging_or_trickling_response_times_out(api, server, path):
+    api.get("/x")  # connects, so that the short timeouts apply only to the response
     with assert_does_not_hang(), pytest.raises(TimedOut):
-        api.get(path, timeout=SHORT_TIMEOUTS)
-    server.pages["/x"] = (200, b"{}")
+        api.get(path, timeout=(0.2, 0.1))
     assert api.get("/x") == {}
 
 
-def test_server_that_accepts_but_never_responds_times_out(server, tmp_path):
-    with socket.create_server(("127.0.0.1", 0)) as silent:
-        api = load_client(
-            write_kubeconfig(tmp_path, f"https://127.0.0.1:{silent.getsockname()[1]}", server.ca)
-        )
-        with assert_does_not_hang(), pytest.raises(TimedOut):
-            api.get("/x", timeout=(0.3, 0.5))
-        api.close()
+def test_server_that_accepts_but_never_responds_times_out(connect):
+    with socket.create_server(("127.0.0.1", 0)) as silent, assert_does_not_hang(), pytest.raises(TimedOut):
+        connect(f"127.0.0.1:{silent.getsockname()[1]}").get("/x", timeout=(0.1, 0.1))
 
 
-def test_closed_port_raises_connection_refused(server, tmp_path):
-    with socket.create_server(("127.0.0.1", 0)) as gone:
-        port = gone.getsockname()[1]
-    api = load_client(write_kubeconfig(tmp_path, f"https://127.0.0.1:{port}", server.ca))
-    with pytest.raises(ConnectionRefused, match=f"127.0.0.1:{port} refuses the connection"):
-        api.get("/x", timeout=SHORT_TIMEOUTS)
-    api.close()
+def test_closed_port_raises_connection_refused(connect):
+    address = find_closed_address()
+    with pytest.raises(ConnectionRefused, match=f"{address} refuses the connection"):
+        connect(address).get("/x")
 
 
-def test_unresolvable_host_name_raises_name_not_resolved(server, tmp_path):
-    api = load_client(write_kubeconfig(tmp_path, "https://api.no-such.invalid:6443", server.ca))
+def test_unresolvable_host_name_raises_name_not_resolved(connect, monkeypatch):
+    monkeypatch.setattr(socket, "getaddrinfo", Mock(side_effect=socket.gaierror(-2, "Name not known")))
     with pytest.raises(NameNotResolved, match=r"api\.no-such\.invalid:6443"):
-        api.get("/x", timeout=SHORT_TIMEOUTS)
-    api.close()
+        connect("api.no-such.invalid:6443").get("/x")
 
 
-def test_certificate_from_another_ca_fails_verification(server, tmp_path):
-    _, other = make_ca("other")
-    api = load_client(write_kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", other))
+def test_certificate_from_another_ca_fails_verification(connect):
     with pytest.raises(TlsFailed, match="certificate verify failed: ") as caught:
-        api.get("/x", timeout=SHORT_TIMEOUTS)
+        connect(ca=make_ca("other")[1]).get("/x")
     assert "_ssl.c" not in caught.value.message and "[SSL" not in caught.value.message
     assert "certificate-authority-data" in caught.value.hint
-    api.close()
 
 
-def test_invalid_client_certificate_raises_tls_failed_with_a_hint(server, tmp_path):
-    user = {"client-certificate-data": "bm9uZQ==", "client-key-data": "bm9uZQ=="}
-    api = load_client(write_kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", server.ca, user=user))
+def test_invalid_client_certificate_raises_tls_failed_with_a_hint(connect):
+    api = connect(user={"client-certificate-data": "bm9uZQ==", "client-key-data": "bm9uZQ=="})
     with pytest.raises(TlsFailed) as caught:
-        api.get("/x", timeout=SHORT_TIMEOUTS)
-    assert "_ssl.c" not in caught.value.message
-    assert "client certificate" in caught.value.hint
-    api.close()
+        api.get("/x")
+    assert "_ssl.c" not in caught.value.message and "client certificate" in caught.value.hint
 
 
-def test_expired_certificate_or_wrong_hostname_raises_tls_failed(server, tmp_path):
-    old = FakeApiServer(tmp_path, days=-1)
-    api = load_client(write_kubeconfig(tmp_path, f"https://127.0.0.1:{old.port}", old.ca))
-    with pytest.raises(TlsFailed, match="expired"):
-        api.get("/x", timeout=SHORT_TIMEOUTS)
-    api.close()
-    old.stop()
-    api = load_client(write_kubeconfig(tmp_path, f"https://localhost:{server.port}", server.ca))
+def test_expired_certificate_or_wrong_hostname_raises_tls_failed(connect, server, tmp_path):
+    with serve_api(tmp_path, days=-1) as old, pytest.raises(TlsFailed, match="expired"):
+        connect(old.address, old.ca).get("/x")
     with pytest.raises(TlsFailed, match=r"[Hh]ostname"):
-        api.get("/x", timeout=SHORT_TIMEOUTS)
-    api.close()
+        connect(f"localhost:{server.server_port}").get("/x")
 
 
-def test_load_balancer_closing_the_connection_is_an_outage_and_not_a_tls_error(server, tmp_path):
-    with socket.create_server(("127.0.0.1", 0)) as balancer:
+@pytest.mark.parametrize(
+    ("reply", "error"),
+    [(b"", ConnectionRefused), (b"HTTP/1.1 400 Bad Request\r\n\r\n", TlsFailed)],
+    ids=["load balancer without servers", "plain HTTP"],
+)
+def test_handshake_that_is_closed_is_an_outage_and_one_answered_without_tls_is_a_tls_error(
+    connect, reply, error
+):
+    class Handler(QuietHandler):
+        def handle(self):
+            self.connection.recv(65536)
+            self.wfile.write(reply)
 
-        def hang_up():
-            with balancer.accept()[0] as sock:
-                sock.recv(65536)
-
-        thread = threading.Thread(target=hang_up)
-        thread.start()
-        api = load_client(
-            write_kubeconfig(tmp_path, f"https://127.0.0.1:{balancer.getsockname()[1]}", server.ca)
-        )
-        with pytest.raises(ConnectionRefused):
-            api.get("/x", timeout=(WAIT_TIMEOUT, WAIT_TIMEOUT))
-        thread.join()
-        api.close()
-
-
-def test_plain_http_server_raises_tls_failed(server, tmp_path):
-    with socket.create_server(("127.0.0.1", 0)) as plain:
-
-        def answer():
-            sock, _ = plain.accept()
-            with sock:
-                sock.recv(1000)
-                sock.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
-
-        thread = threading.Thread(target=answer)
-        thread.start()
-        api = load_client(
-            write_kubeconfig(tmp_path, f"https://127.0.0.1:{plain.getsockname()[1]}", server.ca)
-        )
-        with pytest.raises(TlsFailed):
-            api.get("/x", timeout=SHORT_TIMEOUTS)
-        thread.join()
-        api.close()
+    with serve(Handler) as other, pytest.raises(error):
+        connect(other.address).get("/x", timeout=(WAIT_TIMEOUT, WAIT_TIMEOUT))
 
 
 def test_closed_client_sends_no_requests(api, server):
@@ -432,21 +345,16 @@ def test_closed_client_sends_no_requests(api, server):
     assert server.requests == []
 
 
-# --- configuration ----------------------------------------------------------------------------------------
-
-
 def test_first_file_in_kubeconfig_variable_sets_the_default_context(server, tmp_path, monkeypatch, capfd):
-    address = f"https://127.0.0.1:{server.port}"
-    first_file = write_kubeconfig(tmp_path, address, server.ca, name="one", context="one")
-    second_file = write_kubeconfig(tmp_path, address, server.ca, name="two", context="two")
-    monkeypatch.setenv("KUBECONFIG", f"{tmp_path}/none:{first_file}:{second_file}")
-    server.pages["/x"] = (200, b"{}")
-    for context, token in ((None, "one"), ("two", "two")):
-        server.requests.clear()
-        api = load_client(None, context)
+    cluster = describe_cluster(server.address, server.ca)
+    files = [write_kubeconfig(tmp_path / name, cluster, {"token": name}, name) for name in ("one", "two")]
+    monkeypatch.setenv("KUBECONFIG", ":".join([f"{tmp_path}/none", *files]))
+    for context in (None, "two"):
+        api = ApiClient(None, context)
+        api.load()
         api.get("/x")
-        assert server.requests[0][2] == f"Bearer secret-{token}"
         api.close()
+    assert [request[2] for request in server.requests] == ["Bearer one", "Bearer two"]
     assert capfd.readouterr() == ("", "")
 
 
@@ -455,7 +363,7 @@ def test_missing_default_kubeconfig_raises_config_error(tmp_path, monkeypatch, c
     monkeypatch.delenv("KUBECONFIG", raising=False)
     monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
     with pytest.raises(ConfigError, match="There is no kubeconfig"):
-        load_client()
+        ApiClient().load()
     assert capfd.readouterr() == ("", "")
 
 
@@ -466,19 +374,19 @@ def test_malformed_kubeconfig_raises_a_single_line_config_error(tmp_path, text):
     path = tmp_path / "config"
     path.write_text(text)
     with pytest.raises(ConfigError, match=str(path)) as caught:
-        load_client(str(path))
+        ApiClient(str(path)).load()
     assert "\n" not in caught.value.message and "indices" not in caught.value.message
 
 
 def test_nonexistent_kubeconfig_path_raises_config_error(tmp_path):
     with pytest.raises(ConfigError, match="no kubeconfig /nonexistent"):
-        load_client("/nonexistent/config")
+        ApiClient("/nonexistent/config").load()
 
 
-def test_unknown_context_raises_config_error(server, tmp_path):
-    path = write_kubeconfig(tmp_path, "https://127.0.0.1:1", server.ca)
+def test_unknown_context_raises_config_error(tmp_path):
+    path = write_kubeconfig(tmp_path / "config", {"server": "https://127.0.0.1:1"}, {"token": "x"})
     with pytest.raises(ConfigError, match="no context 'nowhere'"):
-        load_client(path, "nowhere")
+        ApiClient(path, "nowhere").load()
 
 
 def write_login_program(directory: Path, script: str) -> dict[str, object]:
@@ -493,50 +401,36 @@ def make_credential_script(**status: str) -> str:
     return f"echo x >>\"$0.count\"; echo '{json.dumps(body)}'\n"
 
 
-def test_login_program_runs_once_per_load(server, tmp_path):
+def test_login_program_runs_once_per_load(connect, server, tmp_path):
     user = write_login_program(
         tmp_path, make_credential_script(token="from-plugin", expirationTimestamp="2999-01-01T00:00:00Z")
     )
-    api = load_client(write_kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", server.ca, user=user))
-    server.requests.clear()
-    server.pages["/x"] = (200, b"{}")
+    api = connect(user=user)
     api.get("/x")
     api.get("/x")
     assert {request[2] for request in server.requests} == {"Bearer from-plugin"}
     assert (tmp_path / "plugin.count").read_text() == "x\n"
     api.load()
     assert (tmp_path / "plugin.count").read_text() == "x\nx\n"
-    api.close()
 
 
-def test_expired_login_raises_instead_of_rerunning_the_login_program(server, tmp_path):
+def test_expired_login_raises_instead_of_rerunning_the_login_program(connect, tmp_path):
     user = write_login_program(
         tmp_path, make_credential_script(token="old", expirationTimestamp="2001-01-01T00:00:00Z")
     )
-    api = load_client(write_kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", server.ca, user=user))
+    api = connect(user=user)
     with pytest.raises(AuthFailed, match="has expired"):
         api.get("/x")
     assert (tmp_path / "plugin.count").read_text() == "x\n"
-    api.close()
 
 
-def test_client_certificate_from_a_login_program_is_used(server, tmp_path):
-    pair = {
-        "clientCertificateData": to_pem(server.ca).decode(),
-        "clientKeyData": to_pem(make_ca("x")[0]).decode(),
-    }
-    api = load_client(
-        write_kubeconfig(
-            tmp_path,
-            f"https://127.0.0.1:{server.port}",
-            server.ca,
-            user=write_login_program(tmp_path, make_credential_script(**pair).replace("\\n", "\\\\n")),
-        )
-    )
+def test_client_certificate_from_a_login_program_is_used(connect, server, tmp_path):
+    certificate, key = to_pem(server.ca).decode(), to_pem(make_ca("x")[0]).decode()
+    script = make_credential_script(clientCertificateData=certificate, clientKeyData=key)
+    api = connect(user=write_login_program(tmp_path, script.replace("\\n", "\\\\n")))
     # The key mismatch shows that the certificate is used
     with pytest.raises(TlsFailed, match=r"values mismatch|KEY_VALUES"):
-        api.get("/x", timeout=SHORT_TIMEOUTS)
-    api.close()
+        api.get("/x")
 
 
 @pytest.mark.parametrize(
@@ -552,23 +446,23 @@ def test_client_certificate_from_a_login_program_is_used(server, tmp_path):
     ],
 )
 def test_failing_login_program_raises_auth_failed_without_leaking_output(
-    server, tmp_path, capfd, script, expected
+    connect, tmp_path, capfd, script, expected
 ):
     user = write_login_program(tmp_path, script)
     with pytest.raises(AuthFailed, match=expected) as caught:
-        load_client(write_kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", server.ca, user=user))
+        connect(user=user)
     assert "secret" not in str(caught.value)
     assert capfd.readouterr() == ("", "")
 
 
-def test_missing_login_program_raises_auth_failed(server, tmp_path):
+def test_missing_login_program_raises_auth_failed(connect, tmp_path):
     user = {"exec": {"apiVersion": "client.authentication.k8s.io/v1", "command": "no-such-login"}}
     with pytest.raises(AuthFailed, match=r"no-such-login .* cannot be started: No such file"):
-        load_client(write_kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", server.ca, user=user))
+        connect(user=user)
 
 
 def test_login_program_is_relative_to_the_kubeconfig_but_runs_in_the_working_directory(
-    server, tmp_path, monkeypatch
+    connect, server, tmp_path, monkeypatch
 ):
     """As with kubectl."""
     user = write_login_program(tmp_path, 'cat "$1"\n')
@@ -578,27 +472,17 @@ def test_login_program_is_relative_to_the_kubeconfig_but_runs_in_the_working_dir
         json.dumps({"apiVersion": "client.authentication.k8s.io/v1", "status": {"token": "from-file"}})
     )
     monkeypatch.chdir(tmp_path / "here")
-    api = load_client(write_kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", server.ca, user=user))
-    server.requests.clear()
-    server.pages["/x"] = (200, b"{}")
+    api = connect(user=user)
     api.get("/x")
     assert server.requests[0][2] == "Bearer from-file"
-    api.close()
 
 
-def test_login_program_runs_non_interactively_without_a_terminal(server, tmp_path):
+def test_login_program_runs_non_interactively_without_a_terminal(connect, tmp_path):
     script = (
         'printf "%s" "$KUBERNETES_EXEC_INFO" >"$0.info"; cat >"$0.input"; '
         'if ( : </dev/tty ) 2>/dev/null; then touch "$0.tty"; fi\n' + make_credential_script(token="t")
     )
-    load_client(
-        write_kubeconfig(
-            tmp_path,
-            f"https://127.0.0.1:{server.port}",
-            server.ca,
-            user=write_login_program(tmp_path, script),
-        )
-    ).close()
+    connect(user=write_login_program(tmp_path, script))
     assert json.loads((tmp_path / "plugin.info").read_text())["spec"] == {"interactive": False}
     assert (tmp_path / "plugin.input").read_bytes() == b""
     assert not (tmp_path / "plugin.tty").exists()
@@ -612,52 +496,34 @@ def test_hanging_login_program_is_killed_with_its_children(tmp_path):
     poll_until(lambda: has_exited(child), "the child is still running")
 
 
-def test_closing_the_client_kills_a_running_login_program(server, tmp_path):
+def test_closing_the_client_kills_a_running_login_program(tmp_path):
     user = write_login_program(tmp_path, 'echo $$ >"$0.pid"; sleep 60\n')
-    api = ApiClient(write_kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", server.ca, user=user))
-    failed = []
-
-    def load():
-        try:
-            api.load()
-        except AuthFailed as exc:
-            failed.append(exc)
-
-    thread = threading.Thread(target=load)
-    thread.start()
-    pid = tmp_path / "plugin.pid"
-    while not (pid.exists() and pid.read_text().strip()):
-        time.sleep(0.01)
-    api.close()
-    thread.join(WAIT_TIMEOUT)
-    assert failed and not thread.is_alive()
-    poll_until(lambda: has_exited(int(pid.read_text())), "the login program is still running")
+    api = ApiClient(write_kubeconfig(tmp_path / "config", {"server": "https://127.0.0.1:1"}, user))
+    pid_file = tmp_path / "plugin.pid"
+    with ThreadPoolExecutor() as pool:
+        loading = pool.submit(api.load)
+        pid = poll_until(lambda: pid_file.exists() and pid_file.read_text().strip())
+        api.close()
+        assert isinstance(loading.exception(WAIT_TIMEOUT), AuthFailed)
+    poll_until(lambda: has_exited(int(pid)), "the login program is still running")
 
 
-def test_changed_kubeconfig_is_detected_and_reloaded(server, tmp_path):
-    address = f"https://127.0.0.1:{server.port}"
-    api = load_client(write_kubeconfig(tmp_path, address, server.ca))
-    server.pages["/x"] = (200, b"{}")
+def test_changed_kubeconfig_is_detected_and_reloaded(api, server, tmp_path):
     assert not api.is_kubeconfig_changed
-    write_kubeconfig(tmp_path, address, server.ca, user={"token": "a-newer-one"})
+    write_kubeconfig(
+        tmp_path / "config", describe_cluster(server.address, server.ca), {"token": "a-newer-one"}
+    )
     assert api.is_kubeconfig_changed
     api.load()
     assert not api.is_kubeconfig_changed
-    server.requests.clear()
     api.get("/x")
     assert server.requests[0][2] == "Bearer a-newer-one"
-    api.close()
 
 
-def test_server_is_unverified_with_skip_tls_verify_or_plain_http(server, tmp_path):
-    address = f"https://127.0.0.1:{server.port}"
-    api = load_client(write_kubeconfig(tmp_path, address, server.ca))
+def test_server_is_unverified_with_skip_tls_verify_or_plain_http(api, server, tmp_path):
     assert api.is_server_verified
-    path = Path(write_kubeconfig(tmp_path, address, None))
-    text = json.loads(path.read_text())
-    text["clusters"][0]["cluster"]["insecure-skip-tls-verify"] = True
-    path.write_text(json.dumps(text))
+    cluster = {"server": f"https://{server.address}", "insecure-skip-tls-verify": True}
+    write_kubeconfig(tmp_path / "config", cluster, {"token": "x"})
     api.load()
     assert not api.is_server_verified
-    api.close()
-    assert not load_client(write_kubeconfig(tmp_path, "http://127.0.0.1:1", None)).is_server_verified
+    assert not load_client(tmp_path, "http://127.0.0.1:1").is_server_verified

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import http.server
 import json
-import socket
-import threading
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -30,7 +27,13 @@ from etcdtui.errors import (
 from etcdtui.monitoring.command_log import CommandLog
 from etcdtui.openshift import oc_command
 from etcdtui.remote.kubernetes.api_client import ApiClient
-from tests.support.waiting import WAIT_TIMEOUT
+from tests.support.http_servers import (
+    QuietHandler,
+    find_closed_address,
+    load_client,
+    serve,
+)
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 ETCD_PATH = "/apis/operator.openshift.io/v1/etcds/cluster"
 SECRET_PATH = "/api/v1/namespaces/openshift-etcd/secrets/etcd-peer-masternode3"
@@ -39,76 +42,34 @@ APPROVAL_PATH = "/apis/certificates.k8s.io/v1/certificatesigningrequests/csr-x/a
 DISABLE_GUARD_PATCH = {"spec": {"unsupportedConfigOverrides": {"useUnsupported": True, "other": None}}}
 
 
-class FakeApiServer:
-    """Answers every request with ``answer`` (status and body), or breaks off after reading it."""
+class WriteHandler(QuietHandler):
+    """Answers with the server's ``answer`` (status and body), or breaks off after reading it."""
 
-    def __init__(self) -> None:
-        self.answer: tuple[int, bytes] = (200, b"{}")
-        self.requests: list[tuple[str, str, str, Any]] = []
-        self.behavior = "answer"
-        self.stopped = threading.Event()
-        outer = self
+    protocol_version = "HTTP/1.1"
 
-        class Handler(http.server.BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            disable_nagle_algorithm = True
+    def do_POST(self) -> None:
+        server, data = self.server, self.rfile.read(int(self.headers.get("Content-Length") or 0))
+        media = self.headers.get("Content-Type", "")
+        server.requests.append((self.command, self.path, media, json.loads(data) if data else None))
+        self.close_connection = server.behavior != "answer"
+        if server.behavior == "hang":
+            server.stopped.wait(WAIT_TIMEOUT)
+        elif server.behavior != "break":
+            status, body = server.answer
+            self.respond(status, body, len(body) + (server.behavior == "cut") * 9)
 
-            def do_POST(self) -> None:
-                data = self.rfile.read(int(self.headers.get("Content-Length") or 0))
-                media = self.headers.get("Content-Type", "")
-                outer.requests.append((self.command, self.path, media, json.loads(data) if data else None))
-                self.close_connection = outer.behavior != "answer"
-                if outer.behavior == "hang":
-                    outer.stopped.wait(WAIT_TIMEOUT)
-                if outer.behavior in {"hang", "break"}:
-                    return
-                status, body = outer.answer
-                self.send_response(status)
-                self.send_header("Content-Length", str(len(body) + (outer.behavior == "cut") * 9))
-                self.end_headers()
-                self.wfile.write(body)
-
-            do_PUT = do_PATCH = do_DELETE = do_POST
-
-            def log_message(self, *_: object) -> None:
-                pass
-
-        self.http = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.http.daemon_threads = True
-        self.address = f"127.0.0.1:{self.http.server_address[1]}"
-        self.thread = threading.Thread(target=self.http.serve_forever, args=(0.02,), daemon=True)
-        self.thread.start()
-
-    def stop(self) -> None:
-        self.stopped.set()
-        self.http.shutdown()
-        self.http.server_close()
-        self.thread.join()
+    do_PUT = do_PATCH = do_DELETE = do_POST
 
 
 def make_status_response(code: int, message: str, reason: str = "") -> tuple[int, bytes]:
     return code, json.dumps({"kind": "Status", "message": message, "reason": reason}).encode()
 
 
-def load_client(directory: Path, address: str, log: CommandLog, *, read_only: bool = False) -> ApiClient:
-    path = directory / "config"
-    text = {
-        "current-context": "a",
-        "clusters": [{"name": "c", "cluster": {"server": f"http://{address}"}}],
-        "users": [{"name": "u", "user": {"token": "secret"}}],
-        "contexts": [{"name": "a", "context": {"cluster": "c", "user": "u"}}],
-    }
-    path.write_text(json.dumps(text))
-    api = ApiClient(str(path), log=log, read_only=read_only)
-    api.load()
-    return api
-
-
 @pytest.fixture
 def server():
-    fake_server = FakeApiServer()
-    yield fake_server
-    fake_server.stop()
+    with serve(WriteHandler) as server:
+        server.answer, server.behavior = (200, b"{}"), "answer"
+        yield server
 
 
 @pytest.fixture
@@ -117,19 +78,19 @@ def log() -> CommandLog:
 
 
 @pytest.fixture
-def api(server: FakeApiServer, tmp_path: Path, log: CommandLog):
-    api_client = load_client(tmp_path, server.address, log)
+def api(server, tmp_path: Path, log: CommandLog):
+    api_client = load_client(tmp_path, f"http://{server.address}", log=log)
     yield api_client
     api_client.close()
 
 
-def test_patch_is_sent_as_a_merge_patch_with_its_null_values(api: ApiClient, server: FakeApiServer) -> None:
+def test_patch_is_sent_as_a_merge_patch_with_its_null_values(api: ApiClient, server) -> None:
     server.answer = 200, b'{"spec": {"x": 1}}'
     assert api.patch(ETCD_PATH, DISABLE_GUARD_PATCH) == {"spec": {"x": 1}}
     assert server.requests == [("PATCH", ETCD_PATH, "application/merge-patch+json", DISABLE_GUARD_PATCH)]
 
 
-def test_create_and_put_send_the_object_as_json(api: ApiClient, server: FakeApiServer) -> None:
+def test_create_and_put_send_the_object_as_json(api: ApiClient, server) -> None:
     body = {"kind": "Machine", "metadata": {"name": "prod-master-3"}, "spec": {}}
     server.answer = 201, json.dumps(body).encode()
     assert api.create(MACHINES_PATH, body) == body
@@ -141,9 +102,7 @@ def test_create_and_put_send_the_object_as_json(api: ApiClient, server: FakeApiS
     assert {media for _, _, media, _ in server.requests} == {"application/json"}
 
 
-def test_delete_sends_options_only_when_preconditions_are_given(
-    api: ApiClient, server: FakeApiServer
-) -> None:
+def test_delete_sends_options_only_when_preconditions_are_given(api: ApiClient, server) -> None:
     api.delete(SECRET_PATH)
     api.delete(SECRET_PATH, {"preconditions": {"uid": "u-1"}})
     assert server.requests[0][::3] == ("DELETE", None)
@@ -154,13 +113,13 @@ def test_delete_sends_options_only_when_preconditions_are_given(
     }
 
 
-def test_dry_run_delete_with_options_sets_dry_run_in_the_body(api: ApiClient, server: FakeApiServer) -> None:
+def test_dry_run_delete_with_options_sets_dry_run_in_the_body(api: ApiClient, server) -> None:
     api.delete(SECRET_PATH, {"preconditions": {"uid": "u-1"}}, dry_run=True)
     assert server.requests[0][3]["dryRun"] == ["All"]
 
 
 def test_dry_run_patch_is_marked_in_the_query_and_the_command_log(
-    api: ApiClient, server: FakeApiServer, log: CommandLog
+    api: ApiClient, server, log: CommandLog
 ) -> None:
     api.patch(ETCD_PATH, DISABLE_GUARD_PATCH, dry_run=True)
     assert urlsplit(server.requests[0][1]).query == "dryRun=All"
@@ -201,7 +160,7 @@ def test_dry_run_patch_is_marked_in_the_query_and_the_command_log(
 )
 def test_failed_write_reports_whether_it_was_applied_and_is_not_retried(
     api: ApiClient,
-    server: FakeApiServer,
+    server,
     log: CommandLog,
     answer: tuple[int, bytes],
     error: type[EtcdTuiError],
@@ -214,14 +173,14 @@ def test_failed_write_reports_whether_it_was_applied_and_is_not_retried(
     assert log.records()[0].error == caught.value.message
 
 
-def test_throttled_write_is_not_reported_as_unconfirmed(api: ApiClient, server: FakeApiServer) -> None:
+def test_throttled_write_is_not_reported_as_unconfirmed(api: ApiClient, server) -> None:
     server.answer = make_status_response(429, "slow down")
     with pytest.raises(Unreachable) as caught:
         api.delete(SECRET_PATH)
     assert not isinstance(caught.value, WriteUnconfirmed)
 
 
-def test_forbidden_write_names_the_missing_permission(api: ApiClient, server: FakeApiServer) -> None:
+def test_forbidden_write_names_the_missing_permission(api: ApiClient, server) -> None:
     message = (
         'secrets "etcd-peer-masternode3" is forbidden: User "jane" cannot delete resource "secrets" in API '
         'group "" in the namespace "openshift-etcd"'
@@ -242,28 +201,28 @@ def test_forbidden_write_names_the_missing_permission(api: ApiClient, server: Fa
 
 
 @pytest.mark.parametrize("behavior", ["break", "cut", "hang"])
-def test_write_is_unconfirmed_when_the_response_is_lost(
-    api: ApiClient, server: FakeApiServer, behavior: str
-) -> None:
+def test_write_is_unconfirmed_when_the_response_is_lost(api: ApiClient, server, behavior: str) -> None:
     server.behavior = behavior
     with pytest.raises(
         WriteUnconfirmed, match=r"was asked to patch etcd/cluster.*unknown whether this took effect"
     ):
-        api.patch(ETCD_PATH, DISABLE_GUARD_PATCH, timeout=(1.0, 0.4))
-    assert len(server.requests) == 1
+        api.patch(
+            ETCD_PATH,
+            DISABLE_GUARD_PATCH,
+            timeout=(WAIT_TIMEOUT, 0.1 if behavior == "hang" else WAIT_TIMEOUT),
+        )
+    assert len(poll_until(lambda: server.requests)) == 1
 
 
 def test_refused_connection_reports_that_nothing_was_written(tmp_path: Path, log: CommandLog) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as gone:
-        address = f"127.0.0.1:{gone.getsockname()[1]}"
-    api = load_client(tmp_path, address, log)
+    api = load_client(tmp_path, f"http://{find_closed_address()}", log=log)
     with pytest.raises(ConnectionRefused, match="Nothing was written"):
         api.patch(ETCD_PATH, DISABLE_GUARD_PATCH)
     api.close()
 
 
-def test_read_only_client_sends_no_writes(tmp_path: Path, server: FakeApiServer, log: CommandLog) -> None:
-    api = load_client(tmp_path, server.address, log, read_only=True)
+def test_read_only_client_sends_no_writes(tmp_path: Path, server, log: CommandLog) -> None:
+    api = load_client(tmp_path, f"http://{server.address}", log=log, read_only=True)
     for write in (
         lambda: api.patch(ETCD_PATH, DISABLE_GUARD_PATCH),
         lambda: api.delete(SECRET_PATH),
@@ -276,9 +235,7 @@ def test_read_only_client_sends_no_writes(tmp_path: Path, server: FakeApiServer,
     api.close()
 
 
-def test_every_write_is_logged_as_the_equivalent_oc_command(
-    api: ApiClient, server: FakeApiServer, log: CommandLog
-) -> None:
+def test_every_write_is_logged_as_the_equivalent_oc_command(api: ApiClient, server, log: CommandLog) -> None:
     api.patch(ETCD_PATH, {"spec": {"a": None}})
     api.delete(SECRET_PATH)
     api.create(MACHINES_PATH, {"metadata": {"name": "m-3"}})

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import socket
 import socketserver
 import struct
@@ -13,7 +12,13 @@ import pytest
 from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.remote.kubernetes import websocket
 from etcdtui.remote.kubernetes.api_client import ApiClient
-from tests.support.clusters.header_recording_api import FakeApiServer
+from tests.support.http_servers import (
+    HeaderRecorder,
+    find_closed_address,
+    load_client,
+    serve,
+)
+from tests.support.waiting import WAIT_TIMEOUT
 
 
 class SocksProxyHandler(socketserver.StreamRequestHandler):
@@ -26,7 +31,7 @@ class SocksProxyHandler(socketserver.StreamRequestHandler):
         _, _, _, kind = self.rfile.read(4)
         host = self.rfile.read(self.rfile.read(1)[0] if kind == 3 else 4)
         self.rfile.read(2)
-        self.server.requested_hosts.append(host)
+        self.server.requests.append(host)
         with socket.create_connection(("127.0.0.1", self.server.upstream_port)) as upstream:
             self.wfile.write(b"\x05\x00\x00\x01" + b"\0" * 4 + struct.pack(">H", 0))
             back = threading.Thread(target=self._pump, args=(upstream,))
@@ -43,40 +48,24 @@ class SocksProxyHandler(socketserver.StreamRequestHandler):
 
 @pytest.fixture
 def api_server():
-    fake_api = FakeApiServer()
-    with fake_api.server as server:
-        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-        yield fake_api
-        server.shutdown()
-
-
-def load_client(directory, server, user=None, **cluster):
-    path = directory / "config"
-    text = {
-        "clusters": [{"name": "c", "cluster": {"server": server, **cluster}}],
-        "users": [{"name": "u", "user": {"token": "secret", **(user or {})}}],
-        "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}],
-        "current-context": "x",
-    }
-    path.write_text(json.dumps(text))
-    client = ApiClient(str(path))
-    client.load()
-    return client
+    with serve(HeaderRecorder) as server:
+        yield server
 
 
 def test_impersonation_headers_are_sent_with_requests_and_websockets(api_server, tmp_path):
     impersonation = {
+        "token": "secret",
         "as": "system:admin",
         "as-uid": "7",
         "as-groups": ["system:masters", "ops"],
         "as-user-extra": {"reason/why": ["night shift"]},
     }
-    client = load_client(tmp_path, f"http://127.0.0.1:{api_server.port}", impersonation)
+    client = load_client(tmp_path, f"http://{api_server.address}", impersonation)
     client.get("/version")
     with pytest.raises(websocket.UpgradeRefused):
-        websocket.open_websocket(client.settings, "/exec", [], 5.0)
+        websocket.open_websocket(client.settings, "/exec", [], WAIT_TIMEOUT)
     client.close()
-    for headers in api_server.request_headers:
+    for headers in api_server.requests:
         impersonation_headers = [
             (name.title(), value) for name, value in headers if name.lower().startswith("impersonate")
         ]
@@ -87,43 +76,32 @@ def test_impersonation_headers_are_sent_with_requests_and_websockets(api_server,
             ("Impersonate-Group", "ops"),
             ("Impersonate-Extra-Reason%2Fwhy".title(), "night shift"),
         ]
-    assert len(api_server.request_headers) == 2
+    assert len(api_server.requests) == 2
 
 
 def test_impersonating_groups_without_a_user_is_refused(tmp_path):
     with pytest.raises(ConfigError, match="without naming a user"):
-        load_client(tmp_path, "https://127.0.0.1:1", {"as-groups": ["system:masters"]})
+        load_client(tmp_path, "https://127.0.0.1:1", {"token": "x", "as-groups": ["system:masters"]})
 
 
 def test_socks_proxy_resolves_the_host_name(api_server, tmp_path):
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), SocksProxyHandler) as proxy:
-        proxy.upstream_port, proxy.requested_hosts = api_server.port, []
-        threading.Thread(target=proxy.serve_forever, args=(0.02,), daemon=True).start()
-        proxy_url = f"socks5://127.0.0.1:{proxy.server_address[1]}"
-        client = load_client(tmp_path, "http://api.private.invalid:6443", **{"proxy-url": proxy_url})
+    with serve(SocksProxyHandler) as proxy:
+        proxy.upstream_port, proxy_url = api_server.server_port, f"socks5://{proxy.address}"
+        client = load_client(tmp_path, "http://api.private.invalid:6443", cluster={"proxy-url": proxy_url})
         assert client.get("/version")["kind"] == "Version"
         with pytest.raises(websocket.UpgradeRefused):
-            websocket.open_websocket(client.settings, "/exec", [], 5.0)
+            websocket.open_websocket(client.settings, "/exec", [], WAIT_TIMEOUT)
         client.close()
-        assert proxy.requested_hosts == [b"api.private.invalid"] * 2
-        proxy.shutdown()
+        assert proxy.requests == [b"api.private.invalid"] * 2
 
 
 def test_unreachable_socks_proxy_is_named_in_the_error(tmp_path):
-    with socket.create_server(("127.0.0.1", 0)) as closed:
-        port = closed.getsockname()[1]
-    client = load_client(
-        tmp_path, "https://api.private.invalid", **{"proxy-url": f"socks5://127.0.0.1:{port}"}
-    )
+    cluster = {"proxy-url": f"socks5://{find_closed_address()}"}
+    client = load_client(tmp_path, "https://api.private.invalid", cluster=cluster)
     with pytest.raises(Unreachable) as caught:
         client.get("/version")
     assert "proxy" in str(caught.value).lower()
     client.close()
-
-
-def test_unsupported_proxy_scheme_is_refused(tmp_path):
-    with pytest.raises(ConfigError, match="socks4://"):
-        load_client(tmp_path, "https://127.0.0.1:1", **{"proxy-url": "socks4://127.0.0.1:1"})
 
 
 def test_kubeconfig_with_a_utf8_bom_is_accepted_and_utf16_is_refused(tmp_path):

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import base64
-import http.server
-import json
 import os
 import ssl
 import threading
@@ -16,7 +14,12 @@ from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.remote.kubernetes import kubeconfig_loader, websocket
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from tests.data.record import CertificateAuthority
-from tests.support.clusters.header_recording_api import FakeApiServer
+from tests.support.http_servers import (
+    HeaderRecorder,
+    QuietHandler,
+    serve,
+    write_kubeconfig,
+)
 from tests.support.waiting import WAIT_TIMEOUT
 
 
@@ -27,24 +30,10 @@ def authority(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def api_server(authority):
-    fake_api = FakeApiServer()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*authority.issue("server"))
-    fake_api.server.socket = context.wrap_socket(fake_api.server.socket, server_side=True)
-    with fake_api.server as server:
-        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-        yield fake_api
-        server.shutdown()
-
-
-def write_kubeconfig(path, cluster=None, user=None, current="x"):
-    """Write a kubeconfig, or a partial one that holds only the cluster or only the user."""
-    path.parent.mkdir(exist_ok=True)
-    text = {"current-context": current, "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}]}
-    text["clusters"] = [{"name": "c", "cluster": cluster}] if cluster else None
-    text["users"] = [{"name": "u", "user": user}] if user else None
-    path.write_text(json.dumps(text))
-    return str(path)
+    with serve(HeaderRecorder, context) as server:
+        yield server
 
 
 def get_sent_authorization(fake_api, kubeconfig=None):
@@ -54,11 +43,11 @@ def get_sent_authorization(fake_api, kubeconfig=None):
     try:
         api.get("/version")
         with pytest.raises(websocket.UpgradeRefused):
-            websocket.open_websocket(api.settings, "/exec", [], 5.0)
+            websocket.open_websocket(api.settings, "/exec", [], WAIT_TIMEOUT)
     finally:
         api.close()
     sent_headers = [
-        dict((name.lower(), value) for name, value in headers) for headers in fake_api.request_headers[-2:]
+        dict((name.lower(), value) for name, value in headers) for headers in fake_api.requests[-2:]
     ]
     assert sent_headers[0]["authorization"] == sent_headers[1]["authorization"]
     return sent_headers[0]["authorization"]
@@ -74,26 +63,20 @@ def get_sent_authorization(fake_api, kubeconfig=None):
 )
 def test_token_is_trimmed_and_a_token_file_takes_precedence(api_server, authority, tmp_path, user):
     (tmp_path / "token").write_text("secret\n")
-    cluster = {"server": f"https://127.0.0.1:{api_server.port}", "certificate-authority": str(authority.ca)}
-    assert (
-        get_sent_authorization(api_server, write_kubeconfig(tmp_path / "config", cluster, user))
-        == "Bearer secret"
-    )
+    cluster = {"server": f"https://{api_server.address}", "certificate-authority": str(authority.ca)}
+    path = write_kubeconfig(tmp_path / "config", cluster, user)
+    assert get_sent_authorization(api_server, path) == "Bearer secret"
 
 
 @pytest.mark.parametrize("scheme", ["", "HTTPS://"])
 def test_server_url_is_accepted_with_a_missing_or_uppercase_scheme(api_server, authority, tmp_path, scheme):
     cluster = {
-        "server": f"{scheme}127.0.0.1:{api_server.port}/",
+        "server": f"{scheme}{api_server.address}/",
         "certificate-authority-data": "",
         "certificate-authority": str(authority.ca),
     }
-    assert (
-        get_sent_authorization(
-            api_server, write_kubeconfig(tmp_path / "config", cluster, {"token": "secret"})
-        )
-        == "Bearer secret"
-    )
+    path = write_kubeconfig(tmp_path / "config", cluster, {"token": "secret"})
+    assert get_sent_authorization(api_server, path) == "Bearer secret"
 
 
 def test_relative_paths_resolve_against_each_kubeconfig_files_directory(
@@ -101,8 +84,8 @@ def test_relative_paths_resolve_against_each_kubeconfig_files_directory(
 ):
     certificate, key = authority.issue("client")
     (tmp_path / "empty").write_text("")
-    cluster = {"server": f"https://127.0.0.1:{api_server.port}", "certificate-authority": "ca.crt"}
-    cluster_file = write_kubeconfig(tmp_path / "clusters" / "config", cluster, current="")
+    cluster = {"server": f"https://{api_server.address}", "certificate-authority": "ca.crt"}
+    cluster_file = write_kubeconfig(tmp_path / "clusters" / "config", cluster, is_current=False)
     (tmp_path / "clusters" / "ca.crt").write_bytes(authority.ca.read_bytes())
     user = {"client-certificate": "me.crt", "client-key": "me.key", "token": "secret"}
     user_file = write_kubeconfig(tmp_path / "users" / "config", user=user)
@@ -114,7 +97,7 @@ def test_relative_paths_resolve_against_each_kubeconfig_files_directory(
 
 def test_missing_current_context_suggests_use_context(tmp_path):
     path = write_kubeconfig(
-        tmp_path / "config", {"server": "https://127.0.0.1:1"}, {"token": "x"}, current=""
+        tmp_path / "config", {"server": "https://127.0.0.1:1"}, {"token": "x"}, is_current=False
     )
     with pytest.raises(ConfigError, match="oc config use-context"):
         ApiClient(path).load()
@@ -152,26 +135,17 @@ def test_kubeconfig_that_is_a_pipe_is_refused(tmp_path):
         ApiClient(str(tmp_path / "config")).load()
 
 
-class RejectingProxyHandler(http.server.BaseHTTPRequestHandler):
-    """A proxy that rejects every request and records the credentials it received."""
-
+class RejectingProxyHandler(QuietHandler):
     def do_CONNECT(self):
-        self.server.credentials.append(self.headers.get("Proxy-Authorization"))
-        self.send_response(407)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
+        self.server.requests.append(self.headers.get("Proxy-Authorization"))
+        self.respond(407)
 
 
 @pytest.mark.parametrize("setting", ["proxy-url", "https_proxy"])
 def test_proxy_credentials_are_sent_but_not_shown_in_errors(tmp_path, monkeypatch, setting):
     """The environment variable often holds the proxy without a scheme."""
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), RejectingProxyHandler) as proxy:
-        proxy.credentials = []
-        threading.Thread(target=proxy.serve_forever, args=(0.02,), daemon=True).start()
-        proxy_address = f"joe:p%40%E2%82%AC@127.0.0.1:{proxy.server_address[1]}"
+    with serve(RejectingProxyHandler) as proxy:
+        proxy_address = f"joe:p%40%E2%82%AC@{proxy.address}"
         cluster = {"server": "https://api.private.invalid:6443"}
         if setting == "proxy-url":
             cluster[setting] = f"http://{proxy_address}"
@@ -182,10 +156,9 @@ def test_proxy_credentials_are_sent_but_not_shown_in_errors(tmp_path, monkeypatc
         with pytest.raises(Unreachable, match="USER:PASSWORD@") as caught:
             api.get("/version")
         with pytest.raises(Exception, match="407"):
-            websocket.open_websocket(api.settings, "/exec", [], 5.0)
+            websocket.open_websocket(api.settings, "/exec", [], WAIT_TIMEOUT)
         api.close()
-        proxy.shutdown()
-    assert proxy.credentials == ["Basic " + base64.b64encode("joe:p@€".encode()).decode()] * 2
+    assert proxy.requests == ["Basic " + base64.b64encode("joe:p@€".encode()).decode()] * 2
     assert "p%40" not in str(caught.value) and "p@" not in str(caught.value)
 
 
@@ -204,10 +177,11 @@ def test_invalid_proxy_url_error_does_not_show_the_password(tmp_path, proxy, exp
     assert "secret" not in str(caught.value)
 
 
+@pytest.mark.tier("ci")
 def test_concurrent_loads_both_read_the_complete_ca_certificate(api_server, authority, tmp_path, monkeypatch):
     """The library hands out the name of its temporary file before it has written the certificate."""
     data = base64.b64encode(authority.ca.read_bytes()).decode()
-    cluster = {"server": f"https://127.0.0.1:{api_server.port}", "certificate-authority-data": data}
+    cluster = {"server": f"https://{api_server.address}", "certificate-authority-data": data}
     file = write_kubeconfig(tmp_path / "kubeconfig", cluster, {"token": "t"})
     opening, second_loaded = threading.Event(), threading.Event()
     contents = []
