@@ -8,6 +8,7 @@ from textual import events
 from textual.app import App
 from textual.screen import Screen
 from textual.scroll_view import ScrollView
+from textual.timer import Timer, TimerCallback
 
 MAX_TOAST_ROWS = 4  # must match max-height in app.tcss
 
@@ -25,6 +26,22 @@ class QuietApp(App[None]):
 
     def _fatal_error(self) -> None:
         self.panic()
+
+    def set_timer(
+        self,
+        delay: float,
+        callback: TimerCallback | None = None,
+        *,
+        name: str | None = None,
+        pause: bool = False,
+    ) -> Timer:
+        """Start a timer that fires even if the process is held up while the timer starts.
+
+        Textual skips such a timer. If it is the one that delays a resize, all later resizes are lost too.
+        """
+        timer = super().set_timer(delay, callback, name=name, pause=pause)
+        timer._skip = False
+        return timer
 
 
 def copy_as_forwarded(key: events.Key) -> events.Key:
