@@ -26,8 +26,8 @@ from textual.screen import SystemModalScreen
 
 from etcdtui.ui.theme import THEMES
 from screenshots.svg_export import Screenshot, capture_screen, render_svg
-from tests.support.ui.driver import wait_until_idle
 from tests.support.ui.frames import FRAMES_DIRECTORY
+from tests.support.ui.timers import wait_until_idle
 
 SHEET_GRIDS = {(80, 24): (2, 4), (120, 36): (2, 2), (200, 55): (1, 2)}  # columns and rows for each size
 CAPTION_PIXELS, GAP_PIXELS = 26, 8
@@ -174,7 +174,7 @@ def main() -> int:
         if "assert_frame" in path.read_text(encoding="utf-8")
     ]
     pytest.main(
-        ["-q", "-m", "not rig", "--tb=line", "-p", "no:cacheprovider", *test_files], plugins=[gallery]
+        ["-q", "--tier", "all", "--tb=line", "-p", "no:cacheprovider", *test_files], plugins=[gallery]
     )
     write_sheets(gallery, options.output)
     if gallery.missing_scenes:

@@ -198,7 +198,7 @@ async def test_screen_after_verifying_an_intact_backup_again_matches_its_frame(
         await open_backup(driver, NEW_STAMP)
         dimensions = f"{size[0]}x{size[1]}"
         await driver.press("v")
-        await driver.wait_until(lambda: "every byte of the copy" in driver.text)
+        await driver.wait_for_text("every byte of the copy")
         assert_frame(driver.app, f"backup-proven-again-{dimensions}")
 
 
@@ -293,7 +293,7 @@ async def test_rehearsal_runs_in_the_background_and_shows_its_result(
     async with drive_app(view) as driver:
         await open_backup(driver, NEW_STAMP)
         await driver.press("h")
-        await driver.wait_until(lambda: "rehearsing: starting etcd 3.5.1" in driver.text)
+        await driver.wait_for_text("rehearsing: starting etcd 3.5.1")
         await driver.press("j")  # keys still work
         proceed.set()
         await driver.wait_until(lambda: message in get_body_text(driver))
@@ -314,7 +314,7 @@ async def test_verification_warns_when_the_snapshot_has_changed(view: ClusterVie
     async with drive_app(view) as driver:
         await open_backup(driver, NEW_STAMP)
         await driver.press("v")
-        await driver.wait_until(lambda: "NOT good" in driver.text)
+        await driver.wait_for_text("NOT good")
         assert "Do not restore from this copy" in driver.text
         assert "is not the file that was verified earlier" in get_body_text(driver)
 
@@ -323,7 +323,7 @@ async def test_verification_warns_when_the_manifest_lists_other_members(view: Cl
     async with drive_app(view) as driver:
         await open_backup(driver, NEW_STAMP)
         await driver.press("v")
-        await driver.wait_until(lambda: "every byte of the copy" in driver.text)
+        await driver.wait_for_text("every byte of the copy")
         assert "Do not restore from this copy" in driver.text
         assert "The manifest says members masternode1 (a" in get_body_text(driver)
 
@@ -364,7 +364,7 @@ async def test_reading_a_backup_does_not_block_the_screen_and_can_be_stopped(
         await select_backup(driver, NEW_STAMP)
         await driver.press("enter")
         driver.time[0] += 12
-        await driver.wait_until(lambda: "reading snapshot.db 43 % · 12 s · x to stop" in driver.text)
+        await driver.wait_for_text("reading snapshot.db 43 % · 12 s · x to stop")
         await driver.press("G", "g")
         assert "Taken on" in driver.text
         await driver.press("x")
@@ -399,7 +399,7 @@ async def test_comparison_with_the_live_cluster_matches_its_frames(
         assert driver.screen_name == "CompareWithScreen"
         assert_frame(driver.app, f"compare-with-{dimensions}")
         await driver.press("enter")
-        await driver.wait_until(lambda: "unchanged" in driver.text)
+        await driver.wait_for_text("unchanged")
         assert_frame(driver.app, f"compare-{dimensions}")
         await driver.press("G", "g", "enter")
         assert_frame(driver.app, f"compare-objects-{dimensions}")
@@ -409,7 +409,7 @@ async def test_comparison_supports_filter_copy_search_and_going_back(view: Clust
     async with drive_app(view, cluster=make_changed_cluster()) as driver:
         await select_backup(driver, NEW_STAMP)
         await driver.press("c", "enter")
-        await driver.wait_until(lambda: "unchanged" in driver.text)
+        await driver.wait_for_text("unchanged")
         assert "+ 1 added · ~ 1 changed · − 1 removed · 72 unchanged" in driver.text
         screen = driver.app.screen
         await driver.press("slash", *"DEPLOY", "enter")
@@ -420,7 +420,7 @@ async def test_comparison_supports_filter_copy_search_and_going_back(view: Clust
         assert driver.app.clipboard == WEB_KEY
         await driver.press("o")
         assert driver.screen_name == "SearchScreen"
-        await driver.wait_until(lambda: "in 3 of 3 backups" in driver.text)
+        await driver.wait_for_text("in 3 of 3 backups")
         await driver.press("escape", "escape")
         assert driver.app.screen is screen and not screen.filter_input.value  # type: ignore[attr-defined]
         await driver.press("escape")
@@ -435,7 +435,7 @@ async def test_comparison_of_two_backups_puts_the_older_backup_first(view: Clust
     async with drive_app(view) as driver:
         await select_backup(driver, OLD_STAMP)
         await driver.press("enter", "c")
-        await driver.wait_until(lambda: driver.screen_name == "CompareWithScreen")
+        await driver.wait_for_screen("CompareWithScreen")
         await driver.press("j", "enter")
         # The numbers and the list below them are drawn one after the other.
         await driver.wait_until(lambda: "74 unchanged" in driver.text and "No differences." in driver.text)
@@ -458,8 +458,8 @@ async def test_comparison_shows_the_error_when_live_keys_cannot_be_read(
     async with drive_app(view, cluster=make_changed_cluster(error=error)) as driver:
         await select_backup(driver, NEW_STAMP)
         await driver.press("c", "enter")
-        await driver.wait_until(lambda: "✗" in driver.text)
-        assert message in " ".join(driver.text.split())
+        await driver.wait_for_text("✗")
+        assert message in driver.words
         await driver.press("escape")
         assert driver.screen_name == "DashboardScreen"
 
@@ -468,9 +468,9 @@ async def test_running_comparison_can_be_stopped(view: ClusterView, blocked_read
     async with drive_app(view, cluster=make_changed_cluster()) as driver:
         await select_backup(driver, NEW_STAMP)
         await driver.press("c", "enter")
-        await driver.wait_until(lambda: "43 %" in driver.text)
+        await driver.wait_for_text("43 %")
         await driver.press("x")
-        await driver.wait_until(lambda: "Stopped before it finished." in driver.text)
+        await driver.wait_for_text("Stopped before it finished.")
 
 
 # the search for an object
@@ -481,9 +481,9 @@ async def test_search_for_an_object_across_backups_matches_its_frame(
     view: ClusterView, size: tuple[int, int]
 ) -> None:
     async with drive_app(view, size) as driver:
-        await driver.press("colon", *"find deployment prod/web", "enter")
+        await driver.run_command("find deployment prod/web")
         assert driver.screen_name == "SearchScreen"
-        await driver.wait_until(lambda: "in 3 of 3 backups searched; 5 not on this machine" in driver.text)
+        await driver.wait_for_text("in 3 of 3 backups searched; 5 not on this machine")
         assert_frame(driver.app, f"find-{size[0]}x{size[1]}")
 
 
@@ -494,7 +494,7 @@ async def test_search_prompts_for_a_query_and_explains_an_invalid_query(view: Cl
         await driver.press(*"[/red]", "enter")
         assert "Type a kind and a name" in driver.text and "✗" in driver.text
         await driver.press("home", *"deploy nowhere/", "enter")
-        await driver.wait_until(lambda: "in 0 of 3 backups searched" in driver.text)
+        await driver.wait_for_text("in 0 of 3 backups searched")
         assert driver.text.count("– not found") == 3
         assert driver.text.count("– not searched: only on") == 5
         await driver.press("slash")
@@ -506,8 +506,8 @@ async def test_search_prompts_for_a_query_and_explains_an_invalid_query(view: Cl
 async def test_search_continues_past_an_unreadable_backup(view: ClusterView) -> None:
     get_snapshot_path(OLD_STAMP).write_bytes(b"no database")
     async with drive_app(view) as driver:
-        await driver.press("colon", *"find /kubernetes.io/deployments/prod/web", "enter")
-        await driver.wait_until(lambda: "in 2 of 3 backups searched" in driver.text)
+        await driver.run_command("find /kubernetes.io/deployments/prod/web")
+        await driver.wait_for_text("in 2 of 3 backups searched")
         assert "✗" in driver.text
 
 
@@ -556,7 +556,7 @@ async def test_hostile_backup_names_are_shown_as_plain_text(size: tuple[int, int
             await driver.press("escape", "j")
         assert "[/red]" in driver.text or "x" * 8 in driver.text
         await driver.press("o", *"pod [/red]", "enter")
-        await driver.wait_until(lambda: "not on this machine, not searched" in " ".join(driver.text.split()))
+        await driver.wait_until(lambda: "not on this machine, not searched" in driver.words)
         assert "pod [/red]" in driver.text and "\x1b" not in driver.text
 
 
@@ -569,7 +569,7 @@ async def test_hostile_keys_in_a_comparison_are_shown_as_plain_text(view: Cluste
     async with drive_app(view, cluster=cluster) as driver:
         await select_backup(driver, NEW_STAMP)
         await driver.press("c", "enter")
-        await driver.wait_until(lambda: "unchanged" in driver.text)
+        await driver.wait_for_text("unchanged")
         for _ in range(12):
             await driver.press("enter")
             assert "\x1b" not in driver.text and "\u202e" not in driver.text
@@ -629,12 +629,12 @@ async def test_objects_follow_the_selected_group_and_a_click_moves_between_the_t
     async with drive_app(view, size, cluster=make_changed_cluster()) as driver:
         await select_backup(driver, NEW_STAMP)
         await driver.press("c", "enter")
-        await driver.wait_until(lambda: "unchanged" in driver.text)
+        await driver.wait_for_text("unchanged")
         await driver.press("G")
         assert "web-1" in driver.text
         await driver.press("k")
         assert "~ changed" in driver.text and "web-1" not in driver.text
         await driver.pilot.click("#objects", offset=(60, 5))
-        await driver.wait_until(lambda: "prod · deployments" in driver.text)
+        await driver.wait_for_text("prod · deployments")
         await driver.pilot.click("#groups", offset=(4, 3))
         await driver.wait_until(lambda: "web-1" in driver.text and "prod · " not in driver.text)

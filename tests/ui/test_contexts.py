@@ -29,7 +29,7 @@ async def test_context_list_opens_on_the_current_cluster_and_enter_switches_to_t
         # Pilot may wait in vain for an app that a thread ends meanwhile.
         monkeypatch.setattr(driver.app, "exit", lambda: exits.append(driver.app.next_context))
         driver.app.contexts = FakeContexts()
-        await driver.press("colon", *"ctx", "enter")
+        await driver.run_command("ctx")
         await driver.wait_until(
             lambda: "▸ ● prod" in driver.text and "[b]file" in driver.text and "It is broken." in driver.text
         )
@@ -40,20 +40,18 @@ async def test_context_list_opens_on_the_current_cluster_and_enter_switches_to_t
 async def test_switching_to_an_unknown_cluster_shows_an_error_and_keeps_the_current_cluster() -> None:
     async with drive_app() as driver:
         driver.app.contexts = FakeContexts()
-        await driver.press("colon", *"ctx other", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        await driver.run_command("ctx other")
+        await driver.wait_for_screen("ErrorScreen")
         assert driver.app.next_context is None and driver.app.return_code is None
 
 
 async def test_switch_is_refused_while_a_procedure_runs() -> None:
     async with drive_app() as driver:
         driver.app.contexts = FakeContexts()
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
-        await driver.press("enter")
+        await driver.start_plan()
         await driver.emit(fakes.make_running_events())
         await driver.press("escape", "colon", *"ctx test", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        await driver.wait_for_screen("ErrorScreen")
         assert "Cannot switch" in driver.text and driver.app.next_context is None
 
 

@@ -36,21 +36,11 @@ from tests.support.ui.frames import assert_frame
 MEDIUM, LARGE = (120, 36), (200, 55)
 
 
-def get_footer(driver: AppDriver) -> str:
-    return driver.text.splitlines()[-1]
-
-
 def read_pane(driver: AppDriver, pane: Widget) -> str:
     """Return the visible words of a pane and its border, separated by single spaces."""
     x, y, width, height = pane.region
     lines = (line[x + 1 : x + width - 1] for line in driver.text.splitlines()[y : y + height])
     return " ".join(" ".join(lines).split())
-
-
-async def click_text(driver: AppDriver, text: str) -> None:
-    y, line = next((y, line) for y, line in enumerate(driver.text.splitlines()) if text in line)
-    await driver.pilot.click(offset=(line.index(text), y))
-    await driver.settle()
 
 
 async def turn_wheel(driver: AppDriver, pane: Widget) -> None:
@@ -78,8 +68,7 @@ async def test_growing_the_terminal_removes_no_pane_or_column(make_view: Callabl
     async with drive_app(make_view(), (60, 24)) as driver:
         dashboard = driver.app.dashboard
         for size in ((80, 24), (80, 36), (119, 36), MEDIUM, (150, 40), LARGE):
-            await driver.pilot.resize_terminal(*size)
-            await driver.settle()
+            await driver.resize(*size)
             before = shown
             shown = {str(pane.id) for pane in (*dashboard.panes.values(), dashboard.detail) if pane.display}
             shown |= {title for title in ("P50", "LOCAL", "FSYNC", "COMMIT") if title in driver.text}
@@ -131,7 +120,7 @@ async def test_footer_starts_with_the_key_that_the_finding_names(
 ) -> None:
     async with drive_app(make_view()) as driver:
         await driver.press("g", "G" if pane == "1" else "4")
-        assert get_footer(driver).startswith(f" {first_key} ") and "x Mark" in get_footer(driver)
+        assert driver.footer.startswith(f" {first_key} ") and "x Mark" in driver.footer
         assert f"Press {first_key[0]} on masternode3" in read_pane(driver, driver.app.dashboard.findings)
         await driver.press(first_key[0])
         await driver.wait_until(lambda: driver.procedures.requests)
@@ -141,20 +130,20 @@ async def test_footer_starts_with_the_key_that_the_finding_names(
 async def test_footer_offers_neither_repair_nor_replacement_for_a_healthy_member() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
         await driver.press("g")
-        footer = get_footer(driver)
+        footer = driver.footer
         assert "m Maintenance" in footer and "Repair" not in footer and "Replace" not in footer
 
 
 async def test_replace_key_leaves_no_mark_and_prefers_a_marked_member() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view()) as driver:
         await driver.press("X")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         await driver.press("escape")
         assert not driver.app.marks.is_marked(0xA3)
         await driver.press("x")
-        assert "x Unmark" in get_footer(driver)
+        assert "x Unmark" in driver.footer
         await driver.press("g")
-        assert "X Replace masternode3" in get_footer(driver)
+        assert "X Replace masternode3" in driver.footer
         await driver.press("X")
         await driver.wait_until(lambda: len(driver.procedures.requests) == 2)
         assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))] * 2
@@ -163,37 +152,37 @@ async def test_replace_key_leaves_no_mark_and_prefers_a_marked_member() -> None:
 async def test_read_only_footer_recommends_the_diagnosis() -> None:
     cluster = fakes.FakeCluster(dashboard_views.make_wiped_member_view(), read_only=True)
     async with drive_app(cluster=cluster, size=MEDIUM) as driver:
-        assert get_footer(driver).startswith(" ⏎ Diagnose  l Logs") and "X Replace" not in driver.text
+        assert driver.footer.startswith(" ⏎ Diagnose  l Logs") and "X Replace" not in driver.text
         await driver.press("4", "X")
         assert "read-only" in driver.text and not driver.procedures.requests
 
 
 async def test_hidden_pane_opens_with_a_click_on_its_tab() -> None:
     async with drive_app() as driver:
-        await click_text(driver, "3 Backups")
+        await driver.click_text("3 Backups")
         assert driver.app.focused is driver.app.dashboard.backups and "[3 Backups]" in driver.text
-        await click_text(driver, "5 Graphs")
+        await driver.click_text("5 Graphs")
         assert driver.app.focused is driver.app.dashboard.graphs
 
 
 async def test_click_on_a_key_below_the_detail_presses_it() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
-        await click_text(driver, "X Replace")
+        await driver.click_text("X Replace")
         await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))])
 
 
 async def test_first_click_selects_a_row_of_another_pane_and_the_second_opens_it() -> None:
     async with drive_app(size=MEDIUM) as driver:
-        await click_text(driver, "11-23 02:00:00")
+        await driver.click_text("11-23 02:00:00")
         assert "Backup 2026-11-23 02:00" in read_pane(driver, driver.app.dashboard.detail)
-        await click_text(driver, "11-23 02:00:00")
+        await driver.click_text("11-23 02:00:00")
         assert driver.screen_name == "BackupScreen"
 
 
 async def test_clicks_on_a_column_title_sort_reverse_and_restore_the_order() -> None:
     async with drive_app() as driver:
         for expected in ("ROLE↑", "ROLE↓", "ROLE "):
-            await click_text(driver, "ROLE")
+            await driver.click_text("ROLE")
             assert expected in driver.text
 
 
@@ -206,12 +195,12 @@ async def test_click_on_a_latency_row_selects_its_member() -> None:
 
 async def test_footer_keeps_the_restore_key_in_a_narrow_terminal_without_quorum() -> None:
     async with drive_app(fakes.make_no_quorum_view(), (60, 24)) as driver:
-        await driver.wait_until(lambda: "R Restore…" in driver.text)
+        await driver.wait_for_text("R Restore…")
 
 
 async def test_click_on_the_banner_opens_its_finding() -> None:
     async with drive_app(fakes.make_no_quorum_view()) as driver:
-        await click_text(driver, "Quorum lost")
+        await driver.click_text("Quorum lost")
         assert driver.screen_name == "MemberScreen"
 
 
@@ -365,7 +354,7 @@ async def test_warning_that_moves_under_its_cause_is_cleared_only_when_it_ends()
 async def test_replace_key_is_refused_on_a_failed_member_while_another_is_marked() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
         await driver.press("g", "x", "G")
-        assert "Replace" not in get_footer(driver)
+        assert "Replace" not in driver.footer
         await driver.press("X")
         assert driver.screen_name == "ErrorScreen" and not driver.procedures.requests
         assert "masternode3 is selected" in driver.text and "masternode1" in driver.text
@@ -437,7 +426,7 @@ async def test_footer_does_not_recommend_a_conditional_replacement_of_a_marked_m
         await driver.wait_until(
             lambda: driver.app.state and driver.app.state.marks[0].verdict_label == "allowed"
         )
-        assert get_footer(driver).startswith(" ⏎ Diagnose") and "X Replace" in get_footer(driver)
+        assert driver.footer.startswith(" ⏎ Diagnose") and "X Replace" in driver.footer
 
 
 async def test_footer_recommends_the_repair_of_a_disk_and_of_a_clock() -> None:
@@ -450,7 +439,7 @@ async def test_footer_recommends_the_repair_of_a_disk_and_of_a_clock() -> None:
     async with drive_app(replace(view, hosts=hosts), MEDIUM) as driver:
         for key in "4j":
             await driver.press(key)
-            assert get_footer(driver).startswith(" F Repair")
+            assert driver.footer.startswith(" F Repair")
 
 
 async def test_footer_offers_a_repair_and_no_replacement_during_a_nospace_alarm() -> None:
@@ -459,7 +448,7 @@ async def test_footer_offers_a_repair_and_no_replacement_during_a_nospace_alarm(
         status = replace(fakes.make_status(0xA1 + index), errors=("memberID:163 alarm:NOSPACE ",))
         view = fakes.with_endpoint(view, index, status=Reading(status, view.now - 0.4))
     async with drive_app(view, MEDIUM) as driver:
-        assert get_footer(driver).startswith(" F Repair") and "Replace" not in get_footer(driver)
+        assert driver.footer.startswith(" F Repair") and "Replace" not in driver.footer
 
 
 def test_backup_summary_warns_of_another_release_and_of_an_unlisted_copy(tmp_path: Path) -> None:

@@ -7,9 +7,8 @@ from etcdtui.errors import CommandFailed
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.ui.demo import DemoTui
 from etcdtui.ui.ports import MenuEntry
-from tests.support.ui.driver import poll_until
+from tests.support.ui.driver import drive
 from tests.support.ui.fakes import FakeCluster, FakeProcedures, make_healthy_view
-from tests.support.ui.frames import render_frame
 
 NODES = {f"masternode{number}": {"power": "on", "etcd": "healthy", "node": True} for number in (1, 2, 3)}
 ENTRIES = [MenuEntry(fault.name, fault.hint) for fault in plan_faults(NODES)]
@@ -24,14 +23,14 @@ async def test_menu_shows_every_node_and_hint_at_80_columns_and_applies_the_chos
 
     cluster = FakeCluster(make_healthy_view())
     app = DemoTui(cluster, FakeProcedures(), collect_findings, lambda: ENTRIES, apply_entry)
-    async with app.run_test(size=(80, 24)) as pilot:
-        await poll_until(pilot, lambda: app.state is not None)
-        await pilot.press("!")
-        await poll_until(pilot, lambda: "Heal everything" in render_frame(app))
-        frame = render_frame(app)
+    async with drive(app) as driver:
+        await driver.wait_until(lambda: app.state is not None)
+        await driver.press("!")
+        await driver.wait_for_text("Heal everything")
+        frame = driver.text
         assert all(entry.name in frame and entry.description in frame for entry in ENTRIES), frame
-        await pilot.press("down", "enter")
-        await poll_until(pilot, lambda: applied)
+        await driver.press("down", "enter")
+        await driver.wait_until(lambda: applied)
     assert applied == ["Stop etcd on masternode3"]
 
 
@@ -44,9 +43,9 @@ async def test_menu_opens_again_after_the_lab_did_not_answer() -> None:
         return ENTRIES
 
     app = DemoTui(FakeCluster(make_healthy_view()), FakeProcedures(), collect_findings, list_entries, str)
-    async with app.run_test(size=(80, 24), notifications=True) as pilot:
-        await poll_until(pilot, lambda: app.state is not None)
-        await pilot.press("!")
-        await poll_until(pilot, lambda: "The lab does not answer." in render_frame(app))
-        await pilot.press("escape", "!")
-        await poll_until(pilot, lambda: "Heal everything" in render_frame(app))
+    async with drive(app) as driver:
+        await driver.wait_until(lambda: app.state is not None)
+        await driver.press("!")
+        await driver.wait_for_text("The lab does not answer.")
+        await driver.press("escape", "!")
+        await driver.wait_for_text("Heal everything")

@@ -14,7 +14,6 @@ from etcdtui.errors import Cancelled
 from etcdtui.procedures.doctor import checkup
 from etcdtui.procedures.doctor.results import Checkup, DoctorCode, DoctorResult, Topic
 from tests.support.ui.driver import drive_app
-from tests.support.ui.fakes import FakeCluster, make_healthy_view
 from tests.support.ui.frames import assert_frame
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -69,12 +68,12 @@ def checks(monkeypatch: pytest.MonkeyPatch) -> FakeChecks:
 
 async def test_results_appear_as_they_arrive_and_can_be_copied_and_refreshed(checks: FakeChecks) -> None:
     async with drive_app() as driver:
-        await driver.press("colon", *"doctor", "enter")
-        await driver.wait_until(lambda: "Logged in" in driver.text)
+        await driver.run_command("doctor")
+        await driver.wait_for_text("Logged in")
         assert "○ ssh       checking…" in driver.text
         await driver.press("r")
         checks.may_finish.set()
-        await driver.wait_until(lambda: "2 failed" in driver.text)
+        await driver.wait_for_text("2 failed")
         assert_frame(driver.app, "doctor-80x24")
         await driver.press("y", "r")
         assert "All 3 hosts: The login works." in driver.app.clipboard and checks.run_count == 2
@@ -84,15 +83,15 @@ async def test_stopped_checks_keep_their_results_and_give_no_verdict(checks: Fak
     async with drive_app() as driver:
         await driver.press("colon", *"doctor", "enter", "x")
         checks.may_finish.set()
-        await driver.wait_until(lambda: "Stopped before it finished." in driver.text)
+        await driver.wait_for_text("Stopped before it finished.")
         assert "Logged in" in driver.text and "○ ssh       not checked" in driver.text
         assert "✓" not in driver.text.splitlines()[0]
 
 
 async def test_read_only_mode_runs_the_checks_but_offers_no_backup(checks: FakeChecks) -> None:
     checks.may_finish.set()
-    async with drive_app(cluster=FakeCluster(make_healthy_view(), read_only=True)) as driver:
-        await driver.press("colon", *"doctor", "enter")
-        await driver.wait_until(lambda: ":backup (not available in read-only mode)" in driver.text)
+    async with drive_app(read_only=True) as driver:
+        await driver.run_command("doctor")
+        await driver.wait_for_text(":backup (not available in read-only mode)")
         await driver.press("b")
         assert driver.screen_name == "DoctorScreen" and not driver.procedures.requests

@@ -14,7 +14,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.ui import app
 from etcdtui.ui.procedure.controller import ProcedureController
 from tests.support.ui import fakes
-from tests.support.ui.driver import drive_app, poll_until
+from tests.support.ui.driver import drive, drive_app
 
 NEVER_SECONDS = 3600.0
 
@@ -69,9 +69,9 @@ def test_garbage_collection_is_on_again_after_a_start_that_failed(monkeypatch: p
 async def test_screen_keeps_updating_without_any_announced_change() -> None:
     cluster = fakes.FakeCluster(fakes.make_healthy_view())
     dashboard_app = app.EtcdTui(cluster, fakes.FakeProcedures(), tick=0.2)
-    async with dashboard_app.run_test() as pilot:
+    async with drive(dashboard_app) as driver:
         for name in ("first", "second", "third"):
             cluster.current_view = replace(cluster.current_view, name=name)
-            await poll_until(
-                pilot, lambda name=name: dashboard_app.state and dashboard_app.state.view.name == name
+            await driver.wait_until(
+                lambda name=name: dashboard_app.state and dashboard_app.state.view.name == name
             )

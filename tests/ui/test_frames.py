@@ -55,7 +55,7 @@ async def test_member_details_match_their_frame(situation: str) -> None:
     async with drive_app(SITUATIONS[situation](), (80, 84)) as driver:
         await driver.press("1", "G", "d")
         assert driver.screen_name == "MemberScreen"
-        await driver.wait_until(lambda: "checked 0 s ago" in driver.text)
+        await driver.wait_for_text("checked 0 s ago")
         assert_frame(driver.app, f"member-{situation}-80x84")
 
 
@@ -75,7 +75,7 @@ async def test_unknown_host_key_prompt_matches_its_frame() -> None:
     key = HostKeyUnknown("192.168.50.10", 22, "ssh-ed25519", f"SHA256:{'k' * 43}", "line")
     cluster = fakes.FakeCluster(fakes.make_unknown_key_view(key), keys=[key])
     async with drive_app(cluster=cluster) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "HostKeyScreen")
+        await driver.wait_for_screen("HostKeyScreen")
         assert_frame(driver.app, "host-key-80x24")
 
 
@@ -88,7 +88,7 @@ async def test_help_screen_matches_its_frame() -> None:
 async def test_etcdctl_health_screen_matches_its_frame() -> None:
     async with drive_app() as driver:
         await driver.press("H")
-        await driver.wait_until(lambda: "exit 1" in driver.text)
+        await driver.wait_for_text("exit 1")
         assert_frame(driver.app, "health-80x24")
 
 
@@ -148,8 +148,7 @@ async def test_procedure_screen_matches_its_frame_in_every_state(size: tuple[int
     dimensions = f"{size[0]}x{size[1]}"
     procedures = fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))
     async with drive_app(size=size, procedures=procedures) as driver:
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.open_plan()
         assert_frame(driver.app, f"procedure-plan-{dimensions}")
         await driver.press("enter")
         await driver.emit(fakes.make_events_until_gate())

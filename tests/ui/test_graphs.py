@@ -31,7 +31,7 @@ from etcdtui.ui.rendering.ascii import to_ascii
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.screen_state import ScreenState
 from tests.support.ui import fakes
-from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.driver import drive_app
 from tests.support.ui.frames import assert_frame
 
 TYPICAL_VALUES = dict(zip(GraphMetric, (0.002, 0.004, 0.007, 0.003, 40.0, 2.0**30), strict=True))
@@ -111,19 +111,13 @@ async def test_arrow_keys_cycle_through_metrics_and_t_through_time_spans() -> No
             assert f"last {span} " in driver.text
 
 
-async def click_on(driver: AppDriver, text: str) -> None:
-    row, line = next((row, line) for row, line in enumerate(driver.text.splitlines()) if text in line)
-    await driver.pilot.click(offset=(line.index(text), row))
-    await driver.settle()
-
-
 async def test_clicks_choose_a_graph_by_its_tab_and_the_time_span_by_the_title() -> None:
     async with drive_app(make_view()) as driver:
         await driver.press("5")
         for metric, label in reversed(TAB_LABELS.items()):
-            await click_on(driver, f"{label} │" if metric is not GraphMetric.DATABASE else f"{label}  ─")
+            await driver.click_text(f"{label} │" if metric is not GraphMetric.DATABASE else f"{label}  ─")
             assert METRIC_TITLES[metric] in driver.text
-        await click_on(driver, "last 2 min")
+        await driver.click_text("last 2 min")
         assert "last 10 min" in driver.text
 
 
@@ -165,8 +159,7 @@ async def test_leaving_the_graphs_brings_the_panes_back(keys: str, pane: str) ->
 
 async def test_started_procedure_is_added_to_the_timeline() -> None:
     async with drive_app(make_view()) as driver:
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.open_plan()
         assert len(driver.app.read_current_state().view.history.events) == 1  # a plan adds no event
         await driver.press("enter")
         assert driver.app.read_current_state().view.history.events[-1] == TimelineEvent(

@@ -20,8 +20,7 @@ from etcdtui.ui.commands import describe_unknown_command, find_command_by_name
 from etcdtui.ui.keys import DASHBOARD, format_keys
 from etcdtui.ui.widgets.footer import KeyFooter
 from tests.support.ui import fake_backups, fakes
-from tests.support.ui.driver import drive_app, poll_until, send_key_burst
-from tests.support.ui.frames import render_frame
+from tests.support.ui.driver import drive, drive_app, send_key_burst
 
 
 async def test_digit_keys_focus_panes_and_the_members_stay_visible() -> None:
@@ -173,11 +172,11 @@ async def test_pressing_a_key_twice_opens_its_screen_once_and_escape_goes_back()
 
 async def test_footer_key_has_a_tooltip_and_can_be_clicked() -> None:
     async with drive_app() as driver:
-        position = (driver.text.splitlines()[-1].index("Help"), 23)
+        position = (driver.footer.index("Help"), 23)
         await driver.pilot.hover(offset=position)
         assert driver.app.screen.query_one(KeyFooter).tooltip == "Show all keys, or a page of the manual"
         await driver.pilot.click(offset=position)
-        await driver.wait_until(lambda: driver.screen_name == "HelpScreen")
+        await driver.wait_for_screen("HelpScreen")
 
 
 async def test_updating_the_footer_of_a_closed_screen_does_not_raise() -> None:
@@ -223,15 +222,15 @@ async def test_palette_finds_and_runs_a_command() -> None:
     async with drive_app() as driver:
         await driver.press("ctrl+p")
         await driver.press(*"command that ran")
-        await driver.wait_until(lambda: "Show the commands that ran on the hosts" in driver.text)
+        await driver.wait_for_text("Show the commands that ran on the hosts")
         await driver.press("enter")
-        await driver.wait_until(lambda: driver.screen_name == "CommandLogScreen")
+        await driver.wait_for_screen("CommandLogScreen")
 
 
 async def test_dashboard_collects_real_findings_by_default() -> None:
     app = EtcdTui(fakes.FakeCluster(fakes.make_member_down_view()), fakes.FakeProcedures())
-    async with app.run_test(size=(120, 36), notifications=True, tooltips=True) as pilot:
-        await poll_until(pilot, lambda: len(app.dashboard.findings.items) > 1)
+    async with drive(app, (120, 36)) as driver:
+        await driver.wait_until(lambda: len(app.dashboard.findings.items) > 1)
         assert "masternode3" in str(app.dashboard.findings.items[0])
 
 
@@ -244,8 +243,7 @@ async def test_themes_can_be_switched() -> None:
 
 
 async def test_backup_is_unavailable_in_read_only_mode() -> None:
-    cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
-    async with drive_app(cluster=cluster) as driver:
+    async with drive_app(read_only=True) as driver:
         assert "READ-ONLY" in driver.text
         assert "b Backup" not in driver.text
         await driver.press("b")
@@ -260,7 +258,7 @@ async def test_long_refusal_is_shown_in_full() -> None:
     procedures = fakes.FakeProcedures(refusal=NotAllowed(message, "Wait for a leader."))
     async with drive_app(procedures=procedures) as driver:
         await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        await driver.wait_for_screen("ErrorScreen")
         assert driver.text.count("[/red]") == 6
         assert "Wait for a leader." in driver.text
         await driver.press("escape")
@@ -271,7 +269,7 @@ async def test_dismissing_a_host_key_prompt_does_not_trust_the_key_or_prompt_aga
     key = HostKeyUnknown("masternode1[/red]", 22, "ssh-ed25519", "SHA256:abc", "line")
     cluster = fakes.FakeCluster(fakes.make_healthy_view(), keys=[key])
     async with drive_app(cluster=cluster) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "HostKeyScreen")
+        await driver.wait_for_screen("HostKeyScreen")
         assert "SHA256:abc" in driver.text
         assert driver.app.focused.id == "word"  # type: ignore[union-attr]
         await driver.press("escape")
@@ -292,7 +290,7 @@ async def test_trust_command_reopens_dismissed_host_key_prompts() -> None:
         await driver.press("escape")
         await driver.show_view(cluster.current_view)
         await driver.press("escape", "colon", *"trust", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "HostKeyScreen")
+        await driver.wait_for_screen("HostKeyScreen")
         assert key.fingerprint in driver.text
         await driver.press("escape")
         await driver.show_view(cluster.current_view)
@@ -306,9 +304,9 @@ async def test_command_palette_reopens_a_dismissed_host_key_prompt() -> None:
     cluster, key = _make_cluster_with_unknown_key()
     async with drive_app(cluster=cluster) as driver:
         await driver.press("escape", "ctrl+p", *"host keys")
-        await driver.wait_until(lambda: "unknown SSH host keys" in driver.text)
+        await driver.wait_for_text("unknown SSH host keys")
         await driver.press("enter")
-        await driver.wait_until(lambda: driver.screen_name == "HostKeyScreen")
+        await driver.wait_for_screen("HostKeyScreen")
         assert key.fingerprint in driver.text
 
 
@@ -316,22 +314,22 @@ async def test_enter_on_the_unknown_host_key_finding_reopens_the_dismissed_promp
     cluster, key = _make_cluster_with_unknown_key()
     now = [1000.0]
     app = EtcdTui(cluster, fakes.FakeProcedures(), clock=lambda: now[0])
-    async with app.run_test(size=(80, 40), notifications=True) as pilot:
-        await poll_until(pilot, lambda: key.fingerprint in render_frame(app))  # type: ignore[arg-type]
+    async with drive(app, (80, 40)) as driver:
+        await driver.wait_for_text(key.fingerprint)
         now[0] += 1  # the user reads the prompt
-        await pilot.press("escape", "4")
+        await driver.press("escape", "4")
         position = next(
             n for n, item in enumerate(app.dashboard.findings.items) if ":trust" in str(item.paragraphs)
         )
-        await pilot.press("g", *"j" * position, "enter")
-        await poll_until(pilot, lambda: key.fingerprint in render_frame(app))  # type: ignore[arg-type]
+        await driver.press("g", *"j" * position, "enter")
+        await driver.wait_for_text(key.fingerprint)
         assert type(app.screen).__name__ == "HostKeyScreen"
         now[0] += 1
-        await pilot.press("escape")
+        await driver.press("escape")
         cluster.keys.clear()
-        await pilot.press("enter")
+        await driver.press("enter")
         # Once the key is no longer unknown, this is an ordinary finding.
-        await poll_until(pilot, lambda: type(app.screen).__name__ == "DocumentScreen")
+        await driver.wait_until(lambda: type(app.screen).__name__ == "DocumentScreen")
 
 
 async def test_trust_command_reports_that_no_host_key_is_pending() -> None:
@@ -344,7 +342,7 @@ async def test_host_key_is_trusted_only_after_typing_trust() -> None:
     key = HostKeyUnknown("masternode1", 2222, "ssh-ed25519", "SHA256:abc", "line")
     cluster = fakes.FakeCluster(fakes.make_healthy_view(), keys=[key])
     async with drive_app(cluster=cluster) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "HostKeyScreen")
+        await driver.wait_for_screen("HostKeyScreen")
         await driver.press(*"trus", "enter")
         assert driver.screen_name == "HostKeyScreen"
         assert driver.app.screen.query_one("#trust").disabled
@@ -362,7 +360,7 @@ def test_dashboard_keys_are_unique_and_have_tooltips() -> None:
 async def test_burst_of_keys_is_handled_in_order() -> None:
     async with drive_app() as driver:
         send_key_burst(driver.app, "2\r")
-        await driver.wait_until(lambda: driver.screen_name == "MemberScreen")
+        await driver.wait_for_screen("MemberScreen")
         assert "Member ID" in driver.text, "Enter reached the latency pane, which opens the details"
 
 
@@ -377,7 +375,7 @@ async def test_filter_typed_in_a_burst_triggers_no_shortcuts(keys: str, count: i
 
 @pytest.mark.parametrize("read_only", [False, True])
 async def test_command_typed_in_a_burst_triggers_no_shortcuts(read_only: bool) -> None:
-    async with drive_app(cluster=fakes.FakeCluster(fakes.make_healthy_view(), read_only=read_only)) as driver:
+    async with drive_app(read_only=read_only) as driver:
         send_key_burst(driver.app, ":backups\r")
         await driver.wait_until(lambda: driver.app.focused is driver.app.dashboard.backups)
         assert driver.screen_name == "DashboardScreen"
@@ -429,9 +427,7 @@ async def test_write_command_opens_the_plan_of_its_procedure_except_in_read_only
     line: str, request_type: str
 ) -> None:
     for read_only, expected in ((False, [request_type]), (True, [])):
-        async with drive_app(
-            cluster=fakes.FakeCluster(fakes.make_healthy_view(), read_only=read_only)
-        ) as driver:
+        async with drive_app(read_only=read_only) as driver:
             await driver.press("colon", *line, "enter")
             await driver.wait_until(lambda: driver.screen_name in ("ProcedureScreen", "ErrorScreen"))
             assert [type(request).__name__ for request in driver.procedures.requests] == expected
@@ -440,18 +436,17 @@ async def test_write_command_opens_the_plan_of_its_procedure_except_in_read_only
 async def test_m_plans_maintenance_for_the_selected_member() -> None:
     async with drive_app() as driver:
         await driver.press("1", "down", "m")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         (request,) = driver.procedures.requests
         assert request == MaintenanceRequest(fakes.make_healthy_view().members.value.members[1].id)
 
 
 async def test_read_only_mode_allows_the_maintenance_check_but_not_pruning() -> None:
-    cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
-    async with drive_app(cluster=cluster) as driver:
+    async with drive_app(read_only=True) as driver:
         await driver.press("colon", *"prune", "enter")
         assert "read-only" in driver.text
         await driver.press("escape", "m")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert [type(request) for request in driver.procedures.requests] == [MaintenanceRequest]
 
 
@@ -469,10 +464,10 @@ async def test_footer_shows_the_upload_key_only_when_a_store_lacks_a_backup(tmp_
         await driver.wait_until(
             lambda: driver.procedures.requests == [UploadRequest()]
         )  # the key works even when hidden
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         await driver.press("escape")
         await driver.show_view(replace(view, locations=tuple(empty)))
-        await driver.wait_until(lambda: "u Upload" in driver.text)
+        await driver.wait_for_text("u Upload")
         await driver.show_view(fakes.make_healthy_view())
         await driver.wait_until(lambda: "u Upload" not in driver.text)
 
@@ -562,7 +557,7 @@ async def test_empty_table_is_repainted_when_its_placeholder_changes() -> None:
         await driver.settle()
         table.empty_text = "No differences."
         table.set_rows(())
-        await driver.wait_until(lambda: "No differences." in driver.text)
+        await driver.wait_for_text("No differences.")
 
 
 @pytest.mark.parametrize(
@@ -589,19 +584,17 @@ async def test_clearly_unsafe_maintenance_is_refused_without_planning(
     async with drive_app(view) as driver:
         await driver.press(*keys)
         assert driver.screen_name == "ErrorScreen"
-        text = " ".join(driver.text.replace("│", " ").split())
+        text = driver.words
         assert decision in text and step in text[text.index(decision) :]
         assert driver.procedures.requests == []
 
 
 async def test_narrow_footer_keeps_the_most_important_keys() -> None:
     async with drive_app(size=(60, 20)) as driver:
-        assert driver.text.splitlines()[-1] == " ⏎ Diagnose  x Mark  l Logs  b Backup  R Restore…  ? Help"
+        assert driver.footer == " ⏎ Diagnose  x Mark  l Logs  b Backup  R Restore…  ? Help"
         await driver.press("enter")
-        assert driver.text.splitlines()[-1] == " F Repair…  X Replace…  l Logs  d Details  esc Back  ? Help"
-        await driver.pilot.resize_terminal(80, 24)
-        await driver.wait_until(
-            lambda: driver.text.splitlines()[-1].endswith("y Copy  esc Back  ? Help ▏^p palette")
-        )
-        await driver.pilot.resize_terminal(30, 20)
-        await driver.wait_until(lambda: driver.text.splitlines()[-1] == " F Repair…  esc Back  ? Help")
+        assert driver.footer == " F Repair…  X Replace…  l Logs  d Details  esc Back  ? Help"
+        await driver.resize(80, 24)
+        await driver.wait_until(lambda: driver.footer.endswith("y Copy  esc Back  ? Help ▏^p palette"))
+        await driver.resize(30, 20)
+        await driver.wait_until(lambda: driver.footer == " F Repair…  esc Back  ? Help")

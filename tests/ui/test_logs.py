@@ -14,9 +14,9 @@ from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.logs.viewer_app import LogViewerApp
 from tests.support.logs.fake_reader import FakeLogReader
 from tests.support.logs.sample_lines import MEMBER_IDS, make_election, make_line, make_noise, make_slow_read
-from tests.support.ui.driver import AppDriver, drive_app, poll_until
+from tests.support.ui.driver import AppDriver, drive, drive_app
 from tests.support.ui.fakes import NOW, FakeCluster, make_healthy_view
-from tests.support.ui.frames import assert_frame, render_frame
+from tests.support.ui.frames import assert_frame
 
 START = NOW - 3000
 LINES = {
@@ -39,8 +39,8 @@ LINES = {
 async def open_logs(size: tuple[int, int] = (80, 24)) -> AsyncIterator[AppDriver]:
     cluster = FakeCluster(make_healthy_view(), log_reader=FakeLogReader(LINES, failed_host="masternode3"))
     async with drive_app(cluster=cluster, size=size) as driver:
-        await driver.press("colon", *"logs", "enter")
-        await driver.wait_until(lambda: "● following" in driver.text)
+        await driver.run_command("logs")
+        await driver.wait_for_text("● following")
         yield driver
 
 
@@ -65,12 +65,12 @@ async def test_cursor_follows_new_lines_until_it_is_moved() -> None:
         reader.add_lines(
             "masternode1", [make_line(NOW, "info", f"new {'x' * number}") for number in range(40)]
         )
-        await driver.wait_until(lambda: f"INFO  new {'x' * 39}" in driver.text)
+        await driver.wait_for_text(f"INFO  new {'x' * 39}")
         await driver.press("e")
         reader.add_lines(
             "masternode1", [make_line(START + 1, "info", "late"), make_line(NOW + 1, "info", "newest")]
         )
-        await driver.wait_until(lambda: "72 lines" in driver.text)
+        await driver.wait_for_text("72 lines")
         assert "failed to save" in get_current_text(driver) and "○ paused" in driver.text
         await driver.press("f")
         assert "newest" in get_current_text(driver)
@@ -79,9 +79,9 @@ async def test_cursor_follows_new_lines_until_it_is_moved() -> None:
 async def test_clearing_a_search_keeps_the_cursor_on_its_line() -> None:
     async with open_logs() as driver:
         await driver.press("slash", *"fdata", "enter")
-        await driver.wait_until(lambda: "/fdata · 1 line" in driver.text)
+        await driver.wait_for_text("/fdata · 1 line")
         await driver.press("g", "escape")
-        await driver.wait_until(lambda: "saved snapshot" in driver.text)
+        await driver.wait_for_text("saved snapshot")
         assert "slow fdatasync" in get_current_text(driver)
         await driver.press("enter")
         assert "expected-duration" in driver.text and "As logged" in driver.text
@@ -90,7 +90,7 @@ async def test_clearing_a_search_keeps_the_cursor_on_its_line() -> None:
 async def test_summary_leads_to_the_slowest_line_of_a_warning() -> None:
     async with open_logs() as driver:
         await driver.press("s", "j", "enter", "z")
-        await driver.wait_until(lambda: "slow request · unfolded" in driver.text)
+        await driver.wait_for_text("slow request · unfolded")
         assert '"took":"1910ms"' in get_current_text(driver) and "fdatasync" not in driver.text
 
 
@@ -118,10 +118,10 @@ async def test_only_the_shown_log_is_read_and_nothing_after_closing() -> None:
 async def test_l_shows_one_member_whose_keys_still_work() -> None:
     async with drive_app(cluster=FakeCluster(make_healthy_view(), log_reader=FakeLogReader(LINES))) as driver:
         await driver.press("1", "g", "l")
-        await driver.wait_until(lambda: "scheduled compaction" in driver.text)
+        await driver.wait_for_text("scheduled compaction")
         assert "fdatasync" not in driver.text
         await driver.press("2")
-        await driver.wait_until(lambda: "fdatasync" in driver.text)
+        await driver.wait_for_text("fdatasync")
         await driver.press("d")
         assert "Peer URLs" in driver.text and "masternode2" in driver.text.splitlines()[0]
 
@@ -129,9 +129,9 @@ async def test_l_shows_one_member_whose_keys_still_work() -> None:
 async def test_viewer_without_a_cluster_has_help_and_exits_on_q() -> None:
     reader = replace(FakeLogReader(LINES), is_live=False)
     app = LogViewerApp(lambda: LogScreen(reader, LogRequest(), LogFilter()))
-    async with app.run_test(size=(80, 40)) as pilot:
-        await poll_until(pilot, lambda: "saved snapshot" in render_frame(app))  # type: ignore[arg-type]
-        await pilot.press("question_mark")
-        await poll_until(pilot, lambda: "Show the kubelet's journal" in render_frame(app))  # type: ignore[arg-type]
-        await pilot.press("q", "q")
+    async with drive(app, (80, 40)) as driver:
+        await driver.wait_for_text("saved snapshot")
+        await driver.press("question_mark")
+        await driver.wait_for_text("Show the kubelet's journal")
+        await driver.press("q", "q")
     assert app.return_code == 0

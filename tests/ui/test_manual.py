@@ -17,7 +17,7 @@ from etcdtui.ui.documents.help import render_help
 from etcdtui.ui.documents.page_text import PageLayout
 from etcdtui.ui.documents.section_columns import arrange_sections
 from etcdtui.ui.rendering.styled_text import to_plain_text
-from tests.support.ui.driver import AppDriver, drive_app, poll_until
+from tests.support.ui.driver import drive_app
 from tests.support.ui.frames import assert_frame
 
 TOPICS = [page.topic for page in list_pages()]
@@ -30,7 +30,7 @@ async def test_every_page_opens_by_its_name() -> None:
         await driver.wait_until(lambda: find_page("backup").title in driver.text)
         for topic in TOPICS:
             driver.app.action_help(topic)
-            await poll_until(driver.pilot, lambda: find_page(topic).title in driver.text)  # noqa: B023
+            await driver.wait_until(lambda: find_page(topic).title in driver.text)  # noqa: B023
             driver.app.pop_screen()
 
 
@@ -38,15 +38,16 @@ async def test_old_help_topic_opens_the_manual_at_the_matching_section() -> None
     async with drive_app() as driver:
         for topic, (_, heading) in FORMER_TOPICS.items():
             driver.app.action_help(topic)
-            await poll_until(driver.pilot, lambda: heading in map(str.strip, driver.text.splitlines()))  # noqa: B023
+            await driver.settle()
+            assert heading in (line.strip(" ▁▂▃▄▅▆▇") for line in driver.text.splitlines()), topic
             driver.app.pop_screen()
 
 
 async def test_manual_opens_from_the_help_screen_and_escape_goes_back_after_following_a_link() -> None:
     async with drive_app() as driver:
         await driver.press("question_mark", "m", *["j"] * TOPICS.index("keys"), "enter")
-        await driver.wait_until(lambda: "Keys and commands" in driver.text)
-        await click_on_text(driver, "repair")
+        await driver.wait_for_text("Keys and commands")
+        await driver.click_text("repair")
         await driver.wait_until(lambda: find_page("diagnosis").title in driver.text)
         await driver.press("escape")
         assert "Keys and commands" in driver.text
@@ -64,7 +65,7 @@ async def test_clicking_a_link_scrolls_to_its_section(topic: str, link: str, lea
     async with drive_app(size=TALL_SCREEN) as driver:
         driver.app.action_help(topic)
         await driver.wait_until(lambda: link in driver.text)
-        await click_on_text(driver, link)
+        await driver.click_text(link)
         await driver.wait_until(
             lambda: link.capitalize() in driver.text and find_page(leads_to).title not in driver.text
         )
@@ -75,15 +76,8 @@ async def test_clicking_a_web_link_copies_its_url() -> None:
         driver.app.action_help("stores")
         await driver.wait_until(lambda: find_page("stores").title in driver.text)
         await driver.press("G")
-        await click_on_text(driver, "age: ")
+        await driver.click_text("age: ")
         assert driver.app.clipboard == "https://age-encryption.org"
-
-
-async def click_on_text(driver: AppDriver, text: str) -> None:
-    """Click on the first letter of a text that is on the screen."""
-    row, line = next((row, line) for row, line in enumerate(driver.text.splitlines()) if text in line)
-    await driver.pilot.click(offset=(line.index(text), row))
-    await driver.settle()
 
 
 @pytest.mark.parametrize("width", [60, 77, 157])
@@ -132,13 +126,13 @@ async def test_wide_manual_previews_the_selected_page_and_lists_the_sections_of_
         driver.app.action_manual()
         await driver.settle()
         await driver.press(*["j"] * TOPICS.index("files"))
-        await driver.wait_until(lambda: "Files on this machine" in driver.text)
+        await driver.wait_for_text("Files on this machine")
         assert_frame(driver.app, "manual-index-120x36")
         await driver.press("enter")
-        await driver.wait_until(lambda: "On this page" in driver.text)
+        await driver.wait_for_text("On this page")
         assert_frame(driver.app, "manual-page-120x36")
-        await click_on_text(driver, "Size limits")
-        await driver.wait_until(lambda: "A snapshot can have any size" in driver.text)
+        await driver.click_text("Size limits")
+        await driver.wait_for_text("A snapshot can have any size")
 
 
 @pytest.mark.parametrize("width", [60, 116, 196])

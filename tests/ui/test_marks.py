@@ -128,8 +128,8 @@ async def test_restart_is_recommended_over_replacement_for_a_stopped_member(
         replace(down, api=replace(down.api, value=replace(down.api.value, pods=pods)))
     ) as driver:
         await mark_third_member(driver)
-        await driver.wait_until(lambda: "▲ Not recommended: etcd on masternode3 stopped" in driver.text)
-        text = " ".join(driver.text.replace("│", " ").split())
+        await driver.wait_for_text("▲ Not recommended: etcd on masternode3 stopped")
+        text = driver.words
         assert "F on masternode3 to restart the kubelet" in text and "X to plan replacement anyway" in text
         assert SAFE_MESSAGE not in text
 
@@ -139,7 +139,7 @@ async def test_plan_shows_its_warning_on_the_first_line() -> None:
     async with drive_app(make_reported_down_view(), procedures=fakes.FakeProcedures(warned)) as driver:
         await mark_third_member(driver)
         await driver.press("X")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         first = driver.text.splitlines()[1]
         assert "▲ NOT RECOMMENDED: masternode3 only stopped." in first
         assert "Back up anyway…" in driver.text
@@ -148,7 +148,7 @@ async def test_plan_shows_its_warning_on_the_first_line() -> None:
 async def test_refusal_to_remove_a_member_is_shown_in_full() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await driver.press("g", "x")
-        text = " ".join(driver.text.replace("│", " ").split())
+        text = driver.words
         assert "✗ Cannot remove masternode1: quorum would be lost (masternode3 is down)." in text
         assert_frame(driver.app, "marked-refused-80x24")
 
@@ -169,7 +169,7 @@ async def test_removal_is_refused_when_the_data_of_a_paused_dashboard_is_too_old
         driver.time[0] += 20
         driver.app.update_state()
         await driver.settle()
-        assert "old; press r to refresh" in " ".join(driver.text.split())
+        assert "old; press r to refresh" in driver.words
 
 
 async def test_mark_is_dropped_with_a_notice_when_its_member_is_removed() -> None:
@@ -208,7 +208,7 @@ async def test_failed_member_is_replaced_first_when_several_are_marked() -> None
         await driver.wait_until(lambda: "Waiting: " in driver.text and SAFE_MESSAGE in driver.text)
         assert_frame(driver.app, "marked-two-80x24")
         await driver.press("X")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3, 0xA1))]
         text = driver.app.controller.run.procedure.reasons[-1]  # type: ignore[union-attr]
         assert text == "One at a time: masternode1 waits until masternode3 is replaced."
@@ -230,26 +230,26 @@ async def test_replacement_is_not_offered_when_another_etcd_has_the_members_addr
     async with drive_app(view) as driver:
         assert "✗ other cluster" in driver.text
         await driver.press("G", "x")
-        text = " ".join(driver.text.replace("│", " ").split())
+        text = driver.words
         assert "Cannot remove masternode3: masternode3 is not at its address" in text
         await driver.press("enter")
-        await driver.wait_until(lambda: "Stop it before clients write to it" in driver.text)
+        await driver.wait_for_text("Stop it before clients write to it")
         assert "(press X)" not in driver.text
 
 
 async def test_replace_command_plans_the_replacement_of_a_member_marked_by_command() -> None:
     async with drive_app(make_reported_down_view()) as driver:
-        await driver.press("colon", *"mark masternode3", "enter")
+        await driver.run_command("mark masternode3")
         await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
-        await driver.press("colon", *"replace", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.run_command("replace")
+        await driver.wait_for_screen("ProcedureScreen")
         assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))]
 
 
 async def test_replacement_is_planned_for_the_selected_member_when_none_is_marked() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await driver.press("X")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))]
 
 
@@ -258,20 +258,20 @@ async def test_refusal_from_the_planner_is_shown() -> None:
     async with drive_app(make_reported_down_view(), procedures=procedures) as driver:
         await mark_third_member(driver)
         await driver.press("X")
-        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        await driver.wait_for_screen("ErrorScreen")
         assert "masternode3 answers after all." in driver.text
 
 
 async def test_marking_an_unknown_name_is_refused_and_lists_the_members() -> None:
     async with drive_app() as driver:
-        await driver.press("colon", *"mark [/red]", "enter")
+        await driver.run_command("mark [/red]")
         assert "No member is called '[/red]'" in driver.text
-        assert "masternode1, masternode2, masternode3" in " ".join(driver.text.split())
+        assert "masternode1, masternode2, masternode3" in driver.words
 
 
 async def test_marks_command_lists_the_removal_verdict_of_each_marked_member() -> None:
     async with drive_app(make_reported_down_view()) as driver:
-        await driver.press("colon", *"marks", "enter")
+        await driver.run_command("marks")
         assert "No member is marked." in driver.text
         await driver.press("escape", "g", "x", "colon", *"marks", "enter")
         assert "✗ refused  masternode1" in driver.text
@@ -312,7 +312,7 @@ async def test_read_only_mode_refuses_write_keys(key: str, text: str) -> None:
 async def test_read_only_mode_refuses_write_commands(line: str, text: str) -> None:
     cluster = fakes.FakeCluster(make_reported_down_view(), read_only=True)
     async with drive_app(cluster=cluster) as driver:
-        await driver.press("colon", *line, "enter")
+        await driver.run_command(line)
         assert driver.screen_name == "ErrorScreen"
         assert "prod is open read-only." in driver.text
         assert all(word in driver.text for word in ("Disabled:", *text.split()))
@@ -335,18 +335,18 @@ async def test_read_only_mode_hides_write_commands_from_the_palette() -> None:
 async def test_leadership_moves_to_the_selected_or_named_member() -> None:
     async with drive_app() as driver:
         await driver.press("j", "L")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert driver.procedures.requests == [LeadershipRequest(0xA2)]
     async with drive_app() as driver:
-        await driver.press("colon", *"lead masternode3", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.run_command("lead masternode3")
+        await driver.wait_for_screen("ProcedureScreen")
         assert driver.procedures.requests == [LeadershipRequest(0xA3)]
 
 
 async def test_requests_command_plans_the_approval_of_csrs() -> None:
     async with drive_app() as driver:
-        await driver.press("colon", *"requests", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.run_command("requests")
+        await driver.wait_for_screen("ProcedureScreen")
         assert driver.procedures.requests == [CsrRequest()]
 
 
@@ -358,7 +358,7 @@ async def test_hostile_member_names_are_shown_as_plain_text(size: tuple[int, int
         assert "\x1b" not in driver.text
         assert "\u202e" not in driver.text
         assert ("refused" if size == (80, 24) else "Cannot remove [/red]") in driver.text
-        await driver.press("colon", *"marks", "enter")
+        await driver.run_command("marks")
         assert "[/red]" in driver.text
 
 

@@ -34,7 +34,7 @@ from tests.support.ui.frames import assert_frame
 async def test_crash_loop_diagnosis_recommends_replacement_at_80x24() -> None:
     async with drive_app(cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE)) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "data was deleted" in driver.text)
+        await driver.wait_for_text("data was deleted")
         assert driver.screen_name == "MemberScreen"
         assert_frame(driver.app, "member-examined-80x24")
         assert "→ Replace the member" in driver.text and "(press X)" in driver.text
@@ -45,7 +45,7 @@ async def test_crash_loop_diagnosis_shows_the_log_evidence_on_a_large_screen() -
         cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE), size=(100, 60)
     ) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "data was deleted" in driver.text)
+        await driver.wait_for_text("data was deleted")
         assert_frame(driver.app, "member-examined-100x60")
         assert "tocommit(10) is out of range" in driver.text
 
@@ -61,7 +61,7 @@ async def test_wide_member_page_shows_the_diagnosis_beside_the_details() -> None
 async def test_healthy_member_diagnosis_matches_its_frame() -> None:
     async with drive_app(cluster=FakeCluster(make_healthy_view(), probe=HEALTHY_PROBE)) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "masternode3 is healthy" in driver.text)
+        await driver.wait_for_text("masternode3 is healthy")
         assert_frame(driver.app, "member-examined-well-80x24")
 
 
@@ -70,12 +70,12 @@ async def test_diagnosis_is_confirmed_only_after_the_last_probe_result() -> None
     cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE, partial_probe=PARTIAL_PROBE, hang=hang)
     async with drive_app(cluster=cluster) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "waiting for the host inspection and" in driver.text)
+        await driver.wait_for_text("waiting for the host inspection and")
         assert "confirmed" not in driver.text and "checking…" in driver.text and "checking for" in driver.text
         await driver.press("r")
         assert cluster.calls.count("probe a3") == 1, "one at a time"
         hang.set()
-        await driver.wait_until(lambda: "confirmed" in driver.text)
+        await driver.wait_for_text("confirmed")
         assert "waiting for" not in driver.text and "checked 0 s ago" in driver.text
 
 
@@ -83,7 +83,7 @@ async def test_refresh_keeps_the_old_diagnosis_until_the_new_probe_finishes() ->
     cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
     async with drive_app(cluster=cluster) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "data was deleted" in driver.text)
+        await driver.wait_for_text("data was deleted")
         hang = cluster.hang = threading.Event()
         cluster.partial_probe = PARTIAL_PROBE
         await driver.press("r")
@@ -98,13 +98,13 @@ async def test_slow_refresh_shows_partial_results() -> None:
     cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
     async with drive_app(cluster=cluster) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "data was deleted" in driver.text)
+        await driver.wait_for_text("data was deleted")
         hang = cluster.hang = threading.Event()
         cluster.partial_probe = PARTIAL_PROBE
         await driver.press("r")
         await driver.wait_until(lambda: cluster.calls.count("probe a3") == 2)
         driver.time[0] += STALE_DIAGNOSIS_SECONDS
-        await driver.wait_until(lambda: "waiting for" in driver.text)
+        await driver.wait_for_text("waiting for")
         hang.set()
 
 
@@ -113,7 +113,7 @@ async def test_member_is_probed_again_after_returning_from_another_screen() -> N
     cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
     async with drive_app(cluster=cluster) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "data was deleted" in driver.text)
+        await driver.wait_for_text("data was deleted")
         await driver.press("question_mark")
         await driver.wait_until(lambda: driver.screen_name != "MemberScreen")
         driver.time[0] += STALE_DIAGNOSIS_SECONDS
@@ -122,7 +122,7 @@ async def test_member_is_probed_again_after_returning_from_another_screen() -> N
         await driver.wait_until(lambda: cluster.calls.count("probe a3") == 2)
         assert "data was deleted" not in driver.text, "the old verdict may be wrong by then"
         hang.set()
-        await driver.wait_until(lambda: "data was deleted" in driver.text)
+        await driver.wait_for_text("data was deleted")
 
 
 async def test_recovered_member_is_probed_again_immediately() -> None:
@@ -130,7 +130,7 @@ async def test_recovered_member_is_probed_again_immediately() -> None:
     cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
     async with drive_app(cluster=cluster) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "data was deleted" in driver.text)
+        await driver.wait_for_text("data was deleted")
         cluster.probe = HEALTHY_PROBE
         await driver.show_view(make_healthy_view())
         await driver.wait_until(lambda: cluster.calls.count("probe a3") == 2 and "/health ok" in driver.text)
@@ -140,11 +140,11 @@ async def test_recovered_member_is_probed_again_immediately() -> None:
 async def test_member_page_closes_when_the_member_is_removed() -> None:
     async with drive_app(cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE)) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "data was deleted" in driver.text)
+        await driver.wait_for_text("data was deleted")
         await driver.press("question_mark")
         await driver.show_view(make_healthy_view(HOSTS[:2]))
         await driver.press("escape")
-        await driver.wait_until(lambda: driver.screen_name == "DashboardScreen")
+        await driver.wait_for_screen("DashboardScreen")
 
 
 async def test_escape_sequences_in_container_logs_are_shown_as_plain_text() -> None:
@@ -158,7 +158,7 @@ async def test_escape_sequences_in_container_logs_are_shown_as_plain_text() -> N
         size=(100, 60),
     ) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "database corrupt" in driver.text)
+        await driver.wait_for_text("database corrupt")
         assert "[bold red]panic: crc mismatch\\x1b[2J" in driver.text and "\x1b" not in driver.text
 
 
@@ -166,7 +166,7 @@ async def test_y_copies_the_diagnosis_and_escape_closes_the_page_even_during_a_p
     hang = threading.Event()
     async with drive_app(cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE)) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "data was deleted" in driver.text)
+        await driver.wait_for_text("data was deleted")
         await driver.press("y")
         assert "its data was deleted" in driver.app.clipboard and "Container" in driver.app.clipboard
         driver.cluster.hang = hang
@@ -184,9 +184,9 @@ async def test_l_opens_the_log_on_the_cited_line_and_d_shows_the_details() -> No
     cluster.log_reader.lines["masternode3"] = [make_line(NOW - 100, "panic", cited.line), *later_lines]
     async with drive_app(cluster=cluster) as driver:
         await driver.press("enter")
-        await driver.wait_until(lambda: "→ Replace the member" in driver.text)
+        await driver.wait_for_text("→ Replace the member")
         await driver.press("l")
-        await driver.wait_until(lambda: "▸ The diagnosis relies on this line." in driver.text)
+        await driver.wait_for_text("▸ The diagnosis relies on this line.")
         assert "tocommit(10) is out of range" in driver.text and "○ paused" in driver.text
         await driver.press("l")
         assert "→ Replace the member" in driver.text, "the same key leads back to the diagnosis"
@@ -199,7 +199,7 @@ async def test_restore_is_offered_instead_of_replacement_without_quorum() -> Non
     cluster = FakeCluster(make_no_quorum_view(), probe=WIPED_PROBE)
     async with drive_app(cluster=cluster, procedures=procedures) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "Press F on masternode2 to start etcd" in driver.text)
+        await driver.wait_for_text("Press F on masternode2 to start etcd")
         assert "(press X)" not in driver.text
         await driver.press("R")
         await driver.wait_until(lambda: "load restore options" in procedures.requests)
@@ -209,12 +209,12 @@ async def test_command_on_a_member_page_targets_that_member_unless_it_names_anot
     async with drive_app(cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE)) as driver:
         await driver.press("g", "colon", *"diagnose masternode3", "enter")
         assert driver.text.startswith(" masternode3")
-        await driver.press("colon", *"fix", "enter")
+        await driver.run_command("fix")
         await driver.wait_until(lambda: driver.procedures.requests)
         assert driver.procedures.requests == [RepairRequest(0xA3)]
         await driver.press("escape", "colon", *"details", "enter")
         assert driver.text.startswith(" masternode3") and "Peer URLs" in driver.text
-        await driver.press("colon", *"details masternode1", "enter")
+        await driver.run_command("details masternode1")
         assert driver.text.startswith(" masternode1")
 
 
@@ -224,6 +224,6 @@ async def test_y_copies_only_the_suggested_command() -> None:
         cluster=FakeCluster(make_member_down_view(), probe=replace(WIPED_PROBE, own_host=frozen))
     ) as driver:
         await driver.press("enter")
-        await driver.wait_until(lambda: "$ sudo crictl stop c0ffee    on masternode3" in driver.text)
+        await driver.wait_for_text("$ sudo crictl stop c0ffee    on masternode3")
         await driver.press("y")
         assert driver.app.clipboard == "sudo crictl stop c0ffee"

@@ -95,7 +95,7 @@ def cluster(tmp_path: Path) -> FakeObjectCluster:
 @asynccontextmanager
 async def list_deleted(cluster: FakeObjectCluster) -> AsyncIterator[AppDriver]:
     async with drive_app(cluster=cluster) as driver:
-        await driver.press("colon", *"recover", "enter")
+        await driver.run_command("recover")
         await driver.wait_until(lambda: "NAMESPACE" in driver.text and "unchanged" in driver.text)
         yield driver
 
@@ -104,7 +104,7 @@ async def list_deleted(cluster: FakeObjectCluster) -> AsyncIterator[AppDriver]:
 async def open_object(cluster: FakeObjectCluster, key: str) -> AsyncIterator[AppDriver]:
     async with drive_app(cluster=cluster) as driver:
         driver.app.action_find(key)
-        await driver.wait_until(lambda: "of 3 backups searched" in driver.text)
+        await driver.wait_for_text("of 3 backups searched")
         await press_and_wait(driver, "enter")
         assert driver.screen_name == "ObjectScreen"
         yield driver
@@ -120,7 +120,7 @@ async def press_and_wait(driver: AppDriver, *keys: str) -> None:
 async def press_to_plan(driver: AppDriver, key: str) -> object:
     """Press the key, and return the plan request that it makes."""
     await driver.press(key)
-    await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+    await driver.wait_for_screen("ProcedureScreen")
     await driver.press("escape")
     return driver.procedures.requests[-1]
 
@@ -162,8 +162,8 @@ async def test_recover_command_with_only_a_namespace_leaves_the_choice_of_backup
 
 async def test_recover_command_without_a_local_backup_points_to_the_backups_pane() -> None:
     async with drive_app() as driver:
-        await driver.press("colon", *"recover", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        await driver.run_command("recover")
+        await driver.wait_for_screen("ErrorScreen")
         assert ":backups" in driver.text
 
 
@@ -228,7 +228,7 @@ async def test_object_can_be_compared_between_two_backups(cluster: FakeObjectClu
     )
     async with drive_app(cluster=cluster) as driver:
         driver.app.post_message(ObjectChosen(THEME, old, new))
-        await driver.wait_until(lambda: "colour: green" in driver.text)
+        await driver.wait_for_text("colour: green")
         await press_and_wait(driver, "d")
         assert "-   colour: green" in driver.text and '+   colour: "[/red]\\e[2J"' in driver.text
 
@@ -253,12 +253,12 @@ async def test_search_in_a_large_terminal_previews_the_selected_object_with_its_
 ) -> None:
     async with drive_app(cluster=cluster, size=(120, 36)) as driver:
         driver.app.action_find(SECRET)
-        await driver.wait_until(lambda: "password:" in driver.text)
+        await driver.wait_for_text("password:")
         assert "In the backup 2026-11-23 02:00" in driver.text and PASSWORD not in driver.text
         await driver.press("j")
         assert "password:" not in driver.text
         await driver.press("j")
-        await driver.wait_until(lambda: "In the backup 2026-11-22 02:00" in driver.text)
+        await driver.wait_for_text("In the backup 2026-11-22 02:00")
 
 
 async def test_search_that_finishes_while_its_rows_are_built_selects_the_newest_match(
@@ -283,7 +283,7 @@ async def test_search_that_finishes_while_its_rows_are_built_selects_the_newest_
     monkeypatch.setattr(search.SearchScreen, "_make_rows", make_rows_and_wait_for_the_search)
     async with drive_app(cluster=cluster, size=(120, 36)) as driver:
         driver.app.action_find(SECRET)
-        await driver.wait_until(lambda: "password:" in driver.text)
+        await driver.wait_for_text("password:")
         assert "In the backup 2026-11-23 02:00" in driver.text
 
 

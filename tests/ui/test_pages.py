@@ -14,10 +14,9 @@ from tests.support.ui.driver import drive_app
 
 async def test_new_plan_comes_to_the_front_when_an_earlier_plan_is_open_behind_another_page() -> None:
     async with drive_app() as driver:
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.open_plan()
         await driver.press("question_mark", "colon", *"defrag", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert len(driver.procedures.requests) == 2
 
 
@@ -25,7 +24,7 @@ async def test_member_is_not_probed_while_its_page_is_behind_another_page() -> N
     async with drive_app(fakes.make_member_down_view()) as driver:
         await driver.press("G", "enter")
         page = driver.app.screen
-        await driver.wait_until(lambda: "checked 0 s ago" in driver.text)
+        await driver.wait_for_text("checked 0 s ago")
         await driver.press("question_mark")
         driver.time[0] += 2 * PROBE_INTERVAL
         page._refresh_diagnosis()  # type: ignore[attr-defined]
@@ -90,9 +89,7 @@ async def test_confirmation_prompt_stays_visible_below_many_facts() -> None:
     gate = replace(take.gate, facts=facts, command="etcdctl member remove a3")
     steps = tuple(replace(take, gate=gate) if step is take else step for step in plan.steps)
     async with drive_app(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as driver:
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
-        await driver.press("enter")
+        await driver.start_plan()
         await driver.emit(fakes.make_events_until_gate())
         assert "Type prod and press Enter:" in driver.text
 
@@ -103,7 +100,7 @@ async def test_help_starts_with_the_keys_of_the_current_page() -> None:
         lines = driver.text.splitlines()
         assert "On this page" in lines[2] and "Export an incident report" in driver.text
         await driver.press("escape", "escape", "b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         await driver.press("question_mark")
         page_keys = driver.text.partition("Everywhere")[0]
         assert "Start, or confirm the step" in page_keys and "Run the step again" not in page_keys
@@ -115,8 +112,7 @@ async def test_dashboard_layout_is_correct_after_a_resize_behind_another_page() 
     async with drive_app(size=(160, 50)) as driver:
         await driver.press("question_mark")
         for size in ((60, 20), (80, 24)):
-            await driver.pilot.resize_terminal(*size)
-            await driver.settle()
+            await driver.resize(*size)
         await driver.press("escape")
         await driver.show_view(fakes.make_healthy_view())
         assert driver.text == before
@@ -156,8 +152,7 @@ async def test_key_suggested_by_a_finding_works_on_the_finding_page() -> None:
         driver.app.dashboard.findings.move_cursor_to(finding.key)
         await driver.press("4", "enter")
         assert driver.screen_name == "DocumentScreen"
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.open_plan()
 
 
 async def test_the_cursor_does_not_move_when_a_member_recovers() -> None:

@@ -15,30 +15,20 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.ui.widgets.item_list import ItemList
 from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.waiting import poll_until
 
 pytestmark = pytest.mark.tier("ci")
 
 
-async def open_plan(driver: AppDriver) -> None:
-    await driver.press("b")
-    await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
-
-
 async def run_to_gate(driver: AppDriver) -> None:
-    await open_plan(driver)
-    await driver.press("enter")
+    await driver.start_plan()
     await driver.emit(fakes.make_events_until_gate())
     driver.time[0] += 2
 
 
-def get_answers(driver: AppDriver) -> list[UserAnswer]:
-    assert driver.procedures.handle is not None
-    return driver.procedures.handle.answers
-
-
 async def test_plan_is_shown_without_running_anything() -> None:
     async with drive_app(size=(120, 36)) as driver:
-        await open_plan(driver)
+        await driver.open_plan()
         assert "masternode2 (follower)" in driver.text and "nothing has run" in driver.text
         await driver.press("j", "d")
         assert driver.screen_name == "StepDetailsScreen"
@@ -51,7 +41,7 @@ async def test_plan_is_shown_without_running_anything() -> None:
 
 async def test_repeated_enter_starts_the_procedure_only_once() -> None:
     async with drive_app() as driver:
-        await open_plan(driver)
+        await driver.open_plan()
         await driver.press("enter", "enter", "enter")
         await driver.wait_until(lambda: driver.procedures.started)
         assert len(driver.procedures.started) == 1
@@ -59,16 +49,15 @@ async def test_repeated_enter_starts_the_procedure_only_once() -> None:
 
 async def test_confirmation_ignores_an_enter_pressed_right_after_it_appears() -> None:
     async with drive_app() as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         await driver.emit(fakes.make_events_until_gate())
         await driver.press("enter")
-        assert get_answers(driver) == []
+        assert driver.answers == []
         driver.time[0] += 1
         await driver.press("enter")
-        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "", "take")]
+        assert driver.answers == [UserAnswer(UserChoice.PROCEED, "", "take")]
         await driver.press("enter")
-        assert len(get_answers(driver)) == 1, "one answer for one question"
+        assert len(driver.answers) == 1, "one answer for one question"
 
 
 async def test_wrong_confirmation_phrase_is_never_passed_to_the_running_procedure() -> None:
@@ -76,18 +65,17 @@ async def test_wrong_confirmation_phrase_is_never_passed_to_the_running_procedur
         await run_to_gate(driver)
         await driver.press("enter")
         await driver.press(*"Prod", "enter")
-        assert get_answers(driver) == []
+        assert driver.answers == []
         assert "That does not match. Type “prod”." in driver.text
         # The wrong phrase stays visible until the next key replaces it.
         assert driver.app.screen.query_one("#typed").value == "Prod"  # type: ignore[attr-defined]
         await driver.press(*"prod", "enter")
-        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
+        assert driver.answers == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
 async def test_input_placeholder_names_the_confirmation_phrase_when_the_prompt_is_too_long() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         long_text = "A sentence that goes on and on. " * 15 + "Type prod to remove it."
         waiting = StepChanged("take", StepState.WAITING, long_text, (UserChoice.PROCEED, UserChoice.STOP))
         await driver.emit([*fakes.make_events_until_gate()[:-1], waiting])
@@ -105,11 +93,10 @@ async def test_elapsed_time_keeps_counting_while_a_step_waits_for_confirmation()
 
 async def test_phrase_typed_right_after_the_confirmation_prompt_appears_is_accepted() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         await driver.emit(fakes.make_events_until_gate())
         await driver.press(*"prod", "enter")
-        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
+        assert driver.answers == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
 def get_typed_text(driver: AppDriver) -> str:
@@ -124,8 +111,7 @@ def make_precheck_events() -> list[Event]:
 
 async def test_phrase_typed_during_the_prechecks_is_kept_but_can_be_submitted_only_after_them() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         await driver.emit(make_precheck_events())
         assert "Checking. You can type prod now" in driver.text
         await driver.press(*"prod")
@@ -135,19 +121,18 @@ async def test_phrase_typed_during_the_prechecks_is_kept_but_can_be_submitted_on
         assert "still running: nothing has been confirmed" in driver.text
         await driver.emit(fakes.make_events_until_gate()[2:])
         assert get_typed_text(driver) == "prod" and "still running" not in driver.text
-        assert get_answers(driver) == [], "the earlier enter does not confirm"
+        assert driver.answers == [], "the earlier enter does not confirm"
         await driver.press("enter")
-        assert get_answers(driver) == [], "nor does an enter right after the checks"
+        assert driver.answers == [], "nor does an enter right after the checks"
         assert "have just finished" in driver.text
         driver.time[0] += 1
         await driver.press("enter")
-        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
+        assert driver.answers == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
 async def test_typed_phrase_is_cleared_when_the_checks_fail() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         await driver.emit(make_precheck_events())
         await driver.press(*"prod")
         choices = (UserChoice.RETRY, UserChoice.STOP)
@@ -164,10 +149,9 @@ async def test_prompt_is_shown_during_the_checks_but_cannot_be_answered_yet() ->
     steps = tuple(optional if step is take else step for step in plan.steps)
     for key in ("enter", "n"):
         async with drive_app(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as driver:
-            await open_plan(driver)
-            await driver.press("enter")
+            await driver.start_plan()
             await driver.emit(make_precheck_events())
-            assert "Take it now? Checking first…" in " ".join(driver.text.split())
+            assert "Take it now? Checking first…" in driver.words
             await driver.press(key)
             assert "still running: nothing has been confirmed" in driver.text
             driver.time[0] += 1
@@ -180,7 +164,7 @@ async def test_prompt_is_shown_during_the_checks_but_cannot_be_answered_yet() ->
             )
             driver.time[0] += 1
             await driver.press("r")
-            assert get_answers(driver) == []
+            assert driver.answers == []
 
 
 async def test_phrase_cannot_be_typed_during_the_prechecks_if_the_confirmation_depends_on_them() -> None:
@@ -189,8 +173,7 @@ async def test_phrase_cannot_be_typed_during_the_prechecks_if_the_confirmation_d
     dynamic = replace(take, make_gate=lambda context: take.gate)
     steps = tuple(dynamic if step is take else step for step in plan.steps)
     async with drive_app(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         await driver.emit(make_precheck_events())
         assert get_typed_text(driver) == "no input field" and "c Stop the backup" in driver.text
 
@@ -222,7 +205,7 @@ async def test_spaces_around_the_confirmation_phrase_are_ignored() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
         await run_to_gate(driver)
         await driver.press("space", *"prod", "space", "enter")
-        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
+        assert driver.answers == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
 async def test_waiting_step_stays_visible_when_its_prompt_shrinks_the_list() -> None:
@@ -230,8 +213,7 @@ async def test_waiting_step_stays_visible_when_its_prompt_shrinks_the_list() -> 
     extra_steps = tuple(Step(f"more {n}", f"Step {n}", "Why.") for n in range(20))
     plan = replace(plan, steps=(*extra_steps, *plan.steps))
     async with drive_app(size=(80, 24), procedures=fakes.FakeProcedures(plan)) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         steps = driver.app.screen.query_one(ItemList)
         before = steps.size.height
         steps.move_cursor_to(steps.items[-1].key)
@@ -254,7 +236,7 @@ async def test_shortcut_letters_are_plain_text_while_typing_a_phrase() -> None:
         await driver.press(*"crwxsqyjk")
         assert driver.app.screen.query_one("#typed").value == "crwxsqyjk"  # type: ignore[attr-defined]
         assert driver.screen_name == "ProcedureScreen"
-        assert get_answers(driver) == []
+        assert driver.answers == []
 
 
 async def run_to_failure(driver: AppDriver) -> None:
@@ -267,7 +249,7 @@ async def test_step_is_shown_as_not_run_when_the_user_stops_at_its_confirmation(
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.press("s")
-        assert get_answers(driver) == [UserAnswer(UserChoice.STOP, "", "take")]
+        assert driver.answers == [UserAnswer(UserChoice.STOP, "", "take")]
         await driver.emit([Finished(Ending.STOPPED, "Stopped before “Take the backup”.")])
         assert "not run" in driver.text and "●  2" not in driver.text and "● Take" not in driver.text
 
@@ -277,7 +259,7 @@ async def test_failed_step_accepts_the_keys_for_retry_wait_and_stop() -> None:
         async with drive_app() as driver:
             await run_to_failure(driver)
             await driver.press(key)
-            assert get_answers(driver) == [UserAnswer(choice, "", "verify")]
+            assert driver.answers == [UserAnswer(choice, "", "verify")]
 
 
 async def test_retried_step_is_no_longer_shown_as_failed() -> None:
@@ -311,9 +293,9 @@ async def test_lock_finding_is_hidden_for_the_users_own_procedure() -> None:
 
 
 async def test_read_only_dashboard_shows_which_key_reopens_a_running_maintenance_check() -> None:
-    async with drive_app(cluster=fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)) as driver:
+    async with drive_app(read_only=True) as driver:
         await driver.press("m")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         await driver.press("enter")
         await driver.emit(fakes.make_events_until_gate())
         await driver.press("escape")
@@ -327,10 +309,10 @@ async def test_skipping_a_step_requires_a_reason() -> None:
     async with drive_app() as driver:
         await run_to_failure(driver)
         await driver.press("x", "enter")
-        assert get_answers(driver) == []
+        assert driver.answers == []
         assert "A reason is required" in driver.text
         await driver.press("escape", "x", *"seen by eye", "enter")
-        assert get_answers(driver) == [UserAnswer(UserChoice.SKIP, "seen by eye", "verify")]
+        assert driver.answers == [UserAnswer(UserChoice.SKIP, "seen by eye", "verify")]
 
 
 async def test_breaking_another_users_lock_requires_a_reason() -> None:
@@ -343,9 +325,9 @@ async def test_breaking_another_users_lock_requires_a_reason() -> None:
         assert "last sign of life 6 min ago" in driver.text and "Break the lock" in driver.text
         await driver.press("b", "enter")
         assert "Why are you breaking this lock?" in driver.text
-        assert get_answers(driver) == []
+        assert driver.answers == []
         await driver.press(*"his laptop died", "enter")
-        assert get_answers(driver) == [UserAnswer(UserChoice.BREAK_LOCK, "his laptop died", "take")]
+        assert driver.answers == [UserAnswer(UserChoice.BREAK_LOCK, "his laptop died", "take")]
 
 
 async def test_keys_for_choices_that_are_not_offered_do_nothing() -> None:
@@ -353,7 +335,7 @@ async def test_keys_for_choices_that_are_not_offered_do_nothing() -> None:
         await run_to_gate(driver)
         await driver.emit(fakes.make_running_events())
         await driver.press("r", "w", "x", "s", "enter")
-        assert get_answers(driver) == []
+        assert driver.answers == []
 
 
 async def test_cancelling_asks_for_confirmation_and_explains_what_will_be_stopped() -> None:
@@ -388,16 +370,14 @@ async def test_procedure_keeps_running_while_its_screen_is_closed() -> None:
         await driver.press("escape")
         assert driver.screen_name == "DashboardScreen"
         assert "running  12 s  40M" in driver.text
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.open_plan()
         assert "43 %" in driver.text
         assert len(driver.procedures.started) == 1
         await driver.press("escape")
         await driver.emit(fakes.make_success_events())
         assert "Backup 2026-11-23_070000 is on masternode2" in driver.text
         assert "refresh" in driver.cluster.calls
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.open_plan()
         assert "✓ done" in driver.text
         await driver.press("escape")
         assert "2026-11-23_070000" not in driver.text
@@ -412,7 +392,7 @@ async def test_long_procedure_result_on_the_dashboard_is_truncated_to_keep_its_k
         )
         (line,) = [line for line in driver.text.splitlines() if "A result that" in line]
         assert line.endswith("…  (b to view)")
-        assert "b View run" in driver.text.splitlines()[-1]
+        assert "b View run" in driver.footer
 
 
 async def test_quitting_during_a_procedure_asks_for_confirmation() -> None:
@@ -447,11 +427,11 @@ async def test_screen_of_a_failed_procedure_stays_open() -> None:
 async def test_startup_offers_to_resume_an_interrupted_procedure_and_shows_its_plan_first() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         assert "interrupted 14 min ago at step 2 of 3" in driver.text
         assert "Current state:" in driver.text
         await driver.press("r")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert not procedures.started, "resuming shows the plan first"
         assert "othing has" not in driver.text, "some steps have already run"
         assert "Completed steps are kept" in driver.text
@@ -467,9 +447,9 @@ async def test_resumed_plan_shows_completed_steps_as_done_before_it_continues() 
         plan, interrupted_runs=[fakes.FakeInterruptedRun()], completed_steps=done
     )
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         await driver.press("r")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert "✓  1" in driver.text and "✓  2" in driver.text and "✓  3" not in driver.text
         assert not procedures.started, "and it still waits for enter"
         assert "You type" not in driver.text
@@ -480,7 +460,7 @@ async def test_last_known_state_of_an_interrupted_procedure_is_not_presented_as_
         current_state="The last thing known: etcd has no quorum.", state_from_record=True
     )
     async with drive_app(procedures=fakes.FakeProcedures(interrupted_runs=[interrupted])) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         assert (
             "The last thing known: etcd has no quorum." in driver.text and "Current state" not in driver.text
         )
@@ -490,7 +470,7 @@ async def test_escape_dismisses_the_prompt_about_an_interrupted_procedure() -> N
     async with drive_app(
         procedures=fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     ) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         await driver.press("escape")
         assert driver.screen_name == "DashboardScreen"
 
@@ -498,7 +478,7 @@ async def test_escape_dismisses_the_prompt_about_an_interrupted_procedure() -> N
 async def test_abandoning_an_interrupted_procedure_requires_a_reason() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         await driver.press("a")
         await driver.press("enter")
         assert driver.screen_name == "ReasonScreen" and "A reason is required" in driver.text
@@ -507,7 +487,7 @@ async def test_abandoning_an_interrupted_procedure_requires_a_reason() -> None:
         await driver.press("a", *"done by hand", "enter")
         await driver.wait_until(lambda: procedures.abandoned)
         assert procedures.abandoned[0][1] == "done by hand"
-    assert procedures.closed
+    poll_until(lambda: procedures.closed)
 
 
 async def test_step_stops_showing_waiting_as_soon_as_it_is_answered() -> None:
@@ -525,8 +505,7 @@ async def test_running_step_stays_visible_in_a_long_plan() -> None:
     steps = [Step(f"s{n}", f"Step of a longer name, number {n}", "Why.") for n in range(30)]
     plan = replace(fakes.make_backup_plan(), steps=tuple(steps))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         for n in range(24):
             await driver.emit([StepChanged(f"s{n}", StepState.RUNNING)])
             driver.time[0] += 3
@@ -546,7 +525,7 @@ async def test_truncated_final_message_is_shown_in_full_in_the_step_details() ->
         await driver.press("d")
         driver.app.screen.body.scroll_to(y=20, animate=False)  # type: ignore[attr-defined]
         await driver.settle()
-        assert "Its lock stays on the hosts." in " ".join(driver.text.split())
+        assert "Its lock stays on the hosts." in driver.words
 
 
 async def test_phrase_prompt_is_not_cut_off_by_a_long_question() -> None:
@@ -568,8 +547,7 @@ async def test_continuing_after_a_recoverable_failure_needs_no_confirmation_phra
     async with drive_app(
         procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True)), size=(80, 24)
     ) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         message = (
             "The restored etcd was started on masternode1, though the script failed. Go on: etcd is checked "
             "next, then missing manifests are put back. Or stop here, and :undo puts everything back. "
@@ -581,12 +559,12 @@ async def test_continuing_after_a_recoverable_failure_needs_no_confirmation_phra
         driver.time[0] += 2
         assert "is checked next" in driver.text and "Retry" not in driver.text
         await driver.press("enter")
-        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "", "take")]
+        assert driver.answers == [UserAnswer(UserChoice.PROCEED, "", "take")]
 
 
 async def test_y_copies_the_command_of_the_selected_step() -> None:
     async with drive_app() as driver:
-        await open_plan(driver)
+        await driver.open_plan()
         await driver.press("j", "y")
         assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in driver.app.clipboard
 
@@ -649,9 +627,8 @@ ALL_CHOICES = (UserChoice.WAIT, UserChoice.RETRY, UserChoice.SKIP, UserChoice.ST
 )
 async def test_long_step_text_is_shown_in_full_at_80x24(events: list[Event], texts: list[str]) -> None:
     async with drive_app(size=(80, 24)) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         await driver.emit(events)
-        screen_text = " ".join(driver.text.split())
+        screen_text = driver.words
         assert all(text in screen_text for text in texts), driver.text
-        assert "esc Back" in driver.text.splitlines()[-1]
+        assert "esc Back" in driver.footer

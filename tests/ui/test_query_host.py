@@ -112,7 +112,7 @@ async def test_long_header_is_wrapped_instead_of_truncated() -> None:
         driver.time[0] += 4000
         driver.app.update_state()
         await driver.settle()
-        top = " ".join(driver.text.split())
+        top = driver.words
         for expected in (
             "READ-ONLY",
             "PAUSED",

@@ -43,14 +43,13 @@ async def test_recover_command_takes_a_namespace_a_backup_and_the_option_for_new
 async def test_recover_command_with_an_unknown_option_shows_its_usage():
     async with drive_app() as driver:
         driver.app.action_recover("shop --force")
-        await driver.wait_until(lambda: ":recover NAMESPACE [BACKUP]" in driver.text)
+        await driver.wait_for_text(":recover NAMESPACE [BACKUP]")
         assert not driver.procedures.requests
 
 
 async def test_result_names_what_was_left_out_and_its_details_name_every_event():
     async with drive_app() as driver:
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.open_plan()
         driver.time[0] += 2
         await driver.press("enter")
         steps = fakes.make_backup_plan().steps
@@ -58,4 +57,4 @@ async def test_result_names_what_was_left_out_and_its_details_name_every_event()
         assert_frame(driver.app, "recovery-result-80x24")
         assert "Namespace shop" not in driver.text and EVENTS[-1] not in driver.text
         await driver.press("d")
-        await driver.wait_until(lambda: "web.11" in driver.text)
+        await driver.wait_for_text("web.11")

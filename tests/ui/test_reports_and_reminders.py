@@ -70,7 +70,7 @@ def runs(tmp_path: Path) -> list[RunRecord]:
 async def test_journal_lists_procedure_runs_and_shows_their_details(runs: list[RunRecord]) -> None:
     async with drive_app(procedures=fakes.FakeProcedures(journal=runs)) as driver:
         await driver.press("J")
-        await driver.wait_until(lambda: "4 runs" in driver.text)
+        await driver.wait_for_text("4 runs")
         assert_frame(driver.app, "journal-80x24")
         await driver.press("j")
         assert "The script [/red] \\x1b[2J failed." in driver.text
@@ -90,8 +90,8 @@ async def test_journal_shows_the_user_on_a_wide_screen_and_the_r_key_reloads_the
     runs: list[RunRecord],
 ) -> None:
     async with drive_app(size=(160, 50), procedures=fakes.FakeProcedures(journal=runs)) as driver:
-        await driver.press("colon", *"journal", "enter")
-        await driver.wait_until(lambda: "4 runs" in driver.text)
+        await driver.run_command("journal")
+        await driver.wait_for_text("4 runs")
         assert "alice@bastion" in driver.text
         driver.procedures.journal = runs[:1]
         await driver.press("r")
@@ -103,7 +103,7 @@ async def test_journal_marks_a_run_that_left_something_to_do(tmp_path: Path) -> 
     run = write_run_record(tmp_path, 1, "Backup of prod", skipped, {"kind": "finished", "ending": "done"})
     async with drive_app(procedures=fakes.FakeProcedures(journal=[run])) as driver:
         await driver.press("J")
-        await driver.wait_until(lambda: "▲ partly done" in driver.text)
+        await driver.wait_for_text("▲ partly done")
         await driver.press("enter")
         assert "▲ partly done" in driver.text and "✓" not in driver.text
 
@@ -121,7 +121,7 @@ async def test_journal_copies_a_run_without_rebuilding_its_plan_on_the_ui_thread
     monkeypatch.setattr(registry, "rebuild_procedure", record_thread)
     async with drive_app(procedures=fakes.FakeProcedures(journal=runs)) as driver:
         await driver.press("J")
-        await driver.wait_until(lambda: "4 runs" in driver.text)
+        await driver.wait_for_text("4 runs")
         await driver.press("y")
         await driver.wait_until(lambda: "Take the backup" in driver.app.clipboard)
     assert threads and threading.current_thread() not in threads
@@ -131,14 +131,14 @@ async def test_unreadable_journal_shows_an_error() -> None:
     procedures = fakes.FakeProcedures(journal=JournalError("The journal /s cannot be read."))
     async with drive_app(procedures=procedures) as driver:
         await driver.press("J")
-        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        await driver.wait_for_screen("ErrorScreen")
         assert "The journal /s cannot be read." in driver.text
 
 
 async def test_empty_journal_shows_a_placeholder() -> None:
     async with drive_app() as driver:
         await driver.press("J")
-        await driver.wait_until(lambda: "0 runs" in driver.text)
+        await driver.wait_for_text("0 runs")
         assert "No procedure has run on this cluster" in driver.text
 
 
@@ -157,7 +157,7 @@ async def test_incident_report_is_saved_and_shown(
         await driver.show_view(fakes.make_member_down_view())
         await driver.show_view(fakes.make_healthy_view())
         await driver.press(*keys)
-        await driver.wait_until(lambda: driver.screen_name == "DocumentScreen")
+        await driver.wait_for_screen("DocumentScreen")
         path = find_report(directory)
         assert str(path) in "".join(driver.text.split()) or path.name in driver.text
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
@@ -174,15 +174,15 @@ async def test_incident_report_includes_events_from_while_the_dashboard_was_paus
         await driver.show_view(fakes.make_member_down_view())
         assert "masternode3: down" not in driver.text
         await driver.press("E")
-        await driver.wait_until(lambda: driver.screen_name == "DocumentScreen")
+        await driver.wait_for_screen("DocumentScreen")
         assert "**critical**: masternode3: etcd is not running" in find_report(tmp_path).read_text()
 
 
 async def test_failure_to_save_the_incident_report_shows_an_error() -> None:
     async with drive_app() as driver:
         await driver.press("E")
-        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
-        await driver.wait_until(lambda: "this machine: full." in driver.text)
+        await driver.wait_for_screen("ErrorScreen")
+        await driver.wait_for_text("this machine: full.")
 
 
 NAMES = ("masternode1", "masternode2", "master [/red] \x1b[2J")
@@ -214,7 +214,7 @@ INCOMPLETE_HASHES = compare_key_hashes(
 async def test_hash_comparison_matches_its_frame_for_each_outcome(comparison: object, label: str) -> None:
     procedures = fakes.FakeProcedures(hashes=comparison)  # type: ignore[arg-type]
     async with drive_app(procedures=procedures) as driver:
-        await driver.press("colon", *"hashes", "enter")
+        await driver.run_command("hashes")
         await driver.wait_until(lambda: label in driver.text)
         assert "\x1b" not in driver.text
         assert_frame(driver.app, f"hashes-{label.split()[1]}-80x24")
@@ -224,7 +224,7 @@ async def test_hashes_are_compared_in_the_background() -> None:
     hang = threading.Event()
     procedures = fakes.FakeProcedures(hashes=IDENTICAL_HASHES, hang=hang)
     async with drive_app(procedures=procedures) as driver:
-        await driver.press("colon", *"hashes", "enter")
+        await driver.run_command("hashes")
         assert "querying all members" in driver.text
         await driver.press("r", "escape")
         assert driver.screen_name == "DashboardScreen"
@@ -234,11 +234,11 @@ async def test_hashes_are_compared_in_the_background() -> None:
 async def test_failed_hash_comparison_shows_an_error_and_can_be_retried() -> None:
     procedures = fakes.FakeProcedures(hashes=Unreachable("No host can be reached.", "Look at the findings."))
     async with drive_app(procedures=procedures) as driver:
-        await driver.press("colon", *"hashes", "enter")
-        await driver.wait_until(lambda: "No host can be reached." in driver.text)
+        await driver.run_command("hashes")
+        await driver.wait_for_text("No host can be reached.")
         driver.procedures.hashes = IDENTICAL_HASHES
         await driver.press("r")
-        await driver.wait_until(lambda: "● identical" in driver.text)
+        await driver.wait_for_text("● identical")
         assert "No host can be reached." not in driver.text
 
 
@@ -249,39 +249,39 @@ GUARD_REMINDER = GuardReminder(
 
 async def test_quorum_guard_reminder_appears_at_startup_and_offers_to_turn_the_guard_on() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         assert_frame(driver.app, "debt-80x24")
         driver.time[0] += 2
         await driver.press("p")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert driver.procedures.requests == [GuardRequest(GUARD_REMINDER)]
         assert driver.procedures.started == [], "the plan is shown first"
 
 
 async def test_dismissed_quorum_guard_reminder_can_be_reopened_by_command() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         await driver.press("escape")
         await driver.show_view(fakes.make_healthy_view())
         assert driver.screen_name == "DashboardScreen", "asked once, not again and again"
         assert driver.procedures.requests == []
-        await driver.press("colon", *"debts", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.run_command("debts")
+        await driver.wait_for_screen("QuestionScreen")
         driver.time[0] += 2
         await driver.press("escape")
         driver.procedures.guard_reminders = []
-        await driver.press("colon", *"debts", "enter")
-        await driver.wait_until(lambda: "The quorum guard is on" in driver.text)
+        await driver.run_command("debts")
+        await driver.wait_for_text("The quorum guard is on")
 
 
 async def test_enter_in_the_dialog_of_the_guard_command_opens_the_plan() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         await driver.press("escape", "colon", *"guard", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         driver.time[0] += 2
         await driver.press("enter")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert driver.procedures.started == []
 
 
@@ -291,13 +291,13 @@ async def test_quorum_guard_left_off_by_a_restore_is_prompted_once_when_all_memb
     async with drive_app(one_member, procedures=fakes.FakeProcedures(guard_reminders=[reminder])) as driver:
         await driver.show_view(one_member)
         assert driver.screen_name == "DashboardScreen"
-        await driver.press("colon", *"guard", "enter")
-        await driver.wait_until(lambda: "Members are still missing. Only 1 of 3" in driver.text)
-        assert "ended before" not in " ".join(driver.text.split())
+        await driver.run_command("guard")
+        await driver.wait_for_text("Members are still missing. Only 1 of 3")
+        assert "ended before" not in driver.words
         driver.time[0] += 2
         await driver.press("escape")
         await driver.show_view(fakes.make_healthy_view())
-        await driver.wait_until(lambda: "All members are voting now." in driver.text)
+        await driver.wait_for_text("All members are voting now.")
         driver.time[0] += 2
         await driver.press("escape")
         await driver.show_view(fakes.make_healthy_view())
@@ -311,11 +311,11 @@ async def test_quorum_guard_turned_off_by_someone_else_can_be_turned_on_by_comma
     async with drive_app(cluster=fakes.FakeCluster(off)) as driver:
         await driver.show_view(off)
         assert driver.screen_name == "DashboardScreen", "no automatic prompt: somebody else may be at work"
-        await driver.press("colon", *"debts", "enter")
-        await driver.wait_until(lambda: "no run on this machine turned it" in " ".join(driver.text.split()))
+        await driver.run_command("debts")
+        await driver.wait_until(lambda: "no run on this machine turned it" in driver.words)
         driver.time[0] += 2
         await driver.press("p")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         (request,) = driver.procedures.requests
         assert isinstance(request, GuardRequest) and not request.reminder.run
 
@@ -326,8 +326,8 @@ async def test_no_reminder_is_shown_when_the_quorum_guard_was_turned_on_by_hand(
     conditions = (OperatorCondition("EtcdMembersAvailable", "True"),)
     view = replace(view, api=replace(view.api, value=replace(view.api.value, conditions=conditions)))
     async with drive_app(view, procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
-        await driver.press("colon", *"debts", "enter")
-        await driver.wait_until(lambda: "The quorum guard is on" in driver.text)
+        await driver.run_command("debts")
+        await driver.wait_for_text("The quorum guard is on")
         assert driver.screen_name == "DashboardScreen"
 
 
@@ -338,7 +338,7 @@ async def test_several_quorum_guard_reminders_share_a_single_prompt() -> None:
             guard_reminders=[GUARD_REMINDER, replace(GUARD_REMINDER, run="replace-0")]
         )
     ) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         assert "after this one" not in driver.text
 
 
@@ -347,22 +347,21 @@ async def test_quorum_guard_reminder_comes_after_the_prompt_about_an_interrupted
         guard_reminders=[GUARD_REMINDER], interrupted_runs=[fakes.FakeInterruptedRun()]
     )
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         assert "was interrupted" in driver.text
         driver.time[0] += 2
         await driver.press("l")
         await driver.show_view(fakes.make_healthy_view())
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         assert "guard" in driver.text
 
 
 async def test_quorum_guard_cannot_be_turned_on_in_read_only_mode() -> None:
-    cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
     async with drive_app(
-        cluster=cluster, procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])
+        read_only=True, procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])
     ) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
-        assert "is open read-only, so the quorum guard cannot" in " ".join(driver.text.split())
+        await driver.wait_for_screen("QuestionScreen")
+        assert "is open read-only, so the quorum guard cannot" in driver.words
         assert "Turn on now" not in driver.text
         driver.time[0] += 2
         await driver.press("p")
@@ -377,7 +376,7 @@ async def test_unreadable_quorum_guard_reminders_show_an_error(monkeypatch: pyte
 
     monkeypatch.setattr(procedures, "list_guard_reminders", unreadable)
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        await driver.wait_for_screen("ErrorScreen")
         assert "The journal /s cannot be read." in driver.text
 
 
@@ -387,32 +386,30 @@ async def test_quorum_guard_reminder_appears_after_leaving_the_screen_of_a_finis
 ) -> None:
     """Even a successful run may have found the guard off, and left it off."""
     async with drive_app() as driver:
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
-        await driver.press("enter")
+        await driver.start_plan()
         driver.procedures.guard_reminders = [GUARD_REMINDER]
         await driver.emit([*fakes.make_events_until_gate(), Finished(ending, "It has ended.")])
         await driver.show_view(fakes.make_healthy_view())
         assert driver.screen_name == "ProcedureScreen", "the user reads the result first"
         await driver.press("escape")
         await driver.show_view(fakes.make_healthy_view())
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         assert "guard" in driver.text
 
 
 async def test_resume_command_reopens_the_prompt_about_an_interrupted_procedure() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         driver.time[0] += 2
         await driver.press("l", "colon", *"resume", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         assert "was interrupted" in driver.text
         driver.time[0] += 2
         await driver.press("l")
         driver.procedures.interrupted_runs = []
-        await driver.press("colon", *"resume", "enter")
-        await driver.wait_until(lambda: "No interrupted procedure." in driver.text)
+        await driver.run_command("resume")
+        await driver.wait_for_text("No interrupted procedure.")
 
 
 async def test_startup_and_the_resume_command_mention_a_procedure_whose_cluster_is_unknown() -> None:
@@ -420,17 +417,16 @@ async def test_startup_and_the_resume_command_mention_a_procedure_whose_cluster_
         unattributed_runs=[UnclearRun("prune-3", "etcdtui resume prune-3 --adopt")]
     )
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_until(lambda: "prune-3 --adopt" in driver.text)
+        await driver.wait_for_text("prune-3 --adopt")
         procedures.unattributed_runs = [UnclearRun("prune-4", "etcdtui resume prune-4 --adopt")]
-        await driver.press("colon", *"resume", "enter")
-        await driver.wait_until(lambda: "prune-4 --adopt" in driver.text)
+        await driver.run_command("resume")
+        await driver.wait_for_text("prune-4 --adopt")
         assert "No interrupted procedure." not in driver.text
 
 
 async def test_resume_command_is_refused_in_read_only_mode() -> None:
-    cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
-    async with drive_app(cluster=cluster) as driver:
-        await driver.press("colon", *"resume", "enter")
+    async with drive_app(read_only=True) as driver:
+        await driver.run_command("resume")
         assert "prod is open read-only." in driver.text
 
 
@@ -438,12 +434,11 @@ async def test_resume_command_is_refused_in_read_only_mode() -> None:
 async def test_interrupted_procedure_in_read_only_mode_can_only_be_abandoned_and_only_if_unlocked(
     locked: bool,
 ) -> None:
-    cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
     procedures = fakes.FakeProcedures(
         interrupted_runs=[fakes.FakeInterruptedRun(can_undo=True, holds_lock=locked)]
     )
-    async with drive_app(cluster=cluster, procedures=procedures) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
-        assert "start etcdtui without --read-only" in " ".join(driver.text.replace("│", " ").split())
+    async with drive_app(read_only=True, procedures=procedures) as driver:
+        await driver.wait_for_screen("QuestionScreen")
+        assert "start etcdtui without --read-only" in driver.words
         assert "Resume" not in driver.text and "Undo…" not in driver.text
         assert ("Abandon…" in driver.text) is not locked

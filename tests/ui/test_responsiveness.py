@@ -6,7 +6,6 @@ import gc
 import subprocess
 import sys
 import threading
-import time
 from dataclasses import replace
 
 import pytest
@@ -15,10 +14,10 @@ from textual.widget import Widget
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
-from etcdtui.ui.app import MIN_UPDATE_INTERVAL, EtcdTui
+from etcdtui.ui.app import EtcdTui
 from tests.support.ui import fakes
-from tests.support.ui.driver import drive_app, poll_until
-from tests.support.waiting import NO_HANG_SECONDS, assert_does_not_hang
+from tests.support.ui.driver import drive, drive_app
+from tests.support.waiting import NO_HANG_SECONDS, assert_does_not_hang, poll_until
 
 pytestmark = pytest.mark.tier("ci")
 
@@ -57,7 +56,7 @@ async def test_quitting_does_not_wait_for_a_hanging_call() -> None:
         with assert_does_not_hang():
             async with drive_app(cluster=cluster) as driver:
                 await driver.press("H", "escape", "q")
-        assert "close" in cluster.calls
+        poll_until(lambda: "close" in cluster.calls)
     finally:
         hang.set()
 
@@ -82,31 +81,16 @@ def test_process_exits_while_a_thread_hangs() -> None:
     subprocess.run([sys.executable, "-c", code], timeout=NO_HANG_SECONDS, check=True)
 
 
-async def test_flood_of_updates_causes_few_redraws() -> None:
-    view_times: list[float] = []
-
-    class Counting(fakes.FakeCluster):
-        def view(self) -> ClusterView:
-            view_times.append(time.monotonic())
-            return super().view()
-
-    cluster = Counting(fakes.make_healthy_view())
-    app = EtcdTui(cluster, fakes.FakeProcedures(), tick=3600.0)
-    async with app.run_test(size=(80, 24), notifications=True, tooltips=True) as pilot:
-        await poll_until(pilot, lambda: view_times)
-        await pilot.pause(0.2)
-        view_times.clear()
-        started = time.monotonic()
-        threads = [
-            threading.Thread(target=lambda: [cluster.on_change() for _ in range(500)]) for _ in range(4)
-        ]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
-        await poll_until(pilot, lambda: view_times)
-        await pilot.pause(0.5)
-        assert 1 <= len(view_times) <= 2 * (1 + (time.monotonic() - started) / MIN_UPDATE_INTERVAL)
+async def test_flood_of_changes_causes_a_single_update(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with drive_app() as driver:
+        states = []
+        monkeypatch.setattr(driver.app.dashboard, "show_state", states.append)
+        for _ in range(20):
+            for _ in range(100):
+                driver.cluster.on_change()
+            await driver.settle()
+        await driver.wait_until(lambda: states)
+        assert len(states) == 1
 
 
 async def test_unchanged_view_is_not_repainted(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -172,9 +156,9 @@ async def test_monitoring_starts_after_the_first_frame() -> None:
             super().start(on_change)  # type: ignore[arg-type]
 
     app = EtcdTui(Late(fakes.make_healthy_view()), fakes.FakeProcedures())
-    async with app.run_test() as pilot:
-        await pilot.pause()
-    assert sizes and "width=0" not in sizes[0]
+    async with drive(app) as driver:
+        await driver.wait_until(lambda: sizes)
+    assert "width=0" not in sizes[0]
 
 
 @pytest.mark.logs_exception("ValueError")
@@ -185,5 +169,5 @@ async def test_bug_in_a_background_call_is_reported_and_the_app_keeps_running() 
 
     async with drive_app(cluster=Broken(fakes.make_healthy_view())) as driver:
         await driver.press("H")
-        await driver.wait_until(lambda: "Internal error in etcdtui" in driver.text)
+        await driver.wait_for_text("Internal error in etcdtui")
         assert "odd [/red]" in driver.text

@@ -103,7 +103,7 @@ async def test_restore_pages_match_their_frames(situation: str, size: tuple[int,
             return
         assert_frame(driver.app, f"restore-host-{situation}-{dimensions}")
         await driver.press("enter")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert_frame(driver.app, f"restore-plan-{situation}-{dimensions}")
 
 
@@ -131,10 +131,10 @@ async def test_large_screen_shows_the_evidence_for_each_choice() -> None:
         await driver.press("enter")
         assert "Hosts for this backup" in driver.text and "revision 850" in driver.text
         await driver.press("enter")
-        await driver.wait_until(lambda: "4  Restore etcd on masternode1" in driver.text)
+        await driver.wait_for_text("4  Restore etcd on masternode1")
         assert_frame(driver.app, "restore-host-evidence-200x55")
         await driver.press("j")
-        await driver.wait_until(lambda: "4  Restore etcd on masternode2" in driver.text)
+        await driver.wait_for_text("4  Restore etcd on masternode2")
         await driver.press("j")
         assert "This host cannot be used" in driver.text and "Steps to come" not in driver.text
         assert procedures.handle is None and driver.app.controller.run is None
@@ -154,7 +154,7 @@ async def test_host_scan_shows_its_progress_and_escape_returns_to_the_dashboard(
     )
     async with drive_app(procedures=procedures) as driver:
         await driver.press("R")
-        await driver.wait_until(lambda: "revision 900" in driver.text)
+        await driver.wait_for_text("revision 900")
         assert_frame(driver.app, "restore-looking-80x24")
         await driver.press("enter", "r", "y")
         assert driver.screen_name == "RestoreAdviceScreen" and len(procedures.requests) == 1, (
@@ -188,7 +188,7 @@ async def test_r_key_repeats_the_host_scan() -> None:
         await driver.wait_until(lambda: True)
         procedures.survey_result = make_healthy_survey()
         await driver.press("r")
-        await driver.wait_until(lambda: "etcd is healthy" in driver.text)
+        await driver.wait_for_text("etcd is healthy")
         assert procedures.requests.count("load restore options") == 2
 
 
@@ -196,7 +196,7 @@ async def test_failed_host_scan_shows_its_error_on_the_page_and_can_be_retried()
     procedures = fakes.FakeProcedures(survey_result=Unreachable("No host answers.", "Look at the network."))
     async with drive_app(procedures=procedures) as driver:
         await driver.press("R")
-        await driver.wait_until(lambda: "No host answers." in driver.text)
+        await driver.wait_for_text("No host answers.")
         assert "Look at the network." in driver.text and driver.screen_name == "RestoreAdviceScreen"
         procedures.survey_result = make_no_quorum_survey()
         await driver.press("r")
@@ -206,7 +206,7 @@ async def test_failed_host_scan_shows_its_error_on_the_page_and_can_be_retried()
 async def test_advice_shows_whether_to_restore_then_the_alternatives_then_the_data_loss() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_healthy_survey())) as driver:
         await open_advice(driver)
-        text = " ".join(driver.text.split())
+        text = driver.words
         answer = text.index("NO. etcd is healthy. A restore would lose 100 revisions")
         assert answer < text.index("c If something was deleted") < text.index("you lose")
 
@@ -240,9 +240,9 @@ async def test_advice_offers_replacement_when_only_a_single_member_is_down() -> 
     )
     async with drive_app(procedures=procedures) as driver:
         await open_advice(driver)
-        assert "X Repair or replace masternode3 It is down." in " ".join(driver.text.split())
+        assert "X Repair or replace masternode3 It is down." in driver.words
         await driver.press("X")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert procedures.requests[-1] == ReplaceRequest(0xA3, (0xA3,))
         await driver.press("escape")
         assert driver.screen_name == "RestoreAdviceScreen"
@@ -251,7 +251,7 @@ async def test_advice_offers_replacement_when_only_a_single_member_is_down() -> 
 async def test_advice_offers_to_diagnose_a_stopped_member_that_has_its_data() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
         await open_advice(driver)
-        assert "X" not in driver.text.splitlines()[-1] and "s Start…" in driver.text
+        assert "X" not in driver.footer and "s Start…" in driver.text
         await driver.press("s")
         assert driver.screen_name == "MemberScreen"
         assert driver.cluster.calls[-1].startswith("probe ")
@@ -260,16 +260,14 @@ async def test_advice_offers_to_diagnose_a_stopped_member_that_has_its_data() ->
 async def test_quorum_restore_is_offered_only_if_a_host_has_the_script() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
         await open_advice(driver)
-        assert "Q Quorum" not in driver.text.splitlines()[-1], "no host has quorum-restore.sh"
+        assert "Q Quorum" not in driver.footer, "no host has quorum-restore.sh"
         await driver.press("Q")
         assert driver.screen_name == "RestoreAdviceScreen"
         driver.procedures.survey_result = quorum_builders.make_quorum_survey(900, 950, 900)
         await driver.press("r")
-        await driver.wait_until(lambda: "Q Quorum" in driver.text.splitlines()[-1])
+        await driver.wait_until(lambda: "Q Quorum" in driver.footer)
         await driver.press("Q")
-        await driver.wait_until(
-            lambda: "nothing: masternode2 has the newest data" in " ".join(driver.text.split())
-        )
+        await driver.wait_until(lambda: "nothing: masternode2 has the newest data" in driver.words)
         assert driver.screen_name == "ProcedureScreen"
         assert driver.procedures.started == [] and isinstance(driver.procedures.requests[-1], QuorumRequest)
 
@@ -289,7 +287,7 @@ async def test_newest_verified_backup_is_proposed_and_the_others_show_their_draw
             ("k", "“lose 600 revisions”"),
         ):
             await driver.press(key)
-            assert expected in " ".join(driver.text.split()), key
+            assert expected in driver.words, key
 
 
 async def test_refused_backup_cannot_be_selected_but_another_can() -> None:
@@ -323,7 +321,7 @@ async def test_backup_list_opens_details_and_compares_with_the_cluster() -> None
     ) as driver:
         await open_advice(driver)
         await driver.press("enter", "d")
-        await driver.wait_until(lambda: driver.screen_name == "BackupScreen")
+        await driver.wait_for_screen("BackupScreen")
         await driver.press("escape", "c")
         await driver.wait_until(
             lambda: driver.screen_name == "CompareScreen" and "→ prod as it is now" in driver.text
@@ -331,8 +329,8 @@ async def test_backup_list_opens_details_and_compares_with_the_cluster() -> None
         await driver.press("escape")
         assert driver.screen_name == "RestoreBackupScreen"
         await driver.press("G", "c")
-        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
-        assert "is not on this machine" in " ".join(driver.text.replace("│", " ").split())
+        await driver.wait_for_screen("ErrorScreen")
+        assert "is not on this machine" in driver.words
 
 
 async def test_unreachable_host_cannot_be_selected_for_the_restore() -> None:
@@ -340,9 +338,9 @@ async def test_unreachable_host_cannot_be_selected_for_the_restore() -> None:
         await open_advice(driver)
         await driver.press("enter", "enter", "G", "enter")
         assert driver.screen_name == "RestoreHostScreen"
-        assert "masternode3: It cannot be checked" in " ".join(driver.text.split())
+        assert "masternode3: It cannot be checked" in driver.words
         await driver.press("escape", "enter", "G", "e")
-        assert "masternode3: It cannot be checked" in " ".join(driver.text.split()), "its plan is not written"
+        assert "masternode3: It cannot be checked" in driver.words, "its plan is not written"
         await driver.press("g", "j", "enter")
         await driver.wait_until(lambda: isinstance(driver.procedures.requests[-1], RestoreRequest))
         request = driver.procedures.requests[-1]
@@ -357,13 +355,13 @@ async def test_refused_plan_shows_the_reason_and_returns_to_the_host_list() -> N
     procedures = fakes.FakeProcedures(survey_result=make_no_quorum_survey(), refusal=refusal)
     async with drive_app(procedures=procedures) as driver:
         await open_plan(driver)
-        text = " ".join(driver.text.split())
+        text = driver.words
         assert "masternode4 is in the member list" in text and "Name every host." in text
         procedures.refusal = None
         await driver.press("escape")
         assert driver.screen_name == "RestoreHostScreen"
         await driver.press("enter")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
 
 
 async def test_escape_goes_back_page_by_page_and_runs_nothing() -> None:
@@ -380,7 +378,7 @@ async def test_plan_shows_the_data_loss_and_the_confirmation_phrase() -> None:
         procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey()), size=(120, 36)
     ) as driver:
         await open_plan(driver)
-        text = " ".join(driver.text.split())
+        text = driver.words
         assert "Lost 100 revisions: everything written since" in text
         assert "You type “lose 100 revisions”" in text and "NOT RECOMMENDED" in text
 
@@ -390,7 +388,7 @@ async def test_exported_plan_is_readable_only_by_its_owner(tmp_path: Path) -> No
     async with drive_app(procedures=procedures) as driver:
         await open_advice(driver)
         await driver.press("enter", "enter", "e")
-        await driver.wait_until(lambda: "Written to" in driver.text)
+        await driver.wait_for_text("Written to")
         (path,) = list(tmp_path.iterdir())  # noqa: ASYNC240
         assert path.suffix == ".txt" and stat.S_IMODE(path.stat().st_mode) == 0o600
         text = path.read_text()
@@ -398,7 +396,7 @@ async def test_exported_plan_is_readable_only_by_its_owner(tmp_path: Path) -> No
         assert "  1. Check hosts and scripts" in text and f"{command} /home/core/backup/restore-" in text
         procedures.report_directory = None
         await driver.press("e")
-        await driver.wait_until(lambda: "cannot be written" in driver.text)
+        await driver.wait_for_text("cannot be written")
 
 
 async def test_starting_the_restore_closes_the_selection_pages() -> None:
@@ -408,14 +406,14 @@ async def test_starting_the_restore_closes_the_selection_pages() -> None:
         await driver.press("escape")
         assert driver.screen_name == "RestoreHostScreen"
         await driver.press("enter")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         await driver.press("enter")
         await driver.wait_until(lambda: driver.procedures.started)
         assert driver.procedures.started[0].kind == "restore"
         await driver.press("escape")
-        await driver.wait_until(lambda: driver.screen_name == "DashboardScreen")
+        await driver.wait_for_screen("DashboardScreen")
         await driver.press("R")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
 
 
 async def test_restore_cannot_be_planned_from_an_outdated_host_scan() -> None:
@@ -425,7 +423,7 @@ async def test_restore_cannot_be_planned_from_an_outdated_host_scan() -> None:
         driver.time[0] += 700
         await driver.press("enter")
         assert driver.screen_name == "RestoreHostScreen"
-        assert "were checked 11 min ago" in " ".join(driver.text.split())
+        assert "were checked 11 min ago" in driver.words
 
 
 async def test_unfinished_restore_is_mentioned_before_the_advice_on_whether_to_restore() -> None:
@@ -434,21 +432,20 @@ async def test_unfinished_restore_is_mentioned_before_the_advice_on_whether_to_r
         procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey(), unfinished_restore=notice)
     ) as driver:
         await open_advice(driver)
-        text = " ".join(driver.text.split())
+        text = driver.words
         assert text.index(notice) < text.index("NO. ")
         assert ":undo to revert it." in text
 
 
 async def test_restore_and_undo_are_unavailable_in_read_only_mode() -> None:
-    cluster = fakes.FakeCluster(fakes.make_healthy_view(), read_only=True)
     async with drive_app(
-        cluster=cluster, procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())
+        read_only=True, procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())
     ) as driver:
-        assert "READ-ONLY" in driver.text and "Restore" not in driver.text.splitlines()[-1]
+        assert "READ-ONLY" in driver.text and "Restore" not in driver.footer
         await driver.press("R")
         assert driver.screen_name == "DashboardScreen" and "read-only" in driver.text
         for command in ("restore", "putback"):
-            await driver.press("colon", *command, "enter")
+            await driver.run_command(command)
             assert driver.screen_name == "ErrorScreen"
             await driver.press("escape")
         assert driver.procedures.requests == []
@@ -456,8 +453,8 @@ async def test_restore_and_undo_are_unavailable_in_read_only_mode() -> None:
 
 async def test_restore_command_opens_the_advice_page() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
-        await driver.press("colon", *"restore", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "RestoreAdviceScreen")
+        await driver.run_command("restore")
+        await driver.wait_for_screen("RestoreAdviceScreen")
 
 
 async def test_restore_command_returns_to_an_open_advice_page_without_a_new_host_scan() -> None:
@@ -500,7 +497,7 @@ async def test_hostile_text_is_shown_as_plain_text_on_every_restore_page() -> No
     )
     async with drive_app(procedures=procedures) as driver:
         await driver.press("R")
-        await driver.wait_until(lambda: "hosts checked" in driver.text)  # the long names fill the page
+        await driver.wait_for_text("hosts checked")  # the long names fill the page
         pages = [driver.text]
         for key in ("enter", "enter", "enter"):
             await driver.press(key)
@@ -547,8 +544,8 @@ def make_restore_record(directory: Path, *, ending: str = "", abandoned: bool = 
 async def test_undo_command_plans_the_undo_of_the_last_restore(tmp_path: Path) -> None:
     procedures = fakes.FakeProcedures(restore_to_undo=make_restore_record(tmp_path, ending="done"))
     async with drive_app(procedures=procedures) as driver:
-        await driver.press("colon", *"putback", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.run_command("putback")
+        await driver.wait_for_screen("ProcedureScreen")
         assert procedures.requests[-1] == UndoRequest("restore-1") and procedures.started == []
 
 
@@ -560,23 +557,23 @@ async def test_undoing_an_unfinished_restore_asks_to_abandon_it_first(
         restore_to_undo=make_restore_record(tmp_path, ending="stopped"), changes=changes
     )
     async with drive_app(procedures=procedures) as driver:
-        await driver.press("colon", *"putback", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.run_command("putback")
+        await driver.wait_for_screen("QuestionScreen")
         assert "you must abandon it" in driver.text and "The data was moved." in driver.text
         await driver.press("l")
         assert procedures.requests == ["find restore to undo"]
-        await driver.press("colon", *"putback", "enter")
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.run_command("putback")
+        await driver.wait_for_screen("QuestionScreen")
         driver.time[0] += 2
         await driver.press("p")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert procedures.requests[-1] == UndoRequest("restore-1", abandon=True)
 
 
 async def test_undo_command_reports_that_there_is_no_restore_to_undo() -> None:
     async with drive_app() as driver:
-        await driver.press("colon", *"putback", "enter")
-        await driver.wait_until(lambda: "There is nothing to undo" in " ".join(driver.text.split()))
+        await driver.run_command("putback")
+        await driver.wait_until(lambda: "There is nothing to undo" in driver.words)
 
 
 async def test_journal_offers_undo_only_for_a_restore(tmp_path: Path) -> None:
@@ -585,12 +582,12 @@ async def test_journal_offers_undo_only_for_a_restore(tmp_path: Path) -> None:
     procedures = fakes.FakeProcedures(journal=[other, restored], restore_to_undo=restored)
     async with drive_app(procedures=procedures) as driver:
         await driver.press("J")
-        await driver.wait_until(lambda: "Restore prod" in driver.text)
-        assert "Undo" not in driver.text.splitlines()[-1]
+        await driver.wait_for_text("Restore prod")
+        assert "Undo" not in driver.footer
         await driver.press("j")
-        assert "B Undo" in driver.text.splitlines()[-1]
+        assert "B Undo" in driver.footer
         await driver.press("B")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert procedures.requests == ["find restore to undo restore-1", UndoRequest("restore-1")]
 
 
@@ -600,11 +597,11 @@ async def test_interrupted_restore_can_be_undone_from_its_prompt(tmp_path: Path)
         interrupted_runs=[interrupted], restore_to_undo=make_restore_record(tmp_path, ending="stopped")
     )
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         assert "Undo…" in driver.text
         driver.time[0] += 2
         await driver.press("p")
-        await driver.wait_until(lambda: "is not finished." in driver.text)
+        await driver.wait_for_text("is not finished.")
         assert procedures.requests == ["find restore to undo restore-1"]
 
 
@@ -616,11 +613,9 @@ async def test_stopped_procedure_shows_its_changes_and_the_commands_to_undo_them
         "      back: sudo -n mv -n -- /etc/kubernetes/x /etc/kubernetes/manifests/etcd-pod.yaml",
     ]
     async with drive_app(procedures=fakes.FakeProcedures(changes=changes), size=(120, 36)) as driver:
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
-        await driver.press("enter")
+        await driver.start_plan()
         await driver.emit(
             [*fakes.make_events_until_gate(), Finished(Ending.STOPPED, "Stopped before “Restore”.")]
         )
-        await driver.wait_until(lambda: "What it changed" in driver.text)
-        assert "back: sudo -n mv -n -- /etc/kubernetes/x" in " ".join(driver.text.split())
+        await driver.wait_for_text("What it changed")
+        assert "back: sudo -n mv -n -- /etc/kubernetes/x" in driver.words

@@ -55,28 +55,13 @@ def make_earlier_backup(**seconds_by_step: float) -> RunRecord:
     return make_record("backup", {}, entries)
 
 
-async def open_plan(driver: AppDriver) -> None:
-    await driver.press("b")
-    await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
-
-
-async def start_plan(driver: AppDriver) -> None:
-    await open_plan(driver)
-    await driver.press("enter")
-
-
-def get_answers(driver: AppDriver) -> list[UserAnswer]:
-    assert driver.procedures.handle is not None
-    return driver.procedures.handle.answers
-
-
 @pytest.mark.parametrize("size", SIZES)
 async def test_running_restore_shows_its_stage_command_output_and_members(size: tuple[int, int]) -> None:
     plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     earlier_steps = plan.steps[: plan.steps.index(plan.get_step("restore"))]
     procedures = fakes.FakeProcedures(plan)
     async with drive_app(fakes.make_no_quorum_view(), size, procedures=procedures) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         await driver.emit(
             [
                 *(
@@ -98,7 +83,7 @@ async def test_running_restore_shows_its_stage_command_output_and_members(size: 
 @pytest.mark.parametrize("size", SIZES)
 async def test_plan_shows_the_reason_and_command_of_the_selected_step(size: tuple[int, int]) -> None:
     async with drive_app(size=size) as driver:
-        await open_plan(driver)
+        await driver.open_plan()
         await driver.press("j")
         assert "Why this plan" not in driver.text
         assert "saves the snapshot" in driver.text and "$ sudo -n /usr/local/bin/cluster-b" in driver.text
@@ -107,7 +92,7 @@ async def test_plan_shows_the_reason_and_command_of_the_selected_step(size: tupl
 @pytest.mark.parametrize("size", SIZES)
 async def test_members_below_a_run_follow_the_cluster(size: tuple[int, int]) -> None:
     async with drive_app(size=size) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         await driver.emit(fakes.make_running_events())
         assert "down" not in driver.text
         await driver.show_view(fakes.make_member_down_view())
@@ -116,12 +101,12 @@ async def test_members_below_a_run_follow_the_cluster(size: tuple[int, int]) -> 
 
 async def test_output_follows_its_end_until_the_user_scrolls_up() -> None:
     async with drive_app(size=(120, 36)) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         lines = "".join(f"line {number}.\n" for number in range(80))
         await driver.emit([StepChanged("take", StepState.RUNNING), Output("take", lines)])
         assert "line 79." in driver.text
-        await driver.pilot.resize_terminal(80, 24)
-        await driver.wait_until(lambda: "line 79." in driver.text)
+        await driver.resize(80, 24)
+        await driver.wait_for_text("line 79.")
         await driver.press("tab", "g")
         await driver.emit([Output("take", "line 80.\n")])
         assert "line 0." in driver.text and "line 80." not in driver.text
@@ -132,7 +117,7 @@ async def test_output_follows_its_end_until_the_user_scrolls_up() -> None:
 
 async def test_selecting_another_step_replaces_the_output_until_the_current_one_is_selected_again() -> None:
     async with drive_app(size=(120, 36)) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         await driver.emit([*fakes.make_events_until_gate(), *fakes.make_running_events()])
         await driver.press("j")
         assert "A backup counts only once" in driver.text and "revision-7" not in driver.text
@@ -143,8 +128,8 @@ async def test_selecting_another_step_replaces_the_output_until_the_current_one_
 async def test_expected_time_comes_from_an_earlier_run_and_is_withdrawn_when_exceeded() -> None:
     procedures = fakes.FakeProcedures(journal=[make_earlier_backup(check=2, take=40, verify=3)])
     async with drive_app(procedures=procedures) as driver:
-        await open_plan(driver)
-        await driver.wait_until(lambda: "about 45 s, judging by earlier runs" in driver.text)
+        await driver.open_plan()
+        await driver.wait_for_text("about 45 s, judging by earlier runs")
         await driver.press("enter")
         await driver.emit(fakes.make_events_until_gate())
         driver.time[0] += 500  # the user's time does not count
@@ -162,20 +147,20 @@ async def test_expected_time_comes_from_an_earlier_run_and_is_withdrawn_when_exc
 async def test_step_without_an_earlier_run_shows_its_time_limit_even_if_the_journal_is_unreadable() -> None:
     procedures = fakes.FakeProcedures(make_repair_plan(), journal=JournalError("It cannot be read."))
     async with drive_app(procedures=procedures) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         await driver.emit([StepChanged("start", StepState.VERIFYING)])
         assert "time limit 2 min" in driver.text and " left" not in driver.text
 
 
 async def test_starting_a_plan_that_shows_its_only_command_confirms_it_once() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
-        await open_plan(driver)
+        await driver.open_plan()
         assert "$ systemctl start kubelet" in driver.text and "⏎ Start the kubelet" in driver.text
         await driver.press("enter")
         await driver.emit([START_QUESTION])
-        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, "", "start")]
+        assert driver.answers == [UserAnswer(UserChoice.PROCEED, "", "start")]
         await driver.emit([StepChanged("start", StepState.RUNNING), START_QUESTION])
-        assert len(get_answers(driver)) == 1 and "waiting for you" in driver.text, "a retry asks"
+        assert len(driver.answers) == 1 and "waiting for you" in driver.text, "a retry asks"
 
 
 @pytest.mark.parametrize(
@@ -189,47 +174,47 @@ async def test_starting_a_plan_that_shows_its_only_command_confirms_it_once() ->
 )
 async def test_step_asks_if_the_plan_warns_or_does_not_show_its_whole_command(plan: Procedure) -> None:
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         await driver.emit([START_QUESTION])
-        assert get_answers(driver) == [] and "waiting for you" in driver.text
+        assert driver.answers == [] and "waiting for you" in driver.text
 
 
 async def test_step_that_the_plan_confirmed_asks_after_slow_checks() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         driver.time[0] += 61
         await driver.emit([START_QUESTION])
-        assert get_answers(driver) == []
+        assert driver.answers == []
 
 
 async def test_step_that_the_plan_confirmed_asks_after_another_question() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         choices = (UserChoice.RETRY, UserChoice.STOP)
         await driver.emit([StepChanged("start", StepState.FAILED, "The cluster is locked.", choices)])
         driver.time[0] += 2
         await driver.press("r")
         await driver.emit([START_QUESTION])
-        assert [answer.choice for answer in get_answers(driver)] == [UserChoice.RETRY]
+        assert [answer.choice for answer in driver.answers] == [UserChoice.RETRY]
 
 
 @pytest.mark.parametrize("key", ["c", "ctrl+q"])
 async def test_asking_to_stop_or_quit_withdraws_the_confirmation_of_the_plan(key: str) -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         await driver.emit([Progress("start", 0.1, None, "checking")])
         await driver.press(key)
         await driver.emit([START_QUESTION])
-        assert driver.screen_name == "QuestionScreen" and get_answers(driver) == []
+        assert driver.screen_name == "QuestionScreen" and driver.answers == []
         await driver.press("escape")
-        assert "waiting for you" in driver.text and get_answers(driver) == []
+        assert "waiting for you" in driver.text and driver.answers == []
 
 
 @pytest.mark.parametrize("phrase", ["", "prod"])
 async def test_held_enter_confirms_nothing_until_it_is_released(phrase: str) -> None:
     plan = fakes.make_backup_plan(phrase=bool(phrase))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         events = fakes.make_events_until_gate()
         await driver.emit([*events[:2], Progress("take", 0.1, None, "checking")])
         await driver.press(*phrase)
@@ -237,26 +222,26 @@ async def test_held_enter_confirms_nothing_until_it_is_released(phrase: str) -> 
         for _ in range(8):
             driver.time[0] += 0.2
             await driver.press("enter")
-        assert get_answers(driver) == []
+        assert driver.answers == []
         driver.time[0] += 1
         await driver.press("enter")
-        assert get_answers(driver) == [UserAnswer(UserChoice.PROCEED, phrase, "take")]
+        assert driver.answers == [UserAnswer(UserChoice.PROCEED, phrase, "take")]
 
 
 async def test_enter_is_relabelled_when_a_resize_shows_or_hides_the_whole_command() -> None:
     plan = make_repair_plan("echo", *["a-long-argument"] * 120)
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
-        await open_plan(driver)
+        await driver.open_plan()
         assert "⏎ Start the kubelet" not in driver.text
-        await driver.pilot.resize_terminal(200, 55)
-        await driver.wait_until(lambda: "⏎ Start the kubelet" in driver.text)
-        await driver.pilot.resize_terminal(80, 24)
-        await driver.wait_until(lambda: f"⏎ {plan.action}" in driver.text)
+        await driver.resize(200, 55)
+        await driver.wait_for_text("⏎ Start the kubelet")
+        await driver.resize(80, 24)
+        await driver.wait_for_text(f"⏎ {plan.action}")
 
 
 async def test_short_plan_on_a_large_screen_shows_the_reason_of_every_step() -> None:
     async with drive_app(size=(200, 55)) as driver:
-        await open_plan(driver)
+        await driver.open_plan()
         assert all(step.explanation[:40] in driver.text for step in fakes.make_backup_plan().steps)
         assert "$ sudo -n /usr/local/bin/cluster-b" in driver.text
 
@@ -302,7 +287,7 @@ NEXT_STEPS = (
 
 
 async def finish_restore(driver: AppDriver, plan: Procedure) -> None:
-    await start_plan(driver)
+    await driver.start_plan()
     for phase in group_into_phases(plan.steps):
         await driver.emit([StepChanged(step.key, StepState.DONE) for step in phase.steps])
     message = (
@@ -316,7 +301,7 @@ async def test_result_of_a_restore_with_hosts_off_is_shown_in_full(size: tuple[i
     plan = make_plan_with_hosts_off()
     async with drive_app(size=size, procedures=fakes.FakeProcedures(plan)) as driver:
         await finish_restore(driver, plan)
-        assert NEXT_STEPS[-1] in " ".join(driver.text.split()) and "for the rest" not in driver.text
+        assert NEXT_STEPS[-1] in driver.words and "for the rest" not in driver.text
         if size == (160, 50):
             assert "Redeploy with 1 of 3 members" in driver.text
             assert "1  Check hosts and scripts" in driver.text
@@ -327,7 +312,7 @@ async def test_result_of_a_restore_with_hosts_off_is_shown_in_full(size: tuple[i
 async def test_step_that_asks_before_its_usual_time_does_not_call_that_a_time_limit() -> None:
     plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         await driver.emit([StepChanged("no rollout", StepState.VERIFYING)])
         assert "asks after 1 min whether" in driver.text and "time limit" not in driver.text
 
@@ -336,7 +321,7 @@ async def test_footer_names_the_action_of_a_question_whose_checks_are_running() 
     plan = make_repair_plan()
     plan = replace(plan, steps=(replace(plan.steps[0], confirmed_with_plan=False),))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
-        await start_plan(driver)
+        await driver.start_plan()
         await driver.emit([Progress("start", 1.0, awaiting="Checking")])
         assert "Checking first…" in driver.text and "⏎ Start the kubelet" in driver.text
 
@@ -346,9 +331,9 @@ async def test_plan_that_is_refused_until_the_operator_notices_can_be_tried_agai
     procedures.refusal = NotAllowed("Cannot remove masternode3 yet.", code=Refusal.OPERATOR_LAGGING)
     async with drive_app(procedures=procedures) as driver:
         await driver.press("b")
-        await driver.wait_until(lambda: "Press X to try again." in driver.text)
+        await driver.wait_for_text("Press X to try again.")
         procedures.refusal = None
         driver.time[0] += 2
         await driver.press("X")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert len(procedures.requests) == 2 and procedures.started == []

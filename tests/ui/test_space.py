@@ -31,20 +31,13 @@ async def open_explorer(
 ) -> AsyncIterator[AppDriver]:
     async with drive_app(view, size) as driver:
         driver.cluster.inventory = make_inventory(revisions)
-        await driver.press("colon", *"space", "enter")
+        await driver.run_command("space")
         await driver.wait_until(lambda: "All kinds" in driver.text and not driver.app.screen.is_reading)
         yield driver
 
 
 def get_selected_name(driver: AppDriver) -> str:
     return driver.app.screen.row_list.current.name
-
-
-async def click_text(driver: AppDriver, text: str, *, from_column: int = 0) -> None:
-    lines = driver.text.splitlines()
-    y = next(y for y, line in enumerate(lines) if text in line[from_column:])
-    await driver.pilot.click(offset=(lines[y].index(text, from_column), y))
-    await driver.settle()
 
 
 @pytest.mark.parametrize("size", [(80, 24), (120, 36), (200, 55)])
@@ -61,12 +54,12 @@ async def test_explorer_shows_the_kinds_with_their_growth(
 async def test_failed_measurement_shows_an_error_and_the_r_key_retries_it() -> None:
     async with drive_app() as driver:
         driver.cluster.inventory = Unreachable("No member responds.")
-        await driver.press("colon", *"space", "enter")
-        await driver.wait_until(lambda: "No member responds." in driver.text)
+        await driver.run_command("space")
+        await driver.wait_for_text("No member responds.")
         await driver.press("j", "G", "enter", "left", "v", "s", "slash", "y", "a")
         driver.cluster.inventory = make_inventory({"/registry/[b]reports/blue/\x1b[2Jb": [4000]})
         await driver.press("r")
-        await driver.wait_until(lambda: "[b]reports blue/\\x1b[2Jb" in driver.text)
+        await driver.wait_for_text("[b]reports blue/\\x1b[2Jb")
         assert "No member responds." not in driver.text and driver.cluster.calls.count("space") == 2
         await driver.press("escape")
         assert driver.screen_name == "DashboardScreen"
@@ -100,7 +93,7 @@ async def test_rows_can_be_regrouped_sorted_and_searched_by_keys_in_a_burst() ->
         assert get_selected_name(driver) == "shop" and "↓REWRITES" in driver.text
         await driver.press("v")
         send_key_burst(driver.app, "/payments/tls\r")
-        await driver.wait_until(lambda: "$ oc get secrets -n payments tls" in driver.text)
+        await driver.wait_for_text("$ oc get secrets -n payments tls")
         await driver.press("slash", "x")
         assert "Nothing in this list matches" in driver.text
 
@@ -113,11 +106,11 @@ async def test_refresh_keeps_the_place_and_a_failed_one_keeps_the_rows() -> None
             {**revisions, "/kubernetes.io/secrets/ci-builds/new": [GIB]}
         )
         await driver.press("r")
-        await driver.wait_until(lambda: "1,005 objects" in driver.text)
+        await driver.wait_for_text("1,005 objects")
         assert get_selected_name(driver) == "builder-token-*"
         driver.cluster.inventory = Unreachable("No member responds.")
         await driver.press("r")
-        await driver.wait_until(lambda: "No member responds." in driver.text)
+        await driver.wait_for_text("No member responds.")
         assert "1,005 objects" in driver.text
 
 
@@ -141,14 +134,14 @@ async def test_full_database_shows_what_to_delete_and_only_a_separate_key_copies
 
 async def test_mouse_opens_sorts_scrolls_and_goes_up() -> None:
     async with open_explorer(make_ci_cluster(), (120, 36)) as driver:
-        await click_text(driver, "payments ›", from_column=80)
+        await driver.click_text("payments ›", from_column=80)
         assert "All kinds › secrets" in driver.text and get_selected_name(driver) == "payments"
-        await click_text(driver, "All kinds")
-        await click_text(driver, "shop/prices")
+        await driver.click_text("All kinds")
+        await driver.click_text("shop/prices")
         assert "configmaps › shop" in driver.text and get_selected_name(driver) == "prices"
-        await click_text(driver, "All kinds")
-        await click_text(driver, "OBJECTS")
-        await click_text(driver, "events ›")
+        await driver.click_text("All kinds")
+        await driver.click_text("OBJECTS")
+        await driver.click_text("events ›")
         await driver.press("enter")
         driver.app.screen.row_list.post_message(
             events.MouseScrollDown(None, 5, 5, 0, 1, 0, False, False, False)
@@ -165,7 +158,7 @@ async def test_backup_is_explored_from_its_page_and_compared_with_an_earlier_one
         await driver.press("enter")
         assert "e Explore" in driver.text
         await driver.press("e")
-        await driver.wait_until(lambda: "since the backup 2026-11-22 02:00" in driver.text)
+        await driver.wait_for_text("since the backup 2026-11-22 02:00")
         assert "Space · backup 2026-11-23 02:00" in driver.text and "space" not in driver.cluster.calls
         await driver.press("slash", *"deploy", "enter", "enter", "enter", "o")
         assert driver.screen_name == "SearchScreen"
@@ -175,7 +168,7 @@ async def test_growth_can_be_measured_against_another_backup(view: ClusterView) 
     async with open_explorer(make_ci_cluster(), view=view) as driver:
         assert "since the backup 2026-11-23 02:00" in driver.text
         await driver.press("c", "j", "enter")
-        await driver.wait_until(lambda: "since the backup 2026-11-22 02:00" in driver.text)
+        await driver.wait_for_text("since the backup 2026-11-22 02:00")
         assert driver.cluster.calls.count("space") == 1
 
 
@@ -205,5 +198,5 @@ async def test_partly_repainted_screen_equals_a_fresh_one_after_keys_and_a_resiz
         expected = driver.text
     async with open_explorer(make_ci_cluster(10), (130, 50)) as driver:
         await driver.press("G", "slash", "e", "q", "escape", "g", "j", "enter")
-        await driver.pilot.resize_terminal(*size)
+        await driver.resize(*size)
         await driver.wait_until(lambda: driver.text.splitlines()[1:] == expected.splitlines()[1:])

@@ -13,8 +13,9 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.states import StepState
 from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 from tests.support.ui import dashboard_views, fakes
-from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.driver import drive_app
 from tests.support.ui.frames import assert_frame
+from tests.support.ui.timers import CLOCK
 
 LONG_TITLE = f"Take the backup on {dashboard_views.LONG_NAMES[0]} now"
 TOO_SMALL = "The terminal is too small."
@@ -27,30 +28,20 @@ def make_plan_with_long_title() -> Procedure:
     return replace(plan, steps=(first, replace(second, title=LONG_TITLE), *others))
 
 
-async def resize(driver: AppDriver, width: int, height: int) -> None:
-    await driver.pilot.resize_terminal(width, height)
-    await driver.settle()
-
-
-async def open_plan(driver: AppDriver) -> None:
-    await driver.press("b")
-    await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
-
-
 async def test_backup_locations_that_fit_80_columns_fit_every_wider_screen() -> None:
     async with drive_app(size=(80, 36)) as driver:
         for width in (80, 119, 120, 130, 150):
-            await resize(driver, width, 36)
+            await driver.resize(width, 36)
             assert "▲ only masternode1, masternode2" in driver.text, width
         assert driver.app.dashboard.detail.display
 
 
 async def test_long_step_title_is_complete_in_the_list_at_every_width() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(planned=make_plan_with_long_title())) as driver:
-        await open_plan(driver)
+        await driver.open_plan()
         steps = driver.app.screen.query_one("#steps")
         for width in (80, 109, 110, 120, 200):
-            await resize(driver, width, 30)
+            await driver.resize(width, 30)
             x, y, columns, rows = steps.content_region
             shown = "".join(line[x : x + columns] for line in driver.text.splitlines()[y : y + rows])
             assert LONG_TITLE.replace(" ", "") in shown.replace(" ", "").replace("confirm", ""), width
@@ -59,8 +50,7 @@ async def test_long_step_title_is_complete_in_the_list_at_every_width() -> None:
 async def test_dashboard_names_the_running_step_in_full_at_80x24() -> None:
     plan = make_plan_with_long_title()
     async with drive_app(procedures=fakes.FakeProcedures(planned=plan)) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         first, second, *_ = plan.steps
         await driver.emit(
             [StepChanged(first.key, StepState.DONE), StepChanged(second.key, StepState.RUNNING)]
@@ -75,7 +65,7 @@ async def test_notice_has_its_own_line_and_covers_no_finding(size: tuple[int, in
     async with drive_app(fakes.make_member_down_view(), size) as driver:
         before = driver.text
         driver.app.notify("A short notice.", timeout=600, markup=False)
-        await driver.wait_until(lambda: "A short notice." in driver.text)
+        await driver.wait_for_text("A short notice.")
         await driver.wait_until(lambda: driver.text.splitlines()[-3].startswith("╰"))
         assert "A short notice." in driver.text.splitlines()[-2] and "Do not reboot other" in driver.text
         assert_frame(driver.app, f"notice-{size[0]}x{size[1]}")
@@ -85,7 +75,7 @@ async def test_notice_has_its_own_line_and_covers_no_finding(size: tuple[int, in
 
 async def test_notice_on_a_plan_leaves_the_members_and_the_footer_visible() -> None:
     async with drive_app() as driver:
-        await open_plan(driver)
+        await driver.open_plan()
         *_, members, footer = driver.text.splitlines()
         driver.app.notify("A short notice.", timeout=600, markup=False)
         await driver.wait_until(lambda: driver.text.splitlines()[-3::2] == [members, footer])
@@ -98,10 +88,21 @@ async def test_table_behind_a_dialog_follows_the_size_of_the_terminal(gets_event
         await driver.settle()
         if not gets_event:
             driver.app.dashboard.members.disable_messages(events.Resize)
-        await resize(driver, 130, 36)
+        await driver.resize(130, 36)
         assert "ENDPOINT" in driver.text and "It failed." in driver.text
-        await resize(driver, 80, 24)
+        await driver.resize(80, 24)
         assert "ENDPOINT" not in driver.text and "PODS" in driver.text
+
+
+async def test_resize_takes_effect_even_if_the_process_is_held_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    def read_late_clock() -> float:
+        CLOCK.now += 0.01  # longer than Textual delays a resize
+        return CLOCK.now
+
+    async with drive_app() as driver:
+        monkeypatch.setattr("textual._time.get_time", read_late_clock)
+        await driver.resize(130, 36)
+        assert "ENDPOINT" in driver.text
 
 
 async def test_keys_that_do_not_fit_the_footer_are_in_the_border_of_the_active_pane() -> None:
@@ -112,9 +113,9 @@ async def test_keys_that_do_not_fit_the_footer_are_in_the_border_of_the_active_p
         lines = driver.text.splitlines()
         assert "m Maintenance  : Command" in lines[8] and "x Unmark" in lines[-1]
         await driver.pilot.click(offset=(lines[8].index("Command"), 8))
-        await driver.wait_until(lambda: driver.screen_name == "CommandLineScreen")
+        await driver.wait_for_screen("CommandLineScreen")
         await driver.press("escape")
-        await resize(driver, 200, 55)
+        await driver.resize(200, 55)
         assert driver.text.count(": Command") == 1
 
 
@@ -127,7 +128,7 @@ async def test_question_that_is_cut_off_cannot_be_answered_until_the_terminal_gr
         await driver.press("s", "enter")
         await driver.pilot.click("#option-stop")
         assert not answers
-        await resize(driver, 60, 20)
+        await driver.resize(60, 20)
         assert TOO_SMALL not in driver.text and "Stop it?" in driver.text
         await driver.press("s")
         assert not answers, "the question has only just become readable"
@@ -144,24 +145,23 @@ async def test_short_question_and_error_are_usable_at_40x10() -> None:
         await driver.press("s")
         assert answers == ["stop"]
         driver.app.show_error(EtcdTuiError("A sentence. " * 30, "The end."))
-        await driver.wait_until(lambda: "Close" in driver.text)
+        await driver.wait_for_text("Close")
         await driver.press("pagedown")
         assert "The end." in driver.text and "Close" in driver.text
 
 
 async def test_plan_cannot_be_started_at_40x10_but_can_be_left() -> None:
     async with drive_app(size=(40, 10)) as driver:
-        await open_plan(driver)
-        await driver.press("enter")
+        await driver.start_plan()
         assert TOO_SMALL in driver.text and driver.procedures.handle is None
         await driver.press("escape")
         assert driver.screen_name == "DashboardScreen"
-        await open_plan(driver)
-        await resize(driver, 80, 24)
+        await driver.open_plan()
+        await driver.resize(80, 24)
         driver.time[0] += 2
         await driver.press("enter")
         await driver.wait_until(lambda: driver.procedures.handle)
-        await resize(driver, 40, 10)
+        await driver.resize(40, 10)
         assert TOO_SMALL not in driver.text, "progress is shown at any size"
 
 
@@ -176,8 +176,8 @@ async def test_age_of_a_new_backup_is_in_seconds_as_in_its_details() -> None:
 async def test_short_page_shows_the_members_only_on_a_large_screen(keys: tuple[str, ...]) -> None:
     async with drive_app(size=(200, 55)) as driver:
         await driver.press(*keys)
-        await driver.wait_until(lambda: "Members · ● HEALTHY" in driver.text)
+        await driver.wait_for_text("Members · ● HEALTHY")
         await driver.show_view(fakes.make_member_down_view())
-        await driver.wait_until(lambda: "✗ down 12 s" in driver.text)
-        await resize(driver, 80, 24)
+        await driver.wait_for_text("✗ down 12 s")
+        await driver.resize(80, 24)
         assert "Members ·" not in driver.text

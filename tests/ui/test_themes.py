@@ -17,7 +17,7 @@ from etcdtui.ui.logs.viewer_app import LogViewerApp
 from etcdtui.ui.rendering.styled_text import LINE_ROLES, Role, make_palette
 from etcdtui.ui.terminal_app import TerminalApp
 from etcdtui.ui.theme import DARK_THEME, LIGHT_THEME, THEMES
-from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.driver import drive_app
 from tests.support.ui.frames import assert_frame
 
 MIN_TEXT_CONTRAST = 4.5  # WCAG 2, level AA
@@ -40,10 +40,6 @@ def get_colours(style: Style) -> tuple[Color, Color]:
 
 def get_variables(theme: Theme) -> dict[str, str]:
     return theme.to_color_system().generate() | theme.variables
-
-
-async def run_command(driver: AppDriver, command: str) -> None:
-    await driver.press("colon", *command, "enter")
 
 
 @each_theme
@@ -92,14 +88,14 @@ async def test_only_the_focused_pane_has_a_strong_border(theme: Theme) -> None:
 async def test_theme_command_switches_the_colours_and_later_starts_keep_them() -> None:
     async with drive_app() as driver:
         dark_palette = driver.app.palette
-        await run_command(driver, "theme")
+        await driver.run_command("theme")
         assert driver.app.theme == LIGHT_THEME.name and driver.app.palette != dark_palette
         assert TerminalApp().theme == LogViewerApp(pytest.fail).theme == LIGHT_THEME.name
-        await run_command(driver, "theme light")
+        await driver.run_command("theme light")
         assert driver.app.theme == LIGHT_THEME.name
-        await run_command(driver, "theme")
+        await driver.run_command("theme")
         assert driver.app.palette == dark_palette and TerminalApp().theme == DARK_THEME.name
-        await run_command(driver, "theme nord")
+        await driver.run_command("theme nord")
         assert_frame(driver.app, "unknown-theme-80x24")
 
 
@@ -123,8 +119,8 @@ async def test_theme_that_cannot_be_saved_still_applies(
     (tmp_path / "file").touch()
     monkeypatch.setenv(THEME_FILE_VARIABLE, str(tmp_path / "file" / "theme"))
     async with drive_app() as driver:
-        await run_command(driver, "theme")
-        await driver.wait_until(lambda: "The theme applies only" in driver.text)
+        await driver.run_command("theme")
+        await driver.wait_for_text("The theme applies only")
         assert driver.app.theme == LIGHT_THEME.name
 
 
@@ -142,7 +138,7 @@ async def test_known_theme_in_the_environment_overrides_the_saved_one(
 async def test_palette_has_one_line_for_each_command_and_puts_a_typed_name_first() -> None:
     async with drive_app() as driver:
         await driver.press("ctrl+p")
-        await driver.wait_until(lambda: "diagnose " in driver.text)
+        await driver.wait_for_text("diagnose ")
         assert_frame(driver.app, "palette-80x24")
         await driver.press(*"theme")
         await driver.wait_until(lambda: not any(search.is_running for search in driver.app.workers))

@@ -51,7 +51,7 @@ async def test_dismissing_a_dialog_twice_does_not_close_the_screen_below() -> No
             await driver.settle()
             assert driver.screen_name == "DashboardScreen"
         driver.app.show_error(EtcdTuiError("It failed."))
-        await driver.wait_until(lambda: "It failed." in driver.text)
+        await driver.wait_for_text("It failed.")
         send_key_burst(driver.app, "\r\r")
         await driver.settle()
         assert driver.app.is_running and driver.screen_name in ("DashboardScreen", "MemberScreen")
@@ -70,8 +70,7 @@ async def test_key_sent_before_a_question_is_drawn_is_ignored() -> None:
 
 async def test_continued_typing_does_not_start_a_plan_that_just_appeared() -> None:
     async with drive_app() as driver:
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
+        await driver.open_plan()
         for key in ("j", "k", "enter"):
             driver.time[0] += 0.8 * DEBOUNCE_SECONDS
             await driver.pilot.press(key)
@@ -99,7 +98,7 @@ async def test_pasted_text_is_reduced_to_a_single_plain_line(keys: tuple[str, ..
     async with drive_app() as driver:
         await driver.press(*keys)
         driver.app.post_message(events.Paste(HOSTILE_PASTE))
-        await driver.wait_until(lambda: "[/red]" in driver.text)
+        await driver.wait_for_text("[/red]")
         assert not {"\x1b", "\x07", "\u202e"} & set(driver.text)
         await driver.press("enter", "escape", "escape")
         assert driver.app.is_running and "rm -rf" not in driver.text
@@ -107,9 +106,7 @@ async def test_pasted_text_is_reduced_to_a_single_plain_line(keys: tuple[str, ..
 
 async def test_pasted_confirmation_phrase_is_accepted_despite_line_breaks() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
-        await driver.press("b")
-        await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
-        await driver.press("enter")
+        await driver.start_plan()
         await driver.emit(fakes.make_events_until_gate())
         driver.app.post_message(events.Paste("\n  prod\n"))
         await driver.wait_until(lambda: "prod" in driver.app.screen.query_one("#typed").value)  # type: ignore[attr-defined]
@@ -120,7 +117,7 @@ async def test_pasted_confirmation_phrase_is_accepted_despite_line_breaks() -> N
 async def test_long_error_can_be_scrolled_to_its_end() -> None:
     async with drive_app() as driver:
         driver.app.show_error(EtcdTuiError("A sentence of an error that goes on. " * 45 + "The end."))
-        await driver.wait_until(lambda: driver.screen_name == "ErrorScreen")
+        await driver.wait_for_screen("ErrorScreen")
         assert "The end." not in driver.text and "Close" in driver.text
         await driver.press(*["pagedown"] * 4)
         assert "The end." in driver.text
@@ -130,5 +127,5 @@ async def test_small_screen_shows_every_answer_to_a_long_question() -> None:
     answers = [AnswerOption(key, key, f"Answer of some length {key}") for key in "abcd"]
     async with drive_app(size=(60, 20)) as driver:
         driver.app.push_screen(QuestionScreen("Sure?", ["A sentence. " * 60], answers))
-        await driver.wait_until(lambda: driver.screen_name == "QuestionScreen")
+        await driver.wait_for_screen("QuestionScreen")
         await driver.wait_until(lambda: all(answer.label in driver.text for answer in answers))
