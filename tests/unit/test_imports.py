@@ -16,6 +16,8 @@ from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
 from packaging.utils import canonicalize_name
 
+from tests.support.tiers import parametrize_by_tier
+
 ROOT = Path(__file__).parents[2]
 HEAVY_MODULES = ("textual", "rich", "paramiko", "kubernetes")
 DISTRIBUTIONS = {"yaml": "pyyaml", "markdown_it": "markdown-it-py"}  # where the names differ
@@ -110,7 +112,7 @@ AFTER_THE_FIRST_VERDICT = (
 )
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("code", "forbidden"),
     [
         (
@@ -138,6 +140,7 @@ AFTER_THE_FIRST_VERDICT = (
         ("import etcdtui.remote.kubernetes.api_client", ("textual", "paramiko")),
         ("import etcdtui.lab.up", ("textual", "rich", "kubernetes")),
     ],
+    quick=[1, 2, 3],
 )
 def test_importing_a_module_does_not_load_heavy_dependencies(code: str, forbidden: tuple[str, ...]) -> None:
     assert run_python(f"{code}\nimport sys\nprint([m for m in {forbidden!r} if m in sys.modules])") == "[]"

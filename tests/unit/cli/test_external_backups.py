@@ -40,6 +40,7 @@ from tests.support.backups.snapshot_files import (
     write_snapshot_file,
 )
 from tests.support.clusters.views import make_healthy_view
+from tests.support.tiers import parametrize_by_tier
 
 GOOD = REAL_SNAPSHOTS["3.5.1"]
 STAMP, LATER = "2026-09-20_020000", "2026-09-21_020000"
@@ -130,7 +131,7 @@ def test_last_line_of_verify_gives_the_overall_result_for_all_files(tmp_path: Pa
 
 
 @pytest.mark.parametrize("name", ["night.tar.gz", "night.tgz", "night.tar"])
-@pytest.mark.parametrize("under", ["", "./", "home/core/backup/"])
+@parametrize_by_tier("under", ["", "./", "home/core/backup/"], quick=[0, 2])
 def test_archive_with_a_snapshot_and_its_resources_passes_verification(
     name: str, under: str, tmp_path: Path, capsys: Capture
 ) -> None:

@@ -20,6 +20,7 @@ from tests.support.logs.sample_lines import (
     make_noise,
     make_slow_read,
 )
+from tests.support.tiers import parametrize_by_tier
 
 AT = datetime(2026, 3, 4, 5, 6, 7, 250000, UTC).timestamp()
 FORMATS = [
@@ -144,11 +145,12 @@ def test_signature_of_a_diagnosis_leads_to_its_own_line(line: str) -> None:
     assert find_cited_entry(parse(make_slow_read(AT)), signature) is None
 
 
-def test_damaged_lines_never_raise_and_never_show_control_characters() -> None:
+@parametrize_by_tier("rounds", [600, 3000], quick=[0])
+def test_damaged_lines_never_raise_and_never_show_control_characters(rounds) -> None:
     generator = random.Random(35)
     samples = [line for line, _, _ in FORMATS] + [make_slow_read(AT), '{"msg":"a","x":' + "[" * 5000]
     insertions = ["\x1b[2J", "\x00", '"', "\\", "9" * 400, "\\ud800", "nan", "{", "\u202e", "x" * 40_000, "-"]
-    for _ in range(3000):
+    for _ in range(rounds):
         line = generator.choice(samples)
         start = generator.randrange(len(line))
         line = line[:start] + generator.choice(insertions) + line[start + generator.randrange(4) :]

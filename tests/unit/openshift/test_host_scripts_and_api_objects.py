@@ -326,7 +326,7 @@ class TestProbes:
         assert {file_set.directory for file_set in group_files_into_sets(facts.backups)} == set(directories)
         assert Layout(backups="/home/core/assets/backup").backup_search_paths == ("/home/core/assets/backup",)
 
-    @pytest.mark.parametrize(
+    @parametrize_by_tier(
         ("tracking", "unit", "ptp", "is_unsynchronized", "without_chrony"),
         [
             ("506 Cannot talk to daemon", "disabled", True, False, True),
@@ -335,6 +335,7 @@ class TestProbes:
             ("Reference ID : 7F7F0101 ()\nLeap status : Normal", "enabled", False, False, False),
             ("Reference ID : 00000000 ()\nLeap status : Not synchronised", "enabled", False, True, False),
         ],
+        quick=[0, 3, 4],
     )
     def test_clock_using_ptp_or_a_local_reference_counts_as_synchronized(
         self,

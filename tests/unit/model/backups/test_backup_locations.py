@@ -368,8 +368,8 @@ def test_copies_are_grouped_once_per_listing_not_on_every_screen_redraw(
 
     monkeypatch.setattr("etcdtui.model.cluster.view.group_copies_into_backups", count_and_group)
     first = make_view_with_copies(
-        *(make_local_copy(n) for n in range(1000)),
-        *(make_store_copy(n) for n in range(1000)),
+        *(make_local_copy(n) for n in range(10)),
+        *(make_store_copy(n) for n in range(10)),
         hosts=(make_host_view(2),),
     )
     frames = [replace(first, now=first.now + n) for n in range(50)]

@@ -17,6 +17,7 @@ from etcdtui.openshift.objects.values import SPECIAL_TYPE_READERS
 from etcdtui.openshift.objects.wire import Undecodable, write_field
 from etcdtui.openshift.objects.yaml_writer import dump_yaml
 from tests.support.objects import ROUTE, SECRET
+from tests.support.tiers import parametrize_by_tier
 
 DEPLOYMENT = {
     "apiVersion": "apps/v1",
@@ -160,12 +161,13 @@ def test_value_with_too_many_nested_messages_is_rejected(monkeypatch):
         decode_value(wrap_in_envelope("v1", "Pod", write_field(1, write_field(13, b"") * 100)))
 
 
-def test_fuzzed_value_decodes_to_a_manifest_or_raises_undecodable():
+@parametrize_by_tier("rounds", [1000, 5000], quick=[0])
+def test_fuzzed_value_decodes_to_a_manifest_or_raises_undecodable(rounds):
     """ETCDTUI_FUZZ sets the number of rounds."""
     rng, decoded = random.Random(27), 0
     plain = [json.dumps(body).encode() for body in (CRD, SECRET, BUILD_CONFIG)]
     seeds = [*map(encode_value, SAMPLES), *plain]
-    for _ in range(rounds := int(os.environ.get("ETCDTUI_FUZZ", 5000))):
+    for _ in range(rounds := int(os.environ.get("ETCDTUI_FUZZ", rounds))):
         value = bytearray(rng.choice(seeds))
         for _ in range(rng.randint(1, 3)):
             position, start = rng.randrange(len(value)), rng.randrange(len(value))
