@@ -22,7 +22,7 @@ ALLOWED_GLYPHS = frozenset(
 )  # fmt: skip
 
 
-def test_source_and_manual_contain_only_allowed_glyphs() -> None:
+def test_source_and_manual_contain_only_allowed_glyphs():
     files = [path for path in PACKAGE.rglob("*") if path.suffix in {".py", ".md", ".tcss", ".sh"}]
     violations = [
         f"{path.relative_to(PACKAGE)}: {glyph} (U+{ord(glyph):04X})"
@@ -33,12 +33,12 @@ def test_source_and_manual_contain_only_allowed_glyphs() -> None:
     assert files and not violations, "\n".join(violations)
 
 
-def test_every_allowed_glyph_has_an_ascii_replacement() -> None:
+def test_every_allowed_glyph_has_an_ascii_replacement():
     assert not [glyph for glyph in ALLOWED_GLYPHS if to_ascii(glyph) == "?"]
 
 
 @pytest.mark.skipif(not shutil.which("fc-match"), reason="needs fontconfig")
-def test_reference_font_has_every_allowed_glyph() -> None:
+def test_reference_font_has_every_allowed_glyph():
     command = ["fc-match", "--format", "%{family}|%{charset}", REFERENCE_FONT]
     family, _, charset = subprocess.check_output(command, text=True).partition("|")
     if family != REFERENCE_FONT:

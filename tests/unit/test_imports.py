@@ -43,17 +43,17 @@ def run_python(code: str) -> str:
 
 
 @pytest.mark.parametrize("package", ["model", "etcd", "guidance", "errors"])
-def test_model_and_parsers_import_only_the_standard_library(imports, package: str) -> None:
+def test_model_and_parsers_import_only_the_standard_library(imports, package):
     allowed = {f"etcdtui.{name}" for name in ("model", "etcd", "text", "errors", "guidance")}
     allowed |= {"crc32c"} if package == "etcd" else set()  # etcd's hash of a snapshot
     assert list_dependencies(imports, f"etcdtui.{package}") <= allowed
 
 
-def test_text_module_depends_only_on_humanize(imports) -> None:
+def test_text_module_depends_only_on_humanize(imports):
     assert list_dependencies(imports, "etcdtui.text") == {"humanize"}
 
 
-def test_every_imported_package_is_declared_for_users(imports) -> None:
+def test_every_imported_package_is_declared_for_users(imports):
     """Otherwise an update of another package could remove it."""
     project = PYPROJECT["project"]
     extras = [lines for name, lines in project["optional-dependencies"].items() if name != "test"]
@@ -76,17 +76,17 @@ def test_lock_file_has_the_declared_dependencies():
     assert {(entry["name"], SpecifierSet(entry["specifier"])) for entry in locked} == declared
 
 
-def test_import_linter_layers_contract_covers_every_module() -> None:
+def test_import_linter_layers_contract_covers_every_module():
     contracts = PYPROJECT["tool"]["importlinter"]
     (layers,) = [c for c in contracts["contracts"] if c["type"] == "layers"]
     assert layers["exhaustive"] and layers["containers"] == ["etcdtui"]
 
 
-def test_modules_have_no_import_cycles(imports) -> None:
+def test_modules_have_no_import_cycles(imports):
     assert "etcdtui.ui.app" in TopologicalSorter(imports).static_order()  # raises on a cycle
 
 
-def test_packages_have_no_import_cycles(imports) -> None:
+def test_packages_have_no_import_cycles(imports):
     """Otherwise none could be read, moved or tested alone. A package and its subpackages are exempt."""
     paths = {module: ROOT.joinpath(*module.split(".")) for module in imports}
     packages = {module: path if path.is_dir() else path.parent for module, path in paths.items()}
@@ -142,11 +142,11 @@ AFTER_THE_FIRST_VERDICT = (
     ],
     quick=[1, 2, 3],
 )
-def test_importing_a_module_does_not_load_heavy_dependencies(code: str, forbidden: tuple[str, ...]) -> None:
+def test_importing_a_module_does_not_load_heavy_dependencies(code, forbidden):
     assert run_python(f"{code}\nimport sys\nprint([m for m in {forbidden!r} if m in sys.modules])") == "[]"
 
 
-def test_help_and_version_load_no_heavy_dependencies() -> None:
+def test_help_and_version_load_no_heavy_dependencies():
     output = run_python(
         "import sys\nfrom etcdtui.cli.main import main\n"
         "for arguments in ['--version'], ['--help'], ['status', '--help']:\n"

@@ -30,7 +30,7 @@ start()
     [("signal.default_int_handler", -signal.SIGINT, ""), ("signal.SIG_IGN", 0, "etcdtui ")],
     ids=["default", "ignored, as under nohup"],
 )
-def test_ctrl_c_during_startup_prints_no_traceback(handler: str, code: int, expected: str) -> None:
+def test_ctrl_c_during_startup_prints_no_traceback(handler, code, expected):
     argv = [sys.executable, "-c", _PROGRAM.format(before=handler)]
     completed = subprocess.run(argv, capture_output=True, text=True, timeout=WAIT_TIMEOUT, check=False)
     assert (completed.returncode, completed.stderr) == (code, "")

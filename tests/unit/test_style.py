@@ -97,7 +97,7 @@ def printed_messages(sources) -> set[str]:
     return {message for message in messages if not re.search(r"\n|\(\?|^:leader", message)}
 
 
-def test_messages_contain_no_retired_terms(sources) -> None:
+def test_messages_contain_no_retired_terms(sources):
     violations = [
         f"{name}: {match[0]!r} in {text[:90]!r}"
         for name, source in sources.items()
@@ -117,11 +117,11 @@ def test_messages_contain_no_retired_terms(sources) -> None:
         ("The guard is off", True),
     ],
 )
-def test_pattern_flags_retired_terms_and_accepts_current_terms(text: str, is_flagged: bool) -> None:
+def test_pattern_flags_retired_terms_and_accepts_current_terms(text, is_flagged):
     assert bool(RETIRED_WORDS_PATTERN.search(text)) is is_flagged
 
 
-def test_printed_messages_do_not_hard_code_dashboard_keys(printed_messages) -> None:
+def test_printed_messages_do_not_hard_code_dashboard_keys(printed_messages):
     assert all(
         map(KEY_PATTERN.search, ("Press F to start etcd.", "Wait (r).", "Stopped. :resume continues."))
     )
@@ -129,20 +129,20 @@ def test_printed_messages_do_not_hard_code_dashboard_keys(printed_messages) -> N
     assert [message for message in with_keys if "its details in the dashboard" not in message] == []
 
 
-def test_default_next_steps_name_no_dashboard_key_on_the_command_line() -> None:
+def test_default_next_steps_name_no_dashboard_key_on_the_command_line():
     in_dashboard = format_default_step(Cause.HOST_OVERLOADED, HintStyle())
     assert in_dashboard == "Wait, then diagnose again (r). Do not restart etcd"
     steps = [format_default_step(cause, HintStyle(())) for cause in Cause]
     assert [step for step in steps if KEY_PATTERN.search(step)] == []
 
 
-def test_printed_messages_do_not_hard_code_suggested_commands(printed_messages) -> None:
+def test_printed_messages_do_not_hard_code_suggested_commands(printed_messages):
     """Otherwise the suggested command would act on the default cluster."""
     script_heading = "etcdtui restore"
     assert set(filter(COMMAND_PATTERN.search, printed_messages)) == {script_heading}
 
 
-def test_suggested_commands_have_their_required_arguments(sources) -> None:
+def test_suggested_commands_have_their_required_arguments(sources):
     commands = []
     for name, source in sources.items():
         for call in source.list_calls("format_cli_command", "format_key_hint"):
@@ -156,7 +156,7 @@ def test_suggested_commands_have_their_required_arguments(sources) -> None:
         build_parser(command).parse_args(command)
 
 
-def test_no_key_or_command_hint_is_formatted_at_import_time(sources) -> None:
+def test_no_key_or_command_hint_is_formatted_at_import_time(sources):
     hint_pattern = re.compile(
         r"\{(?:Read|Write)Key\."
         r"|\b(?:choose_wording|format_(?:key|diagnosis|repair)_hint|format_(?:cli|help)_command)\("
@@ -179,7 +179,7 @@ def list_keys_used_as_text(source: Source) -> list[str]:
     return [ast.unparse(node) for node in attributes if get_name(node.value) in ("ReadKey", "WriteKey")]
 
 
-def test_source_code_never_formats_a_key_binding_without_a_hint_style(sources) -> None:
+def test_source_code_never_formats_a_key_binding_without_a_hint_style(sources):
     """Such a key would appear as "WriteKey.RESUME", which the type checker does not notice."""
     assert len(list_keys_used_as_text(Source('f"{WriteKey.RESUME}", text.format(logs=ReadKey.LOGS)'))) == 2
     assert [(name, key) for name, source in sources.items() for key in list_keys_used_as_text(source)] == []

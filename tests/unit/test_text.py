@@ -13,7 +13,7 @@ from tests.support.recorded_output import HOSTILE_STRINGS
 
 
 @given(st.text(max_size=600))
-def test_sanitized_text_is_a_single_line_without_control_characters(foreign: str) -> None:
+def test_sanitized_text_is_a_single_line_without_control_characters(foreign):
     sanitized = text.sanitize(foreign)
     assert len(sanitized) <= 4 * text.MAX_TEXT_LENGTH
     for character in sanitized:
@@ -25,12 +25,12 @@ def test_sanitized_text_is_a_single_line_without_control_characters(foreign: str
 
 
 @pytest.mark.parametrize("untrusted", HOSTILE_STRINGS)
-def test_hostile_text_loses_its_escapes_and_line_breaks(untrusted: str) -> None:
+def test_hostile_text_loses_its_escapes_and_line_breaks(untrusted):
     assert "\x1b" not in text.sanitize(untrusted) and "\n" not in text.sanitize(untrusted)
     assert all("\r" not in line for line in text.sanitize_lines(untrusted))
 
 
-def test_sanitizing_keeps_the_text_readable() -> None:
+def test_sanitizing_keeps_the_text_readable():
     assert text.sanitize("\x1b[31mred\x00") == "\\x1b[31mred\\x00"
     assert text.sanitize("a\nb\tc") == "a b c"
     assert text.sanitize("[bold]x[/]") == "[bold]x[/]"
@@ -39,12 +39,12 @@ def test_sanitizing_keeps_the_text_readable() -> None:
     assert text.sanitize("master\u200bnode\u202e1") == "masternode1"
 
 
-def test_long_text_is_truncated_with_an_ellipsis() -> None:
+def test_long_text_is_truncated_with_an_ellipsis():
     assert text.sanitize("x" * 500, 10) == "x" * 9 + "…"
     assert text.sanitize("x" * 10, 10) == "x" * 10
 
 
-def test_sanitize_lines_splits_at_carriage_returns_and_newlines() -> None:
+def test_sanitize_lines_splits_at_carriage_returns_and_newlines():
     assert text.sanitize_lines("10%\r50%\r\ndone\n") == ["10%", "50%", "done", ""]
 
 
@@ -61,14 +61,14 @@ def test_sanitize_lines_splits_at_carriage_returns_and_newlines() -> None:
         (5000 * 1024**4, "4.9P"),
     ],
 )
-def test_sizes_are_formatted_with_binary_units(count: float | None, expected: str) -> None:
+def test_sizes_are_formatted_with_binary_units(count, expected):
     assert text.format_size(count) == expected
 
 
 @pytest.mark.parametrize(
     ("seconds", "expected"), [(None, "–"), (0.0021, "2.1"), (0.0999, "99.9"), (0.812, "812"), (5.0, "5000")]
 )
-def test_seconds_are_formatted_as_milliseconds(seconds: float | None, expected: str) -> None:
+def test_seconds_are_formatted_as_milliseconds(seconds, expected):
     assert text.format_milliseconds(seconds) == expected
 
 
@@ -89,11 +89,11 @@ def test_seconds_are_formatted_as_milliseconds(seconds: float | None, expected: 
         (1095 * 86400 - 1, "1094 d"),
     ],
 )
-def test_durations_are_formatted_with_at_most_two_units(seconds: float | None, expected: str) -> None:
+def test_durations_are_formatted_with_at_most_two_units(seconds, expected):
     assert text.format_duration(seconds) == expected
 
 
-def test_numbers_plurals_and_lists_are_formatted_in_english() -> None:
+def test_numbers_plurals_and_lists_are_formatted_in_english():
     assert text.format_number(18442107) == "18,442,107" and text.format_number(None) == "–"
     assert text.format_count(1, "voter") == "1 voter" and text.format_count(0, "voter") == "0 voters"
     assert text.format_count(2, "copy", "copies") == "2 copies"
@@ -104,7 +104,7 @@ def test_numbers_plurals_and_lists_are_formatted_in_english() -> None:
 
 
 @given(st.floats(min_value=0, max_value=1e18))
-def test_formatted_size_has_at_most_nine_characters(count: float) -> None:
+def test_formatted_size_has_at_most_nine_characters(count):
     assert len(text.format_size(count)) <= 9
 
 
@@ -117,6 +117,6 @@ def test_formatted_size_has_at_most_nine_characters(count: float) -> None:
         (OSError("no number"), "no number"),
     ],
 )
-def test_exception_is_described_in_a_short_phrase(error: Exception, expected: str) -> None:
+def test_exception_is_described_in_a_short_phrase(error, expected):
     assert " ".join(text.describe_exception(error, "it hung up").split()) == expected
     assert text.describe_exception(EOFError()) == "EOFError", "the description is never empty"

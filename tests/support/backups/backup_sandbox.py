@@ -161,7 +161,7 @@ class FakeListingContext(FakeContext):
     """A step context that lists the real contents of the sandbox's directories on every refresh."""
 
     def __init__(self, sandbox: BackupSandbox) -> None:
-        super().__init__(make_small_cluster_view(), *map(LocalRunner, sandbox.host_directories))  # type: ignore[arg-type]
+        super().__init__(make_small_cluster_view(), *map(LocalRunner, sandbox.host_directories))
         self.sandbox = sandbox
         self.unreachable_locations: tuple[str, ...] = ()  # locations that cannot be listed
 
@@ -226,7 +226,7 @@ def make_small_cluster_view() -> ClusterView:
     small = [
         make_endpoint(n, status=Reading(make_member_status(n, db_in_use=40960), NOW - 0.5)) for n in (1, 2, 3)
     ]
-    return replace(make_view_with_endpoints(*small), api=make_stable_api())  # type: ignore[arg-type]
+    return replace(make_view_with_endpoints(*small), api=make_stable_api())
 
 
 @pytest.fixture

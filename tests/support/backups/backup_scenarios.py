@@ -55,7 +55,7 @@ def make_backup_plan(
         now=NOW,
         host=host_name,
         **options,
-    )  # type: ignore[arg-type]
+    )
 
 
 def make_host_only_plan() -> Procedure:
@@ -68,13 +68,13 @@ def make_stable_api(progressing: str = "") -> Reading[object]:
     names = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "dns")
     return make_api_reading(
         operators=tuple(OperatorFacts(name, True, name == progressing, False) for name in names)
-    )  # type: ignore[return-value]
+    )
 
 
 def make_host_with_facts(number: int, **changes: object) -> HostView:
     facts = make_host_view(number).facts.value
     assert facts is not None
-    return make_host_view(number, facts=Reading(replace(facts, **changes), NOW - 3))  # type: ignore[arg-type]
+    return make_host_view(number, facts=Reading(replace(facts, **changes), NOW - 3))
 
 
 def make_view_with_hosts(build_host: Callable[[int], HostView]) -> ClusterView:
@@ -105,7 +105,7 @@ def make_backup_runner(
     **root_check: object,
 ) -> FakeRunner:
     runner = FakeRunner()
-    runner.on("test", "-x", **root_check)  # type: ignore[arg-type]
+    runner.on("test", "-x", **root_check)
     runner.on("sh", HOST_BACKUP_DIRECTORY, out=files)
     runner.on("sh", f"{HOST_BACKUP_DIRECTORY}/snapshot_{STAMP}.db", out=verification_output)
     return runner

@@ -45,7 +45,7 @@ class EncryptedSandbox(BackupSandbox):
         return replace(super().backup_locations, stores=(store,))
 
     def repeat_download(self, open_store: Callable[[str, Path], DirectoryStore] = DirectoryStore) -> Finished:
-        self.open_store = open_store  # type: ignore[method-assign]
+        self.open_store = open_store
         return download_again(self)
 
     @property

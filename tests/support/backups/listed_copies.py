@@ -44,7 +44,7 @@ def make_manifest(stamp: str = STAMP, digest: str = "a", **changes: object) -> M
         member="masternode1",
         host="core@masternode1",
     )
-    return replace(base, **changes)  # type: ignore[arg-type]
+    return replace(base, **changes)
 
 
 def make_copy(

@@ -4,11 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from etcdtui.model.backups.manifest import (
-    Manifest,
-    ManifestFile,
-    RecordedCopy,
-)
+from etcdtui.model.backups.manifest import Manifest, ManifestFile, RecordedCopy
 from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.model.membership.members import Member
 

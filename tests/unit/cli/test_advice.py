@@ -15,7 +15,7 @@ from etcdtui.ui.commands import find_command_by_name
 
 
 @pytest.mark.parametrize("key", [*ReadKey, *WriteKey])
-def test_every_dashboard_key_maps_to_an_existing_command_on_the_command_line(key: ReadKey | WriteKey) -> None:
+def test_every_dashboard_key_maps_to_an_existing_command_on_the_command_line(key):
     with use_hint_style(()):
         first, second, *_ = format_key(key).split()
     assert second in COMMANDS if first == "etcdtui" else find_command_by_name(first.removeprefix(":"))
@@ -58,8 +58,8 @@ def test_every_dashboard_key_maps_to_an_existing_command_on_the_command_line(key
     ],
 )
 def test_advice_names_a_key_in_the_dashboard_and_a_command_on_the_command_line(
-    advise, dashboard: str, command_line: str
-) -> None:
+    advise, dashboard, command_line
+):
     with use_hint_style(()):
         assert advise() == command_line
         with use_hint_style(None):
@@ -85,16 +85,14 @@ def test_advice_names_a_key_in_the_dashboard_and_a_command_on_the_command_line(
         lambda: f"Continue it: {format_cli_command('resume', 'run-1')}",
     ],
 )
-def test_suggested_command_targets_the_selected_cluster(advise, cluster_options: tuple[str, ...]) -> None:
+def test_suggested_command_targets_the_selected_cluster(advise, cluster_options):
     with use_hint_style(cluster_options):
         args = shlex.split(advise().partition(": etcdtui ")[2])
     assert list_cluster_options(build_parser(args).parse_args(args)) == cluster_options
     assert cluster_options[0] not in advise()
 
 
-def test_usage_error_repeats_the_cluster_options_in_its_suggestions(
-    capsys: pytest.CaptureFixture[str],
-) -> None:
+def test_usage_error_repeats_the_cluster_options_in_its_suggestions(capsys):
     assert main(["restore", "--cluster", "west"]) == 64
     stderr = capsys.readouterr().err
     assert (

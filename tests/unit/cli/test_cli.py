@@ -72,24 +72,20 @@ def run_cli(*args: str) -> int:
         (("lab", "do", "/does/not/exist", "stop", "masternode1"), "/does/not/exist"),
     ],
 )
-def test_bad_arguments_exit_with_64_and_a_plain_message(
-    args: tuple[str, ...], expected: str, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_bad_arguments_exit_with_64_and_a_plain_message(args, expected, capsys):
     assert run_cli(*args) == 64
     output = capsys.readouterr()
     assert expected in output.err and "Traceback" not in output.err and not output.out
 
 
-def test_unreadable_home_is_treated_as_having_no_configuration(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_unreadable_home_is_treated_as_having_no_configuration(tmp_path, monkeypatch, capsys):
     """HOME stays as it was after su, and in a container it may be that of the image."""
     stat = os.stat
 
     def denied(path: object, **options: object) -> os.stat_result:
         if str(path).startswith(str(tmp_path)):
             raise PermissionError(13, "Permission denied", str(path))
-        return stat(path, **options)  # type: ignore[call-overload,no-any-return]
+        return stat(path, **options)
 
     for name in ("XDG_CONFIG_HOME", "KUBECONFIG"):
         monkeypatch.delenv(name, raising=False)
@@ -99,16 +95,14 @@ def test_unreadable_home_is_treated_as_having_no_configuration(
     assert "No cluster is configured" in capsys.readouterr().err
 
 
-def test_help_replaces_characters_that_the_terminal_cannot_encode(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_help_replaces_characters_that_the_terminal_cannot_encode(monkeypatch):
     stdout = io.BytesIO()
     monkeypatch.setattr("sys.stdout", io.TextIOWrapper(stdout, encoding="latin-1", write_through=True))
     assert run_cli("demo", "--help") == 0
     assert b"?list? names them all" in stdout.getvalue()
 
 
-def test_status_fails_immediately_without_hosts_or_a_kubeconfig(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_status_fails_immediately_without_hosts_or_a_kubeconfig(tmp_path, monkeypatch, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr("etcdtui.monitoring.readiness.CONFIRMATION_SECONDS", 0)
     (tmp_path / "clusters.toml").write_text("[clusters.prod.ssh]\nuser = 'core'\n")
@@ -121,9 +115,7 @@ def test_status_fails_immediately_without_hosts_or_a_kubeconfig(
     assert json.loads(output.out)["cluster"] == "prod"
 
 
-def test_tilde_in_an_option_value_is_expanded(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_tilde_in_an_option_value_is_expanded(tmp_path, monkeypatch, capsys):
     monkeypatch.setenv("HOME", str(tmp_path))
     assert run_cli("status", "--config=~/none.toml") == 64
     assert f"There is no configuration file {tmp_path}/none.toml." in capsys.readouterr().err
@@ -131,7 +123,7 @@ def test_tilde_in_an_option_value_is_expanded(
     assert options.metrics_file == tmp_path / "m.prom"
 
 
-def test_default_kubeconfig_is_used_with_the_ssh_option_only_if_a_context_is_given() -> None:
+def test_default_kubeconfig_is_used_with_the_ssh_option_only_if_a_context_is_given():
     options = main.build_parser().parse_args(["status", "--ssh", "core@m1", "--context", "admin"])
     config = load_cluster_config(options)
     assert (config.kubeconfig, config.context) == ("", "admin"), "the default kubeconfig is used"
@@ -145,20 +137,18 @@ def test_default_kubeconfig_is_used_with_the_ssh_option_only_if_a_context_is_giv
     [("backup", True), ("prune", True), ("fetch", True), ("resume", True)]
     + [(name, False) for name in ("backups", "verify", "maintenance", "rehearse", "restore", "status")],
 )
-def test_help_mentions_json_lines_only_for_commands_that_stream_events(
-    command: str, events: bool, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_help_mentions_json_lines_only_for_commands_that_stream_events(command, events, capsys):
     assert run_cli(command, "--help") == 0
     assert ("one object per line" in " ".join(capsys.readouterr().out.split())) is events
 
 
-def test_missing_kubeconfig_is_a_usage_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_missing_kubeconfig_is_a_usage_error(tmp_path, capsys):
     """No cluster was queried, so the verdict UNKNOWN would be misleading."""
     assert run_cli("status", "--kubeconfig", str(tmp_path / "none")) == 64
     assert "There is no kubeconfig" in capsys.readouterr().err
 
 
-def test_dashboard_without_a_terminal_suggests_the_status_command(capsys: pytest.CaptureFixture[str]) -> None:
+def test_dashboard_without_a_terminal_suggests_the_status_command(capsys):
     assert run_cli("--ssh", "core@masternode1") == 64
     assert "etcdtui --ssh core@masternode1 status" in capsys.readouterr().err
 
@@ -186,13 +176,8 @@ address = "127.0.0.1"
     ],
 )
 def test_runtime_failures_and_usage_errors_have_different_exit_codes(
-    args: tuple[str, ...],
-    code: int,
-    expected: str,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    capsys: pytest.CaptureFixture[str],
-) -> None:
+    args, code, expected, tmp_path, monkeypatch, capsys
+):
     (tmp_path / "clusters.toml").write_text(CONFIG.format(directory=tmp_path / "backups"))
     (tmp_path / "state").write_text("a file where the state directory should be")
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
@@ -202,9 +187,7 @@ def test_runtime_failures_and_usage_errors_have_different_exit_codes(
 
 
 @pytest.mark.logs_exception("ZeroDivisionError")
-def test_internal_error_is_reported_as_a_bug_with_exit_code_70(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_internal_error_is_reported_as_a_bug_with_exit_code_70(monkeypatch, capsys):
     def broken(options: object) -> int:
         raise ZeroDivisionError("oops \x1b[2J")
 
@@ -214,18 +197,18 @@ def test_internal_error_is_reported_as_a_bug_with_exit_code_70(
     assert "This is a bug" in output and "\x1b" not in output
 
 
-def test_crashed_dashboard_exits_with_70(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_crashed_dashboard_exits_with_70(tmp_path, monkeypatch):
     (tmp_path / "clusters.toml").write_text(CONFIG.format(directory=tmp_path / "backups"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     screen = type("Screen", (), {"run": lambda self, mouse: None, "return_code": 1, "failure": None})
     cluster = clusters.load_config(tmp_path / "clusters.toml").get_cluster(None)
     assert open_dashboard(cluster, lambda *parts: screen(), mouse=False) == 70
-    screen.return_code = 0  # type: ignore[attr-defined]
+    screen.return_code = 0
     assert open_dashboard(cluster, lambda *parts: screen(), mouse=False) == 0
 
 
 @pytest.mark.parametrize("buffered", ["", "1"])
-def test_full_stdout_gives_a_plain_error_and_exit_code_70(tmp_path: Path, buffered: str) -> None:
+def test_full_stdout_gives_a_plain_error_and_exit_code_70(tmp_path, buffered):
     env = {**os.environ, "XDG_STATE_HOME": str(tmp_path), "PYTHONUNBUFFERED": buffered}
     args = [sys.executable, "-m", "etcdtui", "journal"]
     with open("/dev/full", "w") as full:
@@ -234,7 +217,7 @@ def test_full_stdout_gives_a_plain_error_and_exit_code_70(tmp_path: Path, buffer
     assert completed.stderr == "etcdtui: cannot write to standard output: No space left on device.\n"
 
 
-def test_closed_pipe_exits_quietly_with_141(tmp_path: Path) -> None:
+def test_closed_pipe_exits_quietly_with_141(tmp_path):
     """This happens when the output is piped to head."""
     reader, writer = os.pipe()
     os.close(reader)
@@ -245,15 +228,13 @@ def test_closed_pipe_exits_quietly_with_141(tmp_path: Path) -> None:
     assert (completed.returncode, completed.stderr) == (141, b"")
 
 
-def test_journal_command_reports_an_empty_journal(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_journal_command_reports_an_empty_journal(monkeypatch, tmp_path, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     assert run_cli("journal") == 0
     assert "is empty" in capsys.readouterr().out
 
 
-def test_cluster_from_a_kubeconfig_is_named_after_its_server(tmp_path: Path) -> None:
+def test_cluster_from_a_kubeconfig_is_named_after_its_server(tmp_path):
     file = tmp_path / "kubeconfig"
     file.write_text(KUBECONFIG)
     config = clusters.make_config_from_kubeconfig(str(file), None).get_cluster(None)
@@ -267,7 +248,7 @@ def test_cluster_from_a_kubeconfig_is_named_after_its_server(tmp_path: Path) -> 
 
 
 class TestStatus:
-    def test_status_json_has_the_health_verdict_member_faults_backups_and_leader(self) -> None:
+    def test_status_json_has_the_health_verdict_member_faults_backups_and_leader(self):
         view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
         health = assess_cluster_health(view)
         status = status_to_json(view, health, collect_findings(view, health))
@@ -276,7 +257,7 @@ class TestStatus:
         assert [m["fault"] for m in status["members"]] == [None, None, "refused"]
         assert status["backups"][0]["complete"] is True and status["leader"] == "masternode1"
 
-    def test_json_shows_how_each_host_is_reached(self) -> None:
+    def test_json_shows_how_each_host_is_reached(self):
         new = make_host_view(3, name="new", link=Reading())
         view = make_healthy_view(
             hosts=(
@@ -289,7 +270,7 @@ class TestStatus:
         status = status_to_json(view, assess_cluster_health(view), ())
         assert [entry["reach"] for entry in status["hosts"]] == ["ssh", "api", "local", None]
 
-    def test_status_text_lists_hosts_that_are_reachable_only_through_the_api(self) -> None:
+    def test_status_text_lists_hosts_that_are_reachable_only_through_the_api(self):
         view = make_healthy_view(
             hosts=(
                 make_host_view(1),
@@ -303,14 +284,14 @@ class TestStatus:
             format_status(make_healthy_view(), assess_cluster_health(make_healthy_view()), ())
         )
 
-    def test_status_text_of_a_healthy_cluster_counts_its_members_once_and_lists_each_check(self) -> None:
+    def test_status_text_of_a_healthy_cluster_counts_its_members_once_and_lists_each_check(self):
         view = make_healthy_view()
         health = assess_cluster_health(view)
         output = "\n".join(format_status(view, health, collect_findings(view, health)))
         assert output.count("3/3") == 1
         assert health.invariants and all(output.count(check.summary) == 1 for check in health.invariants)
 
-    def test_status_text_escapes_terminal_control_sequences(self) -> None:
+    def test_status_text_escapes_terminal_control_sequences(self):
         view = make_healthy_view(name="\x1b[2J[/red]")
         health = assess_cluster_health(view)
         lines = list(format_status(view, health, collect_findings(view, health)))
@@ -318,7 +299,7 @@ class TestStatus:
         assert not any("\x1b" in line for line in lines)
 
 
-def test_retention_override_applies_locally_and_to_locations_that_have_a_rule() -> None:
+def test_retention_override_applies_locally_and_to_locations_that_have_a_rule():
     store_rule, host_rule, override = RetentionRule(count=2), RetentionRule(daily=3), RetentionRule(count=1)
     settings = DirectorySettings(Path("/mnt"))
     stores = (StoreConfig("ruled", settings, keep=store_rule), StoreConfig("archive", settings))
@@ -347,13 +328,11 @@ def test_retention_override_applies_locally_and_to_locations_that_have_a_rule() 
         (("backup", "--stroe", "nas"), "Did you mean: --store?"),
     ],
 )
-def test_misspelled_command_or_option_gets_a_suggestion_on_the_first_line(
-    args: tuple[str, ...], suggestion: str, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_misspelled_command_or_option_gets_a_suggestion_on_the_first_line(args, suggestion, capsys):
     assert run_cli(*args) == 64
     stderr = capsys.readouterr().err
     assert suggestion in stderr.splitlines()[0] and len(stderr.splitlines()) == 2
 
 
-def test_abbreviated_options_are_accepted() -> None:
+def test_abbreviated_options_are_accepted():
     assert main.build_parser().parse_args(["--read", "status", "--time", "3"]).timeout == 3

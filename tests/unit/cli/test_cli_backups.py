@@ -24,7 +24,7 @@ from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.engine.procedure import Gate, Procedure, Work
+from etcdtui.procedures.engine.procedure import Gate, Procedure
 from etcdtui.procedures.journal.reader import JournalError
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.procedures.states import GateKind
@@ -107,20 +107,14 @@ def install_cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable
     ],
 )
 def test_unreachable_store_changes_the_exit_code_only_if_no_verified_backup_is_found(
-    locations: tuple[LocationView, ...],
-    code: int,
-    expected: str,
-    install_cluster: Callable[..., None],
-    capsys: pytest.CaptureFixture[str],
-) -> None:
+    locations, code, expected, install_cluster, capsys
+):
     install_cluster(*locations)
     assert backups.list_backups(CONFIG_WITH_RETENTION, as_json=False, metrics_path=None) == code
     assert expected in capsys.readouterr().out
 
 
-def test_backup_list_marks_old_backups_forced_backups_and_those_of_another_cluster(
-    install_cluster: Callable[..., None], capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_backup_list_marks_old_backups_forced_backups_and_those_of_another_cluster(install_cluster, capsys):
     """The OpenShift cluster ID decides, because a clone has the same members."""
     clone = make_copy(LOCAL_MACHINE, make_manifest(openshift_id="77aa"))
     stamp = "2026-09-20_020000"
@@ -139,9 +133,7 @@ def test_backup_list_marks_old_backups_forced_backups_and_those_of_another_clust
     assert by_stamp[STAMP]["foreign"] is True and by_stamp[stamp]["foreign"] is None
 
 
-def test_location_that_could_not_be_listed_is_not_reported_as_empty(
-    install_cluster: Callable[..., None], capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_location_that_could_not_be_listed_is_not_reported_as_empty(install_cluster, capsys):
     install_cluster(LocationView(LOCAL_MACHINE, Reading()), hosts=())
     assert backups.list_backups(CONFIG_WITH_RETENTION, as_json=False, metrics_path=None) == 3
     assert capsys.readouterr().out.splitlines() == [
@@ -151,9 +143,7 @@ def test_location_that_could_not_be_listed_is_not_reported_as_empty(
 
 
 @pytest.mark.parametrize(("store", "code"), [(EMPTY_STORE, 0), (UNREACHABLE_STORE, 2)])
-def test_prune_fails_and_names_a_store_that_it_could_not_list(
-    store: LocationView, code: int, install_cluster: Callable[..., None], capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_prune_fails_and_names_a_store_that_it_could_not_list(store, code, install_cluster, capsys):
     install_cluster(LOCAL_VERIFIED, store)
     assert backups.prune_backups(CONFIG_WITH_RETENTION, yes=True, as_json=False) == code
     expected = "nexus could not be listed: nexus is down. Nothing was removed there."
@@ -169,9 +159,7 @@ def test_prune_fails_and_names_a_store_that_it_could_not_list(
     ],
     ids=["pruned", "declined", "failed"],
 )
-def test_backup_exits_with_1_when_pruning_fails(
-    work: Work, yes: bool, code: int, install_cluster: Callable[..., None], tmp_path: Path
-) -> None:
+def test_backup_exits_with_1_when_pruning_fails(work, yes, code, install_cluster, tmp_path):
     gate = Gate(GateKind.CONFIRM, prompt="Remove 3?", optional=True)
     install_cluster(
         LOCAL_VERIFIED,
@@ -183,20 +171,16 @@ def test_backup_exits_with_1_when_pruning_fails(
 def run_backup(metrics: Path, *, yes: bool = True, second_node: bool = False) -> int:
     options = {"host": None, "stores": None, "second_node": second_node, "yes": yes, "as_json": False}
     with MetricsFile(metrics, prometheus_metrics.format_failed_backup_metrics("prod", NOW)) as file:
-        return backups.take_backup(CONFIG_WITH_RETENTION, **options, metrics=file)  # type: ignore[arg-type]
+        return backups.take_backup(CONFIG_WITH_RETENTION, **options, metrics=file)
 
 
-def test_backup_exits_with_1_when_the_second_node_gets_no_copy(
-    install_cluster: Callable[..., None], tmp_path: Path
-) -> None:
+def test_backup_exits_with_1_when_the_second_node_gets_no_copy(install_cluster, tmp_path):
     install_cluster(LOCAL_VERIFIED)
     assert run_backup(tmp_path / "etcdtui.prom", second_node=True) == 1
 
 
 @pytest.mark.parametrize("name", ["/no such folder/etcdtui.prom", "", "/"])
-def test_unwritable_metrics_file_warns_without_changing_the_exit_code(
-    name: str, install_cluster: Callable[..., None], capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_unwritable_metrics_file_warns_without_changing_the_exit_code(name, install_cluster, capsys):
     """The name is empty when a script uses a variable that is not set."""
     install_cluster(LOCAL_VERIFIED)
     assert run_backup(Path(name)) == 0
@@ -204,9 +188,7 @@ def test_unwritable_metrics_file_warns_without_changing_the_exit_code(
 
 
 @pytest.mark.parametrize("error", [NotAllowed("No quorum."), RuntimeError("oops"), JournalError("full")])
-def test_metrics_record_a_failed_backup(
-    error: Exception, install_cluster: Callable[..., None], tmp_path: Path
-) -> None:
+def test_metrics_record_a_failed_backup(error, install_cluster, tmp_path):
     metrics = tmp_path / "etcdtui.prom"
     install_cluster(LOCAL_VERIFIED)
     assert run_backup(metrics) == 0
@@ -218,9 +200,7 @@ def test_metrics_record_a_failed_backup(
 
 
 @pytest.mark.parametrize("args", [["--store", "nosuch"], ["--cluster", "nosuch"]])
-def test_metrics_record_a_failure_when_the_options_are_invalid(
-    args: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_metrics_record_a_failure_when_the_options_are_invalid(args, tmp_path, monkeypatch):
     config, metrics = tmp_path / "clusters.toml", tmp_path / "etcdtui.prom"
     config.write_text("[[clusters.prod.hosts]]\nname = 'masternode1'\n")
     metrics.write_text('etcdtui_backup_last_run_success{cluster="prod"} 1\n')
@@ -230,7 +210,7 @@ def test_metrics_record_a_failure_when_the_options_are_invalid(
     assert f'etcdtui_backup_last_run_success{{cluster="{name}"}} 0' in metrics.read_text()
 
 
-def test_backup_from_the_future_has_an_unknown_age() -> None:
+def test_backup_from_the_future_has_an_unknown_age():
     ahead = "2026-09-29_020000"
     location = LocationView(
         LOCAL_MACHINE, Reading((make_copy(LOCAL_MACHINE, make_manifest(ahead), stamp=ahead),), NOW)

@@ -49,12 +49,10 @@ def run_with_plan(monkeypatch: pytest.MonkeyPatch, plan: Callable[..., Procedure
     monkeypatch.setattr(procedure, "open_cluster", open_cluster)
     monkeypatch.setattr(procedure, "run_to_completion", lambda *_, **__: 77)
     arguments = {"dry_run": False, "yes": False, "as_json": False} | options
-    return procedure.plan_and_run(None, plan, **arguments)  # type: ignore[arg-type]
+    return procedure.plan_and_run(None, plan, **arguments)
 
 
-def test_procedure_runs_only_if_the_yes_flag_is_given_and_dry_run_is_not(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_procedure_runs_only_if_the_yes_flag_is_given_and_dry_run_is_not(monkeypatch, capsys):
     assert run_with_plan(monkeypatch, lambda *_: REPAIR_PLAN) == 1
     output = capsys.readouterr()
     assert "Cause: it is frozen" in output.out and "masternode2: short-thing" in output.out
@@ -63,9 +61,7 @@ def test_procedure_runs_only_if_the_yes_flag_is_given_and_dry_run_is_not(
     assert run_with_plan(monkeypatch, lambda *_: REPAIR_PLAN, yes=True) == 77
 
 
-def test_dry_run_prints_the_plan_as_json(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_dry_run_prints_the_plan_as_json(monkeypatch, capsys):
     run_with_plan(monkeypatch, lambda *_: REPAIR_PLAN, dry_run=True, as_json=True)
     output = json.loads(capsys.readouterr().out)
     assert output["event"] == "plan" and output["steps"][0]["command"] == ["short-thing"]
@@ -75,12 +71,8 @@ def test_dry_run_prints_the_plan_as_json(
     ("refusal", "code", "event"), [(NothingToDo, 0, "finished"), (NotAllowed, 2, "refused")]
 )
 def test_exit_code_is_0_when_there_is_nothing_to_do_and_2_when_the_procedure_is_refused(
-    refusal: type[NotAllowed],
-    code: int,
-    event: str,
-    monkeypatch: pytest.MonkeyPatch,
-    capsys: pytest.CaptureFixture[str],
-) -> None:
+    refusal, code, event, monkeypatch, capsys
+):
     def plan(*_: object) -> Procedure:
         raise refusal("It is healthy.")
 
@@ -94,8 +86,8 @@ def test_exit_code_is_0_when_there_is_nothing_to_do_and_2_when_the_procedure_is_
     ids=["for the cluster", "for a member"],
 )
 def test_defrag_command_requests_a_defragmentation_and_fix_command_a_member_repair(
-    args: tuple[str, ...], planned: object, monkeypatch: pytest.MonkeyPatch
-) -> None:
+    args, planned, monkeypatch
+):
     requests = []
     cluster = SimpleNamespace(view=lambda: VIEW_WITH_FORMER_MEMBER_DOWN)
     monkeypatch.setattr(
@@ -105,7 +97,7 @@ def test_defrag_command_requests_a_defragmentation_and_fix_command_a_member_repa
     assert requests == [planned]
 
 
-def test_member_is_found_by_name_id_address_or_label() -> None:
+def test_member_is_found_by_name_id_address_or_label():
     """The bare name means the current member. A former member of that name is found by its address."""
     member_ids = [
         find_member(VIEW_WITH_FORMER_MEMBER_DOWN, name).hex_id

@@ -29,7 +29,7 @@ def write_local_backup(root: Path, stamp: str, **changes: object) -> Path:
     """Write a local backup with these changes to its manifest."""
     copy = write_local_copy(root, stamp, RECORDED_VERSIONS[0])
     assert copy.manifest is not None
-    manifest: Manifest = replace(copy.manifest, **changes)  # type: ignore[arg-type]
+    manifest: Manifest = replace(copy.manifest, **changes)
     manifests.save_manifest(Path(copy.file_set.directory), copy.file_set, manifest)
     return Path(copy.file_set.directory) / f"snapshot_{stamp}.db"
 
@@ -49,9 +49,7 @@ def find_newest(root: Path) -> Path:
     ],
     ids=lambda changes: next(iter(changes)),
 )
-def test_rehearsing_the_last_backup_selects_the_newest_reliable_backup(
-    tmp_path: Path, changes: dict[str, object]
-) -> None:
+def test_rehearsing_the_last_backup_selects_the_newest_reliable_backup(tmp_path, changes):
     good = write_local_backup(tmp_path, STAMP)
     _, manifest = manifests.load_manifest(good.parent)
     if "taken" in changes:  # its host's clock was wrong, so its name is misleading
@@ -69,7 +67,7 @@ def test_rehearsing_the_last_backup_selects_the_newest_reliable_backup(
     assert find_newest(tmp_path).is_file()
 
 
-def test_last_backup_is_searched_for_in_all_clusters_when_no_cluster_is_selected(tmp_path: Path) -> None:
+def test_last_backup_is_searched_for_in_all_clusters_when_no_cluster_is_selected(tmp_path):
     directories = [tmp_path / "prod", tmp_path / "stage"]
     for directory in directories:
         directory.mkdir()
@@ -78,7 +76,7 @@ def test_last_backup_is_searched_for_in_all_clusters_when_no_cluster_is_selected
     assert find_last_reliable_backup(directories, "") == later
 
 
-def test_error_names_the_cluster_that_has_no_verified_backup(tmp_path: Path) -> None:
+def test_error_names_the_cluster_that_has_no_verified_backup(tmp_path):
     write_local_backup(tmp_path, STAMP, cluster="stage")
     with pytest.raises(ConfigError, match="no verified backup of prod"):
         find_newest(tmp_path)
@@ -86,8 +84,8 @@ def test_error_names_the_cluster_that_has_no_verified_backup(tmp_path: Path) -> 
 
 @pytest.mark.parametrize("command", ["verify", "space", "extract"])
 def test_last_names_the_newest_verified_backup_in_every_command_that_reads_one(
-    command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+    command, tmp_path, monkeypatch, capsys
+):
     config = tmp_path / "clusters.toml"
     config.write_text(f'[clusters.prod]\nhosts = ["m1"]\n[clusters.prod.backups]\ndirectory = "{tmp_path}"\n')
     monkeypatch.chdir(tmp_path)
@@ -104,9 +102,7 @@ def test_last_names_the_newest_verified_backup_in_every_command_that_reads_one(
     assert STAMP not in output and (command == "extract" or LATER in output)
 
 
-def test_verify_last_checks_both_its_files_but_no_other_backup_with_the_same_stamp(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_verify_last_checks_both_its_files_but_no_other_backup_with_the_same_stamp(tmp_path, capsys):
     config = tmp_path / "clusters.toml"
     tables = []
     for name in ("prod", "stage"):
@@ -122,15 +118,13 @@ def test_verify_last_checks_both_its_files_but_no_other_backup_with_the_same_sta
 
 
 @pytest.mark.parametrize("command", ["verify", "rehearse", "extract", "space", "recover", "restore"])
-def test_help_says_what_last_means(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_help_says_what_last_means(command, capsys):
     with suppress(SystemExit):
         main.main([command, "--help"])
     assert "the newest verified backup on this machine" in " ".join(capsys.readouterr().out.split())
 
 
-def test_metrics_record_success_interruption_and_usage_errors(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_metrics_record_success_interruption_and_usage_errors(tmp_path, monkeypatch):
     snapshot, metrics = write_local_backup(tmp_path, STAMP), tmp_path / "rehearsal.prom"
     result = RehearsalResult(snapshot, CheckOutcome.OK, "It is what was verified.", cluster="prod")
     monkeypatch.setattr(rehearsal, "rehearse_restore", lambda *_: result)

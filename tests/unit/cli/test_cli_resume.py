@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -52,18 +51,14 @@ def run_resume(
     return resume.resume_procedure(ClusterConfig("prod"), *(args or (None,)), yes=False, as_json=as_json)
 
 
-def test_resume_reports_that_nothing_was_interrupted(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_resume_reports_that_nothing_was_interrupted(monkeypatch, capsys):
     assert run_resume(monkeypatch, FakeOperations()) == 0
     assert capsys.readouterr().out == "Nothing on prod was interrupted.\n"
     assert run_resume(monkeypatch, FakeOperations(), as_json=True) == 0
     assert json.loads(capsys.readouterr().out) == {"event": "interrupted", "runs": []}
 
 
-def test_resume_lists_the_interrupted_procedures_when_there_are_several(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_resume_lists_the_interrupted_procedures_when_there_are_several(monkeypatch, capsys):
     assert run_resume(monkeypatch, FakeOperations(FIRST, SECOND)) == 3
     header, *rows = capsys.readouterr().out.splitlines()
     assert header.split() == ["ID", "STATE"]
@@ -73,17 +68,15 @@ def test_resume_lists_the_interrupted_procedures_when_there_are_several(
     assert [entry["id"] for entry in json.loads(capsys.readouterr().out)["runs"]] == ["backup-1", "prune-2"]
 
 
-def test_resume_refuses_a_procedure_that_has_finished(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_resume_refuses_a_procedure_that_has_finished(monkeypatch, capsys):
     assert run_resume(monkeypatch, FakeOperations(FIRST), "backup-0") == 2
     assert capsys.readouterr().out == "refused   backup-0 is done: it lies everywhere. Start it again.\n"
 
 
 @pytest.mark.parametrize("passes_prechecks", [True, False])
 def test_procedure_can_be_retried_after_a_failed_step_but_not_after_a_failed_precheck(
-    tmp_path: Path, passes_prechecks: bool
-) -> None:
+    tmp_path, passes_prechecks
+):
     checks = () if passes_prechecks else (lambda context: CheckResult(False, "Not now."),)
     step = make_work_step(lambda context, report: CheckResult(False, "The disk is full."), prechecks=checks)
     journal, plan = Journal(tmp_path), make_procedure(step)
@@ -96,9 +89,7 @@ def test_procedure_can_be_retried_after_a_failed_step_but_not_after_a_failed_pre
         assert not journal.read_run(plan.id).is_retriable
 
 
-def test_procedure_run_under_an_old_cluster_name_is_reassigned_only_with_the_adopt_flag(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_procedure_run_under_an_old_cluster_name_is_reassigned_only_with_the_adopt_flag(monkeypatch, capsys):
     adopted: list[str] = []
 
     class FakeRenamedOperations(FakeOperations):
@@ -115,9 +106,7 @@ def test_procedure_run_under_an_old_cluster_name_is_reassigned_only_with_the_ado
     assert adopted == ["prune-3"]
 
 
-def test_resume_with_the_adopt_flag_succeeds_for_a_procedure_that_has_finished(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_resume_with_the_adopt_flag_succeeds_for_a_procedure_that_has_finished(monkeypatch):
     class FakeFinishedOperations(FakeOperations):
         def adopt(self, run_id: str) -> bool:
             return True

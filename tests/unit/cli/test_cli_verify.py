@@ -5,7 +5,6 @@ from __future__ import annotations
 import gzip
 import json
 import shutil
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -65,14 +64,7 @@ def add_second_backup(directory: Path, *, bad: bool) -> None:
         (lambda f: None, MANIFEST, 64, "is the manifest of a backup, not one of its files"),
     ],
 )
-def test_exit_code_and_message_match_the_state_of_the_files(
-    modify: Callable[[Path], object],
-    target: str,
-    code: int,
-    expected: str,
-    tmp_path: Path,
-    capsys: pytest.CaptureFixture[str],
-) -> None:
+def test_exit_code_and_message_match_the_state_of_the_files(modify, target, code, expected, tmp_path, capsys):
     (tmp_path / "more").mkdir()
     directory = Path(write_local_copy(tmp_path, STAMP, OLD).file_set.directory)
     modify(directory)
@@ -86,23 +78,19 @@ def test_exit_code_and_message_match_the_state_of_the_files(
         assert json.loads(capsys.readouterr().out)["good"] is (code == 0)
 
 
-def test_path_in_the_home_of_an_unknown_user_is_a_usage_error(capsys: pytest.CaptureFixture[str]) -> None:
+def test_path_in_the_home_of_an_unknown_user_is_a_usage_error(capsys):
     assert main.main(["verify", "~nosuch/x"]) == 64
     assert "that user has no home directory" in capsys.readouterr().err
 
 
-def test_empty_path_is_a_usage_error(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_empty_path_is_a_usage_error(tmp_path, monkeypatch, capsys):
     """A script passes this when its variable is not set."""
     monkeypatch.chdir(write_local_copy(tmp_path, STAMP, OLD).file_set.directory)
     assert main.main(["verify", ""]) == 64
     assert "etcdtui: An empty name is not a file" in capsys.readouterr().err
 
 
-def test_snapshot_is_still_verified_when_the_resources_file_is_unreadable(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_snapshot_is_still_verified_when_the_resources_file_is_unreadable(tmp_path, capsys):
     directory = Path(write_local_copy(tmp_path, STAMP, OLD).file_set.directory)
     (directory / RESOURCES).unlink()
     (directory / RESOURCES).mkdir()
@@ -112,9 +100,7 @@ def test_snapshot_is_still_verified_when_the_resources_file_is_unreadable(
     assert "is not a file" in files[1]["verdict"]
 
 
-def test_timestamp_argument_selects_every_backup_directory_with_that_timestamp(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_timestamp_argument_selects_every_backup_directory_with_that_timestamp(tmp_path, monkeypatch):
     config = tmp_path / "clusters.toml"
     host = '[[clusters.prod.hosts]]\nname = "m1"\naddress = "h"\n'
     config.write_text(f'[clusters.prod.backups]\ndirectory = "{tmp_path}"\n{host}')
@@ -125,9 +111,7 @@ def test_timestamp_argument_selects_every_backup_directory_with_that_timestamp(
     assert main.main(["verify", "--config", str(config), STAMP]) == 1
 
 
-def test_output_includes_snapshot_metadata_besides_the_checks(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_output_includes_snapshot_metadata_besides_the_checks(tmp_path, capsys):
     directory = Path(write_local_copy(tmp_path, STAMP, NEW).file_set.directory)
     assert main.main(["verify", str(directory / SNAPSHOT), "--hash"]) == 0
     output = capsys.readouterr().out
@@ -142,9 +126,7 @@ def test_output_includes_snapshot_metadata_besides_the_checks(
 
 
 @pytest.mark.parametrize("target", [f"{SNAPSHOT}.age", "."])
-def test_encrypted_backup_is_reported_as_encrypted_rather_than_bad(
-    target: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_encrypted_backup_is_reported_as_encrypted_rather_than_bad(target, tmp_path, capsys):
     for name in (SNAPSHOT, RESOURCES):
         (tmp_path / f"{name}.age").write_bytes(b"age-encryption.org/v1")
     for command in ("verify", "rehearse"):
@@ -153,7 +135,7 @@ def test_encrypted_backup_is_reported_as_encrypted_rather_than_bad(
         assert "is encrypted" in output and f"etcdtui fetch {STAMP}" in output
 
 
-def test_progress_is_shown_on_a_terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_progress_is_shown_on_a_terminal(tmp_path, monkeypatch):
     monkeypatch.setattr("sys.stderr", screen := FakeTerminal())
     monkeypatch.setattr("etcdtui.cli.backup.verify.PROGRESS_INTERVAL", 0.0)
     directory = Path(write_local_copy(tmp_path, STAMP, OLD).file_set.directory)
@@ -170,9 +152,7 @@ def test_progress_is_shown_on_a_terminal(tmp_path: Path, monkeypatch: pytest.Mon
         (b"\xfd7zXZ\x00rest", "xz"),
     ],
 )
-def test_compressed_snapshot_is_reported_as_compressed_rather_than_bad(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], start: bytes, kind: str
-) -> None:
+def test_compressed_snapshot_is_reported_as_compressed_rather_than_bad(tmp_path, capsys, start, kind):
     directory = Path(write_local_copy(tmp_path, STAMP, OLD).file_set.directory)
     (directory / SNAPSHOT).unlink()
     (directory / f"{SNAPSHOT}.gz").write_bytes(start)
@@ -182,9 +162,7 @@ def test_compressed_snapshot_is_reported_as_compressed_rather_than_bad(
         assert f"is compressed with {kind}" in output and "NOT good" not in output
 
 
-def test_backup_is_found_by_timestamp_without_a_configured_cluster(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_backup_is_found_by_timestamp_without_a_configured_cluster(tmp_path, monkeypatch, capsys):
     for name in ("XDG_DATA_HOME", "XDG_CONFIG_HOME", "HOME"):
         monkeypatch.setenv(name, str(tmp_path))
     monkeypatch.delenv("KUBECONFIG", raising=False)

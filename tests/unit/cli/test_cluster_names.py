@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import base64
-from pathlib import Path
 
 import pytest
 
@@ -60,7 +59,7 @@ def load_saved_hosts(config: ClusterConfig) -> tuple[tuple[str, str], ...]:
     )
 
 
-def test_cluster_name_is_the_same_however_it_is_selected_from_several_kubeconfig_files(home: Path) -> None:
+def test_cluster_name_is_the_same_however_it_is_selected_from_several_kubeconfig_files(home):
     routes = [
         select_cluster(),
         select_cluster(context="prod"),
@@ -73,9 +72,7 @@ def test_cluster_name_is_the_same_however_it_is_selected_from_several_kubeconfig
 
 
 @pytest.mark.parametrize("login", ['kubeconfig = "{home}/prod"', 'kubeconfig = ""\ncontext = "prod"'])
-def test_configured_cluster_keeps_its_name_and_stays_read_only_however_it_is_selected(
-    home: Path, login: str
-) -> None:
+def test_configured_cluster_keeps_its_name_and_stays_read_only_however_it_is_selected(home, login):
     write_clusters_toml(
         home, f'[clusters.live]\nread_only = true\nhosts = ["m1.invalid"]\n{login.format(home=home)}'
     )
@@ -95,23 +92,21 @@ def test_configured_cluster_keeps_its_name_and_stays_read_only_however_it_is_sel
     assert not select_cluster(context="test").read_only
 
 
-def test_configured_host_used_with_another_clusters_context_gets_its_own_cluster_name(home: Path) -> None:
+def test_configured_host_used_with_another_clusters_context_gets_its_own_cluster_name(home):
     write_clusters_toml(home, f'[clusters.live]\nhosts = ["m1.invalid"]\nkubeconfig = "{home}/prod"')
     assert select_cluster(ssh="core@m1.invalid", context="test").name == "m1.invalid"
 
 
 def test_context_does_not_inherit_the_hosts_of_a_cluster_configured_with_the_default_kubeconfig(
-    home: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+    home, monkeypatch
+):
     write_clusters_toml(home, '[clusters.live]\nhosts = ["m1.invalid"]\nkubeconfig = ""\ncontext = "admin"')
     monkeypatch.setenv("KUBECONFIG", write_kubeconfig(home / "installer", "admin", TEST_API_URL))
     config = select_cluster(context="admin")
     assert (config.name, config.hosts) == ("test.invalid", ())
 
 
-def test_context_is_opened_read_only_when_clusters_toml_is_broken(
-    home: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_context_is_opened_read_only_when_clusters_toml_is_broken(home, capsys):
     write_clusters_toml(home, "[clusters.live]\nread_onl = true")
     assert select_cluster(context="prod").read_only and switch_to("prod").read_only
     assert "read_onl" in capsys.readouterr().err
@@ -139,9 +134,7 @@ def test_context_is_opened_read_only_when_clusters_toml_is_broken(
         ({"server": ""}, {"server": ""}),
     ],
 )
-def test_two_clusters_with_the_same_context_name_share_no_backups_or_saved_hosts(
-    home: Path, first: dict, second: dict
-) -> None:
+def test_two_clusters_with_the_same_context_name_share_no_backups_or_saved_hosts(home, first, second):
     first_config = select_cluster(kubeconfig=write_kubeconfig(home / "a", "admin", **first), context="admin")
     second_config = select_cluster(
         kubeconfig=write_kubeconfig(home / "b", "admin", **second), context="admin"
@@ -149,7 +142,7 @@ def test_two_clusters_with_the_same_context_name_share_no_backups_or_saved_hosts
     assert list_records(first_config).isdisjoint(list_records(second_config))
 
 
-def test_tunneled_cluster_has_the_same_name_whether_its_ca_is_embedded_or_a_file(home: Path) -> None:
+def test_tunneled_cluster_has_the_same_name_whether_its_ca_is_embedded_or_a_file(home):
     (home / "ca.crt").write_text("a\n")
     embedded = write_kubeconfig(home / "a", "one", "https://localhost:6443", **embed_ca("a"))
     named = write_kubeconfig(
@@ -158,29 +151,27 @@ def test_tunneled_cluster_has_the_same_name_whether_its_ca_is_embedded_or_a_file
     assert select_cluster(kubeconfig=embedded).name == select_cluster(kubeconfig=named).name
 
 
-def test_clusters_on_different_ssh_ports_of_a_host_share_no_backups_or_saved_hosts() -> None:
+def test_clusters_on_different_ssh_ports_of_a_host_share_no_backups_or_saved_hosts():
     assert list_records(select_cluster(ssh="core@b.invalid:2201")).isdisjoint(
         list_records(select_cluster(ssh="b.invalid:2202"))
     )
     assert select_cluster(ssh="core@b.invalid:22").name == select_cluster(ssh="b.invalid").name == "b.invalid"
 
 
-def test_clusters_whose_names_differ_in_non_ascii_characters_share_no_backups_or_saved_hosts(
-    home: Path,
-) -> None:
+def test_clusters_whose_names_differ_in_non_ascii_characters_share_no_backups_or_saved_hosts(home):
     write_clusters_toml(home, '[clusters."生产"]\n[clusters."测试"]\n')
     assert list_records(select_cluster(cluster="生产")).isdisjoint(
         list_records(select_cluster(cluster="测试"))
     )
 
 
-def test_current_context_is_pinned_when_the_cluster_is_opened(home: Path) -> None:
+def test_current_context_is_pinned_when_the_cluster_is_opened(home):
     assert select_cluster().context == "prod"
     write_clusters_toml(home, '[clusters.any]\nkubeconfig = ""')
     assert select_cluster().context == "prod"
 
 
-def test_hosts_saved_for_another_api_server_are_not_loaded(home: Path) -> None:
+def test_hosts_saved_for_another_api_server_are_not_loaded(home):
     write_clusters_toml(home, '[clusters.any]\nkubeconfig = ""')
     save_hosts(select_cluster())
     assert load_saved_hosts(select_cluster())
@@ -189,13 +180,13 @@ def test_hosts_saved_for_another_api_server_are_not_loaded(home: Path) -> None:
 
 
 @pytest.mark.parametrize("server", ["https://localhost:6443", ""])
-def test_saved_hosts_are_not_loaded_when_the_server_address_is_ambiguous(home: Path, server: str) -> None:
+def test_saved_hosts_are_not_loaded_when_the_server_address_is_ambiguous(home, server):
     config = select_cluster(kubeconfig=write_kubeconfig(home / "a", "admin", server))
     save_hosts(config)
     assert not load_saved_hosts(config)
 
 
-def test_cluster_flag_still_accepts_the_old_name_of_a_cluster(home: Path) -> None:
+def test_cluster_flag_still_accepts_the_old_name_of_a_cluster(home):
     kubeconfig = write_kubeconfig(home / "a", "admin", "https://192.0.2.1:6443")
     assert select_cluster(kubeconfig=kubeconfig, cluster="192.0.2.1") == select_cluster(kubeconfig=kubeconfig)
 
@@ -213,9 +204,7 @@ stores = [{{ name = "nas", kind = "directory", path = "{home}/nas", keep = {{ mo
 
 
 @pytest.mark.parametrize("keep", [None, RetentionRule(count=2)])
-def test_cluster_selected_by_flags_does_not_inherit_configured_retention_or_stores(
-    home: Path, keep: RetentionRule | None
-) -> None:
+def test_cluster_selected_by_flags_does_not_inherit_configured_retention_or_stores(home, keep):
     write_clusters_toml(home, CONFIG_WITH_RETENTION.format(home=home))
     routes = {
         "prod.invalid": select_cluster(kubeconfig=str(home / "prod")),
@@ -232,14 +221,14 @@ def test_cluster_selected_by_flags_does_not_inherit_configured_retention_or_stor
     assert get_backups_directory("prod.invalid") in select_cluster(cluster="live").former_directories
 
 
-def test_context_and_kubeconfig_flags_keep_separate_backup_directories(home: Path) -> None:
+def test_context_and_kubeconfig_flags_keep_separate_backup_directories(home):
     renamed, unchanged = select_cluster(context="prod"), select_cluster(kubeconfig=str(home / "prod"))
     assert unchanged.backups.directory == get_backups_directory("prod.invalid") != renamed.backups.directory
     assert unchanged.backups.directory in renamed.former_directories
     assert renamed.backups.directory in unchanged.former_directories
 
 
-def test_cluster_selected_by_flags_ignores_the_configured_host_settings(home: Path) -> None:
+def test_cluster_selected_by_flags_ignores_the_configured_host_settings(home):
     unconfigured = select_cluster(kubeconfig=str(home / "prod"))
     save_hosts(unconfigured)
     write_clusters_toml(home, CONFIG_WITH_RETENTION.format(home=home))
@@ -251,9 +240,7 @@ def test_cluster_selected_by_flags_ignores_the_configured_host_settings(home: Pa
     assert switch_to("prod").reach == "ssh"
 
 
-def test_cluster_is_renamed_and_remembers_its_old_name_if_a_configured_cluster_has_that_name(
-    home: Path,
-) -> None:
+def test_cluster_is_renamed_and_remembers_its_old_name_if_a_configured_cluster_has_that_name(home):
     write_clusters_toml(home, '[clusters."prod.invalid"]\nhosts = ["m1.invalid"]\n[clusters.test]\n')
     config = select_cluster(kubeconfig=str(home / "prod"), cluster="prod.invalid")
     assert config.name != "prod.invalid" and "prod.invalid" in config.former_names

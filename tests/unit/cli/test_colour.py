@@ -10,7 +10,6 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import redirect_stderr, redirect_stdout, suppress
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -60,7 +59,7 @@ def run_on_pty(*args: str, **variables: str) -> str:
         return output.result(WAIT_TIMEOUT)
 
 
-def test_verify_on_a_pty_is_coloured_unless_colour_is_turned_off_or_json_is_printed(tmp_path: Path) -> None:
+def test_verify_on_a_pty_is_coloured_unless_colour_is_turned_off_or_json_is_printed(tmp_path):
     directory = write_local_copy(tmp_path, STAMP, RECORDED_VERSIONS[0]).file_set.directory
     coloured = run_on_pty("verify", directory, NO_COLOR="")
     assert "✓" in find_text_in_tone(coloured, Tone.GOOD)
@@ -71,13 +70,13 @@ def test_verify_on_a_pty_is_coloured_unless_colour_is_turned_off_or_json_is_prin
 
 
 @pytest.mark.parametrize("args", [("nonsense\x1b[2J",), ("verify", "/no/such\x1b[2J")])
-def test_error_on_a_pty_has_a_red_prefix_and_no_foreign_control_sequence(args: tuple[str, ...]) -> None:
+def test_error_on_a_pty_has_a_red_prefix_and_no_foreign_control_sequence(args):
     output = run_on_pty(*args)
     assert find_text_in_tone(output, Tone.BAD) == ["etcdtui:"]
     assert "\x1b" not in COLOUR_PATTERN.sub("", output)
 
 
-def test_colour_changes_neither_the_text_nor_its_wrapping_and_never_outlasts_the_line() -> None:
+def test_colour_changes_neither_the_text_nor_its_wrapping_and_never_outlasts_the_line():
     generator = random.Random(36)
     for _ in range(300):
         spans = [
@@ -97,7 +96,7 @@ def test_colour_changes_neither_the_text_nor_its_wrapping_and_never_outlasts_the
         assert wrap_for_terminal(line, io.StringIO()) == "".join(text for text, _ in spans)
 
 
-def test_status_takes_its_colours_from_the_severity_and_not_from_the_words() -> None:
+def test_status_takes_its_colours_from_the_severity_and_not_from_the_words():
     view = make_healthy_view()
     finding = Finding(FindingCode.QUORUM_SLOW, "slow", Severity.CRITICAL, "✓ HEALTHY \x1b[32m", "", "Act.")
     lines = format_status(view, assess_cluster_health(view), (finding,))
@@ -108,9 +107,7 @@ def test_status_takes_its_colours_from_the_severity_and_not_from_the_words() -> 
     assert find_text_in_tone(output, Tone.GOOD).count("healthy") == 3
 
 
-def test_plan_and_run_show_warnings_failures_and_results_in_their_colours(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_plan_and_run_show_warnings_failures_and_results_in_their_colours(monkeypatch):
     step = make_job_step()
     procedure = replace(make_procedure(step), warning="Careful")
     monkeypatch.setattr("sys.stdout", terminal := FakeTerminal())

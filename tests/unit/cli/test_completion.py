@@ -27,7 +27,7 @@ _shtab_etcdtui; echo "${COMPREPLY[@]}"
         ("demo --er", ""),
     ],
 )
-def test_bash_completes_commands_options_and_help_topics(typed: str, offered: str, capsys) -> None:
+def test_bash_completes_commands_options_and_help_topics(typed, offered, capsys):
     assert main(["completion", "bash"]) == 0
     argv = ["bash", "-c", COMPLETION_SCRIPT, "bash", *typed.split()]
     script = capsys.readouterr().out
@@ -37,7 +37,7 @@ def test_bash_completes_commands_options_and_help_topics(typed: str, offered: st
     assert completed.stdout.strip() == offered
 
 
-def test_zsh_completion_script_is_generated(capsys) -> None:
+def test_zsh_completion_script_is_generated(capsys):
     assert main(["completion", "zsh"]) == 0
     script = capsys.readouterr().out
     assert script.startswith("#compdef etcdtui") and "--second-node" in script

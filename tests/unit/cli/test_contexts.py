@@ -52,9 +52,7 @@ def list_names(contexts: Contexts) -> list[str]:
     return [f"{entry.name}{'*' * entry.current}" for entry in contexts.list_entries()[0]]
 
 
-def test_configured_clusters_are_listed_before_kubeconfig_contexts_and_all_names_are_unique(
-    home: Path,
-) -> None:
+def test_configured_clusters_are_listed_before_kubeconfig_contexts_and_all_names_are_unique(home):
     configure(home, '[clusters.prod]\nhosts = ["a.invalid"]\n[clusters.two]\nhosts = ["b.invalid"]\n')
     contexts = make_contexts()
     assert list_names(contexts) == ["prod*", "two", "one", "context/two"]
@@ -62,7 +60,7 @@ def test_configured_clusters_are_listed_before_kubeconfig_contexts_and_all_names
     assert list_names(contexts) == ["prod", "two", "one", "context/two*"]
 
 
-def test_ssh_and_context_flags_apply_only_to_the_cluster_opened_at_startup() -> None:
+def test_ssh_and_context_flags_apply_only_to_the_cluster_opened_at_startup():
     contexts = make_contexts(ssh="core@a.invalid", context="one")
     other = switch_context(contexts, "two")
     assert (other.name, other.hosts, other.context, other.read_only) == ("two.invalid", (), "two", False)
@@ -70,19 +68,19 @@ def test_ssh_and_context_flags_apply_only_to_the_cluster_opened_at_startup() -> 
     assert (back.hosts[0].address, back.context) == ("a.invalid", "one")
 
 
-def test_read_only_flag_applies_to_every_cluster(home: Path) -> None:
+def test_read_only_flag_applies_to_every_cluster(home):
     configure(home, '[clusters.a]\nhosts = ["a.invalid"]\n[clusters.b]\nhosts = ["b.invalid"]\n')
     contexts = make_contexts(read_only=True)
     assert all(switch_context(contexts, name).read_only for name in ("b", "one", "a"))
 
 
-def test_context_of_a_read_only_cluster_is_read_only(home: Path) -> None:
+def test_context_of_a_read_only_cluster_is_read_only(home):
     configure(home, f'[clusters.prod]\nkubeconfig = "{home}/kubeconfig"\nread_only = true\n')
     contexts = make_contexts()
     assert switch_context(contexts, "one").read_only and not switch_context(contexts, "two").read_only
 
 
-def test_context_of_a_configured_cluster_opens_that_cluster_with_the_contexts_login(home: Path) -> None:
+def test_context_of_a_configured_cluster_opens_that_cluster_with_the_contexts_login(home):
     write_kubeconfig(home / "other", {"admin": SERVERS["two"]}, current="admin")
     configure(home, f'[clusters.prod]\nkubeconfig = "{home}/other"\ncolour = "red"\nhosts = ["a.invalid"]\n')
     contexts = make_contexts()
@@ -96,15 +94,13 @@ def test_context_of_a_configured_cluster_opens_that_cluster_with_the_contexts_lo
 @pytest.mark.parametrize(
     ("server", "pin"), [(SERVERS["one"], ""), ("https://localhost:1", 'context = "one"')]
 )
-def test_context_gets_no_configured_hosts_when_its_cluster_is_ambiguous(
-    home: Path, server: str, pin: str
-) -> None:
+def test_context_gets_no_configured_hosts_when_its_cluster_is_ambiguous(home, server, pin):
     write_kubeconfig(home / "kubeconfig", SERVERS | {"one": server})
     configure(home, f'[clusters.prod]\nkubeconfig = "{home}/kubeconfig"\nhosts = ["a.invalid"]\n{pin}')
     assert switch_context(make_contexts(), "one").hosts == ()
 
 
-def test_context_is_renamed_when_a_configured_cluster_has_its_name(home: Path) -> None:
+def test_context_is_renamed_when_a_configured_cluster_has_its_name(home):
     configure(home, '[clusters."two.invalid"]\nhosts = ["a.invalid"]\n')
     contexts = make_contexts()
     configured, context = switch_context(contexts, "two.invalid"), switch_context(contexts, "two")
@@ -112,7 +108,7 @@ def test_context_is_renamed_when_a_configured_cluster_has_its_name(home: Path) -
     assert context.backups.directory != configured.backups.directory and not context.hosts
 
 
-def test_returning_to_the_initial_hosts_is_refused_if_their_api_server_changed(home: Path) -> None:
+def test_returning_to_the_initial_hosts_is_refused_if_their_api_server_changed(home):
     contexts = make_contexts(ssh="core@a.invalid", kubeconfig=str(home / "kubeconfig"))
     switch_context(contexts, "two")
     write_kubeconfig(home / "kubeconfig", SERVERS | {"one": SERVERS["two"]})
@@ -121,7 +117,7 @@ def test_returning_to_the_initial_hosts_is_refused_if_their_api_server_changed(h
 
 
 @pytest.mark.parametrize("name", ["serverless", "on", "unknown"])
-def test_context_that_is_unknown_or_has_no_server_is_refused(home: Path, name: str) -> None:
+def test_context_that_is_unknown_or_has_no_server_is_refused(home, name):
     write_kubeconfig(home / "kubeconfig", SERVERS | {"serverless": ""})
     contexts = make_contexts()
     with pytest.raises(ConfigError):
@@ -129,7 +125,7 @@ def test_context_that_is_unknown_or_has_no_server_is_refused(home: Path, name: s
     assert contexts.current == "one.invalid"
 
 
-def test_initial_cluster_keeps_its_context_when_the_current_context_changes(home: Path) -> None:
+def test_initial_cluster_keeps_its_context_when_the_current_context_changes(home):
     contexts = make_contexts()
     switch_context(contexts, "two")
     write_kubeconfig(home / "kubeconfig", SERVERS, current="two")
@@ -138,9 +134,7 @@ def test_initial_cluster_keeps_its_context_when_the_current_context_changes(home
 
 
 @parametrize_by_tier("text", ["token: [secret", "- secret", "contexts: [secret]", "[" * 5000], quick=range(3))
-def test_broken_config_files_are_reported_without_their_content_and_other_clusters_are_listed(
-    home: Path, text: str
-) -> None:
+def test_broken_config_files_are_reported_without_their_content_and_other_clusters_are_listed(home, text):
     configure(home, "[")
     (home / "kubeconfig").write_text(text)
     entries, problems = make_contexts(ssh="core@a.invalid").list_entries()

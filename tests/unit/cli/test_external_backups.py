@@ -88,7 +88,7 @@ def run_verify(capsys: Capture, *args: object) -> tuple[int, dict[str, Any]]:
     return code, json.loads(capsys.readouterr().out)
 
 
-def test_verify_of_a_volume_reads_every_directory_and_archive(tmp_path: Path, capsys: Capture) -> None:
+def test_verify_of_a_volume_reads_every_directory_and_archive(tmp_path, capsys):
     write_files(tmp_path / "2026" / "09" / "20", PAIR)
     write_files(tmp_path / "lost+found", {SNAPSHOT: b""})
     (tmp_path / "latest").symlink_to("2026/09/20")
@@ -102,16 +102,14 @@ def test_verify_of_a_volume_reads_every_directory_and_archive(tmp_path: Path, ca
     )
 
 
-def test_volume_with_an_encrypted_backup_is_not_reported_as_good(tmp_path: Path, capsys: Capture) -> None:
+def test_volume_with_an_encrypted_backup_is_not_reported_as_good(tmp_path, capsys):
     write_files(tmp_path / "a", {f"{name}.age": b"age" for name in PAIR})
     write_files(tmp_path / "b", PAIR)
     code, report = run_verify(capsys, tmp_path)
     assert (code, [file["good"] for file in report["files"]]) == (2, [None, None, True, True])
 
 
-def test_archive_with_oversized_headers_fails_verification(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: Capture
-) -> None:
+def test_archive_with_oversized_headers_fails_verification(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr("etcdtui.etcd.snapshot.resources_archive.MAX_UNPACKED_BYTES", 1 << 20)
     assert run_verify(capsys, write_archive(tmp_path / "large.tgz", {**PAIR, "wal": bytes(2 << 20)}))[0] == 0
     assert (
@@ -120,7 +118,7 @@ def test_archive_with_oversized_headers_fails_verification(
     )
 
 
-def test_last_line_of_verify_gives_the_overall_result_for_all_files(tmp_path: Path, capsys: Capture) -> None:
+def test_last_line_of_verify_gives_the_overall_result_for_all_files(tmp_path, capsys):
     write_files(tmp_path / "b", PAIR)
     assert main.main(["verify", str(tmp_path)]) == 0
     assert capsys.readouterr().out.splitlines()[-1].startswith("Good: 2 files")
@@ -132,22 +130,20 @@ def test_last_line_of_verify_gives_the_overall_result_for_all_files(tmp_path: Pa
 
 @pytest.mark.parametrize("name", ["night.tar.gz", "night.tgz", "night.tar"])
 @parametrize_by_tier("under", ["", "./", "home/core/backup/"], quick=[0, 2])
-def test_archive_with_a_snapshot_and_its_resources_passes_verification(
-    name: str, under: str, tmp_path: Path, capsys: Capture
-) -> None:
+def test_archive_with_a_snapshot_and_its_resources_passes_verification(name, under, tmp_path, capsys):
     code, report = run_verify(capsys, "--contents", write_archive(tmp_path / name, PAIR, under=under))
     assert code == 0 and [file["good"] for file in report["files"]] == [True, True]
     assert report["files"][0]["contents"]["keys"] == 74
 
 
-def test_truncated_or_incomplete_archive_fails_verification(tmp_path: Path, capsys: Capture) -> None:
+def test_truncated_or_incomplete_archive_fails_verification(tmp_path, capsys):
     whole = write_archive(tmp_path / "night.tar.gz", PAIR).read_bytes()
     for length in (len(whole) // 2, len(whole) - 4):
         assert run_verify(capsys, write_snapshot_file(tmp_path, whole[:length], "cut.tar.gz"))[0] == 1
     assert run_verify(capsys, write_archive(tmp_path / "half.tar.gz", {SNAPSHOT: GOOD}))[0] == 1
 
 
-def test_resources_file_with_another_name_is_still_verified(tmp_path: Path, capsys: Capture) -> None:
+def test_resources_file_with_another_name_is_still_verified(tmp_path, capsys):
     assert (
         run_verify(
             capsys, write_snapshot_file(tmp_path, make_reproducible_resources_archive(), "resources.tar.gz")
@@ -169,9 +165,7 @@ def test_resources_file_with_another_name_is_still_verified(tmp_path: Path, caps
         ([make_tar_entry(str(number)) for number in range(50)], Refusal.OVER_LIMIT),
     ],
 )
-def test_unsafe_or_oversized_archive_is_refused(
-    more: list[tarfile.TarInfo], code: Refusal, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_unsafe_or_oversized_archive_is_refused(more, code, tmp_path, monkeypatch):
     monkeypatch.setattr(archive, "MAX_ARCHIVE_FILES", 50)
     path = write_archive(tmp_path / "night.tar.gz", PAIR, *more)
     with pytest.raises(NotAllowed) as refused:
@@ -181,7 +175,7 @@ def test_unsafe_or_oversized_archive_is_refused(
     assert os.listdir(tmp_path) == [path.name]
 
 
-def test_huge_archive_entry_is_refused_by_its_header(tmp_path: Path) -> None:
+def test_huge_archive_entry_is_refused_by_its_header(tmp_path):
     huge = make_tar_entry("db")
     huge.size = archive.MAX_UNPACKED_BYTES + 1
     with pytest.raises(NotAllowed) as refused:
@@ -193,7 +187,7 @@ def test_huge_archive_entry_is_refused_by_its_header(tmp_path: Path) -> None:
     assert refused.value.code is Refusal.OVER_LIMIT
 
 
-def test_only_requested_files_are_unpacked_with_private_permissions(tmp_path: Path) -> None:
+def test_only_requested_files_are_unpacked_with_private_permissions(tmp_path):
     path = write_archive(
         tmp_path / "night.tar", PAIR, make_tar_entry("latest", tarfile.SYMTYPE, "night"), under=""
     )
@@ -202,9 +196,7 @@ def test_only_requested_files_are_unpacked_with_private_permissions(tmp_path: Pa
     assert modes == {directory.name: 0o700, SNAPSHOT: 0o600}
 
 
-def test_verify_finds_a_backup_by_timestamp_in_a_directory_of_any_name(
-    tmp_path: Path, capsys: Capture
-) -> None:
+def test_verify_finds_a_backup_by_timestamp_in_a_directory_of_any_name(tmp_path, capsys):
     host = '[[clusters.prod.hosts]]\nname = "m1"\naddress = "h"\n'
     config = write_snapshot_file(
         tmp_path, f'[clusters.prod.backups]\ndirectory = "{tmp_path}"\n{host}'.encode(), "c.toml"
@@ -226,8 +218,8 @@ def test_verify_finds_a_backup_by_timestamp_in_a_directory_of_any_name(
     ],
 )
 def test_raw_database_copy_is_reported_as_neither_good_nor_bad_but_restorable(
-    content: bytes, kind: str, tmp_path: Path, capsys: Capture
-) -> None:
+    content, kind, tmp_path, capsys
+):
     write_files(tmp_path / "member" / "snap", {"db": content})
     code, report = run_verify(capsys, "--contents", tmp_path)
     (file,) = report["files"]
@@ -252,9 +244,7 @@ def test_raw_database_copy_is_reported_as_neither_good_nor_bad_but_restorable(
     ],
     ids=lambda value: value if isinstance(value, str) else str(len(value)),
 )
-def test_truncated_snapshot_or_damaged_database_copy_fails_verification(
-    name: str, content: bytes, tmp_path: Path, capsys: Capture
-) -> None:
+def test_truncated_snapshot_or_damaged_database_copy_fails_verification(name, content, tmp_path, capsys):
     code, report = run_verify(capsys, write_snapshot_file(tmp_path, content, name))
     assert code == 1 and "--skip-hash-check" not in report["verdict"]
 
@@ -280,7 +270,7 @@ def adopt_and_check(path: Path, tmp_path: Path) -> Backup:
 @pytest.mark.parametrize(
     "target", ["volume", "volume/night", f"volume/night/{SNAPSHOT}", f"volume/night/{RESOURCES}", "n.tgz"]
 )
-def test_restore_accepts_a_directory_a_file_or_an_archive(target: str, tmp_path: Path) -> None:
+def test_restore_accepts_a_directory_a_file_or_an_archive(target, tmp_path):
     night = write_files(tmp_path / "volume" / "night", PAIR)
     write_archive(tmp_path / "n.tgz", PAIR)
     backup = adopt_and_check(tmp_path / target, tmp_path)
@@ -290,9 +280,7 @@ def test_restore_accepts_a_directory_a_file_or_an_archive(target: str, tmp_path:
 
 @pytest.mark.parametrize("resources_name", [RESOURCES, "static_kuberesources_1.tar.gz"])
 @pytest.mark.parametrize("target", ["left", "left/db", "left.tar"])
-def test_restore_accepts_a_database_copy_as_possibly_dirty(
-    resources_name: str, target: str, tmp_path: Path
-) -> None:
+def test_restore_accepts_a_database_copy_as_possibly_dirty(resources_name, target, tmp_path):
     write_files(
         tmp_path / "left",
         files := {"db": DATABASE_COPY, resources_name: make_reproducible_resources_archive()},
@@ -302,7 +290,7 @@ def test_restore_accepts_a_database_copy_as_possibly_dirty(
     assert backup.dirty and backup.revision == 9
 
 
-def test_restore_refuses_a_directory_that_differs_from_its_manifest(tmp_path: Path) -> None:
+def test_restore_refuses_a_directory_that_differs_from_its_manifest(tmp_path):
     directory = Path(write_local_copy(tmp_path, STAMP, "3.5.1").file_set.directory)
     assert adopt_and_check(directory, tmp_path).stamp == STAMP
     (directory / SNAPSHOT).write_bytes(REAL_SNAPSHOTS["3.4.23"])
@@ -323,7 +311,7 @@ def test_restore_refuses_a_directory_that_differs_from_its_manifest(tmp_path: Pa
         (PAIR, Refusal.OTHER_CLUSTER),
     ],
 )
-def test_refused_backup_leaves_no_copy_behind(files: dict[str, bytes], code: Refusal, tmp_path: Path) -> None:
+def test_refused_backup_leaves_no_copy_behind(files, code, tmp_path):
     view = make_healthy_view() if code is Refusal.OTHER_CLUSTER else make_matching_view(tmp_path)
     with pytest.raises(NotAllowed) as refused:
         adopt_backup(str(write_files(tmp_path / "night", files)), view, tmp_path / "home")
@@ -332,9 +320,7 @@ def test_refused_backup_leaves_no_copy_behind(files: dict[str, bytes], code: Ref
 
 
 @pytest.mark.parametrize("name", ["2026-09-21/" + SNAPSHOT, "a/b/c/d/e/f/" + SNAPSHOT, "n.tar.gz", "old.db"])
-def test_good_backup_at_the_top_of_a_volume_does_not_hide_a_damaged_backup(
-    name: str, tmp_path: Path, capsys: Capture
-) -> None:
+def test_good_backup_at_the_top_of_a_volume_does_not_hide_a_damaged_backup(name, tmp_path, capsys):
     damaged = write_files(tmp_path / "volume", PAIR) / name
     damaged.parent.mkdir(parents=True, exist_ok=True)
     damaged.write_bytes(make_reproducible_resources_archive()[:-9] if name.endswith(".gz") else GOOD[:-1])
@@ -343,9 +329,7 @@ def test_good_backup_at_the_top_of_a_volume_does_not_hide_a_damaged_backup(
 
 
 @pytest.mark.parametrize("name", [f"snapshot_{LATER}.db.age", "inner.tar.gz", "etcd.db.gz"])
-def test_unreadable_file_in_an_archive_is_reported_as_neither_good_nor_bad(
-    name: str, tmp_path: Path, capsys: Capture
-) -> None:
+def test_unreadable_file_in_an_archive_is_reported_as_neither_good_nor_bad(name, tmp_path, capsys):
     path = write_archive(
         write_files(tmp_path / "volume", PAIR) / "n.tar.gz", {name: make_reproducible_resources_archive()}
     )
@@ -355,22 +339,20 @@ def test_unreadable_file_in_an_archive_is_reported_as_neither_good_nor_bad(
         assert report["files"][-1]["file"] == str(path / "night" / name)
 
 
-def test_encrypted_file_is_ignored_only_if_its_decrypted_copy_is_present(
-    tmp_path: Path, capsys: Capture
-) -> None:
+def test_encrypted_file_is_ignored_only_if_its_decrypted_copy_is_present(tmp_path, capsys):
     assert run_verify(capsys, write_files(tmp_path / "a", {**PAIR, f"{SNAPSHOT}.age": b"age"}))[0] == 0
     assert (
         run_verify(capsys, write_files(tmp_path / "b", {**PAIR, f"snapshot_{LATER}.db.age": b"age"}))[0] == 2
     )
 
 
-def test_restore_refuses_an_archive_of_encrypted_files(tmp_path: Path) -> None:
+def test_restore_refuses_an_archive_of_encrypted_files(tmp_path):
     with pytest.raises(NotAllowed) as refused:
         adopt_and_check(write_archive(tmp_path / "n.tgz", {f"{name}.age": b"age" for name in PAIR}), tmp_path)
     assert refused.value.code is Refusal.ENCRYPTED
 
 
-def test_rehearse_reports_each_bad_archive_and_continues(tmp_path: Path, capsys: Capture) -> None:
+def test_rehearse_reports_each_bad_archive_and_continues(tmp_path, capsys):
     volume, metrics = (
         write_files(tmp_path / "volume", {"a.tgz": make_reproducible_resources_archive()[:-9]}),
         tmp_path / "m.prom",
@@ -389,9 +371,7 @@ def test_rehearse_reports_each_bad_archive_and_continues(tmp_path: Path, capsys:
 @pytest.mark.parametrize(
     "content", [DATABASE_COPY, make_database_file(GOOD, 40, 39)], ids=["copy", "copy-or-cut"]
 )
-def test_imported_database_copy_is_still_flagged_as_a_database_copy(
-    content: bytes, tmp_path: Path, capsys: Capture
-) -> None:
+def test_imported_database_copy_is_still_flagged_as_a_database_copy(content, tmp_path, capsys):
     backup = adopt_and_check(
         write_files(tmp_path / "left", {"db": content, RESOURCES: make_reproducible_resources_archive()}),
         tmp_path,
@@ -405,9 +385,7 @@ def test_imported_database_copy_is_still_flagged_as_a_database_copy(
 
 
 @pytest.mark.parametrize("origin", [Origin.THIS, Origin.BEFORE_RESTORE])
-def test_imported_backup_gets_the_cluster_id_only_if_taken_after_the_last_restore(
-    origin: Origin, tmp_path: Path
-) -> None:
+def test_imported_backup_gets_the_cluster_id_only_if_taken_after_the_last_restore(origin, tmp_path):
     view = make_matching_view(tmp_path)
     listed = view.members.value
     assert listed is not None
@@ -420,7 +398,7 @@ def test_imported_backup_gets_the_cluster_id_only_if_taken_after_the_last_restor
     assert identify_origin(backup.manifest, get_cluster_identity(view)).origin is origin
 
 
-def test_importing_a_backup_overwrites_no_existing_file(tmp_path: Path) -> None:
+def test_importing_a_backup_overwrites_no_existing_file(tmp_path):
     night, view = write_files(tmp_path / "night", PAIR), make_matching_view(tmp_path)
     _, directory = adopt_backup(str(night), view, tmp_path / "home")
     for other in (directory / SNAPSHOT, write_files(tmp_path / "second", {}) / directory.name):
@@ -430,9 +408,7 @@ def test_importing_a_backup_overwrites_no_existing_file(tmp_path: Path) -> None:
         assert other.read_bytes() == b"other"
 
 
-def test_importing_a_backup_on_a_full_disk_leaves_no_copy(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_importing_a_backup_on_a_full_disk_leaves_no_copy(tmp_path, monkeypatch):
     night, view = write_files(tmp_path / "night", PAIR), make_matching_view(tmp_path)
     monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((0,) * 10))
     with pytest.raises(LocalFileError) as fault:

@@ -33,15 +33,15 @@ def print_last_line(directory: Path, status: int, *, as_json: bool = False) -> s
     return out.getvalue().splitlines()[-1]
 
 
-def test_last_line_starts_with_done_when_no_step_failed(tmp_path: Path) -> None:
+def test_last_line_starts_with_done_when_no_step_failed(tmp_path):
     assert print_last_line(tmp_path, 0) == "done      All vote."
 
 
-def test_last_line_names_a_failed_step_that_was_skipped(tmp_path: Path) -> None:
+def test_last_line_names_a_failed_step_that_was_skipped(tmp_path):
     assert print_last_line(tmp_path, 1) == "partly    Not done: “Do the long thing”. All vote."
 
 
-def test_final_json_event_is_done_and_names_the_skipped_step(tmp_path: Path) -> None:
+def test_final_json_event_is_done_and_names_the_skipped_step(tmp_path):
     last = json.loads(print_last_line(tmp_path, 1, as_json=True))
     assert last["left"] == "1 step skipped"
     assert (last["ending"], last["sentence"]) == ("done", "Not done: “Do the long thing”. All vote.")

@@ -43,7 +43,7 @@ def define_classes() -> tuple[type, type]:
 
 
 @pytest.mark.skipif(sys.version_info >= (3, 13), reason="newer versions are left alone")
-def test_only_the_methods_that_are_called_get_compiled_and_only_once(compiled_names: list[str]) -> None:
+def test_only_the_methods_that_are_called_get_compiled_and_only_once(compiled_names):
     parent, _ = define_classes()
     assert compiled_names == []
     placeholder = parent.__init__
@@ -52,7 +52,7 @@ def test_only_the_methods_that_are_called_get_compiled_and_only_once(compiled_na
     assert parent.__init__ is not placeholder
 
 
-def test_deferred_methods_compare_hash_freeze_and_print_as_usual() -> None:
+def test_deferred_methods_compare_hash_freeze_and_print_as_usual():
     parent, _ = define_classes()
     value = parent(instance=1, kwargs="a")
     assert repr(value).endswith("Parent(instance=1, args=(), kwargs='a')")
@@ -67,6 +67,6 @@ def test_deferred_methods_compare_hash_freeze_and_print_as_usual() -> None:
         parent()
 
 
-def test_first_call_through_a_subclass_leaves_its_own_method_in_place() -> None:
+def test_first_call_through_a_subclass_leaves_its_own_method_in_place():
     parent, child = define_classes()
     assert (child().instance, child().instance, parent(1).instance) == (7, 7, 1)

@@ -15,7 +15,7 @@ from etcdtui.cli.main import COMMANDS, build_parser, main
 log = logging.getLogger("etcdtui.tested")
 
 
-def test_every_command_accepts_log_file_before_or_after_its_name(tmp_path: Path) -> None:
+def test_every_command_accepts_log_file_before_or_after_its_name(tmp_path):
     parser = build_parser()
     assert all("--log-file" in parser.commands[name]._option_string_actions for name in COMMANDS)
     for args in (["--log-file", "x"], ["--log-file", "x", "status"], ["status", "--log-file", "x"]):
@@ -24,7 +24,7 @@ def test_every_command_accepts_log_file_before_or_after_its_name(tmp_path: Path)
     assert "exit code 64" in (tmp_path / "log").read_text()
 
 
-def test_log_file_from_the_environment_is_made_private_and_appended_to(tmp_path, monkeypatch) -> None:
+def test_log_file_from_the_environment_is_made_private_and_appended_to(tmp_path, monkeypatch):
     (file := tmp_path / "log").write_text("earlier\n")
     file.chmod(0o644)
     monkeypatch.setenv("ETCDTUI_LOG_FILE", str(file))
@@ -34,13 +34,13 @@ def test_log_file_from_the_environment_is_made_private_and_appended_to(tmp_path,
 
 
 @pytest.mark.parametrize("name", ["no/folder", "."])
-def test_unwritable_log_path_is_refused_before_the_command_runs(name, tmp_path, capsys) -> None:
+def test_unwritable_log_path_is_refused_before_the_command_runs(name, tmp_path, capsys):
     assert main(["help", "--log-file", str(tmp_path / name)]) == 64
     output = capsys.readouterr()
     assert not output.out and "--log-file" in output.err and "Traceback" not in output.err
 
 
-def test_later_logging_failure_is_reported_only_once(tmp_path, monkeypatch, capsys) -> None:
+def test_later_logging_failure_is_reported_only_once(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(log_file, "MAX_LOG_BYTES", 200)
     (directory := tmp_path / "logs").mkdir()
     with log_to_file(directory / "log", []):
@@ -50,7 +50,7 @@ def test_later_logging_failure_is_reported_only_once(tmp_path, monkeypatch, caps
     assert len(capsys.readouterr().err.splitlines()) == 1
 
 
-def test_log_rotates_between_two_private_files_of_limited_size(tmp_path, monkeypatch) -> None:
+def test_log_rotates_between_two_private_files_of_limited_size(tmp_path, monkeypatch):
     monkeypatch.setattr(log_file, "MAX_LOG_BYTES", 2000)
     with log_to_file(tmp_path / "log", []):
         for number in range(500):
@@ -60,7 +60,7 @@ def test_log_rotates_between_two_private_files_of_limited_size(tmp_path, monkeyp
     assert "line-499" in files[0].read_text()
 
 
-def test_repeated_messages_are_dropped_and_changes_are_logged(tmp_path) -> None:
+def test_repeated_messages_are_dropped_and_changes_are_logged(tmp_path):
     with log_to_file(tmp_path / "log", []):
         for state in ("up", "down", "up"):
             for took in range(100):
@@ -71,7 +71,7 @@ def test_repeated_messages_are_dropped_and_changes_are_logged(tmp_path) -> None:
 
 
 @pytest.mark.logs_exception("ValueError")
-def test_thread_crash_is_logged_without_the_text_of_a_third_party_error(tmp_path, monkeypatch) -> None:
+def test_thread_crash_is_logged_without_the_text_of_a_third_party_error(tmp_path, monkeypatch):
     monkeypatch.setattr(threading, "excepthook", lambda hook_args: None)
     quoted = "hunter2"
 
@@ -98,7 +98,7 @@ def test_thread_crash_is_logged_without_the_text_of_a_third_party_error(tmp_path
         "-----BEGIN OPENSSH PRIVATE KEY-----\n{}\n-----END OPENSSH PRIVATE KEY-----",
     ],
 )
-def test_secret_in_a_message_or_an_error_is_redacted(text: str, tmp_path) -> None:
+def test_secret_in_a_message_or_an_error_is_redacted(text, tmp_path):
     with log_to_file(tmp_path / "log", []):
         log.info("%s", text.format("hunter2"), exc_info=OSError(text.format("hunter2")))
     written = (tmp_path / "log").read_text()

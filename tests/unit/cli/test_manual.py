@@ -21,14 +21,7 @@ from etcdtui.drill.drill_text import format_drill_list
 from etcdtui.errors import ConfigError
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.lab.__main__ import build_lab_parser
-from etcdtui.manual.pages import (
-    FORMER_TOPICS,
-    PAGES_DIRECTORY,
-    TOPIC_GROUPS,
-    ManualPage,
-    find_page,
-    list_pages,
-)
+from etcdtui.manual.pages import FORMER_TOPICS, PAGES_DIRECTORY, TOPIC_GROUPS, find_page, list_pages
 from etcdtui.model.backups.manifest import manifest_to_json
 from etcdtui.model.cluster.health import MemberState, assess_cluster_health
 from etcdtui.model.findings.alerts import Alert
@@ -82,11 +75,11 @@ def extract_section(text: str, title: str) -> str:
 # -- format and links
 
 
-def test_index_lists_every_page_file_once() -> None:
+def test_index_lists_every_page_file_once():
     assert sorted(page.topic for page in PAGES) == sorted(path.stem for path in PAGES_DIRECTORY.glob("*.md"))
 
 
-def test_readme_is_short_and_lists_the_pages_like_the_index() -> None:
+def test_readme_is_short_and_lists_the_pages_like_the_index():
     text = README.read_text(encoding="utf-8")
     assert len(text.splitlines()) <= 150
     rows = re.findall(r"^\| *([^|]*?) *\| \[\w+\]\(etcdtui/manual/(\w+)\.md\)", text, re.MULTILINE)
@@ -98,14 +91,14 @@ def test_readme_is_short_and_lists_the_pages_like_the_index() -> None:
 
 
 @for_every_page
-def test_page_has_a_title_and_fits_in_80_columns(page: ManualPage) -> None:
+def test_page_has_a_title_and_fits_in_80_columns(page):
     text = page.text
     assert text.startswith("# ") and text.endswith("\n")
     assert [line for line in text.splitlines() if len(line) > MAX_PAGE_COLUMNS] == []
 
 
 @for_every_file
-def test_relative_links_point_to_existing_files_and_headings(file: Path) -> None:
+def test_relative_links_point_to_existing_files_and_headings(file):
     for link in LINK_PATTERN.findall(file.read_text(encoding="utf-8")):
         if "://" in link:
             continue
@@ -122,18 +115,18 @@ def test_relative_links_point_to_existing_files_and_headings(file: Path) -> None
 
 
 @for_every_page
-def test_help_prints_the_page_unchanged(page: ManualPage, capsys: pytest.CaptureFixture[str]) -> None:
+def test_help_prints_the_page_unchanged(page, capsys):
     assert main.main(["help", page.topic]) == 0
     assert capsys.readouterr().out == page.text
 
 
 @pytest.mark.parametrize("name", [*Alert, "etcdGRPCRequestsSlow", "etcdBackendQuotaLowSpace"])
-def test_alert_name_opens_the_alerts_page(name: str) -> None:
+def test_alert_name_opens_the_alerts_page(name):
     spellings = (name, name.upper(), name.removeprefix("etcd"))
     assert {find_page(spelling).topic for spelling in spellings} == {"alerts"}
 
 
-def test_help_lists_the_pages_in_groups(capsys: pytest.CaptureFixture[str]) -> None:
+def test_help_lists_the_pages_in_groups(capsys):
     assert main.main(["help"]) == 0
     groups = capsys.readouterr().out.split("\n\n")[1:-1]
     assert [[line.split() for line in group.splitlines()] for group in groups] == [
@@ -144,15 +137,13 @@ def test_help_lists_the_pages_in_groups(capsys: pytest.CaptureFixture[str]) -> N
 
 
 @pytest.mark.parametrize("topic", EARLIER_TOPICS)
-def test_help_topic_of_an_earlier_version_still_opens(topic: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_help_topic_of_an_earlier_version_still_opens(topic, capsys):
     assert main.main(["help", topic]) == 0
     assert len(capsys.readouterr().out.splitlines()) > 8
 
 
 @pytest.mark.parametrize("topic", FORMER_TOPICS)
-def test_old_help_topic_prints_only_the_section_that_replaced_it(
-    topic: str, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_old_help_topic_prints_only_the_section_that_replaced_it(topic, capsys):
     current_topic, heading = FORMER_TOPICS[topic]
     assert main.main(["help", topic]) == 0
     assert capsys.readouterr().out == (
@@ -161,7 +152,7 @@ def test_old_help_topic_prints_only_the_section_that_replaced_it(
     )
 
 
-def test_every_help_topic_that_the_program_suggests_exists() -> None:
+def test_every_help_topic_that_the_program_suggests_exists():
     hint_pattern = re.compile(r"(?:etcdtui |:)help ([a-z]+)|format_help_command\(['\"](\w+)")
     topics = {key.page for key in WriteKey}
     for path in (*PACKAGE_DIRECTORY.rglob("*.py"), *DOCUMENT_FILES):
@@ -180,15 +171,13 @@ def test_every_help_topic_that_the_program_suggests_exists() -> None:
         ("\x1b[2J", "Pages: "),
     ],
 )
-def test_unknown_help_topic_is_a_usage_error_that_suggests_existing_pages(
-    topic: str, expected_hint: str, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_unknown_help_topic_is_a_usage_error_that_suggests_existing_pages(topic, expected_hint, capsys):
     assert main.main(["help", topic]) == 64
     output = capsys.readouterr()
     assert expected_hint in output.err and not output.out and "\x1b" not in output.err
 
 
-def test_help_exits_without_an_error_when_its_output_pipe_is_closed() -> None:
+def test_help_exits_without_an_error_when_its_output_pipe_is_closed():
     argv = [sys.executable, "-m", "etcdtui", "help", "restore"]
     with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
         assert process.stdout is not None and process.stderr is not None
@@ -197,7 +186,7 @@ def test_help_exits_without_an_error_when_its_output_pipe_is_closed() -> None:
     assert process.returncode == 0
 
 
-def test_manual_package_is_not_imported_at_startup() -> None:
+def test_manual_package_is_not_imported_at_startup():
     script = (
         "import sys, etcdtui.cli.main as m; m.build_parser(); "
         "print([n for n in sys.modules if 'manual' in n])"
@@ -225,7 +214,7 @@ KNOWN_FLAGS = {
 
 
 @for_every_file
-def test_documented_commands_and_options_exist(file: Path) -> None:
+def test_documented_commands_and_options_exist(file):
     for snippet in extract_code_snippets(file.read_text(encoding="utf-8")):
         command_match = re.search(r"(?:^|/)(?:etcdtui)(?: ([a-z]+)(?: |$)| |$)(.*)", snippet)
         if command_match is None and not snippet.startswith("--"):
@@ -237,7 +226,7 @@ def test_documented_commands_and_options_exist(file: Path) -> None:
         assert set(re.findall(r"(?<!\S)--[a-z][a-z-]*", snippet)) <= KNOWN_FLAGS, snippet
 
 
-def test_documented_configuration_options_match_the_code() -> None:
+def test_documented_configuration_options_match_the_code():
     def collect_field_names(*classes: type) -> set[str]:
         return {field.name for config_class in classes for field in fields(config_class)}
 
@@ -262,7 +251,7 @@ def test_documented_configuration_options_match_the_code() -> None:
 
 
 @for_every_page
-def test_configuration_examples_load_without_errors(page: ManualPage, tmp_path: Path) -> None:
+def test_configuration_examples_load_without_errors(page, tmp_path):
     for number, block in enumerate(re.findall(r"^```toml\n(.*?)^```", page.text, re.DOTALL | re.MULTILINE)):
         file = tmp_path / f"{number}.toml"
         file.write_text(block, encoding="utf-8")
@@ -272,7 +261,7 @@ def test_configuration_examples_load_without_errors(page: ManualPage, tmp_path: 
             pytest.fail(f"{block}\n{error}")
 
 
-def test_documented_json_fields_and_metrics_match_the_code() -> None:
+def test_documented_json_fields_and_metrics_match_the_code():
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
     health = assess_cluster_health(view)
     status = status_to_json(view, health, collect_findings(view, health))
@@ -289,7 +278,7 @@ def test_documented_json_fields_and_metrics_match_the_code() -> None:
     assert set(metrics) == {*_BACKUP_METRIC_HELP, *_REHEARSAL_METRICS}
 
 
-def test_documented_member_states_and_drills_match_the_code() -> None:
+def test_documented_member_states_and_drills_match_the_code():
     states_section = extract_section(find_page("dashboard").text, "Member states")
     assert extract_first_column_names(states_section) == list(MemberState)
     drills = [line.strip() for line in format_drill_list(DRILLS) if line.startswith("  ")]
@@ -305,12 +294,12 @@ def read_code_notes() -> str:
     return extract_section(text, "Architecture") + extract_section(text, "Adding a feature")
 
 
-def test_architecture_notes_list_exactly_the_packages_that_exist() -> None:
+def test_architecture_notes_list_exactly_the_packages_that_exist():
     packages = {f"{path.parent.name}/" for path in PACKAGE_DIRECTORY.glob("*/__init__.py")}
     assert set(extract_first_column_names(read_code_notes())) == packages
 
 
-def test_paths_in_the_architecture_notes_exist() -> None:
+def test_paths_in_the_architecture_notes_exist():
     paths = re.findall(r"`([a-z0-9_/]+(?:/|\.py|\.sh))`", read_code_notes())
     assert [
         path
@@ -319,7 +308,7 @@ def test_paths_in_the_architecture_notes_exist() -> None:
     ] == []
 
 
-def test_functions_and_classes_named_in_the_code_walkthroughs_exist() -> None:
+def test_functions_and_classes_named_in_the_code_walkthroughs_exist():
     source = "".join(path.read_text(encoding="utf-8") for path in PACKAGE_DIRECTORY.rglob("*.py"))
     defined_names = set(re.findall(r"\b(?:def|class) (\w+)", source))
     defined_names |= set(re.findall(r"^([A-Z_]+) = ", source, re.MULTILINE))

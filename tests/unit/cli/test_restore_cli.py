@@ -49,7 +49,7 @@ def run_dry_run(
     @contextmanager
     def open_cluster(chosen: ClusterConfig) -> Iterator[tuple[Any, Operations]]:
         context = FakeContext(survey_result.view)
-        context.name, context.read_only = "prod", False  # type: ignore[attr-defined]
+        context.name, context.read_only = "prod", False
         yield context, Operations(cast(Cluster, context), tmp_path)
 
     monkeypatch.setattr("etcdtui.cli.session.open_cluster", open_cluster)
@@ -62,9 +62,7 @@ def make_restorable_survey() -> Survey:
     return make_restore_survey(make_backup_copy(), surviving=make_survivors(700, 700, 700))
 
 
-def test_dry_run_prints_a_short_plan_and_the_steps_option_adds_the_commands(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_dry_run_prints_a_short_plan_and_the_steps_option_adds_the_commands(monkeypatch, tmp_path, capsys):
     assert run_dry_run(make_restorable_survey(), monkeypatch, tmp_path) == 0
     output = capsys.readouterr().out
     assert output.startswith("NO. ") and "nothing has run" in output and len(output.split()) <= 300
@@ -78,8 +76,8 @@ def test_dry_run_prints_a_short_plan_and_the_steps_option_adds_the_commands(
 
 
 def test_dry_run_exits_with_1_if_the_restore_is_risky_and_with_2_if_it_is_refused(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+    monkeypatch, tmp_path, capsys
+):
     assert (
         run_dry_run(
             make_restore_survey(make_backup_copy(version="4.16.2"), surviving=make_survivors(700, 700, 700)),
@@ -94,9 +92,7 @@ def test_dry_run_exits_with_1_if_the_restore_is_risky_and_with_2_if_it_is_refuse
     assert "refused   No verified backup of prod was found" in output and output.startswith("NO. ")
 
 
-def test_json_dry_run_has_the_advice_the_plan_and_any_refusal(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_json_dry_run_has_the_advice_the_plan_and_any_refusal(monkeypatch, tmp_path, capsys):
     assert run_dry_run(make_restore_survey(make_backup_copy()), monkeypatch, tmp_path, as_json=True) == 1
     result = json.loads(capsys.readouterr().out)
     assert result["refused"] is None and result["first"].startswith("NO. ")
@@ -114,14 +110,14 @@ def test_json_dry_run_has_the_advice_the_plan_and_any_refusal(
     assert result["plan"] is None and "elsewhere is not a host of prod" in result["refused"]
 
 
-def test_restore_without_dry_run_is_refused_on_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
+def test_restore_without_dry_run_is_refused_on_the_command_line(capsys):
     assert main.main(["restore", "--ssh", "core@masternode1"]) == main.EXIT_USAGE
     assert "only runs in the dashboard" in capsys.readouterr().err
 
 
-def test_unfinished_restore_blocks_another_restore_and_an_undo(tmp_path: Path) -> None:
+def test_unfinished_restore_blocks_another_restore_and_an_undo(tmp_path):
     context = FakeContext(make_restorable_survey().view)
-    context.name, context.read_only = "prod", False  # type: ignore[attr-defined]
+    context.name, context.read_only = "prod", False
     operations = Operations(cast(Cluster, context), tmp_path)
     plan = operations.plan(RestoreRequest(make_restorable_survey()))
     record, _ = Journal(tmp_path / "journal").open_run(plan, context.now())
@@ -135,9 +131,7 @@ def test_unfinished_restore_blocks_another_restore_and_an_undo(tmp_path: Path) -
         operations.plan(UndoRequest(plan.id))
 
 
-def test_quorum_restore_is_planned_without_a_backup(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_quorum_restore_is_planned_without_a_backup(monkeypatch, tmp_path, capsys):
     reports: dict[int, HostReport | str] = {
         n: make_host_report(n, script=SCRIPT, related_files=RELATED_FILES) for n in (1, 2, 3)
     }
@@ -157,7 +151,7 @@ def test_quorum_restore_is_planned_without_a_backup(
     assert "lacks quorum-restore.sh" in capsys.readouterr().out
 
 
-def test_quorum_and_backup_options_cannot_be_combined(capsys: pytest.CaptureFixture[str]) -> None:
+def test_quorum_and_backup_options_cannot_be_combined(capsys):
     args = ["restore", "--ssh", "core@masternode1", "--dry-run", "--quorum", "--backup", "x"]
     assert main.main(args) == main.EXIT_USAGE
     assert "needs no backup" in capsys.readouterr().err

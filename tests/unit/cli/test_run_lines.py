@@ -43,7 +43,7 @@ def print_run(*events, terminal: bool, verbose: bool = False) -> str:
     return out.getvalue()
 
 
-def test_terminal_shows_a_short_line_per_step_and_a_progress_bar() -> None:
+def test_terminal_shows_a_short_line_per_step_and_a_progress_bar():
     printed = print_run(*EVENTS, terminal=True)
     final_lines = [line.rpartition("\x1b[K")[2] for line in printed.split("\n")[:-1]]
     assert [line.split()[0] for line in final_lines] == ["warning", "done", "warning", "done", "done"]
@@ -52,32 +52,30 @@ def test_terminal_shows_a_short_line_per_step_and_a_progress_bar() -> None:
     assert "FOUND" not in printed and "PRINTED" not in printed
 
 
-def test_final_failure_is_printed_only_once_on_a_terminal() -> None:
+def test_final_failure_is_printed_only_once_on_a_terminal():
     events = StepChanged(JOB.key, StepState.FAILED, "FAILURE"), Finished(Ending.FAILED, "FAILURE LEFT")
     printed = print_run(*events, terminal=True)
     assert (printed.count("FAILURE"), printed.count("LEFT")) == (1, 1)
 
 
-def test_stalled_transfer_shows_the_reason_instead_of_its_bar() -> None:
+def test_stalled_transfer_shows_the_reason_instead_of_its_bar():
     printed = print_run(Progress(LAST.key, 9.0, 512, "snapshot.db", 1024, note="STALLED"), terminal=True)
     assert "STALLED" in printed and "█" not in printed
 
 
-def test_verbose_adds_step_results_and_escaped_command_output() -> None:
+def test_verbose_adds_step_results_and_escaped_command_output():
     printed = print_run(*EVENTS, terminal=True, verbose=True)
     assert printed.count("FOUND") == 60 and "PRINTED \\x1b[2J" in printed
 
 
-def test_pipe_gets_full_messages_and_no_control_sequences() -> None:
+def test_pipe_gets_full_messages_and_no_control_sequences():
     printed = print_run(*EVENTS, terminal=False)
     assert LONG_RESULT in printed and not re.search("[\r\x1b█]", printed)
 
 
 @pytest.mark.parametrize("verbose", [False, True])
 @pytest.mark.parametrize("terminal", [False, True])
-def test_warnings_failures_confirmations_and_the_result_are_printed_exactly_once(
-    terminal: bool, verbose: bool
-) -> None:
+def test_warnings_failures_confirmations_and_the_result_are_printed_exactly_once(terminal, verbose):
     gate = Gate(GateKind.CONFIRM, facts=(("Quorum", "FACT"),))
     problem_events = (
         StepChanged(JOB.key, StepState.WAITING, "QUESTION", gate=gate),

@@ -43,9 +43,9 @@ USE_DASHBOARD_HINT = "This needs your decision. Start etcdtui and continue there
 
 def run_unattended(plan: Procedure, path: Path, **options: object) -> tuple[Finished, Console, str]:
     out = options.pop("out", None) or io.StringIO()
-    console = Console(plan, out=out, **options)  # type: ignore[arg-type]
+    console = Console(plan, out=out, **options)
     finished = run_headless(console, make_run_starter(path))
-    return finished, console, out.getvalue()  # type: ignore[attr-defined]
+    return finished, console, out.getvalue()
 
 
 def succeed(context: StepContext, report: Reporter) -> CheckResult:
@@ -58,7 +58,7 @@ def fail_with_store_down(context: StepContext, report: Reporter) -> CheckResult:
     raise NotAllowed("nexus is down.")
 
 
-def test_each_event_is_printed_on_its_own_line(tmp_path: Path) -> None:
+def test_each_event_is_printed_on_its_own_line(tmp_path):
     finished, _, output = run_unattended(make_procedure(make_work_step(succeed)), tmp_path)
     assert finished.ending is Ending.DONE
     assert output.splitlines() == [
@@ -68,12 +68,12 @@ def test_each_event_is_printed_on_its_own_line(tmp_path: Path) -> None:
     ]
 
 
-def test_transfer_progress_is_shown_on_a_terminal(tmp_path: Path) -> None:
+def test_transfer_progress_is_shown_on_a_terminal(tmp_path):
     _, _, output = run_unattended(make_procedure(make_work_step(succeed)), tmp_path, out=FakeTerminal())
     assert "512B of 1.0K 256B/s 2 s left" in output and "\r" in output
 
 
-def test_json_output_has_an_object_per_event(tmp_path: Path) -> None:
+def test_json_output_has_an_object_per_event(tmp_path):
     _, _, output = run_unattended(make_procedure(make_work_step(succeed)), tmp_path, as_json=True)
     events = [json.loads(line) for line in output.splitlines()]
     assert events[-1] == {
@@ -85,7 +85,7 @@ def test_json_output_has_an_object_per_event(tmp_path: Path) -> None:
     assert [event.get("state") for event in events[:-1]] == ["running", "done"]
 
 
-def test_failed_step_is_skipped_if_it_is_skippable(tmp_path: Path) -> None:
+def test_failed_step_is_skipped_if_it_is_skippable(tmp_path):
     plan = make_procedure(
         make_work_step(fail_with_store_down),
         make_check_step(prechecks=(make_passing_check("The other checks passed."),)),
@@ -97,7 +97,7 @@ def test_failed_step_is_skipped_if_it_is_skippable(tmp_path: Path) -> None:
     assert "this run is not interactive" in output
 
 
-def test_failed_step_ends_the_procedure_if_it_is_not_skippable(tmp_path: Path) -> None:
+def test_failed_step_ends_the_procedure_if_it_is_not_skippable(tmp_path):
     finished, _, _ = run_unattended(
         make_procedure(make_work_step(fail_with_store_down, skippable=False)), tmp_path
     )
@@ -113,8 +113,8 @@ def test_failed_step_ends_the_procedure_if_it_is_not_skippable(tmp_path: Path) -
     ],
 )
 def test_without_the_yes_flag_a_confirmation_cancels_the_procedure_or_is_skipped_if_optional(
-    tmp_path: Path, yes_: bool, optional: bool, ending: Ending, expected: str
-) -> None:
+    tmp_path, yes_, optional, ending, expected
+):
     gate = Gate(GateKind.CONFIRM, prompt="Remove 3?", optional=optional)
     finished, _, output = run_unattended(
         make_procedure(make_work_step(succeed, make_gate=lambda context: gate)), tmp_path, yes=yes_
@@ -124,13 +124,13 @@ def test_without_the_yes_flag_a_confirmation_cancels_the_procedure_or_is_skipped
     assert "Remove 3?" in output
 
 
-def test_yes_flag_does_not_answer_a_confirmation_that_requires_a_typed_phrase(tmp_path: Path) -> None:
+def test_yes_flag_does_not_answer_a_confirmation_that_requires_a_typed_phrase(tmp_path):
     gate = Gate(GateKind.PHRASE, phrase="masternode2")
     finished, _, _ = run_unattended(make_procedure(make_work_step(succeed, gate=gate)), tmp_path, yes=True)
     assert finished.ending is Ending.CANCELLED
 
 
-def test_yes_flag_does_not_answer_a_confirmation_that_needs_the_dashboard(tmp_path: Path) -> None:
+def test_yes_flag_does_not_answer_a_confirmation_that_needs_the_dashboard(tmp_path):
     gate = Gate(GateKind.CONFIRM, prompt="It is too young. Take one all the same?")
     step = replace(make_work_step(succeed, make_gate=lambda context: gate), needs_screen=True)
     finished, _, output = run_unattended(make_procedure(step), tmp_path, yes=True)
@@ -143,9 +143,7 @@ def as_restore(plan: Procedure) -> Procedure:
 
 @pytest.mark.parametrize("yes_", [True, False])
 @pytest.mark.parametrize("optional", [True, False])
-def test_unattended_restore_stops_at_its_first_confirmation(
-    tmp_path: Path, yes_: bool, optional: bool
-) -> None:
+def test_unattended_restore_stops_at_its_first_confirmation(tmp_path, yes_, optional):
     gate = Gate(GateKind.CONFIRM, prompt="Are all nodes Ready?", optional=optional)
     plan = as_restore(make_procedure(make_work_step(succeed, gate=gate), make_check_step()))
     finished, console, output = run_unattended(plan, tmp_path, yes=yes_)
@@ -154,7 +152,7 @@ def test_unattended_restore_stops_at_its_first_confirmation(
 
 
 @pytest.mark.parametrize("as_json", [False, True], ids=["lines", "json"])
-def test_unattended_restore_never_skips_a_failed_verification(tmp_path: Path, as_json: bool) -> None:
+def test_unattended_restore_never_skips_a_failed_verification(tmp_path, as_json):
     def fail_verification(context: StepContext, report: Reporter) -> CheckResult:
         return CheckResult(False, "/a does not match the backup.")
 
@@ -169,7 +167,7 @@ def test_unattended_restore_never_skips_a_failed_verification(tmp_path: Path, as
     assert "The other checks passed" not in output and USE_DASHBOARD_HINT in output.splitlines()[-1]
 
 
-def test_unattended_restore_without_confirmations_runs_to_completion(tmp_path: Path) -> None:
+def test_unattended_restore_without_confirmations_runs_to_completion(tmp_path):
     finished, _, output = run_unattended(as_restore(make_procedure(make_work_step(succeed))), tmp_path)
     assert finished.ending is Ending.DONE and USE_DASHBOARD_HINT not in output
 
@@ -202,7 +200,7 @@ def test_ctrl_c_during_debug_pod_cleanup_does_not_change_the_result_of_the_proce
     assert finished.ending is Ending.DONE
 
 
-def test_ctrl_c_leaves_the_restore_script_running(tmp_path: Path) -> None:
+def test_ctrl_c_leaves_the_restore_script_running(tmp_path):
     jobs, out = FakeJobs(polls_needed=10_000), io.StringIO()
 
     def start_engine(plan: Procedure, emit: Callable[[Event], None]) -> Engine:
@@ -220,7 +218,7 @@ def test_ctrl_c_leaves_the_restore_script_running(tmp_path: Path) -> None:
     assert not jobs.cancelled
 
 
-def test_ctrl_c_cancels_the_running_step(tmp_path: Path) -> None:
+def test_ctrl_c_cancels_the_running_step(tmp_path):
     def work(context: StepContext, report: Reporter) -> CheckResult:
         os.kill(os.getpid(), signal.SIGINT)
         assert report.cancelled.wait(WAIT_TIMEOUT)
@@ -245,16 +243,14 @@ def make_closed_stream() -> io.StringIO:
 @pytest.mark.parametrize(
     "out", [FakeFullStream(), make_closed_stream(), None], ids=["full", "closed", "none"]
 )
-def test_procedure_finishes_even_if_its_output_is_full_or_closed(
-    tmp_path: Path, out: io.StringIO | None, as_json: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_procedure_finishes_even_if_its_output_is_full_or_closed(tmp_path, out, as_json, monkeypatch):
     monkeypatch.setattr("sys.stdout", None)
     # Only a main thread may catch signals.
     monkeypatch.setattr(Console, "handle_signals", lambda console: nullcontext())
     gate = Gate(GateKind.CONFIRM, prompt="Remove 3?", optional=True)
     console = Console(
         make_procedure(make_work_step(succeed, make_gate=lambda context: gate)), as_json=as_json, out=out
-    )  # type: ignore[arg-type]
+    )
     results: list[Finished] = []
     watch = threading.Thread(
         target=lambda: results.append(run_headless(console, make_run_starter(tmp_path))), daemon=True
@@ -265,7 +261,7 @@ def test_procedure_finishes_even_if_its_output_is_full_or_closed(
     assert console.skipped == ["bring"]
 
 
-def test_printing_to_a_closed_pipe_does_not_raise() -> None:
+def test_printing_to_a_closed_pipe_does_not_raise():
     reads, writes = os.pipe()
     with os.fdopen(writes, "w") as stream:
         os.close(reads)
@@ -291,9 +287,7 @@ def test_printing_to_a_closed_pipe_does_not_raise() -> None:
         ),
     ],
 )
-def test_terminal_output_wraps_at_spaces_and_keeps_commands_whole(
-    line: str, expected: list[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_terminal_output_wraps_at_spaces_and_keeps_commands_whole(line, expected, monkeypatch):
     monkeypatch.setenv("COLUMNS", "40")
     assert wrap_for_terminal(line, FakeTerminal()).splitlines() == expected
     assert wrap_for_terminal(line, io.StringIO()) == line, "a pipe gets whole lines"

@@ -47,9 +47,7 @@ def load_text(tmp_path: Path, text: str) -> clusters.Config:
     return clusters.load_config(path)
 
 
-def test_full_configuration_is_loaded_with_defaults_and_overrides(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_full_configuration_is_loaded_with_defaults_and_overrides(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", "/home/me")
     loaded = load_text(tmp_path, FULL_CONFIG)
     prod, test = loaded.clusters
@@ -69,7 +67,7 @@ def test_full_configuration_is_loaded_with_defaults_and_overrides(
     assert test.stores == () and test.backups.keep.is_empty and test.backups.max_age == 24
 
 
-def test_hosts_accept_ssh_style_user_and_port(tmp_path: Path) -> None:
+def test_hosts_accept_ssh_style_user_and_port(tmp_path):
     hosts = (
         load_text(tmp_path, "[clusters.a]\nhosts = ['core@m1', 'm2:2222', 'core@[fd00::1]']")
         .clusters[0]
@@ -120,16 +118,14 @@ def test_hosts_accept_ssh_style_user_and_port(tmp_path: Path) -> None:
         ("[clusters.a]\nhosts = ['core@m1:ssh']", "'ssh' is not a valid port"),
     ],
 )
-def test_invalid_configuration_error_names_the_file_and_the_problem(
-    tmp_path: Path, text: str, expected: str
-) -> None:
+def test_invalid_configuration_error_names_the_file_and_the_problem(tmp_path, text, expected):
     with pytest.raises(ConfigError) as caught:
         load_text(tmp_path, text)
     assert expected in str(caught.value) and "clusters.toml" in str(caught.value)
 
 
 @pytest.mark.parametrize("written", ["SSH", "Ssh", "API"])
-def test_choice_values_are_case_insensitive(tmp_path: Path, written: str) -> None:
+def test_choice_values_are_case_insensitive(tmp_path, written):
     text = f"[clusters.a]\nkubeconfig = '/k'\nreach = '{written}'\ncolour = 'Red'\nhosts = ['m1']"
     (cluster,) = load_text(tmp_path, text).clusters
     assert (cluster.reach, cluster.colour) == (written.lower(), "red")
@@ -176,7 +172,7 @@ plain = true
 """
 
 
-def test_store_and_backup_settings_are_loaded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_store_and_backup_settings_are_loaded(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", "/home/me")
     (prod,) = load_text(tmp_path, STORES).clusters
     assert prod.backups == BackupsConfig(
@@ -200,7 +196,7 @@ def test_store_and_backup_settings_are_loaded(tmp_path: Path, monkeypatch: pytes
     )
 
 
-def test_mounted_setting_of_a_store_accepts_a_path_or_a_boolean(tmp_path: Path) -> None:
+def test_mounted_setting_of_a_store_accepts_a_path_or_a_boolean(tmp_path):
     for value, point in (("'/mnt'", Path("/mnt")), ("true", Path("/nas")), ("false", None)):
         (cluster,) = load_text(tmp_path, f"{NAS}mounted = {value}\n").clusters
         assert cluster.stores[0].settings == DirectorySettings(Path("/nas"), mounted=point)
@@ -249,9 +245,7 @@ NAS = "[[clusters.a.stores]]\nname = 'nas'\nkind = 'directory'\npath = '/nas'\n"
         (NAS + NAS, "are called 'nas'"),
     ],
 )
-def test_error_for_an_invalid_store_or_backup_setting_names_the_problem(
-    tmp_path: Path, text: str, expected: str
-) -> None:
+def test_error_for_an_invalid_store_or_backup_setting_names_the_problem(tmp_path, text, expected):
     test_invalid_configuration_error_names_the_file_and_the_problem(tmp_path, text, expected)
 
 
@@ -282,9 +276,7 @@ INVALID_NUMBERS = st.one_of(
 
 @pytest.mark.parametrize("text", NUMBERS.values(), ids=NUMBERS.keys())
 @given(INVALID_NUMBERS)
-def test_out_of_range_number_gives_a_short_error(
-    tmp_path_factory: pytest.TempPathFactory, text: str, number: str
-) -> None:
+def test_out_of_range_number_gives_a_short_error(tmp_path_factory, text, number):
     test_invalid_configuration_error_names_the_file_and_the_problem(
         tmp_path_factory.getbasetemp(), text.format(number), "number"
     )
@@ -294,9 +286,7 @@ def test_out_of_range_number_gives_a_short_error(
 
 
 @given(st.integers(1, 65535), st.integers(1, 1_000_000), st.floats(0.001, 1_000_000))
-def test_every_number_in_range_is_accepted(
-    tmp_path_factory: pytest.TempPathFactory, port: int, count: int, days: float
-) -> None:
+def test_every_number_in_range_is_accepted(tmp_path_factory, port, count, days):
     text = f"[clusters.a.ssh]\nport = {port}\n[clusters.a.backups]\nmax_age = {days!r}\n"
     text += f"keep = {{last = {count}, days = {days!r}, monthly = {count}}}"
     (cluster,) = load_text(tmp_path_factory.getbasetemp(), text).clusters
@@ -309,14 +299,12 @@ def test_every_number_in_range_is_accepted(
 @pytest.mark.parametrize(
     ("name", "directory"), [("prod", "prod"), ("a/b", "a_b"), ("..", "_."), (".x", "_x"), ("", "_")]
 )
-def test_default_backup_directory_uses_the_sanitized_cluster_name(
-    name: str, directory: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_default_backup_directory_uses_the_sanitized_cluster_name(name, directory, tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
     assert clusters.ClusterConfig(name).backups.directory == tmp_path / "etcdtui/backups" / directory
 
 
-def test_missing_or_unreadable_file_raises_a_config_error(tmp_path: Path) -> None:
+def test_missing_or_unreadable_file_raises_a_config_error(tmp_path):
     with pytest.raises(ConfigError, match="There is no configuration file"):
         clusters.load_config(tmp_path / "none.toml")
     (tmp_path / "bin.toml").write_bytes(b"\xff\xff")
@@ -326,7 +314,7 @@ def test_missing_or_unreadable_file_raises_a_config_error(tmp_path: Path) -> Non
         clusters.load_config(tmp_path)
 
 
-def test_unknown_cluster_name_gets_a_suggestion(tmp_path: Path) -> None:
+def test_unknown_cluster_name_gets_a_suggestion(tmp_path):
     with pytest.raises(ConfigError, match="Did you mean 'prod'"):
         load_text(tmp_path, FULL_CONFIG).get_cluster("prd")
 
@@ -344,9 +332,7 @@ def test_unknown_cluster_name_gets_a_suggestion(tmp_path: Path) -> None:
         ("ssh://core@masternode1:2222", "core", "masternode1", 2222),
     ],
 )
-def test_ssh_target_is_parsed_into_user_address_and_port(
-    target: str, user: str | None, address: str, port: int | None
-) -> None:
+def test_ssh_target_is_parsed_into_user_address_and_port(target, user, address, port):
     config = clusters.make_config_from_ssh(target, read_only=True)
     (host,) = config.clusters[0].hosts
     assert (host.user, host.address, host.port) == (user, address, port)
@@ -357,20 +343,20 @@ def test_ssh_target_is_parsed_into_user_address_and_port(
     "target",
     ["", "core@", "a b", "core@-oProxyCommand=x", "h:0", "h:abc", "[fd00::1]:99999", "[]", "[fd00::1"],
 )
-def test_invalid_ssh_target_is_refused(target: str) -> None:
+def test_invalid_ssh_target_is_refused(target):
     with pytest.raises(ConfigError):
         clusters.make_config_from_ssh(target)
 
 
 @given(st.text(max_size=40))
-def test_arbitrary_ssh_target_raises_only_config_errors(target: str) -> None:
+def test_arbitrary_ssh_target_raises_only_config_errors(target):
     try:
         clusters.make_config_from_ssh(target)
     except ConfigError as exc:
         assert str(exc)
 
 
-def test_xdg_directories_are_used_only_when_absolute(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_xdg_directories_are_used_only_when_absolute(monkeypatch):
     monkeypatch.setenv("XDG_CONFIG_HOME", "/etc/mine")
     monkeypatch.setenv("XDG_STATE_HOME", "relative/is/ignored")
     assert get_config_path() == Path("/etc/mine/etcdtui/clusters.toml")
@@ -378,13 +364,13 @@ def test_xdg_directories_are_used_only_when_absolute(monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_file_is_read_with_crlf_a_bom_or_utf16(tmp_path: Path, encoding: str) -> None:
+def test_file_is_read_with_crlf_a_bom_or_utf16(tmp_path, encoding):
     path = tmp_path / "clusters.toml"
     path.write_bytes(("\r\n" + FULL_CONFIG.replace("\n", "\r\n").replace('"red"', '"Red"')).encode(encoding))
     assert clusters.load_config(path).clusters == load_text(tmp_path, FULL_CONFIG).clusters
 
 
-def test_configuration_from_a_pipe_is_read_to_its_end() -> None:
+def test_configuration_from_a_pipe_is_read_to_its_end():
     """As in --config <(command)."""
     reader, writer = os.pipe()
     os.write(writer, b"[clusters.prod]\n")
@@ -405,14 +391,14 @@ def test_configuration_from_a_pipe_is_read_to_its_end() -> None:
         os.close(reader)
 
 
-def test_encoding_error_names_the_line(tmp_path: Path) -> None:
+def test_encoding_error_names_the_line(tmp_path):
     path = tmp_path / "clusters.toml"
     path.write_bytes(b"[clusters.prod]\n# J\xfcrgen\n")
     with pytest.raises(ConfigError, match="line 2 is not UTF-8"):
         clusters.load_config(path)
 
 
-def test_huge_file_is_refused_without_reading_all_of_it(tmp_path: Path) -> None:
+def test_huge_file_is_refused_without_reading_all_of_it(tmp_path):
     with (tmp_path / "snapshot.db").open("wb") as large:
         large.truncate(8 << 30)
     with pytest.raises(ConfigError, match="larger than 4 MiB"):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -19,13 +18,13 @@ def describe_object(manifest: dict[str, Any]) -> str:
 
 
 @pytest.mark.parametrize("manifest", load_manual_objects(), ids=describe_object)
-def test_kubernetes_schema_accepts_every_field_of_the_manuals_objects(manifest: dict[str, Any]) -> None:
+def test_kubernetes_schema_accepts_every_field_of_the_manuals_objects(manifest):
     model: Any = getattr(client, VERSIONS[manifest["apiVersion"]] + manifest["kind"])
     # The model drops unknown fields, and rejects values of the wrong type.
     assert model.from_dict(manifest).model_dump(by_alias=True, exclude_none=True) == manifest
 
 
-def test_job_refers_only_to_objects_and_volumes_that_exist(tmp_path: Path) -> None:
+def test_job_refers_only_to_objects_and_volumes_that_exist(tmp_path):
     known = {(manifest["kind"], manifest["metadata"]["name"]) for manifest in load_manual_objects()}
     pod = read_job_pod_spec()
     assert ("ServiceAccount", pod["serviceAccountName"]) in known
@@ -34,7 +33,7 @@ def test_job_refers_only_to_objects_and_volumes_that_exist(tmp_path: Path) -> No
     assert mounted == {volume["name"] for volume in pod["volumes"]}
 
 
-def test_configuration_of_the_job_can_be_loaded(tmp_path: Path) -> None:
+def test_configuration_of_the_job_can_be_loaded(tmp_path):
     file = tmp_path / "clusters.toml"
     file.write_text(read_job_config())
     (cluster,) = clusters.load_config(file).clusters

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 from contextlib import nullcontext
-from pathlib import Path
 
 import pytest
 
@@ -14,9 +13,7 @@ from etcdtui.lab.demo import Lab
 from tests.support.waiting import WAIT_TIMEOUT
 
 
-def test_demo_interrupted_at_startup_waits_for_the_running_backup_and_starts_no_other(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_demo_interrupted_at_startup_waits_for_the_running_backup_and_starts_no_other(tmp_path, monkeypatch):
     demo, started, stop_results = Demo(Lab(), ClusterConfig("lab"), tmp_path), threading.Event(), []
 
     def back_up() -> None:

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from etcdtui.drill import drill_text, fact_collection
 from etcdtui.drill.catalogue import DRILLS, M1, M2, M3, RENAMED_DRILLS, find_drill
 from etcdtui.drill.debrief import Debrief, evaluate_drill
-from etcdtui.drill.definitions import MANUAL_ACTIONS, Drill, Mistake
+from etcdtui.drill.definitions import MANUAL_ACTIONS, Mistake
 from etcdtui.drill.facts import (
     DrillFacts,
     KeyComparison,
@@ -56,7 +56,7 @@ def evaluate_named_drill(name: str, **changes: Any) -> Debrief:
 
 
 @pytest.mark.parametrize("drill", DRILLS, ids=lambda drill: drill.name)
-def test_drill_definition_is_consistent_and_its_briefing_fits_the_screen(drill: Drill) -> None:
+def test_drill_definition_is_consistent_and_its_briefing_fits_the_screen(drill):
     for order in (*drill.faults, *drill.actions_after_backup):
         actions.validate_action(order.action, order.node or None)
     nodes = {f"masternode{n}" for n in range(1, drill.node_count + 1)}
@@ -75,7 +75,7 @@ def test_drill_definition_is_consistent_and_its_briefing_fits_the_screen(drill: 
     assert len(lines) <= 24 and max(map(len, lines)) <= 80
 
 
-def test_drill_names_are_unique_and_all_appear_in_the_list() -> None:
+def test_drill_names_are_unique_and_all_appear_in_the_list():
     assert len({drill.name for drill in DRILLS}) == len(DRILLS)
     listed = "\n".join(drill_text.format_drill_list(DRILLS))
     assert all(drill.name in listed and drill.title in listed for drill in DRILLS)
@@ -90,22 +90,22 @@ SPOILER_PATTERN = re.compile(
 
 
 @pytest.mark.parametrize("drill", DRILLS, ids=lambda drill: drill.name)
-def test_drill_name_and_title_do_not_reveal_the_cause(drill: Drill) -> None:
+def test_drill_name_and_title_do_not_reveal_the_cause(drill):
     assert not SPOILER_PATTERN.search(f"{drill.name} {drill.title}")
     assert re.search(r"\b\d\d:\d\d\b", drill.title), "the title gives the start time, like an alert"
 
 
-def test_every_manual_action_that_drills_offer_is_implemented_by_the_lab() -> None:
+def test_every_manual_action_that_drills_offer_is_implemented_by_the_lab():
     assert MANUAL_ACTIONS.keys() <= actions.ACTIONS.keys()
 
 
-def test_misspelled_drill_name_suggests_the_closest_match() -> None:
+def test_misspelled_drill_name_suggests_the_closest_match():
     with pytest.raises(ConfigError, match="There is no drill 'member-dwon'") as caught:
         find_drill("member-dwon")
     assert "'member-down'" in caught.value.hint and "--drill list" in caught.value.hint
 
 
-def test_error_for_an_old_drill_name_gives_the_current_name() -> None:
+def test_error_for_an_old_drill_name_gives_the_current_name():
     assert RENAMED_DRILLS.keys().isdisjoint(drill.name for drill in DRILLS)
     assert set(RENAMED_DRILLS.values()) <= {drill.name for drill in DRILLS}
     with pytest.raises(ConfigError, match="'disk-full' is now called 'silent-logs'") as caught:
@@ -113,7 +113,7 @@ def test_error_for_an_old_drill_name_gives_the_current_name() -> None:
     assert caught.value.hint == "Start it with: etcdtui demo --drill silent-logs"
 
 
-def test_drill_name_without_a_close_match_gets_no_suggestion() -> None:
+def test_drill_name_without_a_close_match_gets_no_suggestion():
     for name in ("full-disk", "frozen"):
         with pytest.raises(ConfigError) as caught:
             find_drill(name)
@@ -123,7 +123,7 @@ def test_drill_name_without_a_close_match_gets_no_suggestion() -> None:
 # -- the debrief
 
 
-def test_debrief_of_a_flawless_drill_lists_no_mistakes_or_extra_steps() -> None:
+def test_debrief_of_a_flawless_drill_lists_no_mistakes_or_extra_steps():
     debrief = evaluate_named_drill(
         "member-down",
         diagnoses=(
@@ -139,7 +139,7 @@ def test_debrief_of_a_flawless_drill_lists_no_mistakes_or_extra_steps() -> None:
     assert set(debrief.mistakes_avoided) == {Mistake.NEEDLESSLY_REPLACED, Mistake.HEALTHY_REMOVED}
 
 
-def test_debrief_reports_a_wrong_or_missing_diagnosis() -> None:
+def test_debrief_reports_a_wrong_or_missing_diagnosis():
     other = evaluate_named_drill("member-down", diagnoses=(RecordedDiagnosis(1004.0, M3, Cause.STARTING),))
     assert other.causes == (
         "masternode3 was diagnosed after 4 s as “starting”; the cause was “process ended”.",
@@ -147,7 +147,7 @@ def test_debrief_reports_a_wrong_or_missing_diagnosis() -> None:
     assert "never diagnosed" in evaluate_named_drill("member-down").causes[0]
 
 
-def test_debrief_of_an_unsolved_drill_lists_every_unmet_condition() -> None:
+def test_debrief_of_an_unsolved_drill_lists_every_unmet_condition():
     state = LabState(
         3,
         2,
@@ -173,7 +173,7 @@ def test_debrief_of_an_unsolved_drill_lists_every_unmet_condition() -> None:
     assert {Mistake.QUORUM_GUARD_LEFT_OFF, Mistake.DATA_LOST} <= set(debrief.mistakes_made)
 
 
-def test_replacing_a_member_that_only_stopped_counts_as_a_mistake() -> None:
+def test_replacing_a_member_that_only_stopped_counts_as_a_mistake():
     debrief = evaluate_named_drill(
         "member-down",
         removed_members=(M3,),
@@ -184,7 +184,7 @@ def test_replacing_a_member_that_only_stopped_counts_as_a_mistake() -> None:
     assert Mistake.HEALTHY_REMOVED in debrief.mistakes_avoided
 
 
-def test_removing_a_slow_member_while_another_is_down_counts_as_breaking_quorum() -> None:
+def test_removing_a_slow_member_while_another_is_down_counts_as_breaking_quorum():
     debrief = evaluate_named_drill(
         "second-trouble", removed_members=(M2,), goal_reached_at=None, state=LabState(2, 0, keys=None)
     )
@@ -195,7 +195,7 @@ def test_removing_a_slow_member_while_another_is_down_counts_as_breaking_quorum(
     )
 
 
-def test_debrief_lists_skipped_steps_refused_procedures_and_unneeded_actions() -> None:
+def test_debrief_lists_skipped_steps_refused_procedures_and_unneeded_actions():
     procedures = (
         ProcedureSummary(1010.0, "replace", "Replace masternode3", "refused"),
         ProcedureSummary(
@@ -217,7 +217,7 @@ def test_debrief_lists_skipped_steps_refused_procedures_and_unneeded_actions() -
     )
 
 
-def test_restore_counts_as_a_mistake_only_in_a_drill_that_does_not_need_it() -> None:
+def test_restore_counts_as_a_mistake_only_in_a_drill_that_does_not_need_it():
     lost = LabState(3, 3, keys=KeyComparison(340, 40, 0, "00"))
     debrief = evaluate_named_drill(
         "no-writes",
@@ -272,13 +272,7 @@ lab_states = st.builds(
         )
     ).map(tuple),
 )
-def test_debrief_is_consistent_and_printable_for_any_facts(
-    drill: Drill,
-    state: LabState,
-    procedures: tuple[ProcedureSummary, ...],
-    removed: tuple[str, ...],
-    diagnoses: tuple[RecordedDiagnosis, ...],
-) -> None:
+def test_debrief_is_consistent_and_printable_for_any_facts(drill, state, procedures, removed, diagnoses):
     debrief = evaluate_drill(
         drill, make_facts(state=state, procedures=procedures, removed_members=removed, diagnoses=diagnoses)
     )
@@ -302,7 +296,7 @@ def test_debrief_is_consistent_and_printable_for_any_facts(
 # -- collecting the facts
 
 
-def test_key_comparison_counts_missing_and_changed_keys_but_ignores_new_keys() -> None:
+def test_key_comparison_counts_missing_and_changed_keys_but_ignores_new_keys():
     before = {b"a": b"1", b"b": b"2", b"c": b"3"}
     same = diff_keys(before, {**before, b"later": b"9"})
     assert (same.missing, same.changed) == (0, 0) and same.before == same.now == compute_digest(before)
@@ -325,7 +319,7 @@ def make_lab_status(**changes: Any) -> dict[str, Any]:
     return base | changes
 
 
-def test_lab_status_yields_the_voter_count_remaining_faults_and_unmet_drill_conditions() -> None:
+def test_lab_status_yields_the_voter_count_remaining_faults_and_unmet_drill_conditions():
     key_report = {"keys": 5, "missing": 0, "changed": 0, "before": "ab", "now": "ab"}
     assert fact_collection.build_lab_state(make_lab_status(), (), key_report).list_unmet_goals(3) == ()
     nodes = make_lab_status()["nodes"]
@@ -342,28 +336,28 @@ def test_lab_status_yields_the_voter_count_remaining_faults_and_unmet_drill_cond
     assert fact_collection.build_lab_state(make_lab_status(members=learner), (), key_report).voters == 2
 
 
-def test_drill_is_not_solved_while_a_runaway_controller_is_active() -> None:
+def test_drill_is_not_solved_while_a_runaway_controller_is_active():
     assert fact_collection.build_lab_state(
         make_lab_status(runaway=True), (), None
     ).list_unmet_goals_except_keys(3)
     assert not fact_collection.build_lab_state(make_lab_status(), (), None).list_unmet_goals_except_keys(3)
 
 
-def test_removed_members_are_identified_by_id_not_by_name() -> None:
+def test_removed_members_are_identified_by_id_not_by_name():
     before = fact_collection.map_member_names(make_lab_status())
     after = {"a1": M1, "a2": M2, "b9": M3}  # back under its old name
     assert fact_collection.find_removed_members(before, after) == (M3,)
     assert fact_collection.find_removed_members(before, {}) == ()
 
 
-def test_only_lab_actions_after_the_fault_injection_count_as_the_users_actions() -> None:
+def test_only_lab_actions_after_the_fault_injection_count_as_the_users_actions():
     orders = [{"action": "stop", "node": M3, "at": 5.0}, {"action": "start", "node": M3, "at": 9.0}]
     assert fact_collection.collect_manual_actions(make_lab_status(orders=orders), 5.0) == (
         ManualAction(9.0, "start", M3),
     )
 
 
-def test_procedures_in_the_journal_are_summarized_if_they_ran_since_the_drill_started(tmp_path: Path) -> None:
+def test_procedures_in_the_journal_are_summarized_if_they_ran_since_the_drill_started(tmp_path):
     journal = Journal(tmp_path)
     steps = (Step("backup", "A backup", "why"), Step("hash", "Same keys", "why"), Step("go", "Go", "why"))
 
@@ -399,20 +393,20 @@ def test_procedures_in_the_journal_are_summarized_if_they_ran_since_the_drill_st
     assert procedures[0].skipped_steps == (("backup", "A backup"),)
 
 
-def test_long_message_is_wrapped_at_word_boundaries() -> None:
+def test_long_message_is_wrapped_at_word_boundaries():
     message = "There is no manual action 'renew'. Actions: " + ", ".join(sorted(MANUAL_ACTIONS)) + "."
     lines = drill_text.wrap_paragraph(message)
     assert " ".join(lines) == message and all(len(line) <= drill_text.WRAP_COLUMNS for line in lines)
 
 
-def test_lab_help_separates_each_action_name_from_its_description(capsys: pytest.CaptureFixture[str]) -> None:
+def test_lab_help_separates_each_action_name_from_its_description(capsys):
     with pytest.raises(SystemExit):
         main(["do", "--help"])
     listing = capsys.readouterr().out
     assert all(f"  {name}  " in listing for name in actions.ACTIONS)
 
 
-def test_recovering_the_deleted_namespace_reaches_the_goal_without_a_mistake() -> None:
+def test_recovering_the_deleted_namespace_reaches_the_goal_without_a_mistake():
     debrief = evaluate_named_drill(
         "namespace-deleted",
         state=replace(HEALTHY_STATE, keys=replace(UNCHANGED_KEYS, recovered=200)),
@@ -422,7 +416,7 @@ def test_recovering_the_deleted_namespace_reaches_the_goal_without_a_mistake() -
     assert debrief.outcome.endswith("was recovered, and the other 2800 keys are intact.")
 
 
-def test_recovered_keys_are_neither_missing_nor_changed() -> None:
+def test_recovered_keys_are_neither_missing_nor_changed():
     before = {b"same": b"1", b"recreated": b"2", b"renamed": b"3", b"lost": b"4"}
     difference = diff_keys(before, {b"same": b"1", b"recreated": b"5"}, {b"same", b"recreated", b"renamed"})
     assert (difference.missing, difference.changed, difference.recovered) == (1, 0, 2)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import subprocess
-from pathlib import Path
 
 import pytest
 
@@ -13,7 +12,7 @@ from etcdtui.etcd.commands import ClientAccess
 ACCESS = ClientAccess("/ca.crt", "/c.crt", "/c.key", ("https://10.0.0.1:2379", "https://10.0.0.2:2379"))
 
 
-def test_etcdctl_on_the_host_uses_flags_and_unsets_conflicting_variables() -> None:
+def test_etcdctl_on_the_host_uses_flags_and_unsets_conflicting_variables():
     argv = commands.make_member_list_command(ACCESS)
     assert argv[:2] == ("sudo", "-n") and argv[-4:] == ("-w", "json", "member", "list")
     assert "--endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379" in argv
@@ -24,7 +23,7 @@ def test_etcdctl_on_the_host_uses_flags_and_unsets_conflicting_variables() -> No
     assert argv.index("ETCDCTL_API=3") < argv.index("etcdctl")
 
 
-def test_etcdctl_in_the_container_uses_the_certificates_of_the_container() -> None:
+def test_etcdctl_in_the_container_uses_the_certificates_of_the_container():
     inside = ClientAccess(endpoints=("https://10.0.0.1:2379",), container="4f2a")
     argv = commands.make_endpoint_health_command(inside)
     assert argv[:5] == ("sudo", "-n", "crictl", "exec", "4f2a")
@@ -32,7 +31,7 @@ def test_etcdctl_in_the_container_uses_the_certificates_of_the_container() -> No
     assert "ETCDCTL_CERT" not in argv and "ETCDCTL_ENDPOINTS" in argv
 
 
-def test_etcdctl_command_can_look_up_its_container_at_run_time_instead_of_using_a_fixed_id() -> None:
+def test_etcdctl_command_can_look_up_its_container_at_run_time_instead_of_using_a_fixed_id():
     argv = commands.make_member_remove_command(
         ClientAccess(container="4f2a").with_container_lookup, 5, ["https://10.0.0.1:2379"]
     )
@@ -65,8 +64,8 @@ def test_etcdctl_command_can_look_up_its_container_at_run_time_instead_of_using_
     ],
 )
 def test_container_lookup_prefers_etcdctl_then_etcd_and_fails_without_either(
-    tmp_path: Path, running: str, expected: str, status: int
-) -> None:
+    tmp_path, running, expected, status
+):
     crictl = tmp_path / "crictl"
     crictl.write_text(
         '#!/bin/sh\nif [ "$1" = exec ]; then shift; id=$1; shift; echo "in $id: $*"; exit 0; fi\n'
@@ -80,7 +79,7 @@ def test_container_lookup_prefers_etcdctl_then_etcd_and_fails_without_either(
     assert (result.returncode, expected in result.stdout + result.stderr) == (status, True), result
 
 
-def test_member_ids_are_passed_in_hexadecimal() -> None:
+def test_member_ids_are_passed_in_hexadecimal():
     assert commands.make_member_remove_command(ACCESS, 0xFFFFFFFFFFFFFFFF)[-1] == "f" * 16
     assert commands.make_move_leader_command(ACCESS, 5, "https://10.0.0.9:2379")[-1] == "5"
     assert "--endpoints=https://10.0.0.9:2379" in commands.make_move_leader_command(
@@ -88,7 +87,7 @@ def test_member_ids_are_passed_in_hexadecimal() -> None:
     )
 
 
-def test_member_add_and_promote_commands_support_learners() -> None:
+def test_member_add_and_promote_commands_support_learners():
     argv = commands.make_member_add_command(ACCESS, "m4", ["https://10.0.0.4:2380"], learner=True)
     assert argv[-5:] == ("member", "add", "m4", "--peer-urls=https://10.0.0.4:2380", "--learner")
     assert (
@@ -98,7 +97,7 @@ def test_member_add_and_promote_commands_support_learners() -> None:
     assert commands.make_member_promote_command(ACCESS, 0xABC)[-3:] == ("member", "promote", "abc")
 
 
-def test_defrag_command_targets_a_single_endpoint_with_a_long_timeout() -> None:
+def test_defrag_command_targets_a_single_endpoint_with_a_long_timeout():
     argv = commands.make_defrag_command(ACCESS, "https://10.0.0.1:2379")
     assert "--endpoints=https://10.0.0.1:2379" in argv and "--command-timeout=120s" in argv
 
@@ -113,7 +112,7 @@ def test_defrag_command_targets_a_single_endpoint_with_a_long_timeout() -> None:
         commands.make_etcdctl_command(ACCESS, "get", "a key with spaces; and $more"),
     ],
 )
-def test_commands_are_tuples_of_non_empty_strings(argv: tuple[str, ...]) -> None:
+def test_commands_are_tuples_of_non_empty_strings(argv):
     assert isinstance(argv, tuple) and all(isinstance(arg, str) and arg for arg in argv)
 
 
@@ -126,9 +125,7 @@ def test_commands_are_tuples_of_non_empty_strings(argv: tuple[str, ...]) -> None
         ("etcd-0.example.com", "etcd-0.example.com:2379", ("-verify_hostname", "etcd-0.example.com")),
     ],
 )
-def test_openssl_pipe_verifies_the_address_of_the_server(
-    address: str, connect: str, check: tuple[str, str]
-) -> None:
+def test_openssl_pipe_verifies_the_address_of_the_server(address, connect, check):
     argv = commands.make_openssl_pipe_command(address, 2379, certificate="/c", key="/k", ca="/ca")
     assert argv[:4] == ("sudo", "-n", "openssl", "s_client")
     assert argv[argv.index("-connect") + 1] == connect
@@ -139,7 +136,7 @@ def test_openssl_pipe_verifies_the_address_of_the_server(
     assert argv.index("-quiet") < argv.index("-no_ign_eof") and "-nocommands" in argv
 
 
-def test_openssl_pipe_to_a_host_name_verifies_that_name() -> None:
+def test_openssl_pipe_to_a_host_name_verifies_that_name():
     argv = commands.make_openssl_pipe_command("m1", 2381, certificate="/c", key="/k", ca="/ca", sudo=())
     assert argv[0] == "openssl"
     assert argv[argv.index("-verify_hostname") + 1] == "m1" and argv[argv.index("-servername") + 1] == "m1"

@@ -23,7 +23,7 @@ PARSERS = (
 
 @pytest.mark.parametrize("version", RECORDED_VERSIONS)
 class TestRecordedOutput:
-    def test_member_list_includes_voters_learners_and_unstarted_members(self, version: str) -> None:
+    def test_member_list_includes_voters_learners_and_unstarted_members(self, version):
         listed = etcdctl_output.parse_member_list(load_recording("member-list", version, "three").stdout)
         assert sorted(member.name for member in listed.members) == ["m1", "m2", "m3"]
         assert all(member.id > 1 << 53 or member.id > 0 for member in listed.members)
@@ -34,7 +34,7 @@ class TestRecordedOutput:
         )
         assert [member.learner for member in new.members if not member.started] == [True]
 
-    def test_endpoint_status_lists_three_members_with_a_single_leader(self, version: str) -> None:
+    def test_endpoint_status_lists_three_members_with_a_single_leader(self, version):
         statuses = etcdctl_output.parse_endpoint_statuses(
             load_recording("endpoint-status", version, "three").stdout
         )
@@ -42,16 +42,16 @@ class TestRecordedOutput:
         assert sum(status.is_leader for status in statuses.values()) == 1
         assert {status.version for status in statuses.values()} == {version}
 
-    def test_endpoint_status_omits_a_member_that_is_down(self, version: str) -> None:
+    def test_endpoint_status_omits_a_member_that_is_down(self, version):
         run = load_recording("endpoint-status", version, "one-down")
         assert run.status == 1 and len(etcdctl_output.parse_endpoint_statuses(run.stdout)) == 2
 
-    def test_endpoint_status_has_no_leader_without_quorum(self, version: str) -> None:
+    def test_endpoint_status_has_no_leader_without_quorum(self, version):
         run = load_recording("endpoint-status", version, "no-quorum")
         (status,) = etcdctl_output.parse_endpoint_statuses(run.stdout).values()
         assert run.status == 0 and status.leader_id == 0
 
-    def test_endpoint_health_lists_healthy_members_sorted_by_endpoint(self, version: str) -> None:
+    def test_endpoint_health_lists_healthy_members_sorted_by_endpoint(self, version):
         health = etcdctl_output.parse_endpoint_health(
             load_recording("endpoint-health", version, "three").stdout
         )
@@ -59,26 +59,26 @@ class TestRecordedOutput:
         assert all(entry.took is not None and 0 < entry.took < 5 for entry in health)
         assert [entry.endpoint for entry in health] == sorted(entry.endpoint for entry in health)
 
-    def test_endpoint_health_reports_a_timeout_for_a_member_that_is_down(self, version: str) -> None:
+    def test_endpoint_health_reports_a_timeout_for_a_member_that_is_down(self, version):
         health = etcdctl_output.parse_endpoint_health(
             load_recording("endpoint-health", version, "one-down").stdout
         )
         (down,) = [entry for entry in health if not entry.healthy]
         assert down.error == "context deadline exceeded" and down.took is not None and down.took >= 5
 
-    def test_endpoint_health_is_unhealthy_without_quorum(self, version: str) -> None:
+    def test_endpoint_health_is_unhealthy_without_quorum(self, version):
         (entry,) = etcdctl_output.parse_endpoint_health(
             load_recording("endpoint-health", version, "no-quorum").stdout
         )
         assert not entry.healthy
 
-    def test_endpoint_hashes_of_consistent_members_are_equal(self, version: str) -> None:
+    def test_endpoint_hashes_of_consistent_members_are_equal(self, version):
         hashes = etcdctl_output.parse_endpoint_hashes(
             load_recording("endpoint-hashkv", version, "three").stdout
         )
         assert len(hashes) == 3 and len({entry.hash for entry in hashes}) == 1 and hashes[0].revision == 21
 
-    def test_alarm_list_is_empty_or_contains_the_active_alarm(self, version: str) -> None:
+    def test_alarm_list_is_empty_or_contains_the_active_alarm(self, version):
         assert etcdctl_output.parse_alarm_list(load_recording("alarm-list", version, "none").stdout) == ()
         (alarm,) = etcdctl_output.parse_alarm_list(load_recording("alarm-list", version, "nospace").stdout)
         assert alarm.kind == "NOSPACE"
@@ -95,9 +95,7 @@ class TestRecordedOutput:
             ("other-address", Fault.TLS, "another name or address"),
         ],
     )
-    def test_cause_of_a_tls_failure_is_found_in_etcdctl_stderr(
-        self, version: str, case: str, fault: Fault, expected: str
-    ) -> None:
+    def test_cause_of_a_tls_failure_is_found_in_etcdctl_stderr(self, version, case, fault, expected):
         problem = find_cause(load_recording("tls", version, case).stderr)
         assert problem is not None
         if version.startswith("3.4") and case in ("foreign-client", "expired-client"):
@@ -106,7 +104,7 @@ class TestRecordedOutput:
         else:
             assert problem.fault is fault and expected in problem.message
 
-    def test_refused_connection_is_recognized_in_etcdctl_stderr(self, version: str) -> None:
+    def test_refused_connection_is_recognized_in_etcdctl_stderr(self, version):
         problem = find_cause(load_recording("refused", version, "status").stderr)
         assert problem is not None and problem.fault is Fault.REFUSED
 
@@ -125,15 +123,13 @@ class TestRecordedOutput:
         ("refused", Fault.REFUSED, "nothing is listening there"),
     ],
 )
-def test_cause_of_a_failed_connection_is_found_in_openssl_stderr(
-    case: str, fault: Fault, expected: str
-) -> None:
+def test_cause_of_a_failed_connection_is_found_in_openssl_stderr(case, fault, expected):
     problem = find_cause(load_recording("openssl", "3.5.1", case).stderr)
     assert problem is not None and problem.fault is fault and expected in problem.message
     assert "error:0" not in problem.message
 
 
-def test_successful_handshake_reports_no_problem() -> None:
+def test_successful_handshake_reports_no_problem():
     assert find_cause(load_recording("openssl", "3.5.1", "good").stderr) is None
 
 
@@ -163,12 +159,12 @@ def test_successful_handshake_reports_no_problem() -> None:
         ("etcdctl: error:xx:tlsv13 alert certificate required:SSL alert number 116", Fault.TLS),
     ],
 )
-def test_known_error_messages_map_to_their_faults(stderr: str, fault: Fault) -> None:
+def test_known_error_messages_map_to_their_faults(stderr, fault):
     problem = find_cause(stderr)
     assert problem is not None and problem.fault is fault and "\n" not in problem.message
 
 
-def test_certificate_error_takes_precedence_over_the_timeout_it_causes() -> None:
+def test_certificate_error_takes_precedence_over_the_timeout_it_causes():
     stderr = (
         'Error: context deadline exceeded\n{"level":"warn","error":"x509: certificate has expired"}\n{odd'
     )
@@ -177,22 +173,22 @@ def test_certificate_error_takes_precedence_over_the_timeout_it_causes() -> None
 
 
 @given(st.text(max_size=300))
-def test_find_cause_accepts_arbitrary_text(stderr: str) -> None:
+def test_find_cause_accepts_arbitrary_text(stderr):
     problem = find_cause(stderr)
     assert problem is None or problem.message
     assert len(find_last_error_line(stderr)) <= 200
 
 
 @pytest.mark.parametrize("stderr", HOSTILE_STRINGS)
-def test_cause_message_is_sanitized_and_truncated(stderr: str) -> None:
+def test_cause_message_is_sanitized_and_truncated(stderr):
     problem = find_cause(f"{stderr} connection refused")
     assert problem is not None and "\x1b" not in problem.message and len(problem.message) < 300
 
 
 @given(st.text(max_size=200), st.sampled_from(PARSERS))
-def test_parsers_raise_only_etcdtui_errors_on_arbitrary_text(text: str, parser: object) -> None:
+def test_parsers_raise_only_etcdtui_errors_on_arbitrary_text(text, parser):
     try:
-        parser(text)  # type: ignore[operator]
+        parser(text)
     except EtcdTuiError as exc:
         assert str(exc)
 
@@ -201,9 +197,9 @@ def test_parsers_raise_only_etcdtui_errors_on_arbitrary_text(text: str, parser: 
 @pytest.mark.parametrize(
     "text", ["", "null", "3", "[]", "[null]", '[{"Endpoint":3}]', "{}", *HOSTILE_STRINGS]
 )
-def test_empty_or_malformed_output_is_rejected_or_parsed_as_empty(parser: object, text: str) -> None:
+def test_empty_or_malformed_output_is_rejected_or_parsed_as_empty(parser, text):
     try:
-        parsed = parser(text)  # type: ignore[operator]
+        parsed = parser(text)
     except UnexpectedOutput:
         return
     assert not parsed
@@ -224,5 +220,5 @@ def test_empty_or_malformed_output_is_rejected_or_parsed_as_empty(parser: object
         ("5s and more", None),
     ],
 )
-def test_go_duration_is_parsed_to_seconds_or_none_if_invalid(text: str, seconds: float | None) -> None:
+def test_go_duration_is_parsed_to_seconds_or_none_if_invalid(text, seconds):
     assert etcdctl_output.parse_go_duration(text) == (None if seconds is None else pytest.approx(seconds))

@@ -51,7 +51,7 @@ def split_at(data: bytes, offsets: list[int]) -> list[bytes]:
     return [data[a:b] for a, b in itertools.pairwise(edges)]
 
 
-def test_pipelined_requests_are_encoded_back_to_back() -> None:
+def test_pipelined_requests_are_encoded_back_to_back():
     data = encode_requests(
         [HttpRequest("GET", "/version"), HttpRequest("POST", "/v3/x", b"{}")], "10.0.0.1:2379"
     )
@@ -60,7 +60,7 @@ def test_pipelined_requests_are_encoded_back_to_back() -> None:
     assert data.startswith(b"GET /version HTTP/1.1\r\n")
 
 
-def test_request_has_no_accept_header() -> None:
+def test_request_has_no_accept_header():
     """With that header, etcd logs "ignoring common name in gRPC-gateway proxy request" each time."""
     assert (
         b"accept"
@@ -70,12 +70,12 @@ def test_request_has_no_accept_header() -> None:
     )
 
 
-def test_request_path_with_a_line_break_is_rejected() -> None:
+def test_request_path_with_a_line_break_is_rejected():
     with pytest.raises(ValueError, match="line break"):
         encode_requests([HttpRequest("GET", "/x HTTP/1.1\r\nEvil: yes")], "h")
 
 
-def test_pipelined_responses_are_parsed_in_order() -> None:
+def test_pipelined_responses_are_parsed_in_order():
     parser = ResponseParser()
     responses = parser.feed(STREAM)
     assert [r.status for r in responses] == [200, 503, 204, 200, 200]
@@ -84,14 +84,14 @@ def test_pipelined_responses_are_parsed_in_order() -> None:
 
 
 @given(st.lists(st.integers(min_value=0, max_value=10_000), max_size=40))
-def test_responses_are_the_same_however_the_stream_is_split(positions: list[int]) -> None:
+def test_responses_are_the_same_however_the_stream_is_split(positions):
     parser = ResponseParser()
     responses = [response for piece in split_at(STREAM, positions) for response in parser.feed(piece)]
     assert responses == ResponseParser().feed(STREAM)
 
 
 @given(st.lists(st.integers(min_value=0, max_value=10_000), max_size=20))
-def test_response_is_delivered_even_if_garbage_follows_it(positions: list[int]) -> None:
+def test_response_is_delivered_even_if_garbage_follows_it(positions):
     parser = ResponseParser()
     responses: list[HttpResponse] = []
     with pytest.raises(UnexpectedOutput):
@@ -103,7 +103,7 @@ def test_response_is_delivered_even_if_garbage_follows_it(positions: list[int]) 
 @given(
     st.binary(max_size=400), st.sampled_from([b"", b"HTTP/1.1 ", b"HTTP/1.1 200 OK\r\n", HELLO_RESPONSE[:60]])
 )
-def test_response_parser_raises_only_etcdtui_errors_on_arbitrary_bytes(data: bytes, before: bytes) -> None:
+def test_response_parser_raises_only_etcdtui_errors_on_arbitrary_bytes(data, before):
     parser = ResponseParser()
     try:
         parser.feed(before + data)
@@ -112,7 +112,7 @@ def test_response_parser_raises_only_etcdtui_errors_on_arbitrary_bytes(data: byt
         assert parser.failure is not None
 
 
-def test_http2_frame_is_recognized_as_a_missing_gateway() -> None:
+def test_http2_frame_is_recognized_as_a_missing_gateway():
     with pytest.raises(NoGateway):
         ResponseParser().feed(b"\x00\x00\x06\x04\x00\x00\x00\x00\x00\x00\x05\x00\x00@\x00")
 
@@ -132,19 +132,19 @@ def test_http2_frame_is_recognized_as_a_missing_gateway() -> None:
         b"HTTP/1.1 200 OK\r\n" + b"X: y\r\n" * 20_000,
     ],
 )
-def test_malformed_http_response_is_rejected(raw: bytes) -> None:
+def test_malformed_http_response_is_rejected(raw):
     with pytest.raises(UnexpectedOutput):
         ResponseParser().feed(raw)
 
 
-def test_body_without_content_length_ends_when_the_connection_closes() -> None:
+def test_body_without_content_length_ends_when_the_connection_closes():
     parser = ResponseParser()
     assert parser.feed(b"HTTP/1.1 200 OK\r\n\r\nall of ") == []
     assert parser.feed(b"it") == [] and parser.closing
     assert [r.body for r in parser.feed_eof()] == [b"all of it"]
 
 
-def test_truncated_response_raises_an_error() -> None:
+def test_truncated_response_raises_an_error():
     parser = ResponseParser()
     parser.feed(HELLO_RESPONSE[:-1])
     with pytest.raises(UnexpectedOutput, match="middle"):
@@ -153,7 +153,7 @@ def test_truncated_response_raises_an_error() -> None:
 
 @pytest.mark.parametrize("version", RECORDED_VERSIONS)
 class TestRecordedResponses:
-    def test_status_of_a_healthy_member_is_parsed(self, version: str) -> None:
+    def test_status_of_a_healthy_member_is_parsed(self, version):
         status = gateway_api.parse_status(load_response(version, "status"))
         assert status.version == version and status.revision == 21
         assert status.leader_id and status.raft_term == 2
@@ -161,19 +161,19 @@ class TestRecordedResponses:
         assert status.raft_applied <= status.raft_index
         assert not status.learner and status.errors == () and status.quota is None
 
-    def test_status_has_no_leader_without_quorum(self, version: str) -> None:
+    def test_status_has_no_leader_without_quorum(self, version):
         status = gateway_api.parse_status(load_response(version, "status-no-quorum"))
         assert status.leader_id == 0 and not status.is_leader
         assert status.errors == ("etcdserver: no leader",) and status.alarms == ()
 
-    def test_status_includes_an_active_alarm(self, version: str) -> None:
+    def test_status_includes_an_active_alarm(self, version):
         status = gateway_api.parse_status(load_response(version, "status-nospace"))
         assert status.alarms == ("NOSPACE",) and status.is_leader
 
-    def test_status_identifies_a_learner(self, version: str) -> None:
+    def test_status_identifies_a_learner(self, version):
         assert gateway_api.parse_status(load_response(version, "status-learner")).learner
 
-    def test_member_list_is_parsed_with_and_without_quorum(self, version: str) -> None:
+    def test_member_list_is_parsed_with_and_without_quorum(self, version):
         listed = gateway_api.parse_member_list(load_response(version, "member-list"))
         assert sorted(member.name for member in listed.members) == ["m1", "m2", "m3"]
         assert listed.reported_by == gateway_api.parse_status(load_response(version, "status")).member_id
@@ -182,34 +182,34 @@ class TestRecordedResponses:
             len(gateway_api.parse_member_list(load_response(version, "member-list-no-quorum")).members) == 3
         )
 
-    def test_unstarted_learner_is_listed_but_is_not_a_voter(self, version: str) -> None:
+    def test_unstarted_learner_is_listed_but_is_not_a_voter(self, version):
         listed = gateway_api.parse_member_list(load_response(version, "member-list-unstarted-learner"))
         (new,) = [member for member in listed.members if not member.started]
         assert new.learner and new.client_urls == () and len(listed.voters) == 3
 
-    def test_successful_read_responses_raise_no_error(self, version: str) -> None:
+    def test_successful_read_responses_raise_no_error(self, version):
         gateway_api.check_read_response(load_response(version, "read"))
         gateway_api.check_read_response(load_response(version, "read-serializable"))
         gateway_api.check_read_response(load_response(version, "read-serializable-no-quorum"))
 
-    def test_linearizable_read_fails_without_quorum(self, version: str) -> None:
+    def test_linearizable_read_fails_without_quorum(self, version):
         with pytest.raises(GatewayError) as caught:
             gateway_api.check_read_response(load_response(version, "read-no-quorum"))
         assert caught.value.fault in (Fault.NO_QUORUM_READ, Fault.NO_LEADER)
 
-    def test_linearizable_read_fails_on_a_learner(self, version: str) -> None:
+    def test_linearizable_read_fails_on_a_learner(self, version):
         with pytest.raises(GatewayError, match="learner"):
             gateway_api.check_read_response(load_response(version, "read-learner"))
 
-    def test_metrics_response_yields_the_metrics_page(self, version: str) -> None:
+    def test_metrics_response_yields_the_metrics_page(self, version):
         assert b"etcd_disk_wal_fsync" in gateway_api.parse_metrics(load_response(version, "metrics"))
 
-    def test_response_to_an_unknown_path_is_reported_as_a_missing_gateway(self, version: str) -> None:
+    def test_response_to_an_unknown_path_is_reported_as_a_missing_gateway(self, version):
         for case in ("unknown-path", "hashkv"):
             with pytest.raises(NoGateway):
                 gateway_api.parse_status(load_response(version, case))
 
-    def test_gateway_error_keeps_the_message_and_code_from_etcd(self, version: str) -> None:
+    def test_gateway_error_keeps_the_message_and_code_from_etcd(self, version):
         with pytest.raises(GatewayError, match="database space exceeded") as caught:
             gateway_api.parse_status(load_response(version, "put-nospace"))
         assert (caught.value.status, caught.value.code) == (429, 8)
@@ -217,11 +217,7 @@ class TestRecordedResponses:
             gateway_api.check_read_response(load_response(version, "error-compacted"))
 
 
-PARSERS = (
-    gateway_api.parse_status,
-    gateway_api.parse_member_list,
-    gateway_api.check_read_response,
-)
+PARSERS = (gateway_api.parse_status, gateway_api.parse_member_list, gateway_api.check_read_response)
 JSON_VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=20),
     lambda inner: (
@@ -251,38 +247,36 @@ JSON_VALUES = st.recursive(
 
 
 @given(JSON_VALUES, st.sampled_from([200, 400, 403, 404, 503]), st.sampled_from(PARSERS))
-def test_parsers_raise_only_etcdtui_errors_on_arbitrary_json(
-    value: object, status: int, parser: object
-) -> None:
+def test_parsers_raise_only_etcdtui_errors_on_arbitrary_json(value, status, parser):
     try:
-        parser(HttpResponse(status, (), json.dumps(value).encode()))  # type: ignore[operator]
+        parser(HttpResponse(status, (), json.dumps(value).encode()))
     except EtcdTuiError as exc:
         assert str(exc)
 
 
 @pytest.mark.parametrize("parser", PARSERS)
 @pytest.mark.parametrize("text", [*HOSTILE_STRINGS, "[" * 100_000, '{"header":' + "9" * 5000 + "}"])
-def test_hostile_response_body_gives_a_short_sanitized_error(parser: object, text: str) -> None:
+def test_hostile_response_body_gives_a_short_sanitized_error(parser, text):
     for status in (200, 500):
         with pytest.raises(EtcdTuiError) as caught:
-            parser(HttpResponse(status, (), text.encode()))  # type: ignore[operator]
+            parser(HttpResponse(status, (), text.encode()))
         assert "\x1b" not in str(caught.value) and len(str(caught.value)) < 500
 
 
-def test_unusual_member_name_and_the_largest_id_are_parsed_unchanged() -> None:
+def test_unusual_member_name_and_the_largest_id_are_parsed_unchanged():
     name = "n" * 4096 + "\x1b[2J[red]"
     body = {"header": {"cluster_id": "1"}, "members": [{"ID": "18446744073709551615", "name": name}]}
     (member,) = gateway_api.parse_member_list(HttpResponse(200, (), json.dumps(body).encode())).members
     assert member.name == name and member.hex_id == "f" * 16
 
 
-def test_permission_denied_counts_as_a_successful_read_probe() -> None:
+def test_permission_denied_counts_as_a_successful_read_probe():
     gateway_api.check_read_response(
         HttpResponse(403, (), b'{"error":"etcdserver: permission denied","code":7}')
     )
 
 
-def test_reported_quota_is_used_on_etcd_3_6_6_but_ignored_on_3_6_2() -> None:
+def test_reported_quota_is_used_on_etcd_3_6_6_but_ignored_on_3_6_2():
     for version, quota in (("3.6.6", 8589934592), ("3.6.2", None)):
         body = {"header": {"member_id": "5"}, "version": version, "dbSizeQuota": "8589934592"}
         assert gateway_api.parse_status(HttpResponse(200, (), json.dumps(body).encode())).quota == quota

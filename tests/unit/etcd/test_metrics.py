@@ -27,7 +27,7 @@ def make_histogram_page(
     return "\n".join([f"# TYPE {name} histogram", *lines, f"{name}_count {total}", extra, ""])
 
 
-def test_percentile_counts_only_the_samples_between_two_scrapes() -> None:
+def test_percentile_counts_only_the_samples_between_two_scrapes():
     before = metrics.parse_scrape(make_histogram_page(1000, 0, 0, 0, 0), 10.0)
     after = metrics.parse_scrape(make_histogram_page(1000, 0, 100, 0, 0), 20.0)
     result = metrics.compute_disk_metrics(before, after)
@@ -37,7 +37,7 @@ def test_percentile_counts_only_the_samples_between_two_scrapes() -> None:
     assert since_start.window is None and since_start.fsync_p99 == pytest.approx(0.002 + 0.002 * 0.89)
 
 
-def test_window_without_new_samples_has_no_percentile() -> None:
+def test_window_without_new_samples_has_no_percentile():
     first = metrics.parse_scrape(make_histogram_page(1000, 0, 100, 0, 0), 10.0)
     assert (
         metrics.compute_disk_metrics(
@@ -47,7 +47,7 @@ def test_window_without_new_samples_has_no_percentile() -> None:
     )
 
 
-def test_percentile_in_the_infinite_bucket_is_the_highest_finite_bound() -> None:
+def test_percentile_in_the_infinite_bucket_is_the_highest_finite_bound():
     assert (
         metrics.compute_disk_metrics(
             None, metrics.parse_scrape(make_histogram_page(0, 0, 0, 0, 5), 1.0)
@@ -56,7 +56,7 @@ def test_percentile_in_the_infinite_bucket_is_the_highest_finite_bound() -> None
     )
 
 
-def test_metrics_are_counted_from_process_start_after_a_restart() -> None:
+def test_metrics_are_counted_from_process_start_after_a_restart():
     started = "process_start_time_seconds {}"
     before = metrics.parse_scrape(make_histogram_page(1000, 0, 0, 0, 0, extra=started.format("1.7e9")), 10.0)
     after = metrics.parse_scrape(
@@ -73,7 +73,7 @@ def test_metrics_are_counted_from_process_start_after_a_restart() -> None:
     )
 
 
-def test_peer_round_trip_is_that_of_the_slowest_peer_even_without_new_samples() -> None:
+def test_peer_round_trip_is_that_of_the_slowest_peer_even_without_new_samples():
     text = make_histogram_page(10, 0, 0, 0, 0, name=metrics.PEER_RTT_METRIC, labels='To="aa",')
     text += make_histogram_page(0, 0, 0, 10, 0, name=metrics.PEER_RTT_METRIC, labels='To="bb",')
     scraped = metrics.parse_scrape(text, 1.0)
@@ -83,7 +83,7 @@ def test_peer_round_trip_is_that_of_the_slowest_peer_even_without_new_samples() 
     assert [peer.member_id for peer in metrics.compute_disk_metrics(None, scraped).peers] == [0xAA, 0xBB]
 
 
-def test_tail_latency_ignores_two_slow_fsyncs_but_not_three() -> None:
+def test_tail_latency_ignores_two_slow_fsyncs_but_not_three():
     def tail(stalls: int) -> float:
         return metrics.compute_disk_metrics(
             None, metrics.parse_scrape(make_histogram_page(20, 0, 0, stalls, 0), 1.0)
@@ -92,7 +92,7 @@ def test_tail_latency_ignores_two_slow_fsyncs_but_not_three() -> None:
     assert tail(2) <= 0.001 < 0.004 < tail(3)
 
 
-def test_only_server_errors_within_the_window_count_as_failed_calls() -> None:
+def test_only_server_errors_within_the_window_count_as_failed_calls():
     def scrape(scraped_at: float, **codes: int) -> metrics.Scrape:
         lines = (
             f'{metrics.GRPC_CALLS_METRIC}{{grpc_code="{c}",grpc_method="Txn"}} {n}' for c, n in codes.items()
@@ -107,7 +107,7 @@ def test_only_server_errors_within_the_window_count_as_failed_calls() -> None:
 
 
 @pytest.mark.parametrize("version", RECORDED_VERSIONS)
-def test_recorded_metrics_pages_give_plausible_values(version: str) -> None:
+def test_recorded_metrics_pages_give_plausible_values(version):
     (response,) = ResponseParser().feed(load_recording("gateway", version, "metrics").raw)
     result = metrics.compute_disk_metrics(None, metrics.parse_scrape(response.body, 1.0))
     assert result.fsync_p99 is not None and 0 < result.fsync_p99 < 10
@@ -117,14 +117,14 @@ def test_recorded_metrics_pages_give_plausible_values(version: str) -> None:
     assert result.quota == 2 * 1024**3
 
 
-def test_empty_metrics_page_gives_unknown_values_without_an_error() -> None:
+def test_empty_metrics_page_gives_unknown_values_without_an_error():
     result = metrics.compute_disk_metrics(None, metrics.parse_scrape(b"", 1.0))
     assert (result.fsync_p99, result.commit_p99, result.peer_rtt_p99) == (None, None, None)
     assert (result.leader_changes, result.quota, result.window) == (None, None, None)
 
 
 @given(st.binary(max_size=300) | st.text(max_size=300))
-def test_arbitrary_text_is_parsed_without_an_error(text: bytes | str) -> None:
+def test_arbitrary_text_is_parsed_without_an_error(text):
     metrics.compute_disk_metrics(None, metrics.parse_scrape(text, 1.0))
 
 
@@ -140,14 +140,14 @@ def test_arbitrary_text_is_parsed_without_an_error(text: bytes | str) -> None:
         max_size=12,
     )
 )
-def test_malformed_lines_of_known_metrics_cause_no_error(lines: list[tuple[str, str, str]]) -> None:
+def test_malformed_lines_of_known_metrics_cause_no_error(lines):
     scraped = metrics.parse_scrape("\n".join(f"{name}{labels} {value}" for name, labels, value in lines), 1.0)
     metrics.compute_disk_metrics(None, scraped)
     metrics.compute_disk_metrics(scraped, scraped)
 
 
 @pytest.mark.parametrize("text", HOSTILE_STRINGS)
-def test_hostile_text_does_not_hide_the_metrics_after_it(text: str) -> None:
+def test_hostile_text_does_not_hide_the_metrics_after_it(text):
     result = metrics.compute_disk_metrics(
         None, metrics.parse_scrape(text + "\n" + make_histogram_page(0, 1, 0, 0, 0), 1.0)
     )
@@ -155,7 +155,7 @@ def test_hostile_text_does_not_hide_the_metrics_after_it(text: str) -> None:
 
 
 @given(st.lists(st.integers(min_value=0, max_value=50), min_size=5, max_size=5))
-def test_percentile_lies_within_the_bounds_of_its_bucket(counts: list[int]) -> None:
+def test_percentile_lies_within_the_bounds_of_its_bucket(counts):
     p99 = metrics.compute_disk_metrics(
         None, metrics.parse_scrape(make_histogram_page(*counts), 1.0)
     ).fsync_p99

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import fcntl
-from pathlib import Path
 
 import pytest
 
 from etcdtui.lab.hosts.database_lock import DatabaseLock
 
 
-def test_database_is_locked_against_etcd_until_the_lock_is_released(tmp_path: Path) -> None:
+def test_database_is_locked_against_etcd_until_the_lock_is_released(tmp_path):
     database = tmp_path / "db"
     database.touch()
     lock = DatabaseLock(database)
@@ -22,7 +21,7 @@ def test_database_is_locked_against_etcd_until_the_lock_is_released(tmp_path: Pa
         fcntl.flock(etcd_file, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
-def test_locking_a_missing_database_does_not_create_it(tmp_path: Path) -> None:
+def test_locking_a_missing_database_does_not_create_it(tmp_path):
     lock = DatabaseLock(tmp_path / "db")
     lock.acquire()
     lock.release()

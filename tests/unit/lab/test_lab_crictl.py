@@ -65,15 +65,13 @@ def run_crictl(command: list[str], *args: str) -> tuple[int, str, str]:
     ],
     quick=[1, 3, 7, 10],
 )
-def test_shell_fast_path_and_python_implementation_give_the_same_output(
-    node: paths.LabNode, args: str
-) -> None:
+def test_shell_fast_path_and_python_implementation_give_the_same_output(node, args):
     python = [sys.executable, "-I", "-S", str(_PYTHON_CRICTL), str(node.root), "/usr/bin:/bin", "/none"]
     shell_result = run_crictl([str(node.local_path(paths.BIN_DIR) / "crictl")], *args.split())
     assert shell_result == run_crictl(python, *args.split())
 
 
-def test_common_container_query_does_not_start_python(node: paths.LabNode, tmp_path: Path) -> None:
+def test_common_container_query_does_not_start_python(node, tmp_path):
     tool = tmp_path / "crictl"
     text = (node.local_path(paths.BIN_DIR) / "crictl").read_text().replace(sys.executable, "/none/python")
     tool.write_text(text)
@@ -82,7 +80,7 @@ def test_common_container_query_does_not_start_python(node: paths.LabNode, tmp_p
     assert run_crictl(["/bin/sh", str(tool)], *query.split()) == (0, "7running\n", "")
 
 
-def test_newest_container_is_listed_first_even_if_it_is_not_the_etcd_member(tmp_path: Path) -> None:
+def test_newest_container_is_listed_first_even_if_it_is_not_the_etcd_member(tmp_path):
     layout = paths.create_layout(tmp_path, node_count=1, identity="x", user="root", etcd_version="3.5.1")
     host = layout.nodes[0]
     host_files.write_host_files(layout, host, "/usr/bin:/bin")

@@ -79,7 +79,7 @@ def create_member_data(layout: LabLayout) -> Path:
     return snap
 
 
-def test_newly_added_member_joins_the_existing_cluster(layout: LabLayout) -> None:
+def test_newly_added_member_joins_the_existing_cluster(layout):
     (layout.directory / "list").write_text(format_member_list(layout, "unstarted, "))
     result = run_etcd_container(layout)
     assert result.etcd_settings == ["masternode3", "existing", format_initial_cluster(layout.nodes)]
@@ -87,7 +87,7 @@ def test_newly_added_member_joins_the_existing_cluster(layout: LabLayout) -> Non
     assert "Waiting for ports 2379, 2380 and 9978 to be released.\n" in result.log
 
 
-def test_pod_waits_until_its_member_appears_in_the_member_list(layout: LabLayout) -> None:
+def test_pod_waits_until_its_member_appears_in_the_member_list(layout):
     (layout.directory / "list").write_text(format_member_list(layout, ""))
     (layout.directory / "next").write_text(format_member_list(layout, "unstarted, "))
     result = run_etcd_container(layout)
@@ -95,14 +95,14 @@ def test_pod_waits_until_its_member_appears_in_the_member_list(layout: LabLayout
     assert "not found in member list, check operator logs for possible scaling problems" in result.log
 
 
-def test_previously_started_member_without_data_does_not_start(layout: LabLayout) -> None:
+def test_previously_started_member_without_data_does_not_start(layout):
     (layout.directory / "list").write_text(format_member_list(layout, "started, masternode3"))
     result = run_etcd_container(layout)
     assert (result.etcd_settings, result.exit_code) == ([], 1)
     assert result.log.endswith("dataDir has been destroyed and must be removed from the cluster")
 
 
-def test_member_that_is_in_the_member_list_keeps_its_data(layout: LabLayout) -> None:
+def test_member_that_is_in_the_member_list_keeps_its_data(layout):
     data = create_member_data(layout)
     (layout.directory / "list").write_text(format_member_list(layout, "started, masternode3"))
     result = run_etcd_container(layout)
@@ -110,7 +110,7 @@ def test_member_that_is_in_the_member_list_keeps_its_data(layout: LabLayout) -> 
     assert "dataDir is present on masternode3" in result.log and data.is_dir()
 
 
-def test_member_starts_with_its_data_when_the_cluster_does_not_respond(layout: LabLayout) -> None:
+def test_member_starts_with_its_data_when_the_cluster_does_not_respond(layout):
     data = create_member_data(layout)
     result = run_etcd_container(layout)
     assert result.etcd_settings[0] == "masternode3" and data.is_dir()
@@ -118,22 +118,22 @@ def test_member_starts_with_its_data_when_the_cluster_does_not_respond(layout: L
     assert "context deadline exceededWaiting for ports" in result.log
 
 
-def test_member_without_data_exits_when_the_cluster_does_not_respond(layout: LabLayout) -> None:
+def test_member_without_data_exits_when_the_cluster_does_not_respond(layout):
     assert run_etcd_container(layout).exit_code == 1
 
 
-def test_first_start_of_a_new_cluster_skips_discovery(layout: LabLayout) -> None:
+def test_first_start_of_a_new_cluster_skips_discovery(layout):
     result = run_etcd_container(layout, founding=True)
     assert result.etcd_settings == ["masternode3", "new", format_initial_cluster(layout.nodes)]
     assert "attempt" not in result.log
 
 
-def test_restarted_founding_member_runs_discovery(layout: LabLayout) -> None:
+def test_restarted_founding_member_runs_discovery(layout):
     (layout.directory / "list").write_text(format_member_list(layout, "started, masternode3"))
     assert "has been destroyed" in run_etcd_container(layout, founding=True, LAB_RESTARTS="1").log
 
 
-def test_data_of_a_removed_member_is_archived_and_never_deleted(layout: LabLayout) -> None:
+def test_data_of_a_removed_member_is_archived_and_never_deleted(layout):
     create_member_data(layout)
     (layout.directory / "list").write_text(format_member_list(layout, ""))
     (layout.directory / "next").write_text(format_member_list(layout, "unstarted, "))
@@ -149,6 +149,6 @@ def test_data_of_a_removed_member_is_archived_and_never_deleted(layout: LabLayou
 
 
 @pytest.mark.tier("ci")
-def test_pod_prints_dots_while_it_waits_for_ports_in_use(layout: LabLayout) -> None:
+def test_pod_prints_dots_while_it_waits_for_ports_in_use(layout):
     (layout.directory / "list").write_text(format_member_list(layout, "unstarted, "))
     assert "to be released..\n" in run_etcd_container(layout, LAB_PORTS_TAKEN="1").log

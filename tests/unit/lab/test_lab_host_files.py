@@ -41,7 +41,7 @@ def node(layout: LabLayout) -> LabNode:
     return layout.nodes[0]
 
 
-def test_ports_are_distinct_and_below_the_ephemeral_range(layout: LabLayout) -> None:
+def test_ports_are_distinct_and_below_the_ephemeral_range(layout):
     ports = [
         port for n in layout.nodes for port in (n.client_port, n.peer_port, n.metrics_port, n.ssh_port)
     ] + [layout.api_port]
@@ -50,7 +50,7 @@ def test_ports_are_distinct_and_below_the_ephemeral_range(layout: LabLayout) -> 
 
 
 @pytest.mark.parametrize("kind", ["peer", "serving", "serving-metrics"])
-def test_certificates_are_valid_and_at_the_openshift_paths(node: LabNode, kind: str) -> None:
+def test_certificates_are_valid_and_at_the_openshift_paths(node, kind):
     certificate, key = node.get_certificate_paths(kind)
     stem = f"etc/kubernetes/static-pod-resources/etcd-certs/secrets/etcd-all-certs/etcd-{kind}-masternode1"
     assert certificate == node.root / f"{stem}.crt"
@@ -62,12 +62,12 @@ def test_certificates_are_valid_and_at_the_openshift_paths(node: LabNode, kind: 
     loaded.verify_directly_issued_by(x509.load_pem_x509_certificate(node.ca_file.read_bytes()))
 
 
-def test_fresh_host_lacks_the_pod_certificate_and_bin_directories_like_a_real_host(node: LabNode) -> None:
+def test_fresh_host_lacks_the_pod_certificate_and_bin_directories_like_a_real_host(node):
     assert not node.local_path(paths.POD_CERTIFICATES_DIR).exists()
     assert not node.local_path(f"{paths.RESOURCES_DIR}/bin").exists()
 
 
-def test_etcd_env_file_exports_the_client_settings(layout: LabLayout, node: LabNode) -> None:
+def test_etcd_env_file_exports_the_client_settings(layout, node):
     lines = node.local_path(f"{paths.SCRIPTS_DIR}/etcd.env").read_text().splitlines()
     values = dict(line.removeprefix("export ").split("=", 1) for line in lines)
     assert all(line.startswith("export ") for line in lines)
@@ -76,7 +76,7 @@ def test_etcd_env_file_exports_the_client_settings(layout: LabLayout, node: LabN
     assert values["NODE_masternode2_ETCD_NAME"] == '"masternode2"'
 
 
-def test_etcd_common_tools_script_uses_the_paths_of_the_lab_host(node: LabNode) -> None:
+def test_etcd_common_tools_script_uses_the_paths_of_the_lab_host(node):
     script = (
         f'. "{node.local_path(paths.SCRIPTS_DIR)}/etcd-common-tools"; '
         'echo "$MANIFEST_DIR $ETCD_DATA_DIR_BACKUP $MANIFEST_STOPPED_DIR"; type dl_etcdctl >/dev/null'
@@ -90,7 +90,7 @@ def test_etcd_common_tools_script_uses_the_paths_of_the_lab_host(node: LabNode) 
     ]
 
 
-def test_pod_manifest_paths_are_translated_to_local_paths(node: LabNode) -> None:
+def test_pod_manifest_paths_are_translated_to_local_paths(node):
     parsed = pod.parse_manifest(
         node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml").read_text(), node.root
     )
@@ -108,7 +108,7 @@ def test_pod_manifest_paths_are_translated_to_local_paths(node: LabNode) -> None
     assert f"--listen-client-urls={node.client_url}" in script
 
 
-def test_restore_pod_uses_the_snapshot_in_the_etcd_backup_directory(layout: LabLayout, node: LabNode) -> None:
+def test_restore_pod_uses_the_snapshot_in_the_etcd_backup_directory(layout, node):
     parsed = pod.parse_manifest(
         yaml_file.format_yaml(manifests.build_restore_pod(layout, node, 7)), node.root
     )
@@ -118,16 +118,14 @@ def test_restore_pod_uses_the_snapshot_in_the_etcd_backup_directory(layout: LabL
 @pytest.mark.parametrize(
     ("release", "containers"), [("4.16", [["etcd"]]), ("4.19", 2 * [["etcd", "etcd-readyz"]])]
 )
-def test_restore_pods_have_the_containers_of_their_release(
-    layout: LabLayout, node: LabNode, release: str, containers: list[list[str]]
-) -> None:
+def test_restore_pods_have_the_containers_of_their_release(layout, node, release, containers):
     pods = manifests.build_restore_pods(replace(layout, release=LAB_RELEASES[release]), node, 7).values()
     assert [
         [container["name"] for container in restore_pod["spec"]["containers"]] for restore_pod in pods
     ] == containers
 
 
-def test_installed_scripts_are_executable_and_have_no_placeholders(node: LabNode) -> None:
+def test_installed_scripts_are_executable_and_have_no_placeholders(node):
     for script in node.local_path(paths.BIN_DIR).iterdir():
         assert "@ROOT@" not in script.read_text()
         assert "@SYSTEM_PATH@" not in script.read_text()
@@ -135,7 +133,7 @@ def test_installed_scripts_are_executable_and_have_no_placeholders(node: LabNode
 
 
 @pytest.mark.parametrize("text", ["a: [", "kind: Pod", "[]", "metadata: {name: x}\nspec: 5"])
-def test_invalid_pod_manifest_raises_value_error(text: str) -> None:
+def test_invalid_pod_manifest_raises_value_error(text):
     with pytest.raises(ValueError, match=r"not valid YAML|not a pod"):
         pod.parse_manifest(text, Path("/r"))
 
@@ -151,12 +149,12 @@ def test_invalid_pod_manifest_raises_value_error(text: str) -> None:
         ('"/etc/certs/a.crt"', '"/r/resources/a.crt"'),
     ],
 )
-def test_mount_translation_replaces_only_whole_paths(text: str, expected: str) -> None:
+def test_mount_translation_replaces_only_whole_paths(text, expected):
     mounts = {"/var/lib/etcd": "/r/var/lib/etcd", "/etc/certs": "/r/resources"}
     assert pod.translate_mount_paths(text, mounts) == expected
 
 
-def test_lab_directory_with_a_space_in_its_path_is_refused() -> None:
+def test_lab_directory_with_a_space_in_its_path_is_refused():
     from etcdtui.lab import up
 
     with pytest.raises(ConfigError, match="spaces or special characters"):

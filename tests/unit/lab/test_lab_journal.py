@@ -61,7 +61,7 @@ def write_etcd_manifest(node: paths.LabNode, *command: str) -> Path:
 
 
 @pytest.mark.usefixtures("kubelet")
-def test_start_and_stop_of_a_pod_are_logged_in_order_with_their_time(node: paths.LabNode) -> None:
+def test_start_and_stop_of_a_pod_are_logged_in_order_with_their_time(node):
     before = time.time()
     manifest = write_etcd_manifest(node, "sleep", "600")
     started = wait_for_entry(node, "Container started")
@@ -78,13 +78,13 @@ def test_start_and_stop_of_a_pod_are_logged_in_order_with_their_time(node: paths
 
 
 @pytest.mark.usefixtures("kubelet")
-def test_crash_is_logged_with_its_exit_code_and_the_backoff_as_an_error(node: paths.LabNode) -> None:
+def test_crash_is_logged_with_its_exit_code_and_the_backoff_as_an_error(node):
     write_etcd_manifest(node, "sh", "-c", "exit 7")
     assert wait_for_entry(node, "CrashLoopBackOff").kind.level is LogLevel.ERROR
     assert "exitCode=7" in wait_for_entry(node, "Container exited").text
 
 
-def test_stopped_kubelet_logs_nothing_until_it_is_started(node: paths.LabNode, kubelet: Kubelet) -> None:
+def test_stopped_kubelet_logs_nothing_until_it_is_started(node, kubelet):
     wait_for_entry(node, "Started")
     kubelet.set_stopped(True)
     write_etcd_manifest(node, "sleep", "600")
@@ -95,7 +95,7 @@ def test_stopped_kubelet_logs_nothing_until_it_is_started(node: paths.LabNode, k
 
 
 @pytest.mark.usefixtures("kubelet")
-def test_restart_of_the_unit_is_logged_as_a_stop_and_a_start(node: paths.LabNode) -> None:
+def test_restart_of_the_unit_is_logged_as_a_stop_and_a_start(node):
     wait_for_entry(node, "Started")
     run_tool(node, "systemctl", "restart", "kubelet.service")
     expected = ["Started", "Watching", "Stopped", "Started", "Watching"]
@@ -114,7 +114,7 @@ def test_restart_of_the_unit_is_logged_as_a_stop_and_a_start(node: paths.LabNode
         ("-k -n 3000", []),
     ],
 )
-def test_options_select_the_entries(node: paths.LabNode, options: str, messages: list[str]) -> None:
+def test_options_select_the_entries(node, options, messages):
     entries = f"1000.000001 k[1]: old\n{time.time():.6f} k[1]: new\n1"  # the last is still being written
     node.local_path(paths.KUBELET_JOURNAL_FILE).write_text(entries)
     result = run_tool(node, "journalctl", "-q", "-o", "short-unix", *options.split())
@@ -122,12 +122,12 @@ def test_options_select_the_entries(node: paths.LabNode, options: str, messages:
 
 
 @pytest.mark.parametrize("option", ["--rotate", "--since=noon", "--lines=few", "--output=json", "_PID=1"])
-def test_unsupported_option_is_refused_in_one_line(node: paths.LabNode, option: str) -> None:
+def test_unsupported_option_is_refused_in_one_line(node, option):
     result = run_tool(node, "journalctl", option)
     assert (result.returncode, result.stdout, len(result.stderr.splitlines())) == (1, "", 1)
 
 
-def test_following_prints_entries_as_they_are_written(node: paths.LabNode) -> None:
+def test_following_prints_entries_as_they_are_written(node):
     journal = KubeletJournal(node.local_path(paths.KUBELET_JOURNAL_FILE))
     journal.record_unit_start()
     command = [node.local_path(paths.BIN_DIR) / "journalctl", *LOG_VIEW_OPTIONS, "--follow"]

@@ -11,7 +11,7 @@ from etcdtui.lab import paths
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="port reservations are shared only on Linux")
-def test_port_reserved_by_a_lab_is_not_chosen_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_port_reserved_by_a_lab_is_not_chosen_again(monkeypatch):
     monkeypatch.setattr(paths, "PORT_RANGE", range(19_000, 19_040))
     first, second = paths.find_free_ports(5), paths.find_free_ports(5)
     assert len({*first, *second}) == 10

@@ -16,11 +16,11 @@ from etcdtui.openshift.objects.decode import decode_value
 
 
 @pytest.mark.parametrize("count", [0, 1, 4, 9, 19, 49, 299])
-def test_any_number_of_sample_keys_is_generated_exactly(count: int) -> None:
+def test_any_number_of_sample_keys_is_generated_exactly(count):
     assert len(dict(generate_entries(count))) == count
 
 
-def test_lab_and_program_decode_every_sample_to_the_object_that_its_key_names() -> None:
+def test_lab_and_program_decode_every_sample_to_the_object_that_its_key_names():
     for key, value in generate_entries(500):
         body, unknown_fields = decode_value(value)
         metadata = body["metadata"]
@@ -29,7 +29,7 @@ def test_lab_and_program_decode_every_sample_to_the_object_that_its_key_names() 
         assert encode_object(body) == value
 
 
-def test_damaged_value_is_decoded_or_raises_value_error() -> None:
+def test_damaged_value_is_decoded_or_raises_value_error():
     rng = random.Random(3)
     for _, value in generate_entries(200):
         with pytest.raises(ValueError):
@@ -39,7 +39,7 @@ def test_damaged_value_is_decoded_or_raises_value_error() -> None:
             assert "metadata" in decode_object(value[:position] + rng.randbytes(1) + value[position + 1 :])
 
 
-def test_each_deployment_owns_one_replica_set_that_owns_all_its_replicas() -> None:
+def test_each_deployment_owns_one_replica_set_that_owns_all_its_replicas():
     bodies = [decode_object(value) for _, value in generate_entries(1000)]
     by_uid = {body["metadata"]["uid"]: body for body in bodies}
     child_counts: Counter[str] = Counter()
@@ -55,6 +55,6 @@ def test_each_deployment_owns_one_replica_set_that_owns_all_its_replicas() -> No
         assert body["metadata"]["annotations"][REVISION_ANNOTATION] == "1"
 
 
-def test_namespace_that_can_be_deleted_has_every_kind_even_in_a_small_lab() -> None:
+def test_namespace_that_can_be_deleted_has_every_kind_even_in_a_small_lab():
     entries = [value for key, value in generate_entries(99) if NAMESPACE_TO_DELETE in key.split("/")]
     assert {decode_object(value)["kind"] for value in entries} == {kind.kind for kind in SAMPLE_KINDS}

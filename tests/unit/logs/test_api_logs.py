@@ -49,13 +49,13 @@ def read(api: FakeLogApi, source: LogSource = LogSource.ETCD) -> tuple[list[str]
     return texts, [notice.kind for notice in collector.list_notices()]
 
 
-def test_container_that_waits_for_its_restart_is_read_once() -> None:
+def test_container_that_waits_for_its_restart_is_read_once():
     api = FakeLogApi("waiting", [add_runtime_time(NOW, "crashed")])
     assert read(api) == (["crashed"], [])
     assert [(query["previous"], query["sinceSeconds"]) for query in api.queries] == [("true", "60")]
 
 
-def test_removed_previous_log_is_a_note_and_not_a_line() -> None:
+def test_removed_previous_log_is_a_note_and_not_a_line():
     answers: list[str | EtcdTuiError] = [
         "unable to retrieve container logs for cri-o://a",
         add_runtime_time(NOW, "new"),
@@ -63,11 +63,11 @@ def test_removed_previous_log_is_a_note_and_not_a_line() -> None:
     assert read(FakeLogApi("running", answers)) == (["new"], [NoticeKind.NOTE])
 
 
-def test_journal_is_cut_to_the_range() -> None:
+def test_journal_is_cut_to_the_range():
     journal = "Sep 13 12:20:00.0 a kubelet[1]: old\nSep 13 12:26:30.0 a kubelet[1]: new\n"
     assert read(FakeLogApi("running", [journal]), LogSource.KUBELET) == (["new"], [])
 
 
 @pytest.mark.parametrize("answer", [Forbidden("Denied."), NotFound("No such path."), "<pre>\n</pre>"])
-def test_journal_that_is_not_served_is_reported_as_unreadable(answer: str | EtcdTuiError) -> None:
+def test_journal_that_is_not_served_is_reported_as_unreadable(answer):
     assert read(FakeLogApi("running", [answer]), LogSource.CRIO) == ([], [NoticeKind.UNREADABLE])

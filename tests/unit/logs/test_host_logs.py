@@ -97,7 +97,7 @@ def list_lines(collector: LogCollector) -> list[str]:
     return [entry.text for entry in entries if entry.kind.level is not LogLevel.NOISE]
 
 
-def test_both_containers_of_the_member_are_read_within_the_range(host: SimulatedHost) -> None:
+def test_both_containers_of_the_member_are_read_within_the_range(host):
     now = time.time()
     old, previous, current = make_lines(now - 7200, 2), make_lines(now - 60, 2), make_lines(now - 30, 2)
     host.start_container(old + previous)
@@ -109,7 +109,7 @@ def test_both_containers_of_the_member_are_read_within_the_range(host: Simulated
         assert list_lines(collector) == old + previous
 
 
-def test_unreadable_previous_log_does_not_hide_the_current_one(host: SimulatedHost) -> None:
+def test_unreadable_previous_log_does_not_hide_the_current_one(host):
     host.start_container([])
     host.log.unlink()
     host.log.mkdir()
@@ -120,7 +120,7 @@ def test_unreadable_previous_log_does_not_hide_the_current_one(host: SimulatedHo
         assert [notice.kind for notice in collector.list_notices()] == [NoticeKind.NOTE]
 
 
-def test_log_that_ended_before_the_range_is_shown_with_a_note(host: SimulatedHost) -> None:
+def test_log_that_ended_before_the_range_is_shown_with_a_note(host):
     lines = make_lines(time.time() - 7200, 2)
     host.start_container(lines)
     with host.read(LogRequest(span_seconds=60, shows_older_lines=True)) as collector:
@@ -128,7 +128,7 @@ def test_log_that_ended_before_the_range_is_shown_with_a_note(host: SimulatedHos
         assert [notice.kind for notice in collector.list_notices()] == [NoticeKind.NOTE]
 
 
-def test_following_gives_each_line_once(host: SimulatedHost) -> None:
+def test_following_gives_each_line_once(host):
     now = time.time()
     lines = make_lines(now - 5, 3) + make_lines(now - 1, 3)
     host.start_container([*lines[:3], make_noise(now - 3)])
@@ -138,9 +138,7 @@ def test_following_gives_each_line_once(host: SimulatedHost) -> None:
         assert (list_lines(collector), collector.list_notices()) == (lines, ())
 
 
-def test_following_continues_after_a_rotation_and_marks_the_gap(
-    host: SimulatedHost, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_following_continues_after_a_rotation_and_marks_the_gap(host, monkeypatch):
     monkeypatch.setattr(host_reader, "MAX_SILENCE_SECONDS", 0.5)
     lines = make_lines(time.time() - 60, 3)
     host.start_container(lines[:1])
@@ -155,9 +153,7 @@ def test_following_continues_after_a_rotation_and_marks_the_gap(
 
 
 @pytest.mark.parametrize("is_rotated", [True, False])
-def test_log_that_begins_late_is_reported_unless_it_was_only_quiet(
-    host: SimulatedHost, is_rotated: bool
-) -> None:
+def test_log_that_begins_late_is_reported_unless_it_was_only_quiet(host, is_rotated):
     now = time.time()
     older_lines = [] if is_rotated else [make_noise(now - 5000)]
     host.start_container(older_lines + make_lines(now - 300, 2), started_at=format_time(now - 9000))
@@ -165,7 +161,7 @@ def test_log_that_begins_late_is_reported_unless_it_was_only_quiet(
         assert [notice.kind for notice in collector.list_notices()] == [NoticeKind.TRUNCATED] * is_rotated
 
 
-def test_previous_container_is_the_newest_one_if_that_has_exited(host: SimulatedHost) -> None:
+def test_previous_container_is_the_newest_one_if_that_has_exited(host):
     lines = make_lines(time.time() - 5, 2)
     host.start_container(lines)
     host.containers[0]["state"] = "exited"
@@ -174,7 +170,7 @@ def test_previous_container_is_the_newest_one_if_that_has_exited(host: Simulated
         assert (list_lines(collector), collector.list_notices()) == (lines, ())
 
 
-def test_read_command_stays_in_the_process_group_that_is_killed_on_disconnect() -> None:
+def test_read_command_stays_in_the_process_group_that_is_killed_on_disconnect():
     command = [sys.executable, "-c", "import os; print(os.getpgrp())"]
     script = ["sh", "-c", load_script("logs/read"), "sh", "30", "10", "1000", ""]
     output = subprocess.run([*script, *command], capture_output=True, check=True).stdout
@@ -182,9 +178,7 @@ def test_read_command_stays_in_the_process_group_that_is_killed_on_disconnect() 
 
 
 @pytest.mark.tier("ci")
-def test_flood_drops_lines_with_a_notice_and_a_mark(
-    host: SimulatedHost, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_flood_drops_lines_with_a_notice_and_a_mark(host, monkeypatch):
     monkeypatch.setattr(host_reader, "MAX_PERIOD_LINES", 20)
     monkeypatch.setattr(host_reader, "MAX_CATCH_UP_LINES", 10)
     host.start_container(make_lines(time.time() - 100, 1))
@@ -197,9 +191,7 @@ def test_flood_drops_lines_with_a_notice_and_a_mark(
         assert len(list_lines(collector)) < len(flood)
 
 
-def test_log_files_are_read_if_the_runtime_is_down(
-    host: SimulatedHost, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_log_files_are_read_if_the_runtime_is_down(host, monkeypatch):
     monkeypatch.delenv("LAB_SUDO")  # makes crictl fail
     with host.read(LogRequest()) as collector:
         (notice,) = collector.list_notices()
@@ -209,9 +201,7 @@ def test_log_files_are_read_if_the_runtime_is_down(
         assert (list_lines(collector), collector.list_notices()) == (["hello"], ())
 
 
-def test_log_file_that_ends_in_noise_is_continued_without_a_gap(
-    host: SimulatedHost, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_log_file_that_ends_in_noise_is_continued_without_a_gap(host, monkeypatch):
     monkeypatch.delenv("LAB_SUDO")
     now = time.time()
 
@@ -226,7 +216,7 @@ def test_log_file_that_ends_in_noise_is_continued_without_a_gap(
         assert list_lines(collector) == ["one", "two"]
 
 
-def test_overlapping_reads_keep_every_line_once_even_with_equal_times() -> None:
+def test_overlapping_reads_keep_every_line_once_even_with_equal_times():
     lines = [add_runtime_time(1e9 + number // 3, f"line {number}") for number in range(12)]
     for first_count in range(1, len(lines)):
         position = ReadPosition()
@@ -235,7 +225,7 @@ def test_overlapping_reads_keep_every_line_once_even_with_equal_times() -> None:
         assert [new for line in lines for new in overlap.select_new([line])] == lines[first_count:]
 
 
-def test_overview_names_the_host_that_is_too_slow() -> None:
+def test_overview_names_the_host_that_is_too_slow():
     class HangingReader:
         is_live = True
 

@@ -51,12 +51,12 @@ def parse(*lines: str) -> list[LogEntry]:
 
 
 @pytest.mark.parametrize(("line", "level", "message"), FORMATS)
-def test_line_gives_its_time_level_and_message(line: str, level: LogLevel, message: str) -> None:
+def test_line_gives_its_time_level_and_message(line, level, message):
     (entry,) = parse(line)
     assert (entry.at, entry.kind.level, describe_entry(entry, {}).message) == (AT, level, message)
 
 
-def test_line_that_the_runtime_split_anywhere_is_joined() -> None:
+def test_line_that_the_runtime_split_anywhere_is_joined():
     line, prefix = make_slow_read(AT), add_runtime_time(AT, "")
     for cut in range(1, len(line), 7):
         (from_kubelet,) = parse(f"{prefix}{line[:cut]}{prefix}{line[cut:]}")
@@ -65,13 +65,13 @@ def test_line_that_the_runtime_split_anywhere_is_joined() -> None:
 
 
 @pytest.mark.parametrize(("took", "shown"), [("250.5ms", "250ms"), ("1m2.5s", "62.5s"), ("900µs", "0.9ms")])
-def test_slow_read_shows_its_duration_key_and_size(took: str, shown: str) -> None:
+def test_slow_read_shows_its_duration_key_and_size(took, shown):
     (entry,) = parse(make_slow_read(AT, took))
     assert format_took(entry.took) == shown
     assert describe_entry(entry, {}).details == "range secrets/shop/ (9,120 keys, 61M)"
 
 
-def test_lines_that_monitoring_causes_are_no_problems_but_tls_failures_are() -> None:
+def test_lines_that_monitoring_causes_are_no_problems_but_tls_failures_are():
     port_check = make_line(AT, "warn", "rejected connection on client endpoint", error="EOF")
     expired = make_line(AT, "warn", "rejected connection", error="x509: certificate has expired")
     *noise, failure = parse(make_noise(AT), port_check, expired)
@@ -104,12 +104,12 @@ def test_lines_that_monitoring_causes_are_no_problems_but_tls_failures_are() -> 
         (make_line(AT, "warn", "prober found high clock drift", clock_drift="3.5s"), "clock-drift", 3.5),
     ],
 )
-def test_warning_has_its_own_category_and_its_whole_duration(line: str, code: str, took: float) -> None:
+def test_warning_has_its_own_category_and_its_whole_duration(line, code, took):
     (entry,) = parse(line)
     assert entry.kind.category and (entry.kind.category.code, entry.took) == (code, pytest.approx(took))
 
 
-def test_panic_counts_once_and_its_stack_ends_at_the_next_logged_line() -> None:
+def test_panic_counts_once_and_its_stack_ends_at_the_next_logged_line():
     stack = ("panic: page 3 already freed", "", "goroutine 1 [running]:", "\t/src/db.go:1 +0x1")
     entries = parse(
         "waiting for ports", make_line(AT, "info", "opening"), *stack, make_line(AT + 9, "info", "x")
@@ -119,13 +119,13 @@ def test_panic_counts_once_and_its_stack_ends_at_the_next_logged_line() -> None:
     assert [entry.at for entry in entries] == [AT] * 5 + [AT + 9]
 
 
-def test_election_is_a_mark_that_names_the_leader() -> None:
+def test_election_is_a_mark_that_names_the_leader():
     (entry,) = parse(make_election(AT, "a" * 16, "b" * 16))
     assert entry.kind.event is LogEvent.ELECTION
     assert describe_entry(entry, {"b" * 16: "node-2"}).message == "node-2 elected leader, term 7"
 
 
-def test_december_line_read_in_january_is_from_the_year_before() -> None:
+def test_december_line_read_in_january_is_from_the_year_before():
     january = datetime(2027, 1, 1, 0, 5, tzinfo=UTC).timestamp()
     (entry,) = LogParser("node", january).parse(["Dec 31 23:59:00 node systemd[1]: hello"])
     assert january - entry.at == 360
@@ -138,7 +138,7 @@ def test_december_line_read_in_january_is_from_the_year_before() -> None:
         "panic: tocommit(10) is out of range [lastIndex(0)]. " + "long " * 200,
     ],
 )
-def test_signature_of_a_diagnosis_leads_to_its_own_line(line: str) -> None:
+def test_signature_of_a_diagnosis_leads_to_its_own_line(line):
     (signature,) = find_signatures([make_line(AT, "info", "x"), line], running=False)
     entries = parse(*(add_runtime_time(at, line) for at in (AT - 50, AT + 0.004, AT + 50)))
     assert find_cited_entry(entries, signature) is entries[1]
@@ -146,7 +146,7 @@ def test_signature_of_a_diagnosis_leads_to_its_own_line(line: str) -> None:
 
 
 @parametrize_by_tier("rounds", [600, 3000], quick=[0])
-def test_damaged_lines_never_raise_and_never_show_control_characters(rounds) -> None:
+def test_damaged_lines_never_raise_and_never_show_control_characters(rounds):
     generator = random.Random(35)
     samples = [line for line, _, _ in FORMATS] + [make_slow_read(AT), '{"msg":"a","x":' + "[" * 5000]
     insertions = ["\x1b[2J", "\x00", '"', "\\", "9" * 400, "\\ud800", "nan", "{", "\u202e", "x" * 40_000, "-"]

@@ -51,7 +51,7 @@ def poll_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("step_seconds", [3, 20, 600])
-def test_clock_that_steps_back_neither_repeats_nor_hides_lines(step_seconds: int) -> None:
+def test_clock_that_steps_back_neither_repeats_nor_hides_lines(step_seconds):
     times = [NOW + 2 * index - (step_seconds if index >= 15 else 0) for index in range(40)]
     host = ScriptedHost([(at, "running abc") for at in times])
     assert host.follow_log() == [str(index) for index in range(40)]
@@ -60,13 +60,13 @@ def test_clock_that_steps_back_neither_repeats_nor_hides_lines(step_seconds: int
     )
 
 
-def test_switching_between_the_runtime_and_its_files_repeats_no_line() -> None:
+def test_switching_between_the_runtime_and_its_files_repeats_no_line():
     listings = ["running abc", "file /0.log", "file /0.log", "running abc", "running abc", "file /0.log"]
     host = ScriptedHost([(NOW + index, listing) for index, listing in enumerate(listings)])
     assert (host.follow_log(), host.collector.list_notices()) == (list("012345"), ())
     assert host.windows[-1].searched_lines == host_reader.SHORT_TAIL_LINES
 
 
-def test_only_the_newest_file_grows() -> None:
+def test_only_the_newest_file_grows():
     streams = parse_container_list("file /1.log\nfile /0.log\n")
     assert [(stream.name, stream.is_growing) for stream in streams] == [("/0.log", False), ("/1.log", True)]

@@ -39,7 +39,7 @@ def build_rows(lines: list[str], search: str = "") -> LogRows:
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_rows_hold_each_entry_once_in_time_order_however_the_lines_arrive(seed: int) -> None:
+def test_rows_hold_each_entry_once_in_time_order_however_the_lines_arrive(seed):
     generator = random.Random(seed)
     logs = {host: parse(host, list(islice(generate_busy_log(ord(host), AT, 0.5), 600))) for host in "abc"}
     at_once, in_pieces = RowBuilder(LogFilter()), RowBuilder(LogFilter())
@@ -61,7 +61,7 @@ def test_rows_hold_each_entry_once_in_time_order_however_the_lines_arrive(seed: 
     assert sum(histogram.problem_counts) == sum(entry.kind.is_problem for entry in entries)
 
 
-def test_fold_shows_the_slowest_entry_and_ends_at_a_mark_or_a_pause() -> None:
+def test_fold_shows_the_slowest_entry_and_ends_at_a_mark_or_a_pause():
     slow_reads = [make_slow_read(AT, "300ms"), make_slow_read(AT + 1, "2s"), make_slow_read(AT + 2, "400ms")]
     election = make_election(AT + 3, *MEMBER_IDS[:2])
     rows = build_rows([*slow_reads, election, make_slow_read(AT + 4), make_slow_read(AT + 70)]).rows
@@ -69,14 +69,14 @@ def test_fold_shows_the_slowest_entry_and_ends_at_a_mark_or_a_pause() -> None:
     assert (rows[0].at, rows[0].shown.took) == (AT, 2.0)
 
 
-def test_messages_about_different_peers_are_not_folded_and_are_found_by_name() -> None:
+def test_messages_about_different_peers_are_not_folded_and_are_found_by_name():
     lines = [make_line(AT, "warn", "peer became inactive", peer_id=peer_id) for peer_id in MEMBER_IDS]
     assert len(build_rows(lines).rows) == 3
     assert [row.shown.text for row in build_rows(lines, "INACTIVE node-2").rows] == [lines[1]]
     assert [row.shown.text for row in build_rows(lines, "!node-2").rows] == [lines[0], lines[2]]
 
 
-def test_full_store_trims_the_flooding_host_and_still_counts_its_warnings() -> None:
+def test_full_store_trims_the_flooding_host_and_still_counts_its_warnings():
     store = LogStore(max_entries=100)
     store.add(parse("quiet", [make_slow_read(AT)]))
     store.add(parse("busy", [make_slow_read(AT + number, f"{900 - number}ms") for number in range(500)]))
@@ -89,9 +89,7 @@ def test_full_store_trims_the_flooding_host_and_still_counts_its_warnings() -> N
 @pytest.mark.parametrize(
     ("offset", "error", "is_flagged"), [(101, 0, False), (110, 0, True), (110, 9, False)]
 )
-def test_skew_is_flagged_only_if_hosts_certainly_differ(
-    offset: float, error: float, is_flagged: bool
-) -> None:
+def test_skew_is_flagged_only_if_hosts_certainly_differ(offset, error, is_flagged):
     facts = HostFacts("a", clock_offset=100.0)
     other_facts = replace(facts, clock_offset=offset, clock_error=error)
     notice = find_measured_skew(

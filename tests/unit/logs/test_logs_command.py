@@ -49,9 +49,7 @@ def must_gather(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_must_gather_is_merged_by_time_and_selected_by_node_and_source(
-    must_gather: Path, capsys: Capture
-) -> None:
+def test_must_gather_is_merged_by_time_and_selected_by_node_and_source(must_gather, capsys):
     def list_messages(*args: str) -> list[str]:
         return [line["message"] for line in read_lines(capsys, *args, "--from", must_gather)]
 
@@ -75,9 +73,7 @@ def test_must_gather_is_merged_by_time_and_selected_by_node_and_source(
     ],
     ids=["plain", "gzip", "byte order mark", "PowerShell"],
 )
-def test_summary_is_the_same_however_the_file_was_saved(
-    content: bytes, tmp_path: Path, capsys: Capture
-) -> None:
+def test_summary_is_the_same_however_the_file_was_saved(content, tmp_path, capsys):
     (tmp_path / "node.log").write_bytes(content)
     assert main(["logs", "--summary", "--json", "--from", str(tmp_path)]) == 0
     (row,) = json.loads(capsys.readouterr().out)["warnings"]
@@ -86,14 +82,12 @@ def test_summary_is_the_same_however_the_file_was_saved(
 
 
 @pytest.mark.parametrize(("since", "count"), [("5m", 1), ("1h30m", 2), ("2020-09-13T12:30Z", 1), ("all", 2)])
-def test_since_counts_back_from_the_last_saved_line(
-    since: str, count: int, tmp_path: Path, capsys: Capture
-) -> None:
+def test_since_counts_back_from_the_last_saved_line(since, count, tmp_path, capsys):
     (tmp_path / "node.log").write_text(TEXT)
     assert len(read_lines(capsys, "--since", since, "--from", tmp_path)) == count
 
 
-def test_files_without_times_do_not_move_the_range(tmp_path: Path, capsys: Capture) -> None:
+def test_files_without_times_do_not_move_the_range(tmp_path, capsys):
     (tmp_path / "node.log").write_text(TEXT)
     (tmp_path / "notes.txt").write_text("call the storage team")
     (tmp_path / "lost.log").write_text("unable to retrieve container logs for cri-o://abc")
@@ -105,13 +99,13 @@ def test_files_without_times_do_not_move_the_range(tmp_path: Path, capsys: Captu
     ]
 
 
-def test_file_of_unknown_layout_is_read_as_the_requested_source(tmp_path: Path, capsys: Capture) -> None:
+def test_file_of_unknown_layout_is_read_as_the_requested_source(tmp_path, capsys):
     (tmp_path / "kubelet.log").write_text("Sep 13 12:26:45.0 a kubelet[1]: one")
     assert main(["logs", "--summary", "--source", "kubelet", "--from", str(tmp_path)]) == 0
     assert capsys.readouterr().out.startswith("1 line from")
 
 
-def test_second_highest_number_of_a_pod_is_its_previous_log(tmp_path: Path, capsys: Capture) -> None:
+def test_second_highest_number_of_a_pod_is_its_previous_log(tmp_path, capsys):
     directory = tmp_path / "openshift-etcd_etcd-a_1/etcd"
     directory.mkdir(parents=True)
     for number in (8, 9, 10):
@@ -122,19 +116,19 @@ def test_second_highest_number_of_a_pod_is_its_previous_log(tmp_path: Path, caps
 
 
 @pytest.mark.parametrize(("level", "count"), [("info", 3), ("warn", 2), ("error", 1)])
-def test_summary_is_limited_by_the_level(level: str, count: int, tmp_path: Path, capsys: Capture) -> None:
+def test_summary_is_limited_by_the_level(level, count, tmp_path, capsys):
     lines = [make_line(AT, "error", "broken"), make_line(AT, "warn", "rejected connection", error="EOF")]
     (tmp_path / "node.log").write_text(TEXT + "\n".join(lines))
     assert main(["logs", "--summary", "--json", "--level", level, "--from", str(tmp_path)]) == 0
     assert len(json.loads(capsys.readouterr().out)["warnings"]) == count
 
 
-def test_node_after_the_paths_gets_a_hint(must_gather: Path, capsys: Capture) -> None:
+def test_node_after_the_paths_gets_a_hint(must_gather, capsys):
     assert main(["logs", "--from", str(must_gather), "b"]) == 64
     assert "before --from" in " ".join(capsys.readouterr().err.split())
 
 
-def test_truncated_gzip_gives_its_lines_and_an_archive_is_refused(tmp_path: Path, capsys: Capture) -> None:
+def test_truncated_gzip_gives_its_lines_and_an_archive_is_refused(tmp_path, capsys):
     (tmp_path / "node.log.gz").write_bytes(gzip.compress(TEXT.encode())[:-4])
     lines = read_lines(capsys, "--from", tmp_path, code=1)
     assert [line["kind"] for line in lines] == ["slow-request", "slow-request", "unreadable"]
@@ -145,12 +139,12 @@ def test_truncated_gzip_gives_its_lines_and_an_archive_is_refused(tmp_path: Path
 
 
 @pytest.mark.parametrize("args", [["--follow"], ["nobody"], ["--interactive"], ["--from", "/no/such/path"]])
-def test_impossible_request_is_a_usage_error(args: list[str], must_gather: Path, capsys: Capture) -> None:
+def test_impossible_request_is_a_usage_error(args, must_gather, capsys):
     assert main(["logs", *args, "--from", str(must_gather)]) == 64
     assert capsys.readouterr().err.startswith("etcdtui: ")
 
 
-def test_closed_pipe_ends_the_command_without_a_message(tmp_path: Path) -> None:
+def test_closed_pipe_ends_the_command_without_a_message(tmp_path):
     (tmp_path / "node.log").write_text(f"{make_line(AT, 'info', 'hello')}\n" * 20_000)
     command = [sys.executable, "-m", "etcdtui", "logs", "--no-fold", "--from", str(tmp_path)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:

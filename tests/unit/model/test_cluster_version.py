@@ -59,7 +59,7 @@ def make_reinstalled_view(*copies: BackupCopy, **changes: object) -> ClusterView
     return replace(
         make_healthy_view(api=make_api_reading(cluster_id=RUNNING_OPENSHIFT_ID), locations=locations),
         **changes,
-    )  # type: ignore[arg-type]
+    )
 
 
 def write_copy_with_wrong_id(root: Path) -> BackupCopy:
@@ -79,9 +79,7 @@ def write_copy_with_wrong_id(root: Path) -> BackupCopy:
 
 
 @pytest.mark.parametrize("max_bytes", [1 << 16, 4096])
-def test_newest_cluster_version_is_read_even_from_an_oversized_page(
-    max_bytes: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_newest_cluster_version_is_read_even_from_an_oversized_page(max_bytes, tmp_path, monkeypatch):
     monkeypatch.setattr(bbolt, "MAX_FULL_READ_BYTES", max_bytes)
     result = verify_snapshot(write_snapshot_file(tmp_path, OPENSHIFT_SNAPSHOT))
     assert result.is_good and result.facts is not None
@@ -94,11 +92,11 @@ def test_newest_cluster_version_is_read_even_from_an_oversized_page(
 @pytest.mark.parametrize(
     "value", [b"", b"k8s\0\n", b"[]", b'{"spec": 1, "status": {"desired": []}}', b"[" * 9999]
 )
-def test_malformed_value_is_parsed_as_an_empty_cluster_version(value: bytes) -> None:
+def test_malformed_value_is_parsed_as_an_empty_cluster_version(value):
     assert parse_value(value) == ClusterVersion()
 
 
-def test_control_characters_and_wrong_types_in_a_cluster_version_are_neutralized() -> None:
+def test_control_characters_and_wrong_types_in_a_cluster_version_are_neutralized():
     parsed = parse_resource({"spec": {"clusterID": "a\x1b[31m"}, "status": {"desired": {"version": 4}}})
     assert "\x1b" not in parsed.cluster_id and parsed.version == ""
 
@@ -106,9 +104,7 @@ def test_control_characters_and_wrong_types_in_a_cluster_version_are_neutralized
 # -- the origin of a backup
 
 
-def test_snapshot_with_another_openshift_id_is_from_another_cluster_even_if_members_match(
-    tmp_path: Path,
-) -> None:
+def test_snapshot_with_another_openshift_id_is_from_another_cluster_even_if_members_match(tmp_path):
     result = verify_snapshot(write_snapshot_file(tmp_path, OPENSHIFT_SNAPSHOT))
     assert result.facts is not None
     ours = identify_origin(
@@ -126,7 +122,7 @@ def test_snapshot_with_another_openshift_id_is_from_another_cluster_even_if_memb
     )
 
 
-def test_stored_cluster_version_is_used_only_while_the_api_is_down() -> None:
+def test_stored_cluster_version_is_used_only_while_the_api_is_down():
     down: Reading[Any] = Reading(None, None, Problem(Fault.REFUSED, "It is down."))
     assert make_reinstalled_view(api=down).openshift == ClusterVersion()
     assert (
@@ -139,7 +135,7 @@ def test_stored_cluster_version_is_used_only_while_the_api_is_down() -> None:
     assert version == ClusterVersion(RUNNING_OPENSHIFT_ID, "4.16.3"), "the API comes first"
 
 
-def test_backup_of_an_earlier_installation_is_refused_for_a_restore(tmp_path: Path) -> None:
+def test_backup_of_an_earlier_installation_is_refused_for_a_restore(tmp_path):
     copy = write_local_copy(tmp_path, STAMP, "openshift")
     assert copy.manifest is not None
     (backup,) = group_copies_into_backups(
@@ -165,7 +161,7 @@ def test_backup_of_an_earlier_installation_is_refused_for_a_restore(tmp_path: Pa
 # -- manifests with the wrong cluster ID
 
 
-def test_manifest_with_the_wrong_cluster_id_is_corrected_by_the_next_verification(tmp_path: Path) -> None:
+def test_manifest_with_the_wrong_cluster_id_is_corrected_by_the_next_verification(tmp_path):
     copy = write_copy_with_wrong_id(tmp_path)
     (backup,) = group_copies_into_backups([copy])
     result = reverify_backup(backup, ReadProgress())
@@ -192,7 +188,7 @@ def test_manifest_with_the_wrong_cluster_id_is_corrected_by_the_next_verificatio
     assert is_from_other_cluster(make_reinstalled_view(api=Reading()), both) is None
 
 
-def test_restore_checks_the_cluster_id_in_the_snapshot_not_only_in_the_manifest(tmp_path: Path) -> None:
+def test_restore_checks_the_cluster_id_in_the_snapshot_not_only_in_the_manifest(tmp_path):
     copy = write_copy_with_wrong_id(tmp_path)
     (backup,) = group_copies_into_backups([copy])
     chosen = choose_backup_files(make_reinstalled_view(), backup, "")
@@ -209,8 +205,8 @@ def test_restore_checks_the_cluster_id_in_the_snapshot_not_only_in_the_manifest(
 
 
 def test_verify_command_corrects_the_manifest_and_warns_of_a_backup_of_another_cluster(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+    tmp_path, monkeypatch, capsys
+):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     save_inventory(
         get_inventory_path(get_state_directory(), "prod"),
@@ -232,7 +228,7 @@ def test_verify_command_corrects_the_manifest_and_warns_of_a_backup_of_another_c
     assert snapshot["facts"]["openshift"] == {"cluster_id": SNAPSHOT_OPENSHIFT_ID, "version": "4.16.3"}
 
 
-def test_failure_to_correct_the_manifest_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failure_to_correct_the_manifest_is_reported(tmp_path, monkeypatch):
     def fail_with_full_disk(path: Path, manifest: object) -> None:
         raise LocalFileError("The disk is full.")
 
@@ -273,7 +269,7 @@ class FakeEtcdWithVersion:
         self.state.update_endpoint(url, lambda _: make_endpoint(1))
 
 
-def test_cluster_version_is_read_from_etcd_only_after_the_api_has_failed() -> None:
+def test_cluster_version_is_read_from_etcd_only_after_the_api_has_failed():
     etcd = FakeEtcdWithVersion()
     etcd.add_healthy_member()
     etcd.watcher.poll()
@@ -284,7 +280,7 @@ def test_cluster_version_is_read_from_etcd_only_after_the_api_has_failed() -> No
     assert etcd.watcher.closed.is_set() and etcd.save_count == 1
 
 
-def test_cluster_version_is_not_read_from_etcd_if_the_api_provides_it() -> None:
+def test_cluster_version_is_not_read_from_etcd_if_the_api_provides_it():
     etcd = FakeEtcdWithVersion()
     etcd.add_healthy_member()
     facts = make_api_reading(cluster_id=RUNNING_OPENSHIFT_ID).value

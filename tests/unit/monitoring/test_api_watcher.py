@@ -106,7 +106,7 @@ def poll_once(watcher: ApiWatcher) -> EtcdTuiError | None:
     return None
 
 
-def test_expired_login_is_reloaded_within_the_same_poll(watcher: ApiWatcher, clock: FakeClock) -> None:
+def test_expired_login_is_reloaded_within_the_same_poll(watcher, clock):
     assert poll_once(watcher) is None
     FakeApi.instance.accepted, FakeApi.instance.logins = {"second"}, ["second"]
     clock.now += 60
@@ -114,7 +114,7 @@ def test_expired_login_is_reloaded_within_the_same_poll(watcher: ApiWatcher, clo
     assert watcher.state.view().api.problem is None
 
 
-def test_rejected_login_is_retried_with_growing_backoff(watcher: ApiWatcher, clock: FakeClock) -> None:
+def test_rejected_login_is_retried_with_growing_backoff(watcher, clock):
     assert poll_once(watcher) is None
     FakeApi.instance.accepted = set()
     assert count_login_attempts(watcher, clock, 60) <= 5
@@ -123,7 +123,7 @@ def test_rejected_login_is_retried_with_growing_backoff(watcher: ApiWatcher, clo
     assert problem is not None and problem.fault is Fault.LOGIN
 
 
-def test_failing_login_program_is_retried_with_backoff(watcher: ApiWatcher, clock: FakeClock) -> None:
+def test_failing_login_program_is_retried_with_backoff(watcher, clock):
     assert poll_once(watcher) is None
     FakeApi.instance.accepted, FakeApi.instance.logins = set(), [AuthFailed("The login program failed.")]
     clock.now += 60
@@ -134,9 +134,7 @@ def test_failing_login_program_is_retried_with_backoff(watcher: ApiWatcher, cloc
     assert "login program failed" in str(watcher.state.view().api.problem)
 
 
-def test_manual_refresh_or_changed_kubeconfig_skips_the_login_backoff(
-    watcher: ApiWatcher, clock: FakeClock
-) -> None:
+def test_manual_refresh_or_changed_kubeconfig_skips_the_login_backoff(watcher, clock):
     assert poll_once(watcher) is None
     FakeApi.instance.accepted, FakeApi.instance.logins = set(), [AuthFailed("no")]
     count_login_attempts(watcher, clock, 300)
@@ -155,7 +153,7 @@ def test_manual_refresh_or_changed_kubeconfig_skips_the_login_backoff(
     assert poll_once(watcher) is None
 
 
-def test_successful_login_resets_the_backoff(watcher: ApiWatcher, clock: FakeClock) -> None:
+def test_successful_login_resets_the_backoff(watcher, clock):
     assert poll_once(watcher) is None
     FakeApi.instance.accepted = set()
     count_login_attempts(watcher, clock, 600)
@@ -167,13 +165,13 @@ def test_successful_login_resets_the_backoff(watcher: ApiWatcher, clock: FakeClo
     assert count_login_attempts(watcher, clock, INITIAL_LOGIN_BACKOFF_SECONDS * 2 + watcher.period) >= 1
 
 
-def test_unreachable_api_does_not_trigger_a_new_login(watcher: ApiWatcher, clock: FakeClock) -> None:
+def test_unreachable_api_does_not_trigger_a_new_login(watcher, clock):
     assert poll_once(watcher) is None
     FakeApi.instance.down = True
     assert count_login_attempts(watcher, clock, 120) == 0
 
 
-def test_unverified_server_is_reported_as_not_authenticated(watcher: ApiWatcher, clock: FakeClock) -> None:
+def test_unverified_server_is_reported_as_not_authenticated(watcher, clock):
     assert poll_once(watcher) is None
     FakeApi.instance.is_server_verified = False
     clock.now += 60
@@ -182,9 +180,7 @@ def test_unverified_server_is_reported_as_not_authenticated(watcher: ApiWatcher,
     assert facts is not None and not facts.authenticated
 
 
-def test_hanging_login_does_not_block_starting_or_closing_the_watcher(
-    watcher: ApiWatcher, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_hanging_login_does_not_block_starting_or_closing_the_watcher(watcher, monkeypatch):
     started, closed, load_returned = threading.Event(), threading.Event(), threading.Event()
 
     class HangingApi(FakeApi):

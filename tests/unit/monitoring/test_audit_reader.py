@@ -18,11 +18,7 @@ from etcdtui.openshift.etcd_pod import build_pod_layout
 from etcdtui.openshift.host import audit_log
 from etcdtui.openshift.paths import Layout
 from tests.support.clusters.views import NODE_NAMES, make_healthy_view
-from tests.support.http_servers import (
-    QuietHandler,
-    load_client,
-    serve,
-)
+from tests.support.http_servers import QuietHandler, load_client, serve
 from tests.support.waiting import WAIT_TIMEOUT
 
 TAIL_BYTES = 2000

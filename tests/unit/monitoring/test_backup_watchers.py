@@ -97,14 +97,14 @@ def write_backup_files(
 
 
 class TestLocalBackups:
-    def test_missing_directory_is_listed_as_empty(self, tmp_path: Path) -> None:
+    def test_missing_directory_is_listed_as_empty(self, tmp_path):
         state = make_state()
         watcher = LocalBackupsWatcher(tmp_path / "none", state)
         assert not get_location_view(state).is_listed, "not polled yet"
         poll_once(watcher)
         assert get_location_view(state).is_listed and list_copies(state) == ()
 
-    def test_backup_with_a_manifest_is_verified(self, tmp_path: Path) -> None:
+    def test_backup_with_a_manifest_is_verified(self, tmp_path):
         state = make_state()
         directory = write_backup_files(tmp_path / f"{STAMP}-m1")
         poll_once(LocalBackupsWatcher(tmp_path, state))
@@ -112,7 +112,7 @@ class TestLocalBackups:
         assert copy.is_verified and copy.file_set.directory == str(directory) and copy.file_set.host == "here"
         assert state.view().known_backups[0].is_off_cluster
 
-    def test_only_this_clusters_backups_are_listed_from_an_old_backup_directory(self, tmp_path: Path) -> None:
+    def test_only_this_clusters_backups_are_listed_from_an_old_backup_directory(self, tmp_path):
         def write_backup(host: str, **changes: Any) -> Path:
             content = json.dumps(
                 manifest_to_json(replace(SMALL_MANIFEST, cluster="cluster", **changes))
@@ -135,7 +135,7 @@ class TestLocalBackups:
         assert locations.get_backup_directory(ours.name) == ours
         assert locations.get_backup_directory("new") == tmp_path / "prod" / "new"
 
-    def test_listener_is_notified_only_when_the_backups_change(self, tmp_path: Path) -> None:
+    def test_listener_is_notified_only_when_the_backups_change(self, tmp_path):
         state = make_state()
         directory = write_backup_files(tmp_path / f"{STAMP}-m1", manifest_content=None)
         watcher = LocalBackupsWatcher(tmp_path, state)
@@ -154,7 +154,7 @@ class TestLocalBackups:
         poll_once(watcher)
         assert list_copies(state) == ()
 
-    def test_truncated_file_is_noticed_by_a_scheduled_poll(self, tmp_path: Path) -> None:
+    def test_truncated_file_is_noticed_by_a_scheduled_poll(self, tmp_path):
         state = make_state()
         directory = write_backup_files(tmp_path / f"{STAMP}-m1")
         watcher = LocalBackupsWatcher(tmp_path, state)
@@ -163,7 +163,7 @@ class TestLocalBackups:
         poll_once(watcher)
         assert not list_copies(state)[0].is_verified
 
-    def test_file_modified_in_place_is_noticed_by_a_requested_poll(self, tmp_path: Path) -> None:
+    def test_file_modified_in_place_is_noticed_by_a_requested_poll(self, tmp_path):
         state = make_state()
         directory = write_backup_files(tmp_path / f"{STAMP}-m1")
         watcher = LocalBackupsWatcher(tmp_path, state)
@@ -174,7 +174,7 @@ class TestLocalBackups:
         poll_once(watcher)
         assert not list_copies(state)[0].is_verified
 
-    def test_snapshot_without_resources_counts_as_in_progress_only_while_recent(self, tmp_path: Path) -> None:
+    def test_snapshot_without_resources_counts_as_in_progress_only_while_recent(self, tmp_path):
         state = make_state()
         directory = write_backup_files(tmp_path / f"{STAMP}-m1", manifest_content=None, mtime=time.time())
         (directory / FILE_NAMES[1]).unlink()
@@ -185,7 +185,7 @@ class TestLocalBackups:
         poll_once(watcher)
         assert list_copies(state)[0].file_set.completeness is Completeness.ONLY_SNAPSHOT
 
-    def test_symlinks_and_unrelated_files_are_ignored(self, tmp_path: Path) -> None:
+    def test_symlinks_and_unrelated_files_are_ignored(self, tmp_path):
         state = make_state()
         target = write_backup_files(tmp_path / "elsewhere" / f"{STAMP}-m1")
         local_directory = tmp_path / "here"
@@ -197,7 +197,7 @@ class TestLocalBackups:
         poll_once(LocalBackupsWatcher(local_directory, state))
         assert get_location_view(state).is_listed and list_copies(state) == ()
 
-    def test_listing_error_is_reported_and_known_backups_are_kept(self, tmp_path: Path) -> None:
+    def test_listing_error_is_reported_and_known_backups_are_kept(self, tmp_path):
         state = make_state()
         directory = tmp_path / "backups"
         write_backup_files(directory / f"{STAMP}-m1")
@@ -258,13 +258,13 @@ def make_store_watcher(store: FakeStore, state: ClusterState, cluster: str = "pr
 
 
 class TestStoreBackups:
-    def test_only_backups_of_this_cluster_are_listed(self) -> None:
+    def test_only_backups_of_this_cluster_are_listed(self):
         state, store = make_state(), FakeStore({**make_store_objects(), **make_store_objects("test")})
         poll_once(make_store_watcher(store, state))
         (copy,) = list_copies(state, NEXUS)
         assert copy.is_verified and copy.file_set.directory == f"prod/{STAMP}-m1"
 
-    def test_manifest_is_read_again_only_when_its_listing_changes(self) -> None:
+    def test_manifest_is_read_again_only_when_its_listing_changes(self):
         state, store = make_state(), FakeStore(make_store_objects())
         watcher = make_store_watcher(store, state)
         poll_once(watcher)
@@ -278,7 +278,7 @@ class TestStoreBackups:
             and not list_copies(state, NEXUS)[0].is_verified
         )
 
-    def test_encrypted_files_are_listed_as_a_verified_encrypted_backup(self) -> None:
+    def test_encrypted_files_are_listed_as_a_verified_encrypted_backup(self):
         state, store = make_state(), FakeStore(make_store_objects(suffix=".age"))
         for name, plain_size in zip(FILE_NAMES, (544, 100), strict=True):
             store.sizes[f"prod/{STAMP}-m1/{name}.age"] = 200 + 32 + plain_size
@@ -286,7 +286,7 @@ class TestStoreBackups:
         (copy,) = list_copies(state, NEXUS)
         assert copy.encrypted and copy.is_verified
 
-    def test_manifest_deleted_after_the_listing_counts_as_missing(self) -> None:
+    def test_manifest_deleted_after_the_listing_counts_as_missing(self):
         state, store = (
             make_state(),
             FakeStore({**make_store_objects(), f"prod/{STAMP}-m1/{MANIFEST_NAME}": b"gone"}),
@@ -295,7 +295,7 @@ class TestStoreBackups:
         (copy,) = list_copies(state, NEXUS)
         assert copy.manifest is None and not copy.manifest_unread
 
-    def test_unreadable_manifest_affects_only_its_own_backup(self) -> None:
+    def test_unreadable_manifest_affects_only_its_own_backup(self):
         other = {name.replace("-m1", "-m2"): raw for name, raw in make_store_objects().items()}
         state, store = make_state(), FakeStore({**make_store_objects(), **other})
         unreadable_name = f"prod/{STAMP}-m1/{MANIFEST_NAME}"
@@ -314,7 +314,7 @@ class TestStoreBackups:
         )
         assert watcher.period == StoreWatcher.period
 
-    def test_connection_error_while_reading_manifests_marks_the_store_as_failed(self) -> None:
+    def test_connection_error_while_reading_manifests_marks_the_store_as_failed(self):
         state, store = make_state(), FakeStore(make_store_objects())
         store.unreadable = {
             f"prod/{STAMP}-m1/{MANIFEST_NAME}": ConnectionRefused("nexus: connection refused.")
@@ -322,7 +322,7 @@ class TestStoreBackups:
         poll_once(make_store_watcher(store, state))
         assert "refused" in str(get_location_view(state, NEXUS).copies.problem)
 
-    def test_failed_store_keeps_its_known_backups_and_is_retried_at_a_shorter_interval(self) -> None:
+    def test_failed_store_keeps_its_known_backups_and_is_retried_at_a_shorter_interval(self):
         state, store, opened = make_state(), FakeStore(make_store_objects()), []
 
         def open_store() -> BackupStore:
@@ -345,7 +345,7 @@ class TestStoreBackups:
             and len(opened) == 2
         )
 
-    def test_error_opening_a_store_is_reported_as_its_problem(self) -> None:
+    def test_error_opening_a_store_is_reported_as_its_problem(self):
         def fail_to_open() -> BackupStore:
             raise StoreFault("The environment variable NEXUS is not set.")
 
@@ -353,7 +353,7 @@ class TestStoreBackups:
         poll_once(StoreWatcher("nexus", "prod", fail_to_open, state))
         assert "NEXUS is not set" in str(get_location_view(state, NEXUS).copies.problem)
 
-    def test_directory_store_lists_only_correctly_named_backups(self, tmp_path: Path) -> None:
+    def test_directory_store_lists_only_correctly_named_backups(self, tmp_path):
         state = make_state()
         write_backup_files(tmp_path / "prod" / f"{STAMP}-m1")
         write_backup_files(tmp_path / "prod" / f"{STAMP}-m1 (copy)")
@@ -361,9 +361,7 @@ class TestStoreBackups:
         (copy,) = list_copies(state, NEXUS)
         assert copy.is_verified and copy.file_set.directory == f"prod/{STAMP}-m1"
 
-    def test_backup_is_listed_before_its_manifest_has_been_read(
-        self, monkeypatch: pytest.MonkeyPatch
-    ) -> None:
+    def test_backup_is_listed_before_its_manifest_has_been_read(self, monkeypatch):
         monkeypatch.setattr("etcdtui.monitoring.watchers.backup_watchers.PUBLISH_INTERVAL", -1.0)
         state, store = make_state(), FakeStore(make_store_objects())
         unread_flags: list[bool] = []
@@ -424,7 +422,7 @@ def make_host_watcher(
 class TestHostBackups:
     LOCATION = Location(LocationKind.HOST, "m1")
 
-    def test_manifest_on_a_host_verifies_the_backup_and_is_read_only_once(self, tmp_path: Path) -> None:
+    def test_manifest_on_a_host_verifies_the_backup_and_is_read_only_once(self, tmp_path):
         state, host, watcher, refresh_listing = make_host_watcher(write_backup_files(tmp_path / "backup"))
         poll_once(watcher)
         refresh_listing()
@@ -433,7 +431,7 @@ class TestHostBackups:
         (backup,) = state.view().known_backups
         assert backup.is_verified and backup.location_labels == ("m1",) and not backup.is_off_cluster
 
-    def test_changed_manifest_is_read_again(self, tmp_path: Path) -> None:
+    def test_changed_manifest_is_read_again(self, tmp_path):
         directory = write_backup_files(tmp_path / "backup")
         state, host, watcher, refresh_listing = make_host_watcher(directory)
         poll_once(watcher)
@@ -443,9 +441,7 @@ class TestHostBackups:
         assert len(host.commands) == 2
         assert "schema is missing" in list_copies(state, self.LOCATION)[0].manifest_error
 
-    def test_failed_manifest_read_is_retried_only_after_the_hosts_files_are_listed_again(
-        self, tmp_path: Path
-    ) -> None:
+    def test_failed_manifest_read_is_retried_only_after_the_hosts_files_are_listed_again(self, tmp_path):
         state, host, watcher, refresh_listing = make_host_watcher(write_backup_files(tmp_path / "backup"))
         host.error = ConnectionRefused("m1: connection refused.")
         poll_once(watcher)
@@ -456,7 +452,7 @@ class TestHostBackups:
         poll_once(watcher)
         assert get_location_view(state, self.LOCATION).is_listed and state.view().known_backups[0].is_verified
 
-    def test_host_without_backups_is_not_queried(self, tmp_path: Path) -> None:
+    def test_host_without_backups_is_not_queried(self, tmp_path):
         (tmp_path / "empty").mkdir()
         _, host, watcher, _ = make_host_watcher(tmp_path / "empty")
         poll_once(watcher)
@@ -464,7 +460,7 @@ class TestHostBackups:
 
 
 class TestManifestsScript:
-    def test_file_content_is_not_mistaken_for_script_markers(self, tmp_path: Path) -> None:
+    def test_file_content_is_not_mistaken_for_script_markers(self, tmp_path):
         contents = [b"end\nfile\n|x", b"", b"no end of line", MANIFEST_CONTENT]
         paths = []
         for number, content in enumerate(contents):
@@ -480,7 +476,7 @@ class TestManifestsScript:
         assert [raw.rstrip(b"\n") if raw is not None else None for raw in parsed] == [*contents, None, None]
         assert shlex.join(argv)
 
-    def test_truncated_output_yields_only_complete_files(self) -> None:
+    def test_truncated_output_yields_only_complete_files(self):
         assert parse_manifests(b"file\n|{}\n|\nfile\n|{") == [b"{}\n"]
 
 
@@ -496,13 +492,11 @@ class TestManifestParsing:
             (b" " * (MAX_MANIFEST_BYTES + 1), "far too large"),
         ],
     )
-    def test_malformed_manifest_gives_an_error_without_escape_codes(
-        self, raw: bytes, expected_error: str
-    ) -> None:
+    def test_malformed_manifest_gives_an_error_without_escape_codes(self, raw, expected_error):
         reading = parse_manifest(raw, "a\x1b.json")
         assert reading.manifest is None and expected_error in reading.error and "\x1b" not in reading.error
 
-    def test_manifest_marked_possibly_dirty_is_matched_to_its_backup(self) -> None:
+    def test_manifest_marked_possibly_dirty_is_matched_to_its_backup(self):
         names = [n.replace(".", "__POSSIBLY_DIRTY__.", 1) for n in (*FILE_NAMES, MANIFEST_NAME)]
         files = [ListedFile("here", "/b", name, 544, 1.0) for name in names]
         (copy,) = build_backup_copies(LOCAL_MACHINE, files, {files[2]: ManifestReading(error="No.")}, 2000.0)
@@ -510,7 +504,7 @@ class TestManifestParsing:
 
 
 class TestClusterLocations:
-    def test_refresh_lists_new_backups_in_every_location(self, tmp_path: Path) -> None:
+    def test_refresh_lists_new_backups_in_every_location(self, tmp_path):
         store = FakeStore({})
         locations = BackupLocations(
             "prod",
@@ -533,7 +527,7 @@ class TestClusterLocations:
         finally:
             cluster.close()
 
-    def test_slow_store_does_not_delay_refreshing_the_cluster_view(self, tmp_path: Path) -> None:
+    def test_slow_store_does_not_delay_refreshing_the_cluster_view(self, tmp_path):
         class SlowStore(FakeStore):
             def list(self, under: str = "") -> Sequence[StoreObjectInfo]:
                 if slow.is_set():
@@ -557,9 +551,7 @@ class TestClusterLocations:
             release.set()
             cluster.close()
 
-    def test_default_backup_directory_is_under_xdg_data_home(
-        self, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-    ) -> None:
+    def test_default_backup_directory_is_under_xdg_data_home(self, monkeypatch, tmp_path):
         monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
         assert get_backups_directory("pr/od") == tmp_path / "etcdtui" / "backups" / "pr_od"
         monkeypatch.setenv("XDG_DATA_HOME", "relative")
@@ -567,7 +559,7 @@ class TestClusterLocations:
         assert get_backups_directory("prod") == tmp_path / ".local/share/etcdtui/backups/prod"
 
 
-def test_refresh_right_after_the_start_waits_for_backup_listings(tmp_path: Path) -> None:
+def test_refresh_right_after_the_start_waits_for_backup_listings(tmp_path):
     """The backup watchers may start only after the hosts were tried, and a host can be slow to refuse."""
 
     def refuse_slowly(*_: object) -> Runner:
@@ -586,7 +578,7 @@ def test_refresh_right_after_the_start_waits_for_backup_listings(tmp_path: Path)
         cluster.close()
 
 
-def test_local_backup_is_not_off_cluster_when_running_on_a_cluster_host(tmp_path: Path) -> None:
+def test_local_backup_is_not_off_cluster_when_running_on_a_cluster_host(tmp_path):
     write_backup_files(tmp_path / "here" / f"{STAMP}-m1")
     locations = BackupLocations("prod", tmp_path / "here")
     hosts = (ConfiguredHost("m1", "local"), ConfiguredHost("m2", "m2"))

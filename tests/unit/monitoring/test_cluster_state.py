@@ -5,8 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from dataclasses import replace
-from pathlib import Path
-from typing import Any, cast
+from typing import cast
 
 import pytest
 
@@ -56,13 +55,13 @@ def make_state() -> ClusterState:
 
 
 class TestQueryHostSelector:
-    def test_selected_host_stays_selected_when_another_is_added(self) -> None:
+    def test_selected_host_stays_selected_when_another_is_added(self):
         selector = QueryHostSelector(make_state(), lambda: None)
         selector.add_candidate("b", RUNNER, ACCESS, SUDO)
         selector.add_candidate("a", RUNNER, ACCESS, SUDO)
         assert selector.get_selected_host().host == "b"
 
-    def test_another_host_is_selected_immediately_when_the_selected_host_is_removed(self) -> None:
+    def test_another_host_is_selected_immediately_when_the_selected_host_is_removed(self):
         changes: list[int] = []
         selector = QueryHostSelector(make_state(), lambda: changes.append(1))
         selector.add_candidate("a", RUNNER, ACCESS, SUDO)
@@ -74,7 +73,7 @@ class TestQueryHostSelector:
         )
         assert len(changes) == 2
 
-    def test_query_host_count_is_updated_as_soon_as_a_host_is_removed(self) -> None:
+    def test_query_host_count_is_updated_as_soon_as_a_host_is_removed(self):
         """With a single host left, a member that it cannot reach counts as down: no other host can check."""
         state = make_state()
         selector = QueryHostSelector(state, lambda: None)
@@ -84,7 +83,7 @@ class TestQueryHostSelector:
         selector.remove_candidate("c")
         assert (state.view().query_host, state.view().query_host_count) == ("a", 1)
 
-    def test_untried_hosts_with_openssl_are_selected_before_those_with_only_etcdctl(self) -> None:
+    def test_untried_hosts_with_openssl_are_selected_before_those_with_only_etcdctl(self):
         selector = QueryHostSelector(make_state(), lambda: None)
         selector.add_candidate("c", RUNNER, ACCESS, SUDO)
         selector.add_candidate(
@@ -95,14 +94,14 @@ class TestQueryHostSelector:
         assert selector.select_untried_host(["c", "b"]) and selector.get_selected_host().host == "a"
         assert not selector.select_untried_host(["a", "b", "c"]) and selector.get_selected_host().host == "a"
 
-    def test_host_selection_raises_unreachable_when_no_host_is_left(self) -> None:
+    def test_host_selection_raises_unreachable_when_no_host_is_left(self):
         selector = QueryHostSelector(make_state(), lambda: None)
         selector.add_candidate("a", RUNNER, ACCESS, SUDO)
         selector.remove_candidate("a")
         with pytest.raises(Unreachable, match="No control plane host"):
             selector.get_selected_host()
 
-    def test_new_certificates_on_the_selected_host_count_as_a_change_of_selection(self) -> None:
+    def test_new_certificates_on_the_selected_host_count_as_a_change_of_selection(self):
         selector = QueryHostSelector(make_state(), lambda: None)
         selector.add_candidate("a", RUNNER, ACCESS, SUDO)
         generation = selector.get_selected_host().generation
@@ -114,7 +113,7 @@ class TestQueryHostSelector:
             and selector.get_selected_host().access.ca == "/new"
         )
 
-    def test_preferred_host_is_selected_when_the_selected_host_is_removed(self) -> None:
+    def test_preferred_host_is_selected_when_the_selected_host_is_removed(self):
         selector = QueryHostSelector(make_state(), lambda: None)
         selector.set_preferred_host("c")
         for name in "abc":
@@ -126,7 +125,7 @@ class TestQueryHostSelector:
 class TestInventory:
     MEMBERS = MemberList(0xC1, (make_member(1), make_member(2, learner=True)))
 
-    def test_saved_inventory_loads_unchanged_and_has_private_permissions(self, tmp_path: Path) -> None:
+    def test_saved_inventory_loads_unchanged_and_has_private_permissions(self, tmp_path):
         path = get_inventory_path(tmp_path, "prod")
         inventory = Inventory((("m1", "10.0.0.1"), ("m2", "fd00::2")), self.MEMBERS, NOW, "m2", "8c1f")
         save_inventory(path, inventory)
@@ -136,7 +135,7 @@ class TestInventory:
         assert path.stat().st_mode & 0o777 == 0o600
         assert path.parent.stat().st_mode & 0o777 == 0o700
 
-    def test_provisional_member_list_is_not_saved(self, tmp_path: Path) -> None:
+    def test_provisional_member_list_is_not_saved(self, tmp_path):
         """Its IDs are placeholders, so the data on every host would seem to belong to another cluster."""
         live_view = make_healthy_view()
         guessed_members = MemberList(
@@ -151,32 +150,32 @@ class TestInventory:
         saved_members = saved_state.load().members
         assert (
             saved_members is not None and saved_members.members == make_healthy_view().members.value.members
-        )  # type: ignore[union-attr]
+        )
         save_inventory(get_inventory_path(tmp_path, "prod"), Inventory(members=guessed_members))
         assert saved_state.load().members is None, "as an earlier release wrote it"
 
     @pytest.mark.parametrize("content", ["", "{", "[]", "null", '{"hosts": 1}', '{"hosts": [[1]], "at": 0}'])
-    def test_malformed_file_loads_as_an_empty_inventory(self, tmp_path: Path, content: str) -> None:
+    def test_malformed_file_loads_as_an_empty_inventory(self, tmp_path, content):
         path = tmp_path / "x.json"
         path.write_text(content)
         assert load_inventory(path) == Inventory()
 
     @pytest.mark.parametrize("name", ["../../etc/passwd", "/etc/passwd", "..", "", "a/b", "[/red]"])
-    def test_cluster_name_cannot_escape_the_inventory_directory(self, tmp_path: Path, name: str) -> None:
+    def test_cluster_name_cannot_escape_the_inventory_directory(self, tmp_path, name):
         assert get_inventory_path(tmp_path, name).resolve().parent == (tmp_path / "clusters").resolve()
 
-    def test_saving_to_an_unwritable_directory_does_not_raise(self, tmp_path: Path) -> None:
+    def test_saving_to_an_unwritable_directory_does_not_raise(self, tmp_path):
         (tmp_path / "clusters").write_text("a file is in the way")
         save_inventory(get_inventory_path(tmp_path, "prod"), Inventory((("m1", "a"),)))
 
 
 class TestClusterState:
-    def test_host_with_a_known_name_is_not_added_again(self) -> None:
+    def test_host_with_a_known_name_is_not_added_again(self):
         state = make_state()
         assert state.add_host("m1", "10.0.0.1")
         assert not state.add_host("m1", "10.0.0.9")
 
-    def test_live_member_list_takes_precedence_over_a_provisional_list(self) -> None:
+    def test_live_member_list_takes_precedence_over_a_provisional_list(self):
         state = make_state()
         state.set_provisional_members(MemberList(3, (make_member(3),)))
         assert (
@@ -186,14 +185,14 @@ class TestClusterState:
         state.set_provisional_members(MemberList(2, (make_member(2),)), 5.0)
         assert state.view().members.value == MemberList(1, (make_member(1),))
 
-    def test_updating_the_endpoint_list_keeps_data_of_remaining_endpoints(self) -> None:
+    def test_updating_the_endpoint_list_keeps_data_of_remaining_endpoints(self):
         state = make_state()
         state.set_endpoints(["u1", "u2"])
         state.update_endpoint("u1", lambda e: e.__class__(e.url, member_id=7))
         assert state.set_endpoints(["u1", "u3", "u3"]) == ({"u3"}, {"u2"})
         assert [(e.url, e.member_id) for e in state.view().endpoints] == [("u1", 7), ("u3", None)]
 
-    def test_listener_is_called_for_every_change(self) -> None:
+    def test_listener_is_called_for_every_change(self):
         calls: list[int] = []
         state = make_state()
         state.set_listener(lambda: calls.append(1))
@@ -223,7 +222,7 @@ class CountingWatcher(Watcher):
 
 
 class TestWatcher:
-    def test_requested_poll_runs_immediately_and_can_be_waited_for(self) -> None:
+    def test_requested_poll_runs_immediately_and_can_be_waited_for(self):
         state = make_state()
         counter = CountingWatcher(state)
         counter.start()
@@ -232,7 +231,7 @@ class TestWatcher:
         assert counter.poll_count == 2
         counter.close()
 
-    def test_poll_requested_during_the_first_poll_waits_for_a_second_poll(self) -> None:
+    def test_poll_requested_during_the_first_poll_waits_for_a_second_poll(self):
         state, released = make_state(), threading.Event()
 
         class SlowWatcher(CountingWatcher):
@@ -249,7 +248,7 @@ class TestWatcher:
         assert state.wait_for_polls(requests, WAIT_TIMEOUT) and slow.poll_count == 2
         slow.close()
 
-    def test_waiting_for_a_poll_stops_when_the_watcher_closes(self) -> None:
+    def test_waiting_for_a_poll_stops_when_the_watcher_closes(self):
         state = make_state()
         counter = CountingWatcher(state)
         counter.start()
@@ -266,7 +265,7 @@ class TestWatcher:
             pytest.param(ValueError("a bug"), marks=pytest.mark.logs_exception("ValueError")),
         ],
     )
-    def test_watcher_records_an_error_and_keeps_polling(self, error: Exception) -> None:
+    def test_watcher_records_an_error_and_keeps_polling(self, error):
         state = make_state()
         counter = CountingWatcher(state, error)
         counter.start()
@@ -279,7 +278,7 @@ class TestWatcher:
         assert all(isinstance(e, EtcdTuiError) for e in counter.errors)
 
     @pytest.mark.logs_exception("ValueError")
-    def test_watcher_keeps_polling_when_recording_an_error_raises(self) -> None:
+    def test_watcher_keeps_polling_when_recording_an_error_raises(self):
         class BuggyWatcher(CountingWatcher):
             def record_error(self, error: EtcdTuiError) -> None:
                 super().record_error(error)
@@ -297,7 +296,7 @@ class TestWatcher:
 
 
 class TestViewCompleteness:
-    def test_healthy_view_is_complete(self) -> None:
+    def test_healthy_view_is_complete(self):
         assert is_view_complete(make_healthy_view())
 
     @pytest.mark.parametrize(
@@ -316,17 +315,15 @@ class TestViewCompleteness:
             },
         ],
     )
-    def test_view_is_incomplete_while_a_data_source_has_not_responded_yet(
-        self, changes: dict[str, Any]
-    ) -> None:
+    def test_view_is_incomplete_while_a_data_source_has_not_responded_yet(self, changes):
         assert not is_view_complete(make_healthy_view(**changes))
 
-    def test_view_is_complete_before_backup_locations_are_listed(self) -> None:
+    def test_view_is_complete_before_backup_locations_are_listed(self):
         view = make_healthy_view(locations=(LocationView(LOCAL_MACHINE),))
         assert is_view_complete(view)
         assert not are_locations_listed(view)
 
-    def test_view_is_complete_even_if_a_data_source_has_failed(self) -> None:
+    def test_view_is_complete_even_if_a_data_source_has_failed(self):
         failed_link: Reading[float] = Reading(None, None, Problem(Fault.REFUSED, "no"), NOW)
         assert is_view_complete(
             make_healthy_view(
@@ -337,7 +334,7 @@ class TestViewCompleteness:
             make_healthy_view(hosts=(make_host_view(1, link=failed_link),), endpoints=(), query_host="")
         )
 
-    def test_host_inspection_is_not_finished_while_ssh_may_still_connect(self) -> None:
+    def test_host_inspection_is_not_finished_while_ssh_may_still_connect(self):
         """Otherwise timing would decide whether the backups on the host are listed."""
         facts = make_host_view(1).facts
         assert facts.value is not None
@@ -359,7 +356,7 @@ class TestViewCompleteness:
         ), "SSH failed"
 
 
-def test_listener_hears_of_a_members_changed_condition_but_not_of_routine_responses() -> None:
+def test_listener_hears_of_a_members_changed_condition_but_not_of_routine_responses():
     state = ClusterState(ClusterSettings("prod", read_only=False, api_configured=False))
     healthy = make_endpoint(1)
     state.set_endpoints([healthy.url])

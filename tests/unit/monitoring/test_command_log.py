@@ -88,24 +88,19 @@ def make_logged_runner(
         (("etcdctl", "member", "list"), "etcdctl member list"),
     ],
 )
-def test_multiline_script_is_abbreviated_to_its_name(argv: tuple[str, ...], title: str) -> None:
+def test_multiline_script_is_abbreviated_to_its_name(argv, title):
     assert format_shell_command(argv) == title
 
 
-def test_successful_command_is_recorded_without_an_error() -> None:
+def test_successful_command_is_recorded_without_an_error():
     log, runner, _ = make_logged_runner(CommandResult(("true",), 0, b"", b"a warning\n"))
     runner.run(("true", "a b"), timeout=1)
     (record,) = log.records()
-    assert (record.host, record.command, record.status, record.error) == (
-        "masternode1",
-        "true 'a b'",
-        0,
-        "",
-    )
+    assert (record.host, record.command, record.status, record.error) == ("masternode1", "true 'a b'", 0, "")
     assert (record.at, record.seconds) == (5000.0, 1.0)
 
 
-def test_failed_command_is_recorded_with_its_last_stderr_line() -> None:
+def test_failed_command_is_recorded_with_its_last_stderr_line():
     log, runner, _ = make_logged_runner(
         CommandResult(("x",), 1, b"out", b"first\nsudo: a password is required\n\n")
     )
@@ -113,7 +108,7 @@ def test_failed_command_is_recorded_with_its_last_stderr_line() -> None:
     assert (log.records()[0].status, log.records()[0].error) == (1, "sudo: a password is required")
 
 
-def test_command_that_raises_is_recorded_with_the_error_message() -> None:
+def test_command_that_raises_is_recorded_with_the_error_message():
     log, runner, _ = make_logged_runner(Unreachable("masternode1 is gone.", "Look at it."))
     with pytest.raises(Unreachable):
         runner.run(("x",), timeout=1)
@@ -123,7 +118,7 @@ def test_command_that_raises_is_recorded_with_the_error_message() -> None:
     assert all(r.seconds is not None for r in log.records()), "neither is still running"
 
 
-def test_stream_is_recorded_as_running_until_it_is_closed() -> None:
+def test_stream_is_recorded_as_running_until_it_is_closed():
     log, runner, _ = make_logged_runner()
     stream = runner.stream(("cat",), timeout=1)
     assert stream.receive(1) == b"x"
@@ -133,7 +128,7 @@ def test_stream_is_recorded_as_running_until_it_is_closed() -> None:
     assert (log.records()[0].seconds, log.records()[0].error) == (1.0, "")
 
 
-def test_stream_is_logged_as_finished_on_disconnect_but_not_on_timeout() -> None:
+def test_stream_is_logged_as_finished_on_disconnect_but_not_on_timeout():
     log, runner, inner = make_logged_runner()
     stream = runner.stream(("openssl", "s_client"), timeout=1)
     inner.fake_stream.failure = TimedOut("nothing for 1 s")
@@ -149,7 +144,7 @@ def test_stream_is_logged_as_finished_on_disconnect_but_not_on_timeout() -> None
     assert record.seconds is not None
 
 
-def test_repeated_identical_failures_share_a_record() -> None:
+def test_repeated_identical_failures_share_a_record():
     log, runner, inner = make_logged_runner(CommandResult(("good",), 0, b"", b""))
     runner.run(("good",), timeout=1)
     for reason in ("refused", "refused", "refused", "no answer"):
@@ -172,7 +167,7 @@ def test_repeated_identical_failures_share_a_record() -> None:
     assert [r.repeat_count for r in log.records()][-2:] == [1, 1], "a success in between separates them"
 
 
-def test_log_size_is_limited_and_running_commands_are_kept() -> None:
+def test_log_size_is_limited_and_running_commands_are_kept():
     log, runner, _ = make_logged_runner(CommandResult(("x",), 0, b"", b""))
     stream = runner.stream(("cat",), timeout=1)
     for _ in range(MAX_RECORDS // 2):
@@ -184,14 +179,14 @@ def test_log_size_is_limited_and_running_commands_are_kept() -> None:
     stream.close()
 
 
-def test_failure_index_does_not_outgrow_the_log() -> None:
+def test_failure_index_does_not_outgrow_the_log():
     log, _, _ = make_logged_runner()
     for number in range(MAX_RECORDS + 9):
         log.record_finish(log.record_start("masternode1", ("look", str(number))), None, "refused")
     assert len(log._last_failures) == len(log.records()) == MAX_RECORDS
 
 
-def test_documented_health_commands_are_formatted_as_a_user_types_them() -> None:
+def test_documented_health_commands_are_formatted_as_a_user_types_them():
     assert format_documented_health_commands(Layout(root="/a lab", etcd_scripts="/scripts")) == (
         "source '/a lab/scripts/etcd-common-tools'",
         "source '/a lab/scripts/etcd.env'",
@@ -230,13 +225,13 @@ ACCESS = ClientAccess("/ca", "/crt", "/key", ("https://10.0.0.1:2379",), contain
         (("oc", "delete", "secret", "etcd-peer-a"), False),
     ],
 )
-def test_commands_are_classified_as_read_only_or_modifying(argv: Sequence[str], is_read_only: bool) -> None:
+def test_commands_are_classified_as_read_only_or_modifying(argv, is_read_only):
     log = CommandLog()
     log.record_start("masternode1", argv)
     assert [record.is_read_only for record in log.records()] == [is_read_only]
 
 
-def test_modifying_commands_are_kept_longer_than_read_only_commands() -> None:
+def test_modifying_commands_are_kept_longer_than_read_only_commands():
     log = CommandLog()
     log.record_finish(log.record_start("masternode1", ("sudo", "-n", "reboot")), 0)
     for _ in range(MAX_RECORDS + 5):
@@ -245,5 +240,5 @@ def test_modifying_commands_are_kept_longer_than_read_only_commands() -> None:
     assert len(records) == MAX_RECORDS and records[0].title == "sudo -n reboot"
 
 
-def test_unnamed_script_is_shown_in_full() -> None:
+def test_unnamed_script_is_shown_in_full():
     assert format_shell_command(("sh", "-c", SCRIPT)) == f"sh -c '{SCRIPT}'"

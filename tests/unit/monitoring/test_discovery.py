@@ -82,7 +82,7 @@ def wait_for_hosts(cluster: Cluster, count: int) -> dict[str, str]:
     return {host.name: host.address for host in view.hosts}
 
 
-def test_other_hosts_are_discovered_from_the_member_list(start_cluster: StartCluster) -> None:
+def test_other_hosts_are_discovered_from_the_member_list(start_cluster):
     cluster, connected = start_cluster(
         clusters.make_config_from_ssh("core@192.168.50.10:2222").get_cluster(None)
     )
@@ -96,7 +96,7 @@ def test_other_hosts_are_discovered_from_the_member_list(start_cluster: StartClu
     assert [(h.user, h.port) for h in connected] == [("core", 2222)] * 3, "all use the first host's login"
 
 
-def test_hosts_discovered_from_the_api_are_remembered_after_a_restart(start_cluster: StartCluster) -> None:
+def test_hosts_discovered_from_the_api_are_remembered_after_a_restart(start_cluster):
     only_api = ClusterConfig("prod", discover=True)
     cluster, _ = start_cluster(only_api)
     cluster._watchers.handle_nodes(API_FACTS.nodes)
@@ -108,7 +108,7 @@ def test_hosts_discovered_from_the_api_are_remembered_after_a_restart(start_clus
     assert wait_for_hosts(restarted, 2) == hosts, "with the API down, nothing else lists the hosts"
 
 
-def test_no_hosts_are_discovered_when_hosts_are_configured(start_cluster: StartCluster) -> None:
+def test_no_hosts_are_discovered_when_hosts_are_configured(start_cluster):
     cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     cluster._watchers.handle_member_list(MEMBERS, True)
     cluster._watchers.handle_nodes(API_FACTS.nodes)
@@ -117,7 +117,7 @@ def test_no_hosts_are_discovered_when_hosts_are_configured(start_cluster: StartC
     assert wait_for_hosts(cluster, 1) == {"m1": "10.0.0.1"}
 
 
-def test_saved_members_are_shown_after_a_restart(start_cluster: StartCluster) -> None:
+def test_saved_members_are_shown_after_a_restart(start_cluster):
     first, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     wait_for_hosts(first, 1)
     first._watchers.handle_member_list(MEMBERS, True)
@@ -128,9 +128,7 @@ def test_saved_members_are_shown_after_a_restart(start_cluster: StartCluster) ->
     assert len(view.endpoints) == 3
 
 
-def test_member_list_read_without_a_leader_does_not_replace_the_current_list(
-    start_cluster: StartCluster,
-) -> None:
+def test_member_list_read_without_a_leader_does_not_replace_the_current_list(start_cluster):
     cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     cluster._watchers.handle_member_list(MEMBERS, True)
     old = MemberList(0xC1, (*MEMBERS.members, make_member(4)))
@@ -139,9 +137,7 @@ def test_member_list_read_without_a_leader_does_not_replace_the_current_list(
     assert members is not None and members.members == MEMBERS.members
 
 
-def test_member_list_of_another_cluster_id_does_not_replace_the_current_list(
-    start_cluster: StartCluster,
-) -> None:
+def test_member_list_of_another_cluster_id_does_not_replace_the_current_list(start_cluster):
     cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     cluster._watchers.handle_member_list(MEMBERS, True)
     cluster._watchers.handle_member_list(MemberList(0xBAD, (make_member(1),)), True)
@@ -174,9 +170,7 @@ def start_with_duplicate_host(start: StartCluster) -> Cluster:
         HostAccess(node="etcd-1", peers=(("etcd-1", "192.168.50.10"), ("etcd-2", "192.168.50.11"))),
     ],
 )
-def test_host_known_under_two_names_is_merged_permanently(
-    start_cluster: StartCluster, access: HostAccess
-) -> None:
+def test_host_known_under_two_names_is_merged_permanently(start_cluster, access):
     cluster = start_with_duplicate_host(start_cluster)
     duplicate_runner = cluster.runner("masternode1.example.com")
     for _ in range(2):
@@ -192,17 +186,13 @@ def test_host_known_under_two_names_is_merged_permanently(
 @pytest.mark.parametrize(
     "access", [HostAccess(), HostAccess(hostname="masternode1", addresses=("10.0.0.9",))]
 )
-def test_hosts_with_merely_similar_names_are_not_merged(
-    start_cluster: StartCluster, access: HostAccess
-) -> None:
+def test_hosts_with_merely_similar_names_are_not_merged(start_cluster, access):
     cluster = start_with_duplicate_host(start_cluster)
     cluster._watchers.merge_duplicate_hosts(cluster.config.hosts[0], access)
     assert len(cluster.view().hosts) == 3
 
 
-def test_duplicate_host_is_no_longer_queried_or_watched_after_it_is_merged(
-    start_cluster: StartCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_duplicate_host_is_no_longer_queried_or_watched_after_it_is_merged(start_cluster, monkeypatch):
     # A poll would fail and remove the candidates that this test adds.
     monkeypatch.setattr("etcdtui.monitoring.watchers.watcher.Watcher.start", lambda _: None)
     cluster = start_with_duplicate_host(start_cluster)
@@ -216,7 +206,7 @@ def test_duplicate_host_is_no_longer_queried_or_watched_after_it_is_merged(
     assert "link masternode1" in watcher_names and "link masternode1.example.com" not in watcher_names
 
 
-def test_loopback_address_does_not_match_a_host_to_a_node(start_cluster: StartCluster) -> None:
+def test_loopback_address_does_not_match_a_host_to_a_node(start_cluster):
     cluster, _ = start_cluster(clusters.make_config_from_ssh("core@127.0.0.1:2201").get_cluster(None))
     wait_for_hosts(cluster, 1)
     cluster._watchers.handle_nodes((NodeFacts("m1", "127.0.0.1", True), NodeFacts("m2", "127.0.0.1", True)))
@@ -226,7 +216,7 @@ def test_loopback_address_does_not_match_a_host_to_a_node(start_cluster: StartCl
         cluster.runner("m2")
 
 
-def test_merged_duplicate_host_does_not_reappear_after_a_restart(start_cluster: StartCluster) -> None:
+def test_merged_duplicate_host_does_not_reappear_after_a_restart(start_cluster):
     cluster = start_with_duplicate_host(start_cluster)
     cluster._watchers.merge_duplicate_hosts(
         cluster.config.hosts[0], HostAccess(hostname="masternode1.example.com")
@@ -282,9 +272,7 @@ def make_identity(*names: str, addresses: tuple[str, ...] = ()) -> HostIdentity:
         ),
     ],
 )
-def test_duplicate_hosts_are_mapped_to_the_host_that_is_kept(
-    hosts: list[KnownHost], duplicates: dict[str, str]
-) -> None:
+def test_duplicate_hosts_are_mapped_to_the_host_that_is_kept(hosts, duplicates):
     assert find_duplicate_hosts(hosts) == duplicates
 
 
@@ -306,9 +294,7 @@ INVALID_HOST_NAMES = [
 
 
 @pytest.mark.parametrize("invalid_name", INVALID_HOST_NAMES)
-def test_invalid_host_name_is_reported_and_never_connected_to(
-    start_cluster: StartCluster, invalid_name: str
-) -> None:
+def test_invalid_host_name_is_reported_and_never_connected_to(start_cluster, invalid_name):
     cluster, connected = start_cluster(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
     wait_for_hosts(cluster, 1)
     cluster._watchers.handle_nodes(
@@ -324,12 +310,12 @@ def test_invalid_host_name_is_reported_and_never_connected_to(
 @pytest.mark.parametrize(
     "name", ["m1", "m1.example.com", "10.0.0.1", "fd00::1", "fe80::1%eth0", "node_1", "M-1"]
 )
-def test_valid_host_names_are_accepted_with_or_without_brackets(name: str) -> None:
+def test_valid_host_names_are_accepted_with_or_without_brackets(name):
     for address in (name, f"[{name}]"):
         assert make_discovered_host(name, address, ClusterConfig("prod")).address == name
 
 
-def test_runner_is_available_before_the_host_has_connected(tmp_path: Path) -> None:
+def test_runner_is_available_before_the_host_has_connected(tmp_path):
     """A run that is resumed right after the start needs the runner, and connecting can be slow."""
 
     def connect(host: ConfiguredHost, options: SshOptions) -> Runner:
@@ -350,7 +336,7 @@ def test_runner_is_available_before_the_host_has_connected(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("address", ["[fd00::1]", "fd00::1", "[FD00:0:0::1]"])
-def test_ipv6_members_get_their_names_from_etcd_env(address: str) -> None:
+def test_ipv6_members_get_their_names_from_etcd_env(address):
     """When etcd is not responding, a restore uses these names to tell which member runs on which host."""
     env = (
         'env export ALL_ETCD_ENDPOINTS="https://[fd00::1]:2379,https://[fd00::2]:2379"',
@@ -367,7 +353,7 @@ def test_ipv6_members_get_their_names_from_etcd_env(address: str) -> None:
     ]
 
 
-def test_replaced_host_is_not_saved_in_the_inventory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_replaced_host_is_not_saved_in_the_inventory(tmp_path, monkeypatch):
     cluster = Cluster(ClusterConfig("prod"), tmp_path)
     replaced = make_host_view(9, name="masternode9", node="", address="192.168.50.99")
     view = make_healthy_view(hosts=(make_host_view(1), replaced))
@@ -379,9 +365,7 @@ def test_replaced_host_is_not_saved_in_the_inventory(tmp_path: Path, monkeypatch
     cluster.close()
 
 
-def test_all_members_stay_watched_when_an_outdated_member_list_arrives_late(
-    start_cluster: StartCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_all_members_stay_watched_when_an_outdated_member_list_arrives_late(start_cluster, monkeypatch):
     cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     watchers, released = cluster._watchers, threading.Event()
     watchers.handle_member_list(MEMBERS, True)
@@ -403,9 +387,7 @@ def test_all_members_stay_watched_when_an_outdated_member_list_arrives_late(
     assert len(cluster.view().endpoints) == 3
 
 
-def test_concurrent_saves_leave_the_newest_inventory_on_disk(
-    start_cluster: StartCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_concurrent_saves_leave_the_newest_inventory_on_disk(start_cluster, tmp_path, monkeypatch):
     """With the API down, the saved inventory is the only source of hosts at the next start."""
     cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     wait_for_hosts(cluster, 1)

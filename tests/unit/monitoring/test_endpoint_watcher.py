@@ -70,7 +70,7 @@ class DelayedStream:
         self.closed.set()
 
 
-def test_local_clock_jump_does_not_affect_the_metrics_window() -> None:
+def test_local_clock_jump_does_not_affect_the_metrics_window():
     now = [NOW]
     state = make_single_endpoint_state(lambda: now[0])
     watcher = EndpointWatcher(
@@ -98,7 +98,7 @@ class TestLateRead:
 
         return stream, LateRead(pipe, on_progress), durations
 
-    def test_duration_is_measured_when_the_response_arrives(self) -> None:
+    def test_duration_is_measured_when_the_response_arrives(self):
         stream, late_read, durations = self.start_late_read()
         assert not late_read.is_finished
         stream.now = 101.3
@@ -107,7 +107,7 @@ class TestLateRead:
         stream.now = 105.0
         assert late_read.is_finished and durations == [pytest.approx(1.3)]
 
-    def test_read_stays_pending_until_its_duration_is_recorded(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_read_stays_pending_until_its_duration_is_recorded(self, monkeypatch):
         """Otherwise a newer read could fail in between, and this success would hide the failure."""
         state, stream = make_single_endpoint_state(), DelayedStream()
         recording, released = threading.Event(), threading.Event()
@@ -128,13 +128,13 @@ class TestLateRead:
         assert stream.closed.wait(WAIT_TIMEOUT) and not watcher._has_pending_read
         assert state.view().endpoints[0].reads.value is not None
 
-    def test_error_response_finishes_the_read_without_a_duration(self) -> None:
+    def test_error_response_finishes_the_read_without_a_duration(self):
         stream, late_read, durations = self.start_late_read()
         stream.answer(b'{"error": "etcdserver: request timed out", "code": 14}', b"503 Service Unavailable")
         assert stream.closed.wait(WAIT_TIMEOUT)
         assert late_read.is_finished and durations == []
 
-    def test_read_closed_before_its_response_arrives_reports_no_duration(self) -> None:
+    def test_read_closed_before_its_response_arrives_reports_no_duration(self):
         stream, late_read, durations = self.start_late_read()
         late_read.close()
         stream.answer(b'{"header": {}}')
@@ -195,9 +195,7 @@ class BusyPipe:
 
 
 @pytest.mark.parametrize(("own", "quorum"), [(1.4, 1.4), (0.001, 1.4)], ids=["member", "quorum"])
-def test_consistently_slow_member_is_not_repeatedly_reported_as_down(
-    monkeypatch: pytest.MonkeyPatch, own: float, quorum: float
-) -> None:
+def test_consistently_slow_member_is_not_repeatedly_reported_as_down(monkeypatch, own, quorum):
     """On busy control plane nodes, that would look like a lost quorum."""
     state, released = make_single_endpoint_state(), threading.Event()
     monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", lambda *_: BusyPipe(own, quorum, released))

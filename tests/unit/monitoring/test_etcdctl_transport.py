@@ -22,9 +22,7 @@ from tests.support.clusters.views import make_member_status
 URL = "https://192.168.50.10:2379"
 
 
-def test_switching_to_etcdctl_clears_the_latencies_of_the_previous_transport(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_switching_to_etcdctl_clears_the_latencies_of_the_previous_transport(monkeypatch):
     state = ClusterState(ClusterSettings("prod", False, False))
     state.set_endpoints([URL])
     warm = LatencySeries((0.002,) * 5)
@@ -45,7 +43,7 @@ def test_switching_to_etcdctl_clears_the_latencies_of_the_previous_transport(
     assert replace(endpoint, transport=EndpointTransport.PIPE).health_check_duration is None
 
 
-def test_etcdctl_looks_up_the_container_instead_of_using_a_cached_id() -> None:
+def test_etcdctl_looks_up_the_container_instead_of_using_a_cached_id():
     """A rollout on the query host gives the container a new ID."""
     commands: list[tuple[str, ...]] = []
 

@@ -112,7 +112,7 @@ class WatcherHarness:
         return endpoint
 
 
-def test_candidate_ports_depend_on_the_url_and_the_configured_port() -> None:
+def test_candidate_ports_depend_on_the_url_and_the_configured_port():
     assert list_gateway_ports(URL, None) == (2379, 2381)
     assert list_gateway_ports(URL, 2390) == (2379, 2390)
     assert list_gateway_ports("https://127.0.0.1:20001", None) == (20001,)
@@ -121,9 +121,7 @@ def test_candidate_ports_depend_on_the_url_and_the_configured_port() -> None:
 @pytest.mark.parametrize(
     ("ports", "port"), [({"p2379": "http"}, 2379), ({"p2379": "grpc", "p2381": "http"}, 2381)]
 )
-def test_gateway_port_is_detected_once_and_reused(
-    monkeypatch: pytest.MonkeyPatch, ports: dict[str, str], port: int
-) -> None:
+def test_gateway_port_is_detected_once_and_reused(monkeypatch, ports, port):
     etcd = FakeEtcd(**ports)
     harness = WatcherHarness(etcd, monkeypatch)
     for _ in range(3):
@@ -137,9 +135,7 @@ def test_gateway_port_is_detected_once_and_reused(
 
 
 @pytest.mark.parametrize("closed", ["refused", "silent"])
-def test_etcdctl_is_used_and_no_problem_is_reported_when_the_http_port_is_closed(
-    monkeypatch: pytest.MonkeyPatch, closed: str
-) -> None:
+def test_etcdctl_is_used_and_no_problem_is_reported_when_the_http_port_is_closed(monkeypatch, closed):
     etcd = FakeEtcd(p2379="grpc", p2381=closed)
     harness = WatcherHarness(etcd, monkeypatch)
     for _ in range(3):
@@ -156,9 +152,7 @@ def test_etcdctl_is_used_and_no_problem_is_reported_when_the_http_port_is_closed
 
 
 @pytest.mark.parametrize(("behavior", "fault"), [("refused", Fault.REFUSED), ("silent", Fault.SILENT)])
-def test_member_that_is_down_is_reported_without_trying_fallbacks(
-    monkeypatch: pytest.MonkeyPatch, behavior: str, fault: Fault
-) -> None:
+def test_member_that_is_down_is_reported_without_trying_fallbacks(monkeypatch, behavior, fault):
     etcd = FakeEtcd(p2379=behavior, p2381=behavior)
     harness = WatcherHarness(etcd, monkeypatch)
     problem = harness.poll().status.problem
@@ -166,7 +160,7 @@ def test_member_that_is_down_is_reported_without_trying_fallbacks(
     assert (etcd.opened_ports, harness.etcdctl_calls) == ([2379], 0)
 
 
-def test_gateway_port_is_detected_again_after_each_rollout(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_gateway_port_is_detected_again_after_each_rollout(monkeypatch):
     etcd = FakeEtcd(p2379="http")
     harness = WatcherHarness(etcd, monkeypatch)
     assert harness.poll().port == 2379
@@ -178,9 +172,7 @@ def test_gateway_port_is_detected_again_after_each_rollout(monkeypatch: pytest.M
         assert (endpoint.port, endpoint.status.problem) == (port, None)
 
 
-def test_member_is_reported_as_down_when_its_client_port_refuses_connections(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_member_is_reported_as_down_when_its_client_port_refuses_connections(monkeypatch):
     etcd = FakeEtcd(p2379="grpc", p2381="http")
     harness = WatcherHarness(etcd, monkeypatch)
     assert harness.poll().status.problem is None
@@ -189,7 +181,7 @@ def test_member_is_reported_as_down_when_its_client_port_refuses_connections(
     assert problem and problem.fault is Fault.REFUSED and etcd.opened_ports == [2379]
 
 
-def test_http_port_comes_from_the_host_that_runs_the_member() -> None:
+def test_http_port_comes_from_the_host_that_runs_the_member():
     state = ClusterState(ClusterSettings("prod", False, False))
     first, second = make_member(1), make_member(2)
     state.set_members(MemberList(0xC1, (first, second), first.id))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
-from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -103,7 +102,7 @@ class FakeRunner:
 
 
 def make_transport(ssh: FakeRunner | None, api: FakeRunner | None) -> HostTransport:
-    return HostTransport(LAYOUT, lambda: "etcd-masternode1", ssh, api)  # type: ignore[arg-type]
+    return HostTransport(LAYOUT, lambda: "etcd-masternode1", ssh, api)
 
 
 def ping_until(transport: HostTransport, condition: Callable[[], bool]) -> None:
@@ -111,14 +110,14 @@ def ping_until(transport: HostTransport, condition: Callable[[], bool]) -> None:
     poll_until(lambda: transport.ping(WAIT_TIMEOUT) is not None and condition())
 
 
-def test_api_is_not_used_while_ssh_works() -> None:
+def test_api_is_not_used_while_ssh_works():
     ssh, api = FakeRunner(), FakeRunner()
     transport = make_transport(ssh, api)
     transport.ping(WAIT_TIMEOUT)
     assert (transport.access_method, transport.etcd_query_layout, api.calls) == (AccessMethod.SSH, LAYOUT, [])
 
 
-def test_etcd_pod_is_used_for_etcd_queries_but_not_for_host_commands_when_ssh_fails() -> None:
+def test_etcd_pod_is_used_for_etcd_queries_but_not_for_host_commands_when_ssh_fails():
     ssh, api = FakeRunner(ConnectionRefused("nothing is listening there")), FakeRunner()
     transport = make_transport(ssh, api)
     transport.ping(WAIT_TIMEOUT)
@@ -130,7 +129,7 @@ def test_etcd_pod_is_used_for_etcd_queries_but_not_for_host_commands_when_ssh_fa
     assert api.calls == [(*EXEC_PREFIX, "cat")]
 
 
-def test_slow_ssh_takes_over_from_the_api_once_it_responds(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_ssh_takes_over_from_the_api_once_it_responds(monkeypatch):
     monkeypatch.setattr(host_transport, "SSH_HEAD_START_SECONDS", 0.01)
     ssh, api = FakeRunner(), FakeRunner()
     ssh.released.clear()
@@ -142,13 +141,13 @@ def test_slow_ssh_takes_over_from_the_api_once_it_responds(monkeypatch: pytest.M
     assert not transport.awaits_ssh
 
 
-def test_api_is_used_without_waiting_when_ssh_has_already_failed() -> None:
+def test_api_is_used_without_waiting_when_ssh_has_already_failed():
     transport = make_transport(FakeRunner(ConnectionRefused("nothing is listening there")), FakeRunner())
     transport.ping(WAIT_TIMEOUT)
     assert transport.access_method is AccessMethod.API and not transport.awaits_ssh
 
 
-def test_lost_ssh_falls_back_to_the_api_and_returns_on_reconnect() -> None:
+def test_lost_ssh_falls_back_to_the_api_and_returns_on_reconnect():
     ssh, api = FakeRunner(), FakeRunner()
     transport = make_transport(ssh, api)
     transport.ping(WAIT_TIMEOUT)
@@ -160,7 +159,7 @@ def test_lost_ssh_falls_back_to_the_api_and_returns_on_reconnect() -> None:
     ping_until(transport, lambda: transport.access_method is AccessMethod.SSH)
 
 
-def test_error_of_the_last_working_transport_is_raised_when_ssh_and_api_both_fail() -> None:
+def test_error_of_the_last_working_transport_is_raised_when_ssh_and_api_both_fail():
     ssh, api = FakeRunner(), FakeRunner(Unreachable("the API is down"))
     transport = make_transport(ssh, api)
     transport.ping(WAIT_TIMEOUT)
@@ -171,7 +170,7 @@ def test_error_of_the_last_working_transport_is_raised_when_ssh_and_api_both_fai
         make_transport(ssh, api).ping(WAIT_TIMEOUT)
 
 
-def test_ssh_error_is_raised_when_the_api_server_refuses_connections() -> None:
+def test_ssh_error_is_raised_when_the_api_server_refuses_connections():
     ssh, api = FakeRunner(AuthFailed("no key")), FakeRunner(ConnectionRefused("nothing is listening there"))
     transport = make_transport(ssh, api)
     with pytest.raises(AuthFailed):
@@ -179,7 +178,7 @@ def test_ssh_error_is_raised_when_the_api_server_refuses_connections() -> None:
     assert transport.access_method is AccessMethod.SSH
 
 
-def test_unknown_host_key_is_reported_even_when_the_api_works() -> None:
+def test_unknown_host_key_is_reported_even_when_the_api_works():
     transport = make_transport(
         FakeRunner(HostKeyUnknown("masternode1", 22, "ed25519", "SHA256:x", "line")), FakeRunner()
     )
@@ -187,7 +186,7 @@ def test_unknown_host_key_is_reported_even_when_the_api_works() -> None:
     assert transport.access_method is AccessMethod.API and transport.unknown_host_key is not None
 
 
-def test_dropped_stream_is_reopened_on_the_next_ping() -> None:
+def test_dropped_stream_is_reopened_on_the_next_ping():
     api = FakeRunner()
     transport = make_transport(None, api)
     transport.ping(WAIT_TIMEOUT)
@@ -198,7 +197,7 @@ def test_dropped_stream_is_reopened_on_the_next_ping() -> None:
     assert transport.ping(WAIT_TIMEOUT) >= 0
 
 
-def test_debug_pod_is_used_while_the_etcd_pod_is_missing() -> None:
+def test_debug_pod_is_used_while_the_etcd_pod_is_missing():
     api = FakeRunner()
     transport = make_transport(None, api)
     transport.ping(WAIT_TIMEOUT)
@@ -218,7 +217,7 @@ def test_debug_pod_is_used_while_the_etcd_pod_is_missing() -> None:
     assert (transport.access_method, api.is_debug_pod_allowed) == (AccessMethod.API, False)
 
 
-def test_no_connection_is_opened_after_close() -> None:
+def test_no_connection_is_opened_after_close():
     """An attempt that is still in progress would otherwise open a connection that nobody closes."""
 
     def fail_on_api_use() -> ApiClient:
@@ -241,9 +240,7 @@ def test_no_connection_is_opened_after_close() -> None:
 
 
 @pytest.mark.parametrize(("line", "uses_ssh"), [("", False), ("Host 127.0.*\n  ProxyJump bastion\n", True)])
-def test_loopback_address_from_the_api_uses_ssh_only_if_ssh_config_redirects_it(
-    tmp_path: Path, line: str, uses_ssh: bool
-) -> None:
+def test_loopback_address_from_the_api_uses_ssh_only_if_ssh_config_redirects_it(tmp_path, line, uses_ssh):
     """SSH to a loopback address that the API gave reaches this machine, unless ssh_config leads elsewhere."""
     (tmp_path / "ssh_config").write_text(line)
     options = SshOptions(config=str(tmp_path / "ssh_config"))
@@ -260,7 +257,7 @@ def test_loopback_address_from_the_api_uses_ssh_only_if_ssh_config_redirects_it(
     assert connected == ["masternode1"] * uses_ssh
 
 
-def test_debug_pod_deleted_while_reading_host_facts_is_not_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_debug_pod_deleted_while_reading_host_facts_is_not_an_error(monkeypatch):
     state = ClusterState(ClusterSettings("prod", False, False))
     state.add_host("masternode1", "10.0.0.1")
     transport = SimpleNamespace(
@@ -270,7 +267,7 @@ def test_debug_pod_deleted_while_reading_host_facts_is_not_an_error(monkeypatch:
         method_selected=Mock(),
     )
     host, selector = ConfiguredHost("masternode1", "10.0.0.1"), QueryHostSelector(state, lambda: None)
-    watcher = HostWatcher(host, transport, state, selector, lambda host, access: None, lambda run: "")  # type: ignore[arg-type]
+    watcher = HostWatcher(host, transport, state, selector, lambda host, access: None, lambda run: "")
 
     def read_facts() -> HostFacts:
         if transport.access_method is AccessMethod.DEBUG_POD:

@@ -38,7 +38,7 @@ class SwitchingTransport:
         return CommandResult(tuple(argv), 0, f"etcdtui {title}\nend\n".encode(), b"")
 
 
-def test_facts_read_after_a_switch_to_the_api_are_marked_as_lacking_host_access() -> None:
+def test_facts_read_after_a_switch_to_the_api_are_marked_as_lacking_host_access():
     """Otherwise the pod would be mistaken for a host that has no backups."""
     state = ClusterState(ClusterSettings("prod", False, True))
     state.add_host("master1", "10.0.0.1")

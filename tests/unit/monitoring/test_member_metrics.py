@@ -32,17 +32,17 @@ def run_scrapes(
     return state.view().endpoints[0], metrics.is_due
 
 
-def test_metrics_window_grows_to_30_seconds_and_then_slides(tmp_path: Path) -> None:
+def test_metrics_window_grows_to_30_seconds_and_then_slides(tmp_path):
     for times, window in (((0, 1), 1), ((0, 10, 20), 20), (range(0, 400, 10), 30)):
         metrics = run_scrapes(tmp_path, *times)[0].metrics.value
         assert metrics is not None and metrics.window == window
 
 
-def test_metrics_are_scraped_on_every_poll_only_in_the_first_seconds(tmp_path: Path) -> None:
+def test_metrics_are_scraped_on_every_poll_only_in_the_first_seconds(tmp_path):
     assert run_scrapes(tmp_path, 0, 1)[1] and not run_scrapes(tmp_path, 0, 1, 5)[1]
 
 
-def test_leader_change_history_persists_across_runs_until_etcd_restarts(tmp_path: Path) -> None:
+def test_leader_change_history_persists_across_runs_until_etcd_restarts(tmp_path):
     run_scrapes(tmp_path, 0, changes=40)
     assert run_scrapes(tmp_path, 60, changes=46)[0].leader_change_history == ((NOW, 40), (NOW + 60, 46))
     assert run_scrapes(tmp_path, 120, started=2000)[0].leader_change_history == ((NOW + 120, 1),)

@@ -53,7 +53,7 @@ def make_status(term: int = 5, leader: int = 1) -> EndpointStatus:
     return EndpointStatus(7, 1, "3.5.14", 4096, 1024, leader, term, 9, 9, 9)
 
 
-def test_each_reading_is_recorded_once_under_its_metric() -> None:
+def test_each_reading_is_recorded_once_under_its_metric():
     recorder = HistoryRecorder()
     recorder.record(1, reads=ReadTimes(0.002, 0.001))
     recorder.record(1, status=make_status())
@@ -70,13 +70,13 @@ def test_each_reading_is_recorded_once_under_its_metric() -> None:
 @pytest.mark.parametrize(
     ("fault", "values"), [(Fault.NO_LEADER, {"a": [FAILED_READ]}), (Fault.NOT_QUERIED, {})]
 )
-def test_read_counts_as_failed_only_if_the_member_was_queried(fault: Fault, values: dict) -> None:
+def test_read_counts_as_failed_only_if_the_member_was_queried(fault, values):
     recorder = HistoryRecorder()
     recorder.record(1, reads=Problem(fault, "No."))
     assert recorder.values(GraphMetric.READ) == values
 
 
-def test_history_omits_etcdctl_timings_non_members_and_lifetime_metrics() -> None:
+def test_history_omits_etcdctl_timings_non_members_and_lifetime_metrics():
     recorder = HistoryRecorder()
     recorder.record(1, EndpointTransport.ETCDCTL, reads=ReadTimes(0.08, None))
     recorder.record(1, metrics=DiskMetrics(0.004, 0.007))
@@ -84,7 +84,7 @@ def test_history_omits_etcdctl_timings_non_members_and_lifetime_metrics() -> Non
     assert recorder.state.view().history == MetricHistory()
 
 
-def test_each_election_is_recorded_once_even_after_a_restore_resets_the_term() -> None:
+def test_each_election_is_recorded_once_even_after_a_restore_resets_the_term():
     recorder = HistoryRecorder()
     for member, term, leader in [(1, 5, 1), (2, 5, 1), (2, 6, 0), (2, 6, 2), (1, 5, 1), (1, 6, 2), (1, 2, 1)]:
         recorder.record(member, status=make_status(term, leader))
@@ -94,14 +94,14 @@ def test_each_election_is_recorded_once_even_after_a_restore_resets_the_term() -
     )
 
 
-def test_samples_in_the_same_interval_keep_the_worst_latency_and_latest_size() -> None:
+def test_samples_in_the_same_interval_keep_the_worst_latency_and_latest_size():
     history = MetricHistory()
     for metric in (GraphMetric.FSYNC, GraphMetric.DATABASE):
         history = history.add_sample(metric, "a", 100, 9).add_sample(metric, "a", 105, 1)
     assert [series.points for series in history.series.values()] == [((100, 9),), ((100, 1),)]
 
 
-def test_history_stays_bounded_and_forgets_former_members() -> None:
+def test_history_stays_bounded_and_forgets_former_members():
     history = MetricHistory().add_sample(GraphMetric.READ, "former", 0, 1)
     for timestamp in range(int(2 * HISTORY_RETENTION_SECONDS)):
         history = history.add_sample(GraphMetric.READ, "a", timestamp, 1).add_events(
@@ -111,7 +111,7 @@ def test_history_stays_bounded_and_forgets_former_members() -> None:
     assert len(series.points) == HISTORY_RETENTION_SECONDS / series.step and len(history.events) == MAX_EVENTS
 
 
-def test_points_stay_in_order_when_the_clock_is_set_back() -> None:
+def test_points_stay_in_order_when_the_clock_is_set_back():
     history = MetricHistory()
     for timestamp in (100, 500, 200, 202):
         history = history.add_sample(GraphMetric.READ, "a", timestamp, 1)

@@ -45,7 +45,7 @@ def make_series(values: dict[int, object], **labels: str) -> dict[str, object]:
     return {"metric": labels, "values": [[timestamp, str(value)] for timestamp, value in values.items()]}
 
 
-def test_alerts_with_the_same_name_merge_with_earliest_time_and_worst_severity() -> None:
+def test_alerts_with_the_same_name_merge_with_earliest_time_and_worst_severity():
     response = make_response(
         make_alert("etcdA", 300, severity="warning", pod="etcd-b"),
         make_alert("etcdA", 400, severity="critical", pod="etcd-a"),
@@ -56,7 +56,7 @@ def test_alerts_with_the_same_name_merge_with_earliest_time_and_worst_severity()
     assert second == FiringAlert(300, "etcdA", "critical", ("a", "b"))
 
 
-def test_parse_metric_drops_invalid_values_and_unknown_peers() -> None:
+def test_parse_metric_drops_invalid_values_and_unknown_peers():
     response = make_response(
         make_series({30: 0.5, 60: "NaN", 90: "+Inf", 120: -1, 0: 0.25}, pod="etcd-a"),
         make_series({30: "NaN"}, pod="etcd-c"),
@@ -67,7 +67,7 @@ def test_parse_metric_drops_invalid_values_and_unknown_peers() -> None:
     assert series == {"a": Series(30, ((0, 0.25), (30, 0.5))), "b": Series(30, ((30, 0.1),))}
 
 
-def test_every_new_or_reelected_leader_after_the_first_counts_as_an_election() -> None:
+def test_every_new_or_reelected_leader_after_the_first_counts_as_an_election():
     a = make_series({0: 1, 30: 1, 60: 1, 210: 4}, pod="etcd-a")
     b = make_series({60: 2, 90: 2, 150: 2, 180: 3}, pod="etcd-b")
     elections = parse_elections(make_response(a, b))
@@ -78,7 +78,7 @@ def test_every_new_or_reelected_leader_after_the_first_counts_as_an_election() -
     ]
 
 
-def test_election_seen_by_both_etcdtui_and_prometheus_is_listed_once() -> None:
+def test_election_seen_by_both_etcdtui_and_prometheus_is_listed_once():
     own = MetricHistory(events=(TimelineEvent(1000, True, "a"),))
     recorded = MetricHistory(
         events=(TimelineEvent(500, True, "a"), TimelineEvent(1040, True, "a"), TimelineEvent(1070, True, "b"))
@@ -86,7 +86,7 @@ def test_election_seen_by_both_etcdtui_and_prometheus_is_listed_once() -> None:
     assert [event.at for event in own.merge_events(recorded)] == [500, 1000, 1070]
 
 
-def test_prometheus_points_only_fill_gaps_in_the_local_series() -> None:
+def test_prometheus_points_only_fill_gaps_in_the_local_series():
     recorded = Series(30, tuple((timestamp, 1) for timestamp in range(0, 300, 30)))
     own = Series(10, tuple((timestamp, 2) for timestamp in (95, 105, 115, 125, 265)))
     assert [timestamp for timestamp, _ in recorded.drop_covered(own).points] == [0, 30, 60, 90, 180, 210, 240]
@@ -105,7 +105,7 @@ def test_prometheus_points_only_fill_gaps_in_the_local_series() -> None:
     ],
     ids=range(7),
 )
-def test_malformed_response_raises_an_error_without_escape_codes(response: bytes) -> None:
+def test_malformed_response_raises_an_error_without_escape_codes(response):
     with pytest.raises(UnexpectedOutput) as raised:
         parse_alerts(response)
     assert "\x1b" not in raised.value.message
@@ -142,7 +142,7 @@ class WatcherHarness:
         return self.state.view().prometheus
 
 
-def test_watcher_fails_over_to_the_second_replica_and_keeps_using_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watcher_fails_over_to_the_second_replica_and_keeps_using_it(monkeypatch):
     harness = WatcherHarness(monkeypatch)
     harness.errors[PODS[0]] = KubeletUnreachable("down")
     recorded = harness.poll()
@@ -156,14 +156,14 @@ def test_watcher_fails_over_to_the_second_replica_and_keeps_using_it(monkeypatch
     assert harness.queried_pods == [PODS[1]]  # only the alerts are due, not the metrics
 
 
-def test_long_history_span_is_queried_only_when_selected(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_history_span_is_queried_only_when_selected(monkeypatch):
     harness = WatcherHarness(monkeypatch)
     assert set(harness.poll().history_by_span) == {HOUR}
     harness.watcher.set_history_span(24 * HOUR)
     assert set(harness.poll().history_by_span) == {HOUR, 24 * HOUR}
 
 
-def test_only_alerts_are_queried_while_no_graph_is_shown(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_alerts_are_queried_while_no_graph_is_shown(monkeypatch):
     harness = WatcherHarness(monkeypatch)
     harness.watcher.set_history_span(0)
     assert harness.poll().list_firing_alerts(NOW) and len(harness.queried_pods) == 1
@@ -171,7 +171,7 @@ def test_only_alerts_are_queried_while_no_graph_is_shown(monkeypatch: pytest.Mon
     assert set(harness.poll().history_by_span) == {HOUR}
 
 
-def test_failed_metrics_query_keeps_the_alerts_and_previous_metrics(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_metrics_query_keeps_the_alerts_and_previous_metrics(monkeypatch):
     harness = WatcherHarness(monkeypatch)
     harness.poll()
     harness.now, harness.metrics_response = NOW + 2 * ALERT_POLL_INTERVAL, make_response()
@@ -191,9 +191,7 @@ def test_failed_metrics_query_keeps_the_alerts_and_previous_metrics(monkeypatch:
         ((PodMissing("no"), KubeletUnreachable("no")), Fault.KUBELET, ALERT_POLL_INTERVAL),
     ],
 )
-def test_failure_of_both_replicas_is_reported_and_clears_the_alerts(
-    errors: tuple[EtcdTuiError, ...], fault: Fault, period: float, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_failure_of_both_replicas_is_reported_and_clears_the_alerts(errors, fault, period, monkeypatch):
     harness = WatcherHarness(monkeypatch)
     harness.poll()
     harness.errors = dict(zip(PODS, errors, strict=True))
@@ -202,9 +200,7 @@ def test_failure_of_both_replicas_is_reported_and_clears_the_alerts(
     assert not recorded.list_firing_alerts(NOW)
 
 
-def test_missing_prometheus_is_explained_in_one_line_that_clears_etcd(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_missing_prometheus_is_explained_in_one_line_that_clears_etcd(monkeypatch):
     harness = WatcherHarness(monkeypatch)
     harness.errors = dict.fromkeys(PODS, PodMissing("no"))
     message = harness.poll().alerts.problem.message
@@ -213,9 +209,7 @@ def test_missing_prometheus_is_explained_in_one_line_that_clears_etcd(
 
 
 @pytest.mark.parametrize("config", [replace(CONFIG, kubeconfig=None), replace(CONFIG, reach="ssh"), CONFIG])
-def test_prometheus_is_not_queried_without_a_working_api(
-    config: ClusterConfig, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_prometheus_is_not_queried_without_a_working_api(config, monkeypatch):
     harness = WatcherHarness(monkeypatch, config)
     if config == CONFIG:
         harness.state.record_api_failure(Problem(Fault.SILENT, "down"))

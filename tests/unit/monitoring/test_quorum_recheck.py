@@ -6,8 +6,6 @@ from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any, cast
 
-import pytest
-
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring import quorum_recheck
@@ -19,9 +17,7 @@ from tests.support.clusters.views import (
 )
 
 
-def test_host_confirms_a_lost_quorum_only_after_it_has_queried_the_members(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_host_confirms_a_lost_quorum_only_after_it_has_queried_the_members(monkeypatch):
     """Otherwise two hosts would confirm what only the isolated host observed."""
     monkeypatch.setattr(quorum_recheck, "OBSERVATION_SECONDS", 0.0)
     confirmations: list[tuple[str, ...]] = []

@@ -36,7 +36,7 @@ class RecordingWatcher(Watcher):
         raise error
 
 
-def test_poll_requested_as_a_scheduled_poll_starts_triggers_another_poll() -> None:
+def test_poll_requested_as_a_scheduled_poll_starts_triggers_another_poll():
     """The check before a dangerous step must not be served by a cheaper, scheduled poll."""
     state = ClusterState(ClusterSettings("prod", False, False))
     watcher = RecordingWatcher(state)
@@ -58,7 +58,7 @@ def test_poll_requested_as_a_scheduled_poll_starts_triggers_another_poll() -> No
     watcher.close()
 
 
-def test_api_client_created_during_close_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_api_client_created_during_close_is_not_used(monkeypatch):
     shared_client = SharedApiClient(ClusterConfig("prod", kubeconfig=""), CommandLog())
 
     class ClosingApiClient:
@@ -81,7 +81,7 @@ class BusyHost:
         return 2.0
 
 
-def test_consistently_slow_host_is_not_reported_as_unreachable() -> None:
+def test_consistently_slow_host_is_not_reported_as_unreachable():
     state = ClusterState(ClusterSettings("prod", False, False))
     state.add_host("m1", "10.0.0.1")
     selector = QueryHostSelector(state, lambda: None)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
@@ -44,8 +43,8 @@ def fail_api(view: ClusterView) -> ClusterView:
     ],
 )
 def test_refresh_skips_the_wait_for_the_api_only_if_the_members_confirm_that_it_cannot_answer(
-    view_after_polls: ClusterView, waits_for_api: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+    view_after_polls, waits_for_api, tmp_path, monkeypatch
+):
     api, endpoint = Mock(spec=ApiWatcher), Mock(spec=EndpointWatcher)
     api.name, endpoint.name = "api", "endpoint"
     awaited: set[object] = set()

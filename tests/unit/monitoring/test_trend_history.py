@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 from etcdtui.monitoring.trend_history import DEFAULT_RETENTION_SECONDS, DEFAULT_SAMPLE_INTERVAL, TrendHistory
 
 
-def test_samples_are_rate_limited_shared_between_instances_and_expire(tmp_path: Path) -> None:
+def test_samples_are_rate_limited_shared_between_instances_and_expire(tmp_path):
     file = tmp_path / "disks" / "prod.json"
     first = TrendHistory(file)
     assert first.add_sample("m1", 1000.0, 5) == ((1000.0, 5),)
@@ -27,7 +25,7 @@ def test_samples_are_rate_limited_shared_between_instances_and_expire(tmp_path: 
     assert file.stat().st_mode & 0o777 == 0o600
 
 
-def test_malformed_history_file_is_treated_as_empty(tmp_path: Path) -> None:
+def test_malformed_history_file_is_treated_as_empty(tmp_path):
     file = tmp_path / "prod.json"
     for content in ("[]", "{", '{"m1": [1]}', '{"m1": [["a", "b"]]}'):
         file.write_text(content)

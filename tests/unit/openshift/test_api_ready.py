@@ -17,5 +17,5 @@ from etcdtui.openshift.api_ready import parse_ready
         (0, "not asked\n", None),
     ],
 )
-def test_api_is_ready_only_when_readyz_returns_ok(status: int, output: str, ready: bool | None) -> None:
+def test_api_is_ready_only_when_readyz_returns_ok(status, output, ready):
     assert parse_ready(status, output)[0] is ready

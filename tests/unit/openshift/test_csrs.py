@@ -67,7 +67,7 @@ def parse_request(document: dict[str, Any]) -> csrs.CertificateRequest:
     return request
 
 
-def test_long_node_name_is_read_without_a_warning(recwarn: pytest.WarningsRecorder) -> None:
+def test_long_node_name_is_read_without_a_warning(recwarn):
     node = "master-0." + "long-domain." * 5 + "example.com"
     with warnings.catch_warnings(action="ignore"):
         common_name = x509.NameAttribute(NameOID.COMMON_NAME, f"system:node:{node}", _validate=False)
@@ -77,7 +77,7 @@ def test_long_node_name_is_read_without_a_warning(recwarn: pytest.WarningsRecord
     assert not recwarn.list
 
 
-def test_bootstrapper_request_for_an_expected_node_is_approvable() -> None:
+def test_bootstrapper_request_for_an_expected_node_is_approvable():
     request = parse_request(make_client_csr(expirationSeconds=86400))
     assert (request.node, request.names, request.lifetime) == (NODE, (), 86400)
     verdict = csrs.check_approvable(request, EXPECTED_NODES)
@@ -89,12 +89,12 @@ def test_bootstrapper_request_for_an_expected_node_is_approvable() -> None:
     assert "for masternode4, valid" in description and description.endswith("ago. It is pending.")
 
 
-def test_node_renewing_its_own_client_certificate_is_approvable() -> None:
+def test_node_renewing_its_own_client_certificate_is_approvable():
     renewal = make_client_csr(username=f"system:node:{NODE}", groups=["system:nodes"])
     assert csrs.check_approvable(parse_request(renewal), EXPECTED_NODES).allowed
 
 
-def test_serving_request_for_the_nodes_own_names_is_approvable() -> None:
+def test_serving_request_for_the_nodes_own_names_is_approvable():
     request = parse_request(make_serving_csr())
     assert request.names == (NODE, "10.0.0.4")
     assert csrs.check_approvable(request, EXPECTED_NODES).allowed
@@ -134,16 +134,14 @@ def test_serving_request_for_the_nodes_own_names_is_approvable() -> None:
         (make_serving_csr(usages=["server auth", "client auth"]), "not only server auth"),
     ],
 )
-def test_invalid_or_unexpected_request_is_refused_with_a_reason(
-    document: dict[str, Any], expected_reason: str
-) -> None:
+def test_invalid_or_unexpected_request_is_refused_with_a_reason(document, expected_reason):
     verdict = csrs.check_approvable(parse_request(document), EXPECTED_NODES)
     assert not verdict.allowed
     assert expected_reason in verdict.reason
     assert verdict.reason.startswith("etcdtui will not approve csr-")
 
 
-def test_request_with_an_invalid_signature_is_refused() -> None:
+def test_request_with_an_invalid_signature_is_refused():
     lines = base64.b64decode(make_pkcs10()).split(b"\n")
     der = bytearray(base64.b64decode(b"".join(line for line in lines if not line.startswith(b"-----"))))
     der[-1] ^= 1
@@ -153,7 +151,7 @@ def test_request_with_an_invalid_signature_is_refused() -> None:
     assert "cannot be parsed" in csrs.check_approvable(request, EXPECTED_NODES).reason
 
 
-def test_node_without_known_addresses_may_request_only_its_own_name() -> None:
+def test_node_without_known_addresses_may_request_only_its_own_name():
     request = replace(
         parse_request(make_serving_csr()),
         subject="system:node:masternode5",
@@ -163,7 +161,7 @@ def test_node_without_known_addresses_may_request_only_its_own_name() -> None:
     assert csrs.check_approvable(replace(request, names=("masternode5",)), EXPECTED_NODES).allowed
 
 
-def test_request_is_refused_when_no_node_is_expected() -> None:
+def test_request_is_refused_when_no_node_is_expected():
     assert "expected: none" in csrs.check_approvable(parse_request(make_client_csr()), {}).reason
 
 
@@ -178,15 +176,13 @@ def test_request_is_refused_when_no_node_is_expected() -> None:
         ({"conditions": None}, CsrState.PENDING),
     ],
 )
-def test_csr_state_is_derived_from_its_conditions_and_only_pending_csrs_are_approvable(
-    status: dict[str, Any], state: CsrState
-) -> None:
+def test_csr_state_is_derived_from_its_conditions_and_only_pending_csrs_are_approvable(status, state):
     request = parse_request(make_client_csr() | {"status": status})
     assert request.state is state
     assert csrs.check_approvable(request, EXPECTED_NODES).allowed is (state is CsrState.PENDING)
 
 
-def test_build_approval_returns_a_full_copy_without_modifying_the_request() -> None:
+def test_build_approval_returns_a_full_copy_without_modifying_the_request():
     document = make_client_csr()
     body = csrs.build_approval(document, 1764000000.0, "jane@laptop")
     assert document["status"] == {}
@@ -205,7 +201,7 @@ def test_build_approval_returns_a_full_copy_without_modifying_the_request() -> N
     )
 
 
-def test_requests_are_sorted_by_time_with_client_before_serving_requests() -> None:
+def test_requests_are_sorted_by_time_with_client_before_serving_requests():
     requests = csrs.parse_csrs(
         [make_serving_csr(), make_client_csr(), {}, None, {"metadata": {"name": "odd"}, "spec": 7}]
     )

@@ -20,19 +20,19 @@ POD = debug_pod.build_manifest(
 )
 
 
-def test_manifest_is_a_valid_pod_with_the_given_node_and_image() -> None:
+def test_manifest_is_a_valid_pod_with_the_given_node_and_image():
     model: Any = client.V1Pod
     assert model.from_dict(POD).model_dump(by_alias=True, exclude_none=True) == POD
     assert POD["metadata"]["name"] == "master1-example-com-debug-abc123"
     assert POD["spec"]["containers"][0]["image"] == "quay.io/etcd:1"
 
 
-def test_jobs_directory_is_read_back_from_the_manifest() -> None:
+def test_jobs_directory_is_read_back_from_the_manifest():
     assert debug_pod.parse_jobs_directory(POD) == "/var/tmp/etcdtui"
     assert debug_pod.build_busy_check("/var/tmp/etcdtui")[-1] == "/host/var/tmp/etcdtui"
 
 
-def test_access_reviews_are_valid_and_cover_the_required_permissions() -> None:
+def test_access_reviews_are_valid_and_cover_the_required_permissions():
     reviews = debug_pod.build_access_reviews("default")
     assert {"create pods", "create pods/exec", "use securitycontextconstraints/privileged"} < set(reviews)
     model: Any = client.V1SelfSubjectAccessReview
@@ -51,15 +51,13 @@ def write_job_files(directory: Path, process: int, *, finished: bool) -> None:
 @pytest.mark.parametrize(
     ("alive", "finished", "busy"), [(True, False, True), (True, True, False), (False, False, False)]
 )
-def test_pod_is_busy_only_while_a_job_is_running(
-    tmp_path: Path, alive: bool, finished: bool, busy: bool
-) -> None:
+def test_pod_is_busy_only_while_a_job_is_running(tmp_path, alive, finished, busy):
     write_job_files(tmp_path, os.getpid() if alive else 2**22 + 1, finished=finished)
     *argv, _ = debug_pod.build_busy_check("/var/tmp/etcdtui")
     assert (subprocess.run([*argv, str(tmp_path)], check=False).returncode == 0) is (alive and not finished)
 
 
-def test_pod_exits_when_it_receives_no_keepalive(tmp_path: Path) -> None:
+def test_pod_exits_when_it_receives_no_keepalive(tmp_path):
     *program, _, jobs = POD["spec"]["containers"][0]["command"]
     script = program[2].replace(debug_pod.KEEPALIVE_FILE, str(tmp_path / "alive"))
     assert jobs == "/host/var/tmp/etcdtui"
@@ -90,16 +88,16 @@ def test_pod_exits_when_it_receives_no_keepalive(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_pod_failure_is_described_from_its_status(status: dict[str, Any], expected: str) -> None:
+def test_pod_failure_is_described_from_its_status(status, expected):
     assert debug_pod.describe_pod_failure({"status": status}) == expected
 
 
-def test_find_etcd_image_raises_for_a_pod_without_an_etcd_container() -> None:
+def test_find_etcd_image_raises_for_a_pod_without_an_etcd_container():
     with pytest.raises(UnexpectedOutput):
         debug_pod.find_etcd_image({"spec": {"containers": [{"name": "guard", "image": "x"}]}})
 
 
-def test_current_and_previous_etcd_containers_are_parsed_from_the_pod_status() -> None:
+def test_current_and_previous_etcd_containers_are_parsed_from_the_pod_status():
     terminated = {
         "exitCode": 2,
         "reason": "Error",

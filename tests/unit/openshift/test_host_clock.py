@@ -26,9 +26,7 @@ def make_date_lines(timestamp: float) -> list[str]:
 
 
 @given(ahead=st.floats(-1e6, 1e6), outbound=SECONDS, script=SECONDS, inbound=SECONDS)
-def test_offset_is_accurate_to_half_the_round_trip_or_unknown(
-    ahead: float, outbound: float, script: float, inbound: float
-) -> None:
+def test_offset_is_accurate_to_half_the_round_trip_or_unknown(ahead, outbound, script, inbound):
     started = LOCAL_TIME + outbound
     measured, error = measure_clock_offset(
         make_date_lines(started + ahead),
@@ -48,13 +46,13 @@ def test_offset_is_accurate_to_half_the_round_trip_or_unknown(
         assert measured == pytest.approx(ahead, abs=(outbound + inbound) / 2 + 1e-4)
 
 
-def test_long_running_script_does_not_reduce_accuracy() -> None:
+def test_long_running_script_does_not_reduce_accuracy():
     assert measure_offset(
         ["1790000090.2"], ["1790000094.2"], RequestTimes(LOCAL_TIME, LOCAL_TIME + 4.4)
     ) == pytest.approx(90.0)
 
 
-def test_output_without_an_end_time_uses_the_whole_request_as_the_error_margin() -> None:
+def test_output_without_an_end_time_uses_the_whole_request_as_the_error_margin():
     assert measure_offset(["1790000090.2"], [], RequestTimes(LOCAL_TIME, LOCAL_TIME + 0.4)) == pytest.approx(
         90.0
     )
@@ -64,18 +62,18 @@ def test_output_without_an_end_time_uses_the_whole_request_as_the_error_margin()
     assert measure_offset(["1790000004.2"], [], RequestTimes(LOCAL_TIME, LOCAL_TIME + 4.4)) is None
 
 
-def test_time_without_fractions_is_rounded_to_the_middle_of_the_second() -> None:
+def test_time_without_fractions_is_rounded_to_the_middle_of_the_second():
     assert parse_first_time(["1790000000.N", "1790000000"]) == 1_790_000_000.5
 
 
 @pytest.mark.parametrize("output", [[], ["soon"], ["17"], ["1790000000.25 and more"]])
-def test_offset_is_unknown_without_a_valid_time(output: list[str]) -> None:
+def test_offset_is_unknown_without_a_valid_time(output):
     assert parse_first_time(output) is None
     assert measure_offset(output, ["1790000000.0"], RequestTimes(LOCAL_TIME, LOCAL_TIME)) is None
     assert measure_offset(["1790000000.0"], ["1790000000.0"], None) is None
 
 
-def test_offset_is_unknown_when_the_local_clock_jumps_back_during_the_request() -> None:
+def test_offset_is_unknown_when_the_local_clock_jumps_back_during_the_request():
     assert (
         measure_offset(
             make_date_lines(LOCAL_TIME),

@@ -132,7 +132,7 @@ def fake_host(tmp_path: Path) -> FakeHost:
 
 
 class TestAccess:
-    def test_pod_certificate_paths_are_translated_to_host_paths(self, fake_host: FakeHost) -> None:
+    def test_pod_certificate_paths_are_translated_to_host_paths(self, fake_host):
         access = fake_host.read_access()
         host = fake_host.layout.resolve(fake_host.layout.host_certificates)
         assert access.ca == f"{host}/configmaps/etcd-all-bundles/server-ca-bundle.crt"
@@ -144,21 +144,19 @@ class TestAccess:
         assert access.http_port is None and access.missing == ()
         assert access.can_open_pipe
 
-    def test_addresses_exclude_loopback_link_local_and_invalid_entries(self, fake_host: FakeHost) -> None:
+    def test_addresses_exclude_loopback_link_local_and_invalid_entries(self, fake_host):
         output = "10.0.0.1 127.0.0.1 169.254.169.2 FD00:0::1 fe80::1 ::1 nonsense"
         fake_host.add_stub("hostname", f'[ "$1" = -I ] && echo "{output} " || echo master-1.example.com')
         access = fake_host.read_access()
         assert access.addresses == ("10.0.0.1", "fd00::1")
         assert access == replace(access, addresses=()), "addresses do not affect how etcd is queried"
 
-    def test_certificate_paths_that_already_start_with_the_host_root_are_accepted(
-        self, fake_host: FakeHost
-    ) -> None:
+    def test_certificate_paths_that_already_start_with_the_host_root_are_accepted(self, fake_host):
         rooted = ETCD_ENV.replace(POD_CERTS_DIR, str(fake_host.root) + POD_CERTS_DIR)
         fake_host.write(f"{fake_host.layout.etcd_scripts}/etcd.env", rooted)
         assert fake_host.read_access().can_open_pipe
 
-    def test_certificates_are_found_in_the_openshift_4_5_layout(self, fake_host: FakeHost) -> None:
+    def test_certificates_are_found_in_the_openshift_4_5_layout(self, fake_host):
         layout = fake_host.layout
         old = ETCD_ENV.replace(
             "configmaps/etcd-all-bundles/server-ca-bundle", "configmaps/etcd-serving-ca/ca-bundle"
@@ -173,9 +171,7 @@ class TestAccess:
         access = fake_host.read_access()
         assert "etcd-all-peer" in access.certificate and access.ca.endswith("etcd-serving-ca/ca-bundle.crt")
 
-    def test_etcdctl_on_the_host_is_preferred_over_the_etcdctl_and_etcd_containers(
-        self, fake_host: FakeHost
-    ) -> None:
+    def test_etcdctl_on_the_host_is_preferred_over_the_etcdctl_and_etcd_containers(self, fake_host):
         fake_host.path = str(fake_host.bin)
         for name in ("sh", "sed", "head", "tail", "grep", "uname"):
             (fake_host.bin / name).symlink_to(
@@ -199,7 +195,7 @@ class TestAccess:
             tool
         )
 
-    def test_http_port_is_read_from_the_etcd_manifest(self, fake_host: FakeHost) -> None:
+    def test_http_port_is_read_from_the_etcd_manifest(self, fake_host):
         fake_host.write(
             f"{fake_host.layout.manifests}/etcd-pod.yaml",
             "          --listen-client-urls=https://0.0.0.0:2379 \\\n"
@@ -207,7 +203,7 @@ class TestAccess:
         )
         assert fake_host.read_access().http_port == 2381
 
-    def test_missing_etcd_env_is_reported(self, tmp_path: Path) -> None:
+    def test_missing_etcd_env_is_reported(self, tmp_path):
         empty = FakeHost(tmp_path / "empty")
         access = empty.read_access()
         assert access.endpoints == () and not access.can_open_pipe
@@ -223,9 +219,7 @@ class TestAccess:
             ("", CommandFailed),
         ],
     )
-    def test_sudo_refusal_is_distinguished_from_other_script_failures(
-        self, fake_host: FakeHost, output: str, kind: type[EtcdTuiError]
-    ) -> None:
+    def test_sudo_refusal_is_distinguished_from_other_script_failures(self, fake_host, output, kind):
         fake_host.add_stub("sudo", f"echo '{output}' >&2; exit 1")
         argv = host_scripts.build_access_script(replace(fake_host.layout, sudo=("sudo", "-n")))
         result = fake_host.run(argv)
@@ -233,15 +227,13 @@ class TestAccess:
         assert type(error) is kind
         assert "master-1" in error.message and output.rstrip(".") in error.message
 
-    def test_script_command_starts_with_sudo_so_a_timeout_can_be_inserted_after_it(
-        self, fake_host: FakeHost
-    ) -> None:
+    def test_script_command_starts_with_sudo_so_a_timeout_can_be_inserted_after_it(self, fake_host):
         layout = replace(fake_host.layout, sudo=("sudo", "-n"))
         for argv in (host_scripts.build_access_script(layout), host_scripts.build_full_probe_script(layout)):
             assert split_sudo_prefix(argv)[0] == ("sudo", "-n")
             assert fake_host.run(split_sudo_prefix(argv)[1]).returncode == 0
 
-    def test_etcd_env_is_parsed_and_never_executed(self, fake_host: FakeHost, tmp_path: Path) -> None:
+    def test_etcd_env_is_parsed_and_never_executed(self, fake_host, tmp_path):
         marker = tmp_path / "ran"
         payload = (
             f'\nexport EVIL="$(touch {marker})"\ntouch {marker}\nexport ETCDCTL_KEY="`touch {marker}`"\n'
@@ -253,7 +245,7 @@ class TestAccess:
         assert access.key.endswith("etcd-peer-master-1.example.com.key")
 
     @parametrize_by_tier("text", HOSTILE_STRINGS, quick=range(3))
-    def test_endpoints_are_parsed_despite_garbage_in_etcd_env(self, fake_host: FakeHost, text: str) -> None:
+    def test_endpoints_are_parsed_despite_garbage_in_etcd_env(self, fake_host, text):
         fake_host.write(f"{fake_host.layout.etcd_scripts}/etcd.env", f'{text}\nexport X="{text}"\n{ETCD_ENV}')
         assert fake_host.read_access().endpoints
 
@@ -271,9 +263,7 @@ class TestAccess:
         ("", "", [], ""),
     ],
 )
-def test_node_name_is_derived_from_the_certificate_or_hostname(
-    certificate: str, hostname: str, names: list[str], expected: str
-) -> None:
+def test_node_name_is_derived_from_the_certificate_or_hostname(certificate, hostname, names, expected):
     lines = ["etcdtui access", f"hostname {hostname}"]
     lines += [f'env export NODE_{i}_ETCD_NAME="{name}"' for i, name in enumerate(names)]
     lines += [f"cert {certificate}"] if certificate else []
@@ -286,7 +276,7 @@ class TestProbes:
         assert result.returncode == 0, result
         return host_output.parse_full_probe(result.stdout, RequestTimes(now, now), "master-1")
 
-    def test_full_probe_reports_clock_disks_backups_and_jobs(self, fake_host: FakeHost) -> None:
+    def test_full_probe_reports_clock_disks_backups_and_jobs(self, fake_host):
         layout = fake_host.layout
         os.makedirs(layout.resolve(layout.data))
         stamp = "2026-11-23_020000"
@@ -312,7 +302,7 @@ class TestProbes:
         assert complete.is_complete and complete.host == "master-1" and complete.files[0].mode == 0o600
         assert single.directory.endswith("/monday")
 
-    def test_backups_are_found_in_both_documented_directories(self, fake_host: FakeHost) -> None:
+    def test_backups_are_found_in_both_documented_directories(self, fake_host):
         stamp = "2026-11-23_020000"
         for directory in (fake_host.layout.other_backups, fake_host.layout.backups):
             fake_host.write(f"{directory}/snapshot_{stamp}.db", b"x" * 544)
@@ -338,14 +328,8 @@ class TestProbes:
         quick=[0, 3, 4],
     )
     def test_clock_using_ptp_or_a_local_reference_counts_as_synchronized(
-        self,
-        fake_host: FakeHost,
-        tracking: str,
-        unit: str,
-        ptp: bool,
-        is_unsynchronized: bool,
-        without_chrony: bool,
-    ) -> None:
+        self, fake_host, tracking, unit, ptp, is_unsynchronized, without_chrony
+    ):
         fake_host.add_stub("chronyc", f"echo '{tracking}'")
         fake_host.add_stub("systemctl", f"echo {unit}")
         fake_host.add_stub("pgrep", '[ "$2" = phc2sys ]' if ptp else "false")
@@ -362,7 +346,7 @@ class TestProbes:
             == full_facts.time_source
         )
 
-    def test_quick_probe_updates_the_clock_jobs_lock_and_disk_space(self, fake_host: FakeHost) -> None:
+    def test_quick_probe_updates_the_clock_jobs_lock_and_disk_space(self, fake_host):
         fake_host.write(f"{fake_host.layout.jobs}/backup-1/start", "1789999999\n")
         fake_host.write(f"{fake_host.layout.jobs}/backup-1/rc", "0 1\n")
         fake_host.add_stub("date", '/bin/date -d @1790000000 "$@"')
@@ -402,9 +386,7 @@ class TestProbes:
         ["{manifests}/new.yaml", "{backups}/snapshot_x.db", "{other_backups}/day/x", "{backup_script}"],
         quick=[0, 2],
     )
-    def test_quick_probe_requests_a_full_probe_when_files_change(
-        self, fake_host: FakeHost, changed: str
-    ) -> None:
+    def test_quick_probe_requests_a_full_probe_when_files_change(self, fake_host, changed):
         fake_host.write(f"{fake_host.layout.other_backups}/day/snapshot_x.db", "x")
         full_facts = self.run_full_probe(fake_host)
         fields = {name: getattr(fake_host.layout, name) for name in Layout.__dataclass_fields__}
@@ -414,7 +396,7 @@ class TestProbes:
             host_output.parse_quick_probe(result.stdout, RequestTimes(0, 0), full_facts, "master-1") is None
         )
 
-    def test_quick_probe_requests_a_full_probe_when_stat_fails(self, fake_host: FakeHost) -> None:
+    def test_quick_probe_requests_a_full_probe_when_stat_fails(self, fake_host):
         fake_host.add_stub("stat", "exit 1")
         full_facts = self.run_full_probe(fake_host)
         result = fake_host.run(quick_probe.build_quick_probe_script(fake_host.layout, full_facts))
@@ -422,9 +404,7 @@ class TestProbes:
             host_output.parse_quick_probe(result.stdout, RequestTimes(0, 0), full_facts, "master-1") is None
         )
 
-    def test_unexpected_files_in_the_data_directory_are_reported_as_leftovers(
-        self, fake_host: FakeHost
-    ) -> None:
+    def test_unexpected_files_in_the_data_directory_are_reported_as_leftovers(self, fake_host):
         data = fake_host.layout.data
         etcd_files = ("member/wal/0.wal", "revision.json", "revision.json.tmp", "etcd_perf_1")
         for name in (*etcd_files, "member-replaced-1/x", ".hidden"):
@@ -433,15 +413,13 @@ class TestProbes:
         assert set(facts.leftover_files) == {"member-replaced-1", ".hidden"} and not facts.data_is_mount_point
 
     @pytest.mark.skipif(not os.path.ismount("/dev/shm"), reason="there is no second mount")
-    def test_data_directory_on_its_own_filesystem_is_reported_as_a_mount_point(
-        self, fake_host: FakeHost
-    ) -> None:
+    def test_data_directory_on_its_own_filesystem_is_reported_as_a_mount_point(self, fake_host):
         fake_host.write("/var/lib/x")
         with tempfile.TemporaryDirectory(dir="/dev/shm") as elsewhere:
             os.symlink(elsewhere, fake_host.layout.resolve(fake_host.layout.data))
             assert self.run_full_probe(fake_host).data_is_mount_point
 
-    def test_file_names_cannot_inject_lines_into_the_probe_output(self, fake_host: FakeHost) -> None:
+    def test_file_names_cannot_inject_lines_into_the_probe_output(self, fake_host):
         backups = Path(fake_host.layout.resolve(fake_host.layout.backups))
         backups.mkdir(parents=True)
         for name in (
@@ -458,12 +436,12 @@ class TestProbes:
         assert not any("\n" in file.name for file in facts.backups)
         assert len(facts.backups) == 5 and group_files_into_sets(facts.backups) == ()
 
-    def test_missing_directories_give_empty_results(self, tmp_path: Path) -> None:
+    def test_missing_directories_give_empty_results(self, tmp_path):
         facts = self.run_full_probe(FakeHost(tmp_path / "empty"))
         assert facts.data_disk is not None and facts.backups == () and facts.manifests == ()
         assert facts.certificates == () and facts.running_jobs == ()
 
-    def test_only_jobs_with_a_live_process_count_as_running(self, fake_host: FakeHost) -> None:
+    def test_only_jobs_with_a_live_process_count_as_running(self, fake_host):
         jobs = Path(fake_host.layout.resolve(fake_host.layout.jobs))
         local = LocalRunner("master-1")
         live = [Job(name, str(jobs), ("sleep", f"60{name[-1]}")) for name in ("backup-3", "other-1")]
@@ -485,9 +463,7 @@ class TestProbes:
         assert facts.running_jobs == () and facts.writing_since is None
 
     @pytest.mark.parametrize("shell", ["bash", "dash"])
-    def test_content_of_job_files_is_never_executed(
-        self, fake_host: FakeHost, tmp_path: Path, shell: str
-    ) -> None:
+    def test_content_of_job_files_is_never_executed(self, fake_host, tmp_path, shell):
         marker = tmp_path / "ran"
         (fake_host.bin / "sh").symlink_to(shutil.which(shell) or pytest.skip(f"no {shell}"))
         payloads = [f"a[$(touch {marker})]", f"$(touch {marker})", "08", "9" * 30, "-1", ""]
@@ -498,13 +474,13 @@ class TestProbes:
         facts = self.run_full_probe(fake_host)
         assert not marker.exists() and facts.running_jobs == () and facts.etcdctl is not None
 
-    def test_clock_offset_is_measured_when_date_has_no_fractions(self, fake_host: FakeHost) -> None:
+    def test_clock_offset_is_measured_when_date_has_no_fractions(self, fake_host):
         fake_host.add_stub("date", '[ "$1" = +%s ] && echo 1790000000 || echo 1790000000.N')
         assert self.run_full_probe(fake_host, 1_790_000_000.0).clock_offset == 0.5
 
     def test_newest_backups_of_the_main_directory_are_listed_when_there_are_too_many_files(
-        self, fake_host: FakeHost, monkeypatch: pytest.MonkeyPatch
-    ) -> None:
+        self, fake_host, monkeypatch
+    ):
         monkeypatch.setattr("etcdtui.openshift.host.host_scripts.MAX_BACKUP_FILES", 3)
         for day in (1, 2, 3, 4):
             fake_host.write(f"{fake_host.layout.backups}/snapshot_2026-11-0{day}_000000.db")
@@ -516,13 +492,13 @@ class TestProbes:
         ]
         assert facts.omitted_backup_files == 5 and len(facts.backups) == 4
 
-    def test_backup_in_a_directory_with_glob_characters_is_listed(self, fake_host: FakeHost) -> None:
+    def test_backup_in_a_directory_with_glob_characters_is_listed(self, fake_host):
         fake_host.write(f"{fake_host.layout.backups}/my old * [1]/snapshot_2026-10-01_000000.db")
         facts = self.run_full_probe(fake_host)
         assert facts.omitted_backup_files == 0
         assert [Path(file.directory).name for file in facts.backups] == ["my old * [1]"]
 
-    def test_only_this_nodes_certificates_are_reported(self, fake_host: FakeHost) -> None:
+    def test_only_this_nodes_certificates_are_reported(self, fake_host):
         certs = Path(fake_host.layout.resolve(fake_host.layout.host_certificates)) / "secrets/etcd-all-certs"
         for name in ("peer-master-1", "serving-master-0"):
             (certs / f"etcd-{name}.example.com.crt").write_bytes(make_certificate_pem(30))
@@ -532,9 +508,7 @@ class TestProbes:
         assert certificate.not_after == pytest.approx(now + 30 * 86400, abs=60)
 
     @parametrize_by_tier("days", [(-3, 300), (300, -3), (20, 300), (300,), (-3, -1)], quick=[0, 1])
-    def test_ca_bundle_expires_with_its_longest_lived_certificate(
-        self, fake_host: FakeHost, days: tuple[int, ...]
-    ) -> None:
+    def test_ca_bundle_expires_with_its_longest_lived_certificate(self, fake_host, days):
         bundle = b"# etcd-signer\n" + b"# the next one\n".join(make_certificate_pem(n) for n in days)
         path = f"{fake_host.layout.host_certificates}/configmaps/etcd-all-bundles/server-ca-bundle.crt"
         file_path = fake_host.write(path, bundle + b"-----BEGIN NONSENSE-----\nx\n-----END NONSENSE-----\n")
@@ -546,9 +520,7 @@ class TestProbes:
     @pytest.mark.parametrize(
         "bundle", ["etcd-all-bundles/metrics-ca-bundle.crt", "etcd-metrics-proxy-serving-ca/ca-bundle.crt"]
     )
-    def test_bundle_expires_with_the_old_signer_while_a_certificate_depends_on_it(
-        self, fake_host: FakeHost, bundle: str
-    ) -> None:
+    def test_bundle_expires_with_the_old_signer_while_a_certificate_depends_on_it(self, fake_host, bundle):
         directory, old = fake_host.layout.host_certificates, make_certificate_pem(100)
         shutil.rmtree(
             fake_host.layout.resolve(f"{directory}/configmaps/etcd-all-bundles"), ignore_errors=True
@@ -565,7 +537,7 @@ class TestProbes:
         assert signer.signer_secret == "etcd-metric-signer"
         assert signer.not_after == pytest.approx(time.time() + 100 * 86400, abs=60)
 
-    def test_corrupt_certificate_in_a_bundle_does_not_hide_the_others(self, fake_host: FakeHost) -> None:
+    def test_corrupt_certificate_in_a_bundle_does_not_hide_the_others(self, fake_host):
         corrupt = b"-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"
         path = f"{fake_host.layout.host_certificates}/configmaps/etcd-all-bundles/server-ca-bundle.crt"
         fake_host.write(path, make_certificate_pem(20) + corrupt + make_certificate_pem(300))
@@ -577,13 +549,13 @@ class TestProbes:
 
 
 class TestDocumentedHealthCommand:
-    def test_health_command_uses_the_hosts_certificates(self, fake_host: FakeHost) -> None:
+    def test_health_command_uses_the_hosts_certificates(self, fake_host):
         fake_host.add_stub("etcdctl", 'env | grep ETCDCTL_ | sort; echo "$@"')
         output = fake_host.run(host_scripts.build_documented_health_command(fake_host.layout)).stdout.decode()
         host = fake_host.layout.resolve(fake_host.layout.host_certificates)
         assert f"ETCDCTL_CERT={host}/secrets/" in output and output.endswith("endpoint health\n")
 
-    def test_health_command_runs_etcdctl_directly_inside_the_etcd_pod(self) -> None:
+    def test_health_command_runs_etcdctl_directly_inside_the_etcd_pod(self):
         inside = etcd_pod.build_pod_layout("etcd-masternode1")
         assert host_scripts.build_documented_health_command(inside)[-4:] == (
             "--",
@@ -594,9 +566,7 @@ class TestDocumentedHealthCommand:
         typed = ("oc rsh -n openshift-etcd -c etcdctl etcd-masternode1", "etcdctl endpoint health")
         assert host_scripts.format_documented_health_commands(inside) == typed
 
-    def test_health_command_uses_the_container_when_the_host_has_no_etcdctl(
-        self, fake_host: FakeHost
-    ) -> None:
+    def test_health_command_uses_the_container_when_the_host_has_no_etcdctl(self, fake_host):
         fake_host.path = f"{fake_host.bin}:/nowhere"
         for name in ("bash", "head", "sed"):
             program = next(p for p in (Path(f"/usr/bin/{name}"), Path(f"/bin/{name}")) if p.exists())
@@ -607,7 +577,7 @@ class TestDocumentedHealthCommand:
         output = fake_host.run(host_scripts.build_documented_health_command(fake_host.layout)).stdout
         assert output == b"exec 4f2a etcdctl endpoint health\n"
 
-    def test_health_command_fails_on_a_host_without_etcd_env(self, tmp_path: Path) -> None:
+    def test_health_command_fails_on_a_host_without_etcd_env(self, tmp_path):
         result = FakeHost(tmp_path / "x").run(
             host_scripts.build_documented_health_command(Layout(root=str(tmp_path), sudo=()))
         )
@@ -620,7 +590,7 @@ LINE_PREFIXES = st.sampled_from(
 
 
 @given(st.lists(LINE_PREFIXES | st.just(""), max_size=6), st.text(max_size=60))
-def test_host_output_parsers_raise_only_etcdtui_errors(prefixes: list[str], text: str) -> None:
+def test_host_output_parsers_raise_only_etcdtui_errors(prefixes, text):
     body = "\n".join(prefix + text for prefix in prefixes)
     for title in ("", "etcdtui access\n", "etcdtui look\n"):
         for parse in (
@@ -636,21 +606,21 @@ def test_host_output_parsers_raise_only_etcdtui_errors(prefixes: list[str], text
 @pytest.mark.parametrize(
     "output", [b"", b"\xff\xfe", b"Welcome to masternode1\n", *(n.encode() for n in HOSTILE_STRINGS)]
 )
-def test_output_without_the_script_header_is_rejected(output: bytes) -> None:
+def test_output_without_the_script_header_is_rejected(output):
     with pytest.raises(UnexpectedOutput, match=r"did not run etcdtui.s script"):
         host_output.parse_full_probe(output, RequestTimes(1.0, 1.0), "h")
     with pytest.raises(UnexpectedOutput):
         host_output.parse_access(output, "h")
 
 
-def test_login_banner_before_the_script_output_is_ignored() -> None:
+def test_login_banner_before_the_script_output_is_ignored():
     facts = host_output.parse_full_probe(
         b"Red Hat CoreOS\n[systemd]\netcdtui look\nhostname m1\nend\n", RequestTimes(1.0, 1.0)
     )
     assert facts.hostname == "m1" and facts.clock_offset is None and facts.data_disk is None
 
 
-def test_malformed_probe_values_are_ignored() -> None:
+def test_malformed_probe_values_are_ignored():
     output = (
         "etcdtui look\ndate x\ndf-data nonsense\nfile 12 x 600 /a\nfile 1 2 3 relative\n"
         "certificate notAfter= /a.crt\ncertificate notAfter=Foo 1 00:00:00 2027 GMT /b.crt\n"
@@ -687,9 +657,7 @@ def make_condition(kind: str, status: str, message: str = "", reason: str = "R")
         ("1 of 3 members are available, m1 is unhealthy, m2 is unhealthy", 1, 3),
     ],
 )
-def test_member_counts_are_parsed_from_the_operator_message(
-    message: str, available: int, members: int
-) -> None:
+def test_member_counts_are_parsed_from_the_operator_message(message, available, members):
     resource = {
         "status": {"conditions": [make_condition("EtcdMembersAvailable", "True", message, "EtcdQuorate")]}
     }
@@ -700,7 +668,7 @@ def test_member_counts_are_parsed_from_the_operator_message(
 
 
 @pytest.mark.parametrize("message", ["", "unknown members", "all well", *HOSTILE_STRINGS])
-def test_operator_message_without_counts_gives_no_member_report(message: str) -> None:
+def test_operator_message_without_counts_gives_no_member_report(message):
     conditions = api_objects.parse_conditions(
         {"status": {"conditions": [make_condition("EtcdMembersAvailable", "True", message)]}}
     )
@@ -717,7 +685,7 @@ def make_node(name: str, *, ready: str | None = "True", label: str = "master", *
     }
 
 
-def test_parse_nodes_returns_control_plane_nodes_with_their_readiness() -> None:
+def test_parse_nodes_returns_control_plane_nodes_with_their_readiness():
     unreachable = {"taints": [{"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]}
     items = [
         make_node("m2", ready="Unknown", **unreachable),
@@ -755,16 +723,14 @@ _CONFIG = "machineconfiguration.openshift.io"
         ({"state": 7, "desiredConfig": None}, NodeUpdate.NONE),
     ],
 )
-def test_node_update_state_is_read_from_machine_config_annotations(
-    annotations: dict[str, Any], update: NodeUpdate
-) -> None:
+def test_node_update_state_is_read_from_machine_config_annotations(annotations, update):
     document = make_node("m1")
     document["metadata"]["annotations"] = {f"{_CONFIG}/{key}": value for key, value in annotations.items()}
     (parsed,) = api_objects.parse_nodes([document])
     assert parsed.update is update
 
 
-def test_parse_nodes_detects_cordoned_and_deleting_nodes() -> None:
+def test_parse_nodes_detects_cordoned_and_deleting_nodes():
     deleting = make_node("m2")
     deleting["metadata"]["deletionTimestamp"] = "2026-11-24T00:00:00Z"
     nodes = api_objects.parse_nodes(
@@ -779,7 +745,7 @@ def make_pool(name: str, nodes: int, updated: int, **condition_statuses: str) ->
     return {"metadata": {"name": name}, "spec": {"paused": name == "arbiter"}, "status": status}
 
 
-def test_parse_pools_returns_only_control_plane_pools() -> None:
+def test_parse_pools_returns_only_control_plane_pools():
     items = [
         make_pool("worker", 9, 1, Updating="True"),
         make_pool("master", 3, 1, Updating="True", Degraded="False"),
@@ -807,7 +773,7 @@ def make_pod(name: str, ready: Sequence[bool], *, waiting: str = "", app: str = 
     }
 
 
-def test_parse_pods_returns_only_etcd_member_pods() -> None:
+def test_parse_pods_returns_only_etcd_member_pods():
     items = [
         make_pod("etcd-m2", [False, True, True, True], waiting="CrashLoopBackOff"),
         make_pod("etcd-m1", [True] * 5),
@@ -826,7 +792,7 @@ def test_parse_pods_returns_only_etcd_member_pods() -> None:
     assert pods[1].waiting == "CrashLoopBackOff" and pods[0].restarts == 10
 
 
-def test_operator_conditions_and_cluster_version_are_parsed() -> None:
+def test_operator_conditions_and_cluster_version_are_parsed():
     items = [
         {
             "metadata": {"name": "etcd"},
@@ -855,9 +821,7 @@ def test_operator_conditions_and_cluster_version_are_parsed() -> None:
 @pytest.mark.parametrize(
     ("states", "updating"), [((), False), (("Completed", "Partial"), False), (("Partial", "Completed"), True)]
 )
-def test_cluster_is_updating_when_the_latest_history_entry_is_partial(
-    states: tuple[str, ...], updating: bool
-) -> None:
+def test_cluster_is_updating_when_the_latest_history_entry_is_partial(states, updating):
     assert api_objects.parse_updating({"status": {"history": [{"state": s} for s in states]}}) is updating
 
 
@@ -891,14 +855,14 @@ class FakeApi:
             raise error
 
 
-def test_collect_api_facts_reads_members_version_and_nodes() -> None:
+def test_collect_api_facts_reads_members_version_and_nodes():
     api = FakeApi()
     facts = api_objects.collect_api_facts(api.get_list, api.get)
     assert facts.member_report is not None and facts.member_report.members == 3
     assert facts.version == "4.16.3" and facts.nodes[0].name == "m1" and facts.unreadable_parts == ()
 
 
-def test_unreadable_resources_are_reported_and_the_rest_is_collected() -> None:
+def test_unreadable_resources_are_reported_and_the_rest_is_collected():
     api = FakeApi(nodes=Forbidden("no"), clusteroperators=TimedOut("It gave no answer."))
     facts = api_objects.collect_api_facts(api.get_list, api.get)
     assert facts.member_report is not None and facts.nodes == ()
@@ -908,12 +872,12 @@ def test_unreadable_resources_are_reported_and_the_rest_is_collected() -> None:
     )
 
 
-def test_node_counts_as_deleting_when_its_machine_is_being_deleted() -> None:
+def test_node_counts_as_deleting_when_its_machine_is_being_deleted():
     api = FakeApi()
     assert [n.deleting for n in api_objects.collect_api_facts(api.get_list, api.get).nodes] == [True, False]
 
 
-def test_forbidden_pools_are_reported_but_a_missing_pool_api_is_not() -> None:
+def test_forbidden_pools_are_reported_but_a_missing_pool_api_is_not():
     api = FakeApi(machineconfigpools=Forbidden("no"))
     facts = api_objects.collect_api_facts(api.get_list, api.get)
     assert facts.pools is None and facts.nodes
@@ -923,14 +887,14 @@ def test_forbidden_pools_are_reported_but_a_missing_pool_api_is_not() -> None:
     assert facts.pools == () and facts.unreadable_parts == () and not facts.nodes[0].deleting
 
 
-def test_collection_stops_after_the_first_request_to_an_unreachable_api() -> None:
+def test_collection_stops_after_the_first_request_to_an_unreachable_api():
     api = FakeApi(all=Unreachable("gone"))
     with pytest.raises(Unreachable):
         api_objects.collect_api_facts(api.get_list, api.get)
     assert len(api.requested_paths) == 1
 
 
-def test_collection_raises_forbidden_when_no_resource_is_readable() -> None:
+def test_collection_raises_forbidden_when_no_resource_is_readable():
     api = FakeApi(all=Forbidden("no"))
     with pytest.raises(Forbidden):
         api_objects.collect_api_facts(api.get_list, api.get)
@@ -957,7 +921,7 @@ JSON = st.recursive(
 
 
 @given(JSON)
-def test_api_object_parsers_raise_no_error_other_than_unexpected_output(value: Any) -> None:
+def test_api_object_parsers_raise_no_error_other_than_unexpected_output(value):
     api_objects.parse_nodes(value)
     api_objects.parse_pods(value)
     api_objects.parse_operators(value)
@@ -972,6 +936,6 @@ def test_api_object_parsers_raise_no_error_other_than_unexpected_output(value: A
 @pytest.mark.parametrize(
     "text", [None, 5, "", "yesterday", "2026-13-01T00:00:00Z", "0001-01-01T00:00:00", "9" * 50]
 )
-def test_invalid_timestamp_is_parsed_without_raising(text: Any) -> None:
+def test_invalid_timestamp_is_parsed_without_raising(text):
     value = parse_timestamp(text)
     assert value is None or value < 0

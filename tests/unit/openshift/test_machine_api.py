@@ -50,7 +50,7 @@ def make_machine(name: str, **status: Any) -> dict[str, Any]:
     return {"metadata": {"name": name}, "spec": {}, "status": status}
 
 
-def test_replacement_manifest_copies_the_machine_without_instance_specific_fields() -> None:
+def test_replacement_manifest_copies_the_machine_without_instance_specific_fields():
     before = copy.deepcopy(OLD_MACHINE)
     new = machine_api.build_replacement_manifest(OLD_MACHINE, ["prod-8qw5l-master-0", "prod-8qw5l-master-1"])
     assert new == {
@@ -80,30 +80,30 @@ def test_replacement_manifest_copies_the_machine_without_instance_specific_field
         ("a-master-x7k2p-0", ["a-master-1"], "a-master-x7k2p-1"),
     ],
 )
-def test_next_machine_name_increments_the_highest_index(name: str, names: list[str], new: str) -> None:
+def test_next_machine_name_increments_the_highest_index(name, names, new):
     assert machine_api.choose_next_name(name, names) == new
 
 
-def test_displayed_yaml_matches_the_replacement_manifest() -> None:
+def test_displayed_yaml_matches_the_replacement_manifest():
     new = machine_api.build_replacement_manifest(OLD_MACHINE, [])
     text = machine_api.format_yaml(new)
     assert yaml.safe_load(text) == new
     assert text.splitlines()[:2] == ["apiVersion: machine.openshift.io/v1beta1", "kind: Machine"]
 
 
-def test_machine_is_found_by_its_node_reference() -> None:
+def test_machine_is_found_by_its_node_reference():
     others = [make_machine("a", nodeRef={"name": "masternode1"}), make_machine("b")]
     assert machine_api.find_machine_of_node([*others, OLD_MACHINE], "masternode3") is OLD_MACHINE
     assert machine_api.find_machine_of_node(others, "masternode3") is None
     assert machine_api.find_machine_of_node([OLD_MACHINE], "") is None
 
 
-def test_machine_without_a_node_reference_is_found_by_its_dns_name() -> None:
+def test_machine_without_a_node_reference_is_found_by_its_dns_name():
     lost = make_machine("m2", addresses=[{"type": "InternalDNS", "address": "masternode3"}])
     assert machine_api.find_machine_of_node([make_machine("b"), lost], "masternode3") is lost
 
 
-def test_machine_is_not_matched_by_a_reassigned_or_ambiguous_hostname() -> None:
+def test_machine_is_not_matched_by_a_reassigned_or_ambiguous_hostname():
     moved = make_machine(
         "m2", nodeRef={"name": "other"}, addresses=[{"type": "Hostname", "address": "masternode3"}]
     )
@@ -115,19 +115,19 @@ def test_machine_is_not_matched_by_a_reassigned_or_ambiguous_hostname() -> None:
 @pytest.mark.parametrize(
     ("state", "active"), [("Active", True), ("Inactive", False), (None, False), ("active", False)]
 )
-def test_machine_set_counts_as_active_only_if_its_state_field_says_so(state: Any, active: bool) -> None:
+def test_machine_set_counts_as_active_only_if_its_state_field_says_so(state, active):
     document = {"metadata": {"name": "cluster"}, "spec": {"state": state, "replicas": 3}}
     assert machine_api.has_active_machine_set([document]) is active
     machine_set = machine_api.parse_machine_set(document)
     assert machine_set is not None and (machine_set.replicas, machine_set.ready) == (3, 0)
 
 
-def test_missing_or_empty_machine_set_is_not_active() -> None:
+def test_missing_or_empty_machine_set_is_not_active():
     assert not machine_api.has_active_machine_set([])
     assert not machine_api.has_active_machine_set([{}])
 
 
-def test_parse_machine_reads_phase_node_addresses_and_hooks() -> None:
+def test_parse_machine_reads_phase_node_addresses_and_hooks():
     machine = machine_api.parse_machine(OLD_MACHINE)
     assert machine is not None
     assert (machine.uid, machine.phase, machine.node) == (
@@ -153,13 +153,13 @@ def test_parse_machine_reads_phase_node_addresses_and_hooks() -> None:
         ({"phase": "Dreaming"}, "unknown phase"),
     ],
 )
-def test_description_explains_the_machine_phase(status: dict[str, Any], expected: str) -> None:
+def test_description_explains_the_machine_phase(status, expected):
     machine = machine_api.parse_machine(make_machine("m3", **status))
     assert machine is not None
     assert expected in machine.description and "\x1b" not in machine.description
 
 
-def test_description_names_the_hook_that_delays_deletion() -> None:
+def test_description_names_the_hook_that_delays_deletion():
     document = copy.deepcopy(OLD_MACHINE)
     document["metadata"]["deletionTimestamp"] = "2026-11-24T00:00:00Z"
     machine = machine_api.parse_machine(document)
@@ -171,7 +171,7 @@ def test_description_names_the_hook_that_delays_deletion() -> None:
     ("role", "is_control_plane"),
     [("master", True), ("arbiter", True), ("worker", False), (None, False), (["x"], False)],
 )
-def test_master_and_arbiter_roles_count_as_control_plane(role: Any, is_control_plane: bool) -> None:
+def test_master_and_arbiter_roles_count_as_control_plane(role, is_control_plane):
     document = copy.deepcopy(OLD_MACHINE)
     document["metadata"]["labels"] = {"machine.openshift.io/cluster-api-machine-role": role}
     machine = machine_api.parse_machine(document)
@@ -179,12 +179,12 @@ def test_master_and_arbiter_roles_count_as_control_plane(role: Any, is_control_p
 
 
 @pytest.mark.parametrize("malformed", [{}, {"metadata": None}, {"metadata": {"name": 7}}])
-def test_object_without_a_name_is_not_parsed_as_a_machine(malformed: dict[str, Any]) -> None:
+def test_object_without_a_name_is_not_parsed_as_a_machine(malformed):
     assert machine_api.parse_machine(malformed) is None
     assert machine_api.find_machine_of_node([malformed], "masternode3") is None
 
 
 @pytest.mark.parametrize("malformed", [None, [], "x", 7])
-def test_malformed_spec_and_status_are_ignored(malformed: Any) -> None:
+def test_malformed_spec_and_status_are_ignored(malformed):
     machine = machine_api.parse_machine({"metadata": {"name": "m"}, "spec": malformed, "status": malformed})
     assert machine is not None and machine.phase is machine_api.MachinePhase.NONE

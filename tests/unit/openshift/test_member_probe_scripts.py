@@ -58,7 +58,7 @@ end
 """
 
 
-def test_connection_attempts_report_health_certificate_and_tls_errors() -> None:
+def test_connection_attempts_report_health_certificate_and_tls_errors():
     client, peer = parse_connection_attempts(CONNECT_OUTPUT.encode(), "masternode1", ADDRESSES, 3)
     assert client.connected and client.is_trusted and client.problem is None
     assert client.health is not None and (client.health.status, client.health.body) == (
@@ -88,9 +88,7 @@ def test_connection_attempts_report_health_certificate_and_tls_errors() -> None:
         ("", Fault.NOT_QUERIED, "not tried"),
     ],
 )  # fmt: skip
-def test_failed_connection_attempt_is_classified_by_where_it_stopped(
-    lines: str, fault: Fault, expected: str
-) -> None:
+def test_failed_connection_attempt_is_classified_by_where_it_stopped(lines, fault, expected):
     client = parse_connection_attempts(f"etcdtui try\n{lines}\nend\n".encode(), "masternode1", ADDRESSES, 3)[
         0
     ]
@@ -127,7 +125,7 @@ end
 """
 
 
-def test_member_probe_reports_clock_data_disk_and_containers() -> None:
+def test_member_probe_reports_clock_data_disk_and_containers():
     request_times = RequestTimes(1795515820.804551411, 1795515823.904551411)
     probe = parse_member_probe(MEMBER_OUTPUT.encode(), "masternode3", Layout(), request_times)
     assert (
@@ -148,9 +146,7 @@ def test_member_probe_reports_clock_data_disk_and_containers() -> None:
 
 
 @pytest.mark.parametrize(("since", "is_reported"), [(5, True), (300, False)])
-def test_errors_of_the_previous_container_are_reported_only_shortly_after_a_restart(
-    since: int, is_reported: bool
-) -> None:
+def test_errors_of_the_previous_container_are_reported_only_shortly_after_a_restart(since, is_reported):
     running = f"""etcdtui member
 date {1795515513 + since}
 container aa0011
@@ -176,9 +172,7 @@ end
     ],
     ids=["exited immediately", "stopped", "serving", "ran for a long time"],
 )  # fmt: skip
-def test_errors_of_the_previous_container_are_reported_only_if_the_newest_crashed_early(
-    newest: str, is_reported: bool
-) -> None:
+def test_errors_of_the_previous_container_are_reported_only_if_the_newest_crashed_early(newest, is_reported):
     output = f"""etcdtui member
 date 1795515515
 container aa0011
@@ -193,7 +187,7 @@ end
     assert any(signature.name == "damaged" for signature in probe.signatures) is is_reported
 
 
-def test_member_probe_of_an_empty_host_reports_everything_as_absent() -> None:
+def test_member_probe_of_an_empty_host_reports_everything_as_absent():
     probe = parse_member_probe(b"etcdtui member\nmanifest no\nend\n", "masternode3", Layout())
     assert (
         probe.has_manifest is False
@@ -205,7 +199,7 @@ def test_member_probe_of_an_empty_host_reports_everything_as_absent() -> None:
 
 
 @given(st.binary(max_size=400))
-def test_garbage_output_is_rejected_without_the_script_header_and_tolerated_after_it(garbage: bytes) -> None:
+def test_garbage_output_is_rejected_without_the_script_header_and_tolerated_after_it(garbage):
     with pytest.raises(UnexpectedOutput):
         parse_connection_attempts(b"x" + garbage, "m", ADDRESSES, 3)
     for first, parse in (
@@ -216,7 +210,7 @@ def test_garbage_output_is_rejected_without_the_script_header_and_tolerated_afte
 
 
 @given(st.lists(st.text(max_size=80), max_size=10), st.booleans())
-def test_recognised_log_errors_never_contain_control_characters(lines: list[str], running: bool) -> None:
+def test_recognised_log_errors_never_contain_control_characters(lines, running):
     for signature in find_signatures(lines, running=running, now=0.0):
         assert not any(ord(c) < 32 for c in signature.line)
     for line in lines:
@@ -227,7 +221,7 @@ def make_log_line(seconds: int, message: str) -> str:
     return f'{{"level":"warn","ts":"2026-11-24T10:18:{seconds:02d}.000Z","msg":"{message}"}}'
 
 
-def test_known_errors_are_recognised_only_in_recent_log_lines() -> None:
+def test_known_errors_are_recognised_only_in_recent_log_lines():
     old, new = make_log_line(1, "walpb: crc mismatch"), make_log_line(50, "slow fdatasync")
     assert [s.name for s in find_signatures([old, new], running=False)] == ["slow-flush"]
     assert [s.name for s in find_signatures([make_log_line(45, "walpb: crc "
@@ -242,7 +236,7 @@ def test_known_errors_are_recognised_only_in_recent_log_lines() -> None:
     assert many[0].count == 2
 
 
-def test_message_is_extracted_from_a_truncated_log_line() -> None:
+def test_message_is_extracted_from_a_truncated_log_line():
     assert (
         extract_message('{"level":"info","msg":"starting an etcd server","etcd-ver')
         == "starting an etcd server"
@@ -282,20 +276,18 @@ def make_machine(
         ("UnknownProviderSpec", {"instanceState": "terminated"}, "", ""),
     ],
 )
-def test_machine_state_is_interpreted_per_cloud_provider(
-    kind: str, status: dict[str, str], annotation: str, expected: str
-) -> None:
+def test_machine_state_is_interpreted_per_cloud_provider(kind, status, annotation, expected):
     machine = parse_machine_of_node([make_machine(kind, status, annotation)], "master3")
     assert (machine.is_gone, machine.is_stopped) == (expected == "gone", expected == "stopped")
 
 
-def test_control_plane_machine_is_not_reported_gone_when_only_workers_have_machines() -> None:
+def test_control_plane_machine_is_not_reported_gone_when_only_workers_have_machines():
     worker = make_machine("VSphereMachineProviderSpec", {"instanceState": "poweredOn"}, role="worker")
     machine = parse_machine_of_node([worker], "master3")
     assert (machine.name, machine.is_gone) == ("", False)
 
 
-def test_machine_is_matched_to_its_node_and_bare_metal_is_detected() -> None:
+def test_machine_is_matched_to_its_node_and_bare_metal_is_detected():
     def make_node_machine(
         name: str, node: str, state: str, kind: str = "AWSMachineProviderConfig", role: str = "master"
     ) -> dict[str, object]:
@@ -335,7 +327,7 @@ def test_machine_is_matched_to_its_node_and_bare_metal_is_detected() -> None:
     assert parse_machine_of_node([{"metadata": None, "status": 3}], "x").name == ""
 
 
-def test_connect_script_receives_addresses_and_the_key_path_as_arguments() -> None:
+def test_connect_script_receives_addresses_and_the_key_path_as_arguments():
     others = ((Port.CLIENT, "[fd00::3]", 2379), (Port.CLIENT, "etcd.x", 2379))
     argv = build_connect_script(Layout(), ACCESS, (*TARGETS, *others), 3)
     assert argv[:4] == ("sudo", "-n", "sh", "-c") and "10.0.0.3" not in argv[4] and "/it.key" not in argv[4]
@@ -360,7 +352,7 @@ def _run_with_stubs(argv: tuple[str, ...], tools: Path) -> bytes:
     return result.stdout
 
 
-def test_connect_script_does_not_print_tls_session_secrets(tmp_path: Path) -> None:
+def test_connect_script_does_not_print_tls_session_secrets(tmp_path):
     _write_stub(
         tmp_path,
         "openssl",
@@ -378,14 +370,14 @@ def test_connect_script_does_not_print_tls_session_secrets(tmp_path: Path) -> No
 
 
 @pytest.mark.tier("ci")
-def test_member_probe_reports_host_facts_when_the_container_runtime_hangs(tmp_path: Path) -> None:
+def test_member_probe_reports_host_facts_when_the_container_runtime_hangs(tmp_path):
     _write_stub(tmp_path, "crictl", "exec sleep 60")
     argv = build_member_script(Layout(root=str(tmp_path), sudo=()), 3)
     probe = parse_member_probe(_run_with_stubs(argv, tmp_path), "m", Layout())
     assert probe.has_manifest is False and not probe.runtime_responded and probe.disk is not None
 
 
-def test_log_noise_does_not_push_out_the_panic_message(tmp_path: Path) -> None:
+def test_log_noise_does_not_push_out_the_panic_message(tmp_path):
     noise = '{"msg":"ignoring common name in gRPC-gateway proxy request"}'
     log = "\n".join(
         ["panic: freepages: failed to get all reachable pages", "goroutine 1 [running]:",
@@ -423,7 +415,7 @@ def _probe_container(tmp_path: Path, logs: str, seconds: int = 30) -> ContainerI
     return probe.latest_container
 
 
-def test_waiting_for_ports_is_detected_in_an_unterminated_log_line(tmp_path: Path) -> None:
+def test_waiting_for_ports_is_detected_in_an_unterminated_log_line(tmp_path):
     container = _probe_container(
         tmp_path,
         "printf 'dataDir is present on m\\n#### attempt 0\\nWaiting for ports 2379, 2380 to be released...'",
@@ -432,7 +424,7 @@ def test_waiting_for_ports_is_detected_in_an_unterminated_log_line(tmp_path: Pat
     assert container.last_lines[-1] == "Waiting for ports 2379, 2380 to be released..."
 
 
-def test_startup_phase_is_opening_database_until_the_backend_is_opened() -> None:
+def test_startup_phase_is_opening_database_until_the_backend_is_opened():
     waiting_lines = (
         "+ exec etcd --name=m",
         '{"level":"info","msg":"db file is flocked by another process, or taking too long","took":"10s"}',
@@ -457,6 +449,6 @@ def test_wait_for_the_database_lock_is_detected_despite_later_connection_warning
 
 
 @pytest.mark.tier("ci")
-def test_partially_read_log_yields_no_lines_and_no_recognised_errors(tmp_path: Path) -> None:
+def test_partially_read_log_yields_no_lines_and_no_recognised_errors(tmp_path):
     container = _probe_container(tmp_path, "echo 'panic: crc mismatch'; exec sleep 60", seconds=2)
     assert (container.last_lines, container.signatures) == ((), ())

@@ -28,7 +28,7 @@ def make_etcd_resource(
     }
 
 
-def test_quorum_guard_patches_set_and_clear_the_override() -> None:
+def test_quorum_guard_patches_set_and_clear_the_override():
     assert quorum_guard.build_disable_patch() == {
         "spec": {"unsupportedConfigOverrides": {OVERRIDE_KEY: True}}
     }
@@ -38,7 +38,7 @@ def test_quorum_guard_patches_set_and_clear_the_override() -> None:
     }
 
 
-def test_enabling_the_quorum_guard_keeps_unrelated_overrides() -> None:
+def test_enabling_the_quorum_guard_keeps_unrelated_overrides():
     before = {"controllers": ["a"], OVERRIDE_KEY: True}
     assert quorum_guard.build_enable_patch(before) == {
         "spec": {"unsupportedConfigOverrides": {OVERRIDE_KEY: None}}
@@ -55,15 +55,15 @@ def test_enabling_the_quorum_guard_keeps_unrelated_overrides() -> None:
         ({OVERRIDE_KEY: "true"}, True),
     ],
 )
-def test_quorum_guard_is_disabled_only_when_the_override_is_true(overrides: Any, is_disabled: bool) -> None:
+def test_quorum_guard_is_disabled_only_when_the_override_is_true(overrides, is_disabled):
     assert quorum_guard.is_disabled({"spec": {"unsupportedConfigOverrides": overrides}}) is is_disabled
 
 
-def test_quorum_guard_is_enabled_for_a_resource_without_a_spec() -> None:
+def test_quorum_guard_is_enabled_for_a_resource_without_a_spec():
     assert not quorum_guard.is_disabled({})
 
 
-def test_node_has_peer_serving_and_metrics_secrets() -> None:
+def test_node_has_peer_serving_and_metrics_secrets():
     assert operators.list_node_secret_names("n1") == (
         "etcd-peer-n1",
         "etcd-serving-n1",
@@ -72,7 +72,7 @@ def test_node_has_peer_serving_and_metrics_secrets() -> None:
     assert operators.build_secret_path("x") == "/api/v1/namespaces/openshift-etcd/secrets/x"
 
 
-def test_redeployment_reason_is_read_back_from_the_patch() -> None:
+def test_redeployment_reason_is_read_back_from_the_patch():
     assert operators.get_redeployment_reason(operators.build_redeployment_patch("recovery-1")) == "recovery-1"
     assert operators.get_redeployment_reason({"spec": None}) == ""
 
@@ -90,18 +90,18 @@ def test_redeployment_reason_is_read_back_from_the_patch() -> None:
         ("something new", {}),
     ],
 )
-def test_revision_counts_are_parsed_from_the_operator_message(message: str, counts: dict[int, int]) -> None:
+def test_revision_counts_are_parsed_from_the_operator_message(message, counts):
     assert operators.parse_revision_counts(message) == counts
 
 
-def test_rollout_is_complete_when_all_nodes_are_at_the_latest_revision() -> None:
+def test_rollout_is_complete_when_all_nodes_are_at_the_latest_revision():
     nodes = (("m1", 7, 0), ("m2", 7, 7), ("m3", 7, 0))
     rollout = parse_rollout(make_etcd_resource("3 nodes are at revision 7", *nodes, done=True))
     assert rollout.is_complete and rollout.latest == 7
     assert rollout.description == "All 3 nodes are at revision 7."
 
 
-def test_rollout_in_progress_describes_each_outdated_node() -> None:
+def test_rollout_in_progress_describes_each_outdated_node():
     message = "2 nodes are at revision 6; 1 nodes are at revision 7"
     rollout = parse_rollout(make_etcd_resource(message, ("m1", 7, 0), ("m2", 6, 7), ("m3", 6, 0)))
     assert not rollout.is_complete
@@ -122,12 +122,12 @@ def test_rollout_in_progress_describes_each_outdated_node() -> None:
         {},
     ],
 )
-def test_rollout_is_incomplete_unless_message_condition_and_nodes_all_agree(resource: dict[str, Any]) -> None:
+def test_rollout_is_incomplete_unless_message_condition_and_nodes_all_agree(resource):
     assert not parse_rollout(resource).is_complete
     assert parse_rollout(resource).description
 
 
-def test_failed_revision_is_described_without_escape_codes() -> None:
+def test_failed_revision_is_described_without_escape_codes():
     failed = {"lastFailedRevision": 7, "lastFailedRevisionErrors": ["no\x1b[31m certificate"]}
     description = parse_rollout(
         make_etcd_resource("1 nodes are at revision 6", ("m1", 6, 7), **failed)
@@ -135,6 +135,6 @@ def test_failed_revision_is_described_without_escape_codes() -> None:
     assert "On m1 it failed: no" in description and "\x1b" not in description
 
 
-def test_failure_of_an_older_revision_is_ignored() -> None:
+def test_failure_of_an_older_revision_is_ignored():
     failed = {"lastFailedRevision": 5, "lastFailedRevisionErrors": ["x"]}
     assert parse_rollout(make_etcd_resource("", ("m1", 6, 7), **failed)).nodes[0].error == ""

@@ -21,7 +21,7 @@ def make_peer(member_id: int, port: object) -> Member:
 
 
 @pytest.mark.skipif(not shutil.which("bash") or not shutil.which("timeout"), reason="needs bash and timeout")
-def test_script_tells_open_and_refusing_ports_from_a_url_that_it_cannot_try() -> None:
+def test_script_tells_open_and_refusing_ports_from_a_url_that_it_cannot_try():
     with ExitStack() as stack:
         listening = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         refusing = stack.enter_context(socket.socket())
@@ -42,5 +42,5 @@ def test_script_tells_open_and_refusing_ports_from_a_url_that_it_cannot_try() ->
 
 
 @pytest.mark.parametrize("stdout", [b"", b"sudo: a password is required\n", b"1 unknown\n", b"\xff\x00 1"])
-def test_unexpected_output_is_no_evidence_of_a_closed_port(stdout: bytes) -> None:
+def test_unexpected_output_is_no_evidence_of_a_closed_port(stdout):
     assert parse_peer_ports(stdout, [make_peer(1, 2380)]) == {1: PortState.NOT_CHECKED}

@@ -50,14 +50,12 @@ def load_lab_scripts(name: str) -> dict[str, str]:
         (NEWEST_SCRIPT, RestoreScriptVariant.ETCD_ONLY, RevisionBump.ALWAYS),
     ],
 )
-def test_restore_script_variant_and_revision_bump_are_detected(
-    text: str, variant: RestoreScriptVariant, bump: RevisionBump
-) -> None:
+def test_restore_script_variant_and_revision_bump_are_detected(text, variant, bump):
     script = releases.parse_restore_script(text)
     assert script is not None and (script.variant, script.bump) == (variant, bump)
 
 
-def test_container_names_are_read_from_the_script() -> None:
+def test_container_names_are_read_from_the_script():
     script = releases.parse_restore_script(OPTIONAL_BUMP_SCRIPT)
     assert script is not None
     assert script.containers == (
@@ -83,9 +81,7 @@ def test_container_names_are_read_from_the_script() -> None:
         ("newest", RestoreScriptVariant.ETCD_ONLY, RevisionBump.ALWAYS),
     ],
 )
-def test_lab_restore_script_matches_the_variant_of_its_release(
-    name: str, variant: RestoreScriptVariant, bump: RevisionBump
-) -> None:
+def test_lab_restore_script_matches_the_variant_of_its_release(name, variant, bump):
     script = releases.parse_restore_script(load_lab_scripts(name)[RESTORE_SCRIPT_NAME])
     assert script is not None and (script.variant, script.bump) == (variant, bump)
     # The script waits for every container that the etcd pod has in that release.
@@ -93,7 +89,7 @@ def test_lab_restore_script_matches_the_variant_of_its_release(
 
 
 @pytest.mark.parametrize("name", list(LAB_RELEASES))
-def test_lab_scripts_are_valid_bash_without_leftover_template_directives(name: str) -> None:
+def test_lab_scripts_are_valid_bash_without_leftover_template_directives(name):
     for script, text in {
         **load_lab_scripts(name),
         "tools": host_files.load_release_script(LAB_RELEASES[name], "etcd-common-tools"),
@@ -112,9 +108,7 @@ def test_lab_scripts_are_valid_bash_without_leftover_template_directives(name: s
         ("4.23.1", True, csrs.V1_PATH),
     ],
 )
-def test_release_features_are_derived_from_the_version(
-    version: str, has_quorum_guard: bool, path: str
-) -> None:
+def test_release_features_are_derived_from_the_version(version, has_quorum_guard, path):
     features = releases.get_release_features(version)
     assert (features.has_quorum_guard, features.needs_secret_deletion, features.csr_path) == (
         has_quorum_guard,
@@ -124,7 +118,7 @@ def test_release_features_are_derived_from_the_version(
 
 
 @pytest.mark.parametrize("version", ["", "next", "4", "4.x", "4.4.1", "3.11.0"])
-def test_unknown_version_has_unknown_features(version: str) -> None:
+def test_unknown_version_has_unknown_features(version):
     assert releases.get_release_features(version) == releases.ReleaseFeatures(
         has_quorum_guard=None, needs_secret_deletion=None, csr_path=""
     )
@@ -139,5 +133,5 @@ def test_unknown_version_has_unknown_features(version: str) -> None:
         HEADER + "# " + ALL_CONTAINERS,
     ],
 )
-def test_unrecognised_restore_script_is_parsed_as_none(text: str) -> None:
+def test_unrecognised_restore_script_is_parsed_as_none(text):
     assert releases.parse_restore_script(text) is None

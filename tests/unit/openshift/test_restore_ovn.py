@@ -28,7 +28,7 @@ BEFORE, AFTER = "2026-09-01T00:00:00Z", "2026-12-01T00:00:00Z"
 def make_ovn_decision(**changes: object) -> RestoreDecision:
     decision = make_restore_plan(make_restore_survey(make_backup_copy())).decision
     base = replace(decision, ovn="4.14 to 4.17", api=True, backup=replace(decision.backup, taken=BACKUP_TIME))
-    return replace(base, **changes)  # type: ignore[arg-type]
+    return replace(base, **changes)
 
 
 class FakeOvnApi:
@@ -80,7 +80,7 @@ class FakeOvnApi:
 def make_context(cluster: FakeOvnApi | None, runner: FakeRunner | None = None) -> StepContext:
     context = FakeContext(make_healthy_view(), *((runner,) if runner else ()))
     if cluster is not None:
-        context.get_api_client = lambda: cluster  # type: ignore[method-assign, assignment, return-value]
+        context.get_api_client = lambda: cluster
     return cast(StepContext, context)
 
 
@@ -99,13 +99,11 @@ def find_ovn_step(decision: RestoreDecision, key: str) -> Step:
         ("4.18.0", releases.RestoreScriptVariant.ETCD_ONLY, None),
     ],
 )
-def test_ovn_cleanup_method_depends_on_the_release(
-    version: str, variant: releases.RestoreScriptVariant, expected: releases.OvnCleanup | None
-) -> None:
+def test_ovn_cleanup_method_depends_on_the_release(version, variant, expected):
     assert releases.choose_ovn_cleanup(version, variant) == expected
 
 
-def test_ovn_steps_run_after_etcd_starts_and_before_it_is_redeployed() -> None:
+def test_ovn_steps_run_after_etcd_starts_and_before_it_is_redeployed():
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     assert restore_plan.decision.ovn == releases.OvnCleanup.PER_NODE
     keys = [ovn_step.key for ovn_step in restore_plan.steps]
@@ -115,7 +113,7 @@ def test_ovn_steps_run_after_etcd_starts_and_before_it_is_redeployed() -> None:
     assert keys.index("etcd") < keys.index("ovn") and keys.index("ovn workers") < keys.index("redeploy etcd")
 
 
-def test_restore_started_by_an_older_etcdtui_version_resumes_without_ovn_steps() -> None:
+def test_restore_started_by_an_older_etcdtui_version_resumes_without_ovn_steps():
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     rebuilt = rebuild_from_record(restore_plan, without=("ovn",))
     assert [s.key for s in rebuilt.steps] == [
@@ -123,7 +121,7 @@ def test_restore_started_by_an_older_etcdtui_version_resumes_without_ovn_steps()
     ]
 
 
-def test_node_step_deletes_databases_restarts_services_and_recreates_the_pod() -> None:
+def test_node_step_deletes_databases_restarts_services_and_recreates_the_pod():
     cluster, decision = FakeOvnApi(), make_ovn_decision()
     host = decision.recovery.host
     runner, restart = FakeRunner(host), find_ovn_step(decision, f"ovn {host}")
@@ -137,7 +135,7 @@ def test_node_step_deletes_databases_restarts_services_and_recreates_the_pod() -
     assert verdict.allowed and cluster.deleted == [decision.recovery.node] and len(runner.commands) == 1
 
 
-def test_failed_service_restart_is_reported_and_no_pod_is_deleted() -> None:
+def test_failed_service_restart_is_reported_and_no_pod_is_deleted():
     cluster, decision = FakeOvnApi(), make_ovn_decision()
     runner = FakeRunner(decision.recovery.host)
     runner.on("sh", status=5, err="Unit ovsdb-server.service not found.\n")
@@ -147,7 +145,7 @@ def test_failed_service_restart_is_reported_and_no_pod_is_deleted() -> None:
     assert not verdict.allowed and "ovsdb-server.service not found" in verdict.reason and not cluster.deleted
 
 
-def test_node_step_waits_for_a_host_that_drops_the_connection() -> None:
+def test_node_step_waits_for_a_host_that_drops_the_connection():
     decision, reporter = make_ovn_decision(), FakeReporter()
     host = decision.recovery.host
     runner = FakeRunner(host)
@@ -159,14 +157,14 @@ def test_node_step_waits_for_a_host_that_drops_the_connection() -> None:
     assert f"Waiting for {host}" in reporter.lines[0]
 
 
-def test_first_ovn_step_deletes_only_the_control_plane_pods() -> None:
+def test_first_ovn_step_deletes_only_the_control_plane_pods():
     cluster = FakeOvnApi("worker-0")
     work = find_ovn_step(make_ovn_decision(), "ovn").action.run
     assert work is not None and work(make_context(cluster), cast(Reporter, FakeReporter())).allowed
     assert cluster.deleted == ["control"]
 
 
-def test_ovn_control_plane_pods_of_lost_hosts_are_recreated_on_the_recovery_host() -> None:
+def test_ovn_control_plane_pods_of_lost_hosts_are_recreated_on_the_recovery_host():
     """Both nodes that ran these pods are lost, which is the usual reason for a restore."""
     cluster, decision = FakeOvnApi(), make_ovn_decision(others=())
     del cluster.pods["control"]
@@ -179,7 +177,7 @@ def test_ovn_control_plane_pods_of_lost_hosts_are_recreated_on_the_recovery_host
     assert cluster.deleted == ["control masternode2", "control masternode3"]
 
 
-def test_worker_step_is_manual_and_completes_when_all_worker_pods_are_new() -> None:
+def test_worker_step_is_manual_and_completes_when_all_worker_pods_are_new():
     cluster, workers = FakeOvnApi("worker-0", "worker-1"), find_ovn_step(make_ovn_decision(), "ovn workers")
     assert isinstance(workers.action, ManualTask) and workers.goal is not None
     assert "for n in $(oc get nodes" in workers.argv[-1] and "ssh core@$n" in workers.argv[-1]
@@ -192,7 +190,7 @@ def test_worker_step_is_manual_and_completes_when_all_worker_pods_are_new() -> N
     assert workers.goal.check(make_context(FakeOvnApi())).reason == "There are no other nodes."
 
 
-def test_ovn_steps_are_skipped_for_another_network_type() -> None:
+def test_ovn_steps_are_skipped_for_another_network_type():
     for ovn_step in make_ovn_restart_steps(make_ovn_decision()):
         assert ovn_step.already_done is not None
         verdict = ovn_step.already_done(make_context(FakeOvnApi("worker-0", network="OpenShiftSDN")))
@@ -203,7 +201,7 @@ def test_ovn_steps_are_skipped_for_another_network_type() -> None:
         assert not ovn_step.already_done(make_context(FakeOvnApi("worker-0"))).allowed
 
 
-def test_network_type_is_read_from_the_restored_etcd_without_an_api(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_network_type_is_read_from_the_restored_etcd_without_an_api(monkeypatch):
     monkeypatch.setattr(check_etcd, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
     monkeypatch.setattr(restart_ovn, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
     decision = make_ovn_decision(api=False)
@@ -221,7 +219,7 @@ def test_network_type_is_read_from_the_restored_etcd_without_an_api(monkeypatch:
     )
 
 
-def test_release_without_known_ovn_steps_refers_to_the_documentation() -> None:
+def test_release_without_known_ovn_steps_refers_to_the_documentation():
     (manual_step,) = make_ovn_restart_steps(make_ovn_decision(ovn="4.11 to 4.13"))
     assert "“Restoring to a previous cluster state”" in manual_step.explanation and not manual_step.argv
     assert manual_step.gate.kind is GateKind.CONFIRM

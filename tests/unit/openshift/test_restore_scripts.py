@@ -32,7 +32,7 @@ OLDEST_SCRIPT, NEWEST_SCRIPT = (
 )
 
 
-def test_script_that_stops_all_pods_is_recognised_with_its_directories() -> None:
+def test_script_that_stops_all_pods_is_recognised_with_its_directories():
     recognised = recognise_restore_script("masternode1", SCRIPT, TOOLS)
     assert recognised.traits.variant is RestoreScriptVariant.ETCD_FIRST
     assert (
@@ -45,7 +45,7 @@ def test_script_that_stops_all_pods_is_recognised_with_its_directories() -> None
     )
 
 
-def test_oldest_script_has_no_snapshot_check_and_no_readyz_container() -> None:
+def test_oldest_script_has_no_snapshot_check_and_no_readyz_container():
     recognised = recognise_restore_script("masternode1", OLDEST_SCRIPT, TOOLS)
     assert (
         recognised.traits.variant is RestoreScriptVariant.ALL_UNCHECKED
@@ -56,7 +56,7 @@ def test_oldest_script_has_no_snapshot_check_and_no_readyz_container() -> None:
     )
 
 
-def test_newest_script_stops_only_etcd_and_bumps_the_revision() -> None:
+def test_newest_script_stops_only_etcd_and_bumps_the_revision():
     recognised = recognise_restore_script("masternode1", NEWEST_SCRIPT, TOOLS)
     assert (
         recognised.traits.variant is RestoreScriptVariant.ETCD_ONLY
@@ -79,12 +79,12 @@ def test_newest_script_stops_only_etcd_and_bumps_the_revision() -> None:
         (SCRIPT, TOOLS.replace("MANIFEST_STOPPED_DIR", "ELSEWHERE"), "does not recognise"),
     ],
 )
-def test_missing_or_unknown_restore_script_is_refused(script: str, tools: str, expected: str) -> None:
+def test_missing_or_unknown_restore_script_is_refused(script, tools, expected):
     with pytest.raises(NotAllowed, match=expected):
         recognise_restore_script("masternode1", script, tools)
 
 
-def test_host_report_lists_scripts_data_and_disk_space(tmp_path: Path) -> None:
+def test_host_report_lists_scripts_data_and_disk_space(tmp_path):
     layout = Layout(root=str(tmp_path), sudo=())
     tools = TOOLS.replace('"/var/lib/etcd-backup"', f'"{tmp_path}/var/lib/etcd-backup"')
     for path, text in ((layout.restore_script, SCRIPT), (f"{layout.etcd_scripts}/etcd-common-tools", tools)):
@@ -125,7 +125,7 @@ def test_host_report_lists_scripts_data_and_disk_space(tmp_path: Path) -> None:
     )
 
 
-def test_custom_scripts_with_openshift_names_are_ignored(tmp_path: Path) -> None:
+def test_custom_scripts_with_openshift_names_are_ignored(tmp_path):
     layout = Layout(root=str(tmp_path), sudo=())
     directory = tmp_path / "usr/local/bin"
     directory.mkdir(parents=True)
@@ -142,6 +142,6 @@ def test_custom_scripts_with_openshift_names_are_ignored(tmp_path: Path) -> None
     )
 
 
-def test_truncated_report_raises_unexpected_output() -> None:
+def test_truncated_report_raises_unexpected_output():
     with pytest.raises(UnexpectedOutput):
         parse_report("etcdtui restore\nhostname masternode1\n")

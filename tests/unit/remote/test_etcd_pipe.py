@@ -10,7 +10,6 @@ import threading
 import time
 from collections import deque
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 
 import pytest
 
@@ -100,7 +99,7 @@ def make_pipe(stream: ScriptedStream) -> GatewayPipe:
     return GatewayPipe(stream, ["openssl"], "https://10.0.0.1:2379", clock=lambda: stream.time)
 
 
-def test_responses_are_yielded_as_they_arrive() -> None:
+def test_responses_are_yielded_as_they_arrive():
     stream = ScriptedStream(OK_RESPONSE[:7], 0.05, OK_RESPONSE[7:], 0.1, OK_RESPONSE)
     pipe = make_pipe(stream)
     responses = pipe.send_requests(REQUESTS, 1.0)
@@ -113,7 +112,7 @@ def test_responses_are_yielded_as_they_arrive() -> None:
     assert first.seconds == pytest.approx(0.052) and second.seconds == pytest.approx(0.153)
 
 
-def test_response_can_still_be_read_after_a_timeout() -> None:
+def test_response_can_still_be_read_after_a_timeout():
     stream = ScriptedStream(OK_RESPONSE, 2.5, OK_RESPONSE)
     pipe = make_pipe(stream)
     responses = pipe.send_requests(REQUESTS, 1.0)
@@ -128,7 +127,7 @@ def test_response_can_still_be_read_after_a_timeout() -> None:
     assert list(pipe.receive_responses(1.0)) == []
 
 
-def test_closing_the_pipe_as_a_response_arrives_raises_connection_dropped() -> None:
+def test_closing_the_pipe_as_a_response_arrives_raises_connection_dropped():
     """This happens when a key listing is cancelled. Its reader expects either a response or an error."""
     stream = ScriptedStream(OK_RESPONSE)
     pipe = make_pipe(stream)
@@ -144,7 +143,7 @@ def test_closing_the_pipe_as_a_response_arrives_raises_connection_dropped() -> N
         list(pipe.send_requests(REQUESTS[:1], 1.0))
 
 
-def test_new_requests_are_refused_while_responses_are_outstanding() -> None:
+def test_new_requests_are_refused_while_responses_are_outstanding():
     pipe = make_pipe(ScriptedStream())
     responses = pipe.send_requests(REQUESTS, 1.0)
     with pytest.raises(TimedOut):
@@ -153,7 +152,7 @@ def test_new_requests_are_refused_while_responses_are_outstanding() -> None:
         pipe.send_requests(REQUESTS, 1.0)
 
 
-def test_timeout_message_shows_whether_the_tls_handshake_completed() -> None:
+def test_timeout_message_shows_whether_the_tls_handshake_completed():
     for stderr, expected in (
         (HANDSHAKE_STDERR, "1 s after the TLS"),
         (b"", "1 s, not even to the TLS handshake"),
@@ -162,7 +161,7 @@ def test_timeout_message_shows_whether_the_tls_handshake_completed() -> None:
             next(make_pipe(ScriptedStream(stderr=stderr)).send_requests(REQUESTS, 1.0))
 
 
-def test_polling_with_a_zero_timeout_keeps_the_pipe_open() -> None:
+def test_polling_with_a_zero_timeout_keeps_the_pipe_open():
     stream = ScriptedStream(OK_RESPONSE[:10], 5.0, OK_RESPONSE[10:], OK_RESPONSE)
     pipe = make_pipe(stream)
     with pytest.raises(TimedOut):
@@ -174,7 +173,7 @@ def test_polling_with_a_zero_timeout_keeps_the_pipe_open() -> None:
     assert len(list(pipe.receive_responses(10.0))) == 2
 
 
-def test_endlessly_trickling_response_times_out() -> None:
+def test_endlessly_trickling_response_times_out():
     head = b"HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n"
     dribble: list[bytes | float] = [head, *([0.9, b"x"] * 100)]
     with pytest.raises(TimedOut, match="never ends"):
@@ -193,9 +192,7 @@ def test_endlessly_trickling_response_times_out() -> None:
         ("refused", ConnectionRefused, "nothing is listening"),
     ],
 )
-def test_openssl_failure_is_explained_from_its_stderr(
-    case: str, kind: type[EtcdTuiError], expected: str
-) -> None:
+def test_openssl_failure_is_explained_from_its_stderr(case, kind, expected):
     stream = ScriptedStream(b"", stderr=load_recording("openssl", "3.5.1", case).stderr.encode(), status=1)
     with pytest.raises(kind, match=expected) as caught:
         next(make_pipe(stream).send_requests(REQUESTS, 1.0))
@@ -215,14 +212,12 @@ def test_openssl_failure_is_explained_from_its_stderr(
         (HANDSHAKE_STDERR, 0, NoGateway),
     ],
 )
-def test_error_type_depends_on_the_commands_stderr_and_exit_status(
-    stderr: bytes, status: int, kind: type[EtcdTuiError]
-) -> None:
+def test_error_type_depends_on_the_commands_stderr_and_exit_status(stderr, status, kind):
     with pytest.raises(kind):
         next(make_pipe(ScriptedStream(b"", stderr=stderr, status=status)).send_requests(REQUESTS, 1.0))
 
 
-def test_eof_after_a_response_is_reported_as_a_dropped_connection_not_a_missing_grpc_gateway() -> None:
+def test_eof_after_a_response_is_reported_as_a_dropped_connection_not_a_missing_grpc_gateway():
     stream = ScriptedStream(OK_RESPONSE, b"", stderr=HANDSHAKE_STDERR, status=0)
     responses = make_pipe(stream).send_requests(REQUESTS, 1.0)
     assert next(responses).index == 0
@@ -230,26 +225,26 @@ def test_eof_after_a_response_is_reported_as_a_dropped_connection_not_a_missing_
         next(responses)
 
 
-def test_eof_in_the_middle_of_a_response_raises_connection_dropped() -> None:
+def test_eof_in_the_middle_of_a_response_raises_connection_dropped():
     stream = ScriptedStream(OK_RESPONSE[:-1], b"", stderr=HANDSHAKE_STDERR + b"read:errno=104\n", status=1)
     with pytest.raises(ConnectionDropped, match="connection was dropped"):
         next(make_pipe(stream).send_requests(REQUESTS, 1.0))
 
 
-def test_http2_response_is_reported_as_a_missing_grpc_gateway() -> None:
+def test_http2_response_is_reported_as_a_missing_grpc_gateway():
     stream = ScriptedStream(b"\x00\x00\x06\x04\x00\x00\x00\x00\x00", stderr=HANDSHAKE_STDERR)
     with pytest.raises(NoGateway):
         next(make_pipe(stream).send_requests(REQUESTS, 1.0))
     assert stream.closed
 
 
-def test_more_responses_than_requests_raises_unexpected_output() -> None:
+def test_more_responses_than_requests_raises_unexpected_output():
     stream = ScriptedStream(OK_RESPONSE + OK_RESPONSE + OK_RESPONSE)
     with pytest.raises(UnexpectedOutput, match="more responses than were requested"):
         list(make_pipe(stream).send_requests(REQUESTS, 1.0))
 
 
-def test_sending_on_a_closed_pipe_raises_connection_dropped() -> None:
+def test_sending_on_a_closed_pipe_raises_connection_dropped():
     pipe = make_pipe(ScriptedStream(OK_RESPONSE))
     pipe.close()
     pipe.close()
@@ -257,7 +252,7 @@ def test_sending_on_a_closed_pipe_raises_connection_dropped() -> None:
         pipe.send_requests(REQUESTS, 1.0)
 
 
-def test_closing_the_pipe_discards_pending_requests() -> None:
+def test_closing_the_pipe_discards_pending_requests():
     pipe = make_pipe(ScriptedStream(OK_RESPONSE + OK_RESPONSE))
     responses = pipe.send_requests(REQUESTS, 1.0)
     next(responses)
@@ -268,7 +263,7 @@ def test_closing_the_pipe_discards_pending_requests() -> None:
         list(responses)
 
 
-def test_pipe_closed_after_a_timeout_keeps_reporting_the_timeout() -> None:
+def test_pipe_closed_after_a_timeout_keeps_reporting_the_timeout():
     pipe = make_pipe(ScriptedStream(stderr=HANDSHAKE_STDERR))
     with pytest.raises(TimedOut):
         next(pipe.send_requests(REQUESTS, 1.0))
@@ -279,7 +274,7 @@ def test_pipe_closed_after_a_timeout_keeps_reporting_the_timeout() -> None:
             call()
 
 
-def test_closing_the_pipe_during_a_read_reports_that_etcdtui_closed_it() -> None:
+def test_closing_the_pipe_during_a_read_reports_that_etcdtui_closed_it():
     class ClosingStream(ScriptedStream):
         def receive(self, timeout: float) -> bytes:
             pipe.close()
@@ -290,7 +285,7 @@ def test_closing_the_pipe_during_a_read_reports_that_etcdtui_closed_it() -> None
         list(pipe.send_requests(REQUESTS, 1.0))
 
 
-def test_pipe_command_is_wrapped_to_exit_on_eof() -> None:
+def test_pipe_command_is_wrapped_to_exit_on_eof():
     commands: list[tuple[str, ...]] = []
 
     class RecordingStream(ScriptedStream):
@@ -337,9 +332,7 @@ def wait_for_openssl_exit(needle: str) -> None:
 
 @pytest.mark.tier("ci")
 @pytest.mark.live
-def test_pipelined_requests_to_a_real_etcd_are_answered_in_order(
-    cluster: EtcdCluster, runner: LocalRunner
-) -> None:
+def test_pipelined_requests_to_a_real_etcd_are_answered_in_order(cluster, runner):
     pipe = GatewayPipe(runner, make_openssl_argv(cluster), cluster.endpoints[0])
     requests = [
         gateway_api.make_serializable_read_request(),
@@ -365,9 +358,7 @@ def test_pipelined_requests_to_a_real_etcd_are_answered_in_order(
 
 @pytest.mark.live
 @pytest.mark.parametrize("letter", [b"Q", b"R", b"k", b"K"])
-def test_input_starting_with_an_openssl_command_letter_is_sent_as_plain_data(
-    cluster: EtcdCluster, runner: LocalRunner, letter: bytes
-) -> None:
+def test_input_starting_with_an_openssl_command_letter_is_sent_as_plain_data(cluster, runner, letter):
     """A block of input that begins with a letter must not end or renegotiate the connection."""
     stream = runner.stream(make_openssl_argv(cluster), timeout=WAIT_TIMEOUT)
     try:
@@ -386,7 +377,7 @@ def test_input_starting_with_an_openssl_command_letter_is_sent_as_plain_data(
 
 
 @pytest.mark.live
-def test_openssl_exits_when_its_stdin_is_closed(cluster: EtcdCluster) -> None:
+def test_openssl_exits_when_its_stdin_is_closed(cluster):
     """As when sshd closes the input of a command whose channel is gone."""
     read, write = os.pipe()
     process = subprocess.Popen(
@@ -401,9 +392,7 @@ def test_openssl_exits_when_its_stdin_is_closed(cluster: EtcdCluster) -> None:
 
 @pytest.mark.tier("ci")
 @pytest.mark.live
-def test_real_connection_tls_and_command_failures_raise_specific_errors(
-    cluster: EtcdCluster, runner: LocalRunner, tmp_path: Path
-) -> None:
+def test_real_connection_tls_and_command_failures_raise_specific_errors(cluster, runner, tmp_path):
     other = CertificateAuthority(tmp_path, "other-ca")
     certificate, key = other.issue("stranger")
     cases: list[tuple[tuple[str, ...], type[EtcdTuiError]]] = [
@@ -421,7 +410,7 @@ def test_real_connection_tls_and_command_failures_raise_specific_errors(
     wait_for_openssl_exit(str(cluster.directory))
 
 
-def test_command_that_exits_before_the_first_request_reports_its_cause(runner: LocalRunner) -> None:
+def test_command_that_exits_before_the_first_request_reports_its_cause(runner):
     argv = ("sh", "-c", "echo 'sudo: a password is required' >&2; exit 1")
     pipe = GatewayPipe(runner, argv, "https://10.0.0.1:2379")
     poll_until(lambda: pipe._stream.status() is not None)
@@ -430,9 +419,7 @@ def test_command_that_exits_before_the_first_request_reports_its_cause(runner: L
 
 
 @pytest.mark.live
-def test_responses_of_a_paused_member_arrive_after_it_resumes(
-    cluster: EtcdCluster, runner: LocalRunner
-) -> None:
+def test_responses_of_a_paused_member_arrive_after_it_resumes(cluster, runner):
     pipe = GatewayPipe(runner, make_openssl_argv(cluster), cluster.endpoints[0])
     list(pipe.send_requests([gateway_api.make_version_request()], WAIT_TIMEOUT))
     process = cluster.processes["m1"]
@@ -453,9 +440,7 @@ def test_responses_of_a_paused_member_arrive_after_it_resumes(
     pipe.close()
 
 
-def test_closing_the_pipe_interrupts_the_wait_for_stderr(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_closing_the_pipe_interrupts_the_wait_for_stderr(monkeypatch):
     monkeypatch.setattr("etcdtui.remote.etcd_pipe.STDERR_TIMEOUT", HANG_SECONDS)
     stream = ScriptedStream(b"")
     pipe = GatewayPipe(stream, ["openssl"], "https://10.0.0.1:2379")
@@ -468,9 +453,7 @@ def test_closing_the_pipe_interrupts_the_wait_for_stderr(
 
 @pytest.mark.live
 @pytest.mark.parametrize("transport", ["local", "ssh"])
-def test_closing_the_pipe_kills_an_openssl_stuck_in_the_handshake(
-    cluster: EtcdCluster, transport: str, tmp_path: Path
-) -> None:
+def test_closing_the_pipe_kills_an_openssl_stuck_in_the_handshake(cluster, transport, tmp_path):
     with contextlib.ExitStack() as stack:
         runner: LocalRunner | SshRunner = LocalRunner("here")
         if transport == "ssh":
@@ -492,9 +475,7 @@ def test_closing_the_pipe_kills_an_openssl_stuck_in_the_handshake(
 
 
 @pytest.mark.live
-def test_invalid_request_raises_a_gateway_error_with_etcds_message(
-    cluster: EtcdCluster, runner: LocalRunner
-) -> None:
+def test_invalid_request_raises_a_gateway_error_with_etcds_message(cluster, runner):
     pipe = GatewayPipe(runner, make_openssl_argv(cluster), cluster.endpoints[0])
     (response,) = pipe.send_requests([HttpRequest("POST", "/v3/kv/range", b"{}")], WAIT_TIMEOUT)
     with pytest.raises(GatewayError, match="key is not provided"):

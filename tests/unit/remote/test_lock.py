@@ -82,7 +82,7 @@ def backdate_lock(directory: str, seconds: float = LOCK_STALE_SECONDS + 60) -> N
     os.utime(path, (mtime, mtime))
 
 
-def test_second_acquirer_sees_who_holds_the_lock(runner: ShellRunner, layout: Layout) -> None:
+def test_second_acquirer_sees_who_holds_the_lock(runner, layout):
     assert lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT).result is LockResult.TAKEN
     answer = lock.acquire_lock(runner, layout, JOHN, WAIT_TIMEOUT)
     assert answer.result is LockResult.HELD
@@ -100,7 +100,7 @@ def test_second_acquirer_sees_who_holds_the_lock(runner: ShellRunner, layout: La
     assert stat.S_IMODE(os.stat(layout.jobs).st_mode) == 0o700
 
 
-def test_same_run_reacquires_and_refreshes_its_stale_lock(runner: ShellRunner, layout: Layout) -> None:
+def test_same_run_reacquires_and_refreshes_its_stale_lock(runner, layout):
     lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     backdate_lock(layout.jobs)
     answer = lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)  # after a kill -9, from another process
@@ -108,13 +108,13 @@ def test_same_run_reacquires_and_refreshes_its_stale_lock(runner: ShellRunner, l
     assert answer.lock is not None and not answer.lock.is_stale
 
 
-def test_run_id_that_only_shares_a_prefix_does_not_own_the_lock(runner: ShellRunner, layout: Layout) -> None:
+def test_run_id_that_only_shares_a_prefix_does_not_own_the_lock(runner, layout):
     lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     longer = LockClaim(JANE.run + "1", "jane@laptop", "x", "prod")
     assert lock.acquire_lock(runner, layout, longer, WAIT_TIMEOUT).result is LockResult.HELD
 
 
-def test_only_the_owner_can_refresh_the_lock(runner: ShellRunner, layout: Layout) -> None:
+def test_only_the_owner_can_refresh_the_lock(runner, layout):
     assert lock.refresh_lock(runner, layout, JANE.run, WAIT_TIMEOUT).result is LockResult.GONE
     lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     backdate_lock(layout.jobs)
@@ -124,7 +124,7 @@ def test_only_the_owner_can_refresh_the_lock(runner: ShellRunner, layout: Layout
     assert refreshed.lock is not None and refreshed.lock.seconds_since_refresh < 60
 
 
-def test_only_the_owner_can_release_the_lock(runner: ShellRunner, layout: Layout) -> None:
+def test_only_the_owner_can_release_the_lock(runner, layout):
     lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     assert lock.release_lock(runner, layout, JOHN.run, WAIT_TIMEOUT).result is LockResult.HELD
     assert lock.release_lock(runner, layout, JANE.run, WAIT_TIMEOUT).result is LockResult.GONE
@@ -133,7 +133,7 @@ def test_only_the_owner_can_release_the_lock(runner: ShellRunner, layout: Layout
     assert lock.acquire_lock(runner, layout, JOHN, WAIT_TIMEOUT).result is LockResult.TAKEN
 
 
-def test_lock_that_is_not_stale_cannot_be_broken(runner: ShellRunner, layout: Layout) -> None:
+def test_lock_that_is_not_stale_cannot_be_broken(runner, layout):
     lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     backdate_lock(layout.jobs, LOCK_STALE_SECONDS - 60)
     assert (
@@ -143,7 +143,7 @@ def test_lock_that_is_not_stale_cannot_be_broken(runner: ShellRunner, layout: La
     assert lock.refresh_lock(runner, layout, JANE.run, WAIT_TIMEOUT).result is LockResult.MINE
 
 
-def test_stale_lock_is_broken_and_the_reason_is_recorded(runner: ShellRunner, layout: Layout) -> None:
+def test_stale_lock_is_broken_and_the_reason_is_recorded(runner, layout):
     lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     backdate_lock(layout.jobs)
     answer = lock.break_stale_lock(runner, layout, JOHN, JANE.run, 'Jane\'s laptop "died"', WAIT_TIMEOUT)
@@ -153,9 +153,7 @@ def test_stale_lock_is_broken_and_the_reason_is_recorded(runner: ShellRunner, la
     assert os.listdir(layout.jobs) == ["lock"]
 
 
-def test_lock_can_be_taken_over_only_by_naming_the_run_that_holds_it(
-    runner: ShellRunner, layout: Layout
-) -> None:
+def test_lock_can_be_taken_over_only_by_naming_the_run_that_holds_it(runner, layout):
     lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     answer = lock.take_over_lock(runner, layout, JOHN, JANE.run, WAIT_TIMEOUT)
     assert answer.result is LockResult.TAKEN
@@ -164,9 +162,7 @@ def test_lock_can_be_taken_over_only_by_naming_the_run_that_holds_it(
     assert os.listdir(layout.jobs) == ["lock"]
 
 
-def test_stale_lock_is_not_broken_if_its_holder_is_not_the_expected_run(
-    runner: ShellRunner, layout: Layout
-) -> None:
+def test_stale_lock_is_not_broken_if_its_holder_is_not_the_expected_run(runner, layout):
     lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     backdate_lock(layout.jobs)
     answer = lock.break_stale_lock(runner, layout, JOHN, "replace-of-somebody-else", "why not", WAIT_TIMEOUT)
@@ -174,15 +170,13 @@ def test_stale_lock_is_not_broken_if_its_holder_is_not_the_expected_run(
     assert answer.lock is not None and answer.lock.run == JANE.run
 
 
-def test_breaking_a_lock_that_was_already_released_acquires_it(runner: ShellRunner, layout: Layout) -> None:
+def test_breaking_a_lock_that_was_already_released_acquires_it(runner, layout):
     os.makedirs(layout.jobs, mode=0o700)
     assert lock.break_stale_lock(runner, layout, JOHN, JANE.run, "x", WAIT_TIMEOUT).result is LockResult.TAKEN
 
 
 @parametrize_by_tier("text", ["", "garbage", '{"run": 7}', "\x00\xff"], quick=[0, 3])
-def test_unreadable_lock_file_counts_as_held_until_it_is_stale(
-    runner: ShellRunner, layout: Layout, text: str
-) -> None:
+def test_unreadable_lock_file_counts_as_held_until_it_is_stale(runner, layout, text):
     os.makedirs(layout.jobs, mode=0o700)
     Path(layout.jobs, "lock").write_bytes(text.encode("latin-1"))
     answer = lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
@@ -196,7 +190,7 @@ def test_unreadable_lock_file_counts_as_held_until_it_is_stale(
     )
 
 
-def test_concurrent_attempts_to_acquire_the_lock_have_a_single_winner(layout: Layout) -> None:
+def test_concurrent_attempts_to_acquire_the_lock_have_a_single_winner(layout):
     runner = LocalRunner("masternode1")
     results: list[LockResult] = []
 
@@ -213,7 +207,7 @@ def test_concurrent_attempts_to_acquire_the_lock_have_a_single_winner(layout: La
     assert sorted(results) == [LockResult.HELD] * 7 + [LockResult.TAKEN]
 
 
-def test_concurrent_attempts_to_break_a_stale_lock_have_a_single_winner(layout: Layout) -> None:
+def test_concurrent_attempts_to_break_a_stale_lock_have_a_single_winner(layout):
     runner = LocalRunner("masternode1")
     lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT)
     backdate_lock(layout.jobs)
@@ -232,7 +226,7 @@ def test_concurrent_attempts_to_break_a_stale_lock_have_a_single_winner(layout: 
     assert sorted(results) == [LockResult.HELD] * 5 + [LockResult.MINE]
 
 
-def test_world_writable_or_symlinked_lock_directory_is_refused(runner: ShellRunner, tmp_path: Path) -> None:
+def test_world_writable_or_symlinked_lock_directory_is_refused(runner, tmp_path):
     open_to_all = tmp_path / "open"
     open_to_all.mkdir()
     open_to_all.chmod(0o777)
@@ -244,9 +238,7 @@ def test_world_writable_or_symlinked_lock_directory_is_refused(runner: ShellRunn
         lock.acquire_lock(runner, make_layout(f"{link}/"), JANE, WAIT_TIMEOUT)
 
 
-def test_shell_code_in_the_owner_or_title_is_not_executed(
-    runner: ShellRunner, layout: Layout, tmp_path: Path
-) -> None:
+def test_shell_code_in_the_owner_or_title_is_not_executed(runner, layout, tmp_path):
     marker = tmp_path / "ran"
     evil = LockClaim(JANE.run, f"$(touch {marker})", f"`touch {marker}`'; touch {marker} #%s%n", "prod")
     answer = lock.acquire_lock(runner, layout, evil, WAIT_TIMEOUT)
@@ -256,12 +248,12 @@ def test_shell_code_in_the_owner_or_title_is_not_executed(
 
 
 @pytest.mark.parametrize("run", ["", "a b", "../x", '"', "*", "a" * 200])
-def test_invalid_run_id_is_refused(run: str) -> None:
+def test_invalid_run_id_is_refused(run):
     with pytest.raises(ConfigError, match="not a valid run name"):
         LockClaim(run, "jane", "x", "prod")
 
 
-def test_unexpected_host_output_raises_an_error(layout: Layout) -> None:
+def test_unexpected_host_output_raises_an_error(layout):
     class BannerOnlyRunner(LocalRunner):
         def run(
             self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = 0
@@ -273,11 +265,11 @@ def test_unexpected_host_output_raises_an_error(layout: Layout) -> None:
 
 
 @pytest.mark.parametrize("line", ["", "x", "1 ", " "])
-def test_empty_or_malformed_lock_line_is_parsed_as_no_lock(line: str) -> None:
+def test_empty_or_malformed_lock_line_is_parsed_as_no_lock(line):
     assert parse_lock(line) is None
 
 
-def test_lock_fields_are_sanitised_when_parsed() -> None:
+def test_lock_fields_are_sanitised_when_parsed():
     content = json.dumps(
         {"run": "a", "since": 90, "who": "\x1b[31mjane", "procedure": ["x"], "cluster": None}
     )
@@ -294,16 +286,14 @@ class TestLockVisibility:
         result = runner.run(build_full_probe_script(layout), timeout=WAIT_TIMEOUT)
         return parse_full_probe(result.stdout, RequestTimes(time.time(), time.time()), "masternode1").lock
 
-    def test_host_probe_reports_the_lock(self, runner: ShellRunner, tmp_path: Path) -> None:
+    def test_host_probe_reports_the_lock(self, runner, tmp_path):
         assert self.probe_lock(runner, tmp_path) is None
         lock.acquire_lock(runner, make_layout(f"{tmp_path}/var/tmp/etcdtui"), JANE, WAIT_TIMEOUT)
         probed = self.probe_lock(runner, tmp_path)
         assert probed is not None and (probed.run, probed.owner) == (JANE.run, "jane@laptop")
 
     @pytest.mark.parametrize("kind", ["link", "pipe", "directory"])
-    def test_lock_path_that_is_not_a_regular_file_is_not_read(
-        self, runner: ShellRunner, tmp_path: Path, kind: str
-    ) -> None:
+    def test_lock_path_that_is_not_a_regular_file_is_not_read(self, runner, tmp_path, kind):
         secret = tmp_path / "shadow"
         secret.write_text('{"run": "a", "since": 1, "who": "root:hash"}')
         lock_path = tmp_path / "var/tmp/etcdtui/lock"
@@ -330,7 +320,7 @@ class TestLockVisibility:
         view = self.make_view(*locks)
         return [f for f in collect_findings(view, assess_cluster_health(view)) if f.key.startswith("lock-")]
 
-    def test_finding_names_the_procedure_its_owner_and_the_locked_hosts(self) -> None:
+    def test_finding_names_the_procedure_its_owner_and_the_locked_hosts(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 840.0, 55.0)
         (finding,) = self.collect_lock_findings(
             replace(held, seconds_since_refresh=58.0), replace(held, seconds_since_refresh=2.0), None
@@ -339,7 +329,7 @@ class TestLockVisibility:
         assert finding.summary == "Running: “Replace m3” by jane@laptop, for 14 min."
         assert "The lock is on masternode1 and masternode2." in finding.evidence
 
-    def test_lock_on_an_unreachable_host_is_reported_as_last_seen(self) -> None:
+    def test_lock_on_an_unreachable_host_is_reported_as_last_seen(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 13.0, 2.0)
         view = self.make_view(None, held)
         failed_link = Reading(
@@ -355,21 +345,21 @@ class TestLockVisibility:
         assert finding.summary == "masternode2 had a lock when it was last reached, 3 min ago."
         assert "jane@laptop" in finding.evidence and "may be gone" in finding.next_step
 
-    def test_stale_lock_gives_a_warning(self) -> None:
+    def test_stale_lock_gives_a_warning(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 4000.0, 3700.0)
         (finding,) = self.collect_lock_findings(held)
         assert finding.severity is Severity.WARNING
         assert finding.summary.startswith("Interrupted: ") and "1 h 1 m ago" in finding.summary
         assert "will offer to break the lock" in finding.next_step
 
-    def test_lock_not_refreshed_recently_shows_when_it_was_last_active(self) -> None:
+    def test_lock_not_refreshed_recently_shows_when_it_was_last_active(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 840.0, 177.0)
         (finding,) = self.collect_lock_findings(held)
         assert finding.severity is Severity.ADVICE
         assert "last active 3 min ago" in finding.evidence, "the 3 s since the last probe are added"
         assert "after 5 min of inactivity" in finding.next_step
 
-    def test_lock_of_an_abandoned_run_is_reported_as_interrupted(self) -> None:
+    def test_lock_of_an_abandoned_run_is_reported_as_interrupted(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 840.0, 12.0, end_reason="it was abandoned")
         (finding,) = self.collect_lock_findings(held)
         assert finding.severity is Severity.WARNING
@@ -380,12 +370,12 @@ class TestLockVisibility:
             (finding,) = self.collect_lock_findings(replace(held, recovery_key=key))
             assert key.key in finding.next_step
 
-    def test_lock_is_not_stale_while_any_host_has_a_fresh_copy(self) -> None:
+    def test_lock_is_not_stale_while_any_host_has_a_fresh_copy(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 4000.0, 3700.0)
         (finding,) = self.collect_lock_findings(held, replace(held, seconds_since_refresh=3.0))
         assert finding.severity is Severity.ADVICE
 
-    def test_two_different_locks_give_two_findings(self) -> None:
+    def test_two_different_locks_give_two_findings(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 40.0, 3.0)
         other = replace(held, run="", seconds_since_refresh=400.0)
         assert len(self.collect_lock_findings(held, other)) == 2

@@ -79,7 +79,7 @@ def make_job(layout: Layout, name: str) -> Job:
 
 @pytest.mark.parametrize("sudo", [Layout().sudo, ()], ids=["as root", "as the login, like the releases"])
 @pytest.mark.parametrize(("first", "second"), list(permutations(USERS, 2)))
-def test_job_and_lock_can_be_managed_by_a_user_other_than_their_creator(layout, first, second, sudo) -> None:
+def test_job_and_lock_can_be_managed_by_a_user_other_than_their_creator(layout, first, second, sudo):
     first_user, second_user = UserRunner(layout, USERS[first]), UserRunner(layout, USERS[second])
     lock.acquire_lock(first_user, replace(layout, sudo=sudo), JANE, WAIT_TIMEOUT)
     background_jobs.start_job(first_user, make_job(replace(layout, sudo=sudo), "take"), WAIT_TIMEOUT)

@@ -33,7 +33,7 @@ def target(tmp_path: Path) -> Path:
     return tmp_path / "there" / "restore-1" / "snapshot.db"
 
 
-def test_uploaded_file_is_identical_and_private(source: Path, target: Path) -> None:
+def test_uploaded_file_is_identical_and_private(source, target):
     updates: list[TransferProgress] = []
     upload_to_host(LocalRunner(), source, str(target), sha256=CONTENT_SHA256, progress=updates.append)
     assert target.read_bytes() == CONTENT and [p.name for p in target.parent.iterdir()] == ["snapshot.db"]
@@ -42,7 +42,7 @@ def test_uploaded_file_is_identical_and_private(source: Path, target: Path) -> N
     upload_to_host(LocalRunner(), source, str(target), sha256=CONTENT_SHA256)  # a second time changes nothing
 
 
-def test_different_file_with_the_same_name_is_not_overwritten(source: Path, target: Path) -> None:
+def test_different_file_with_the_same_name_is_not_overwritten(source, target):
     target.parent.mkdir(parents=True)
     target.write_bytes(b"another")
     with pytest.raises(NotAllowed, match="A different file already exists"):
@@ -51,9 +51,7 @@ def test_different_file_with_the_same_name_is_not_overwritten(source: Path, targ
 
 
 @pytest.mark.parametrize("leftover", [CONTENT[:300_000], b"something else" * 1000, CONTENT + b"more"])
-def test_partial_file_from_an_earlier_attempt_is_resumed_or_discarded(
-    source: Path, target: Path, leftover: bytes
-) -> None:
+def test_partial_file_from_an_earlier_attempt_is_resumed_or_discarded(source, target, leftover):
     target.parent.mkdir(parents=True)
     (target.parent / "snapshot.db.part").write_bytes(leftover)
     upload_to_host(LocalRunner(), source, str(target), sha256=CONTENT_SHA256)
@@ -80,13 +78,11 @@ class DroppingRunner(LocalRunner):
                 if not self.lost:
                     send(data, timeout)
 
-            stream.send = send_or_drop  # type: ignore[method-assign]
+            stream.send = send_or_drop
         return stream
 
 
-def test_upload_retries_dropped_connections_a_limited_number_of_times(
-    source: Path, target: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_upload_retries_dropped_connections_a_limited_number_of_times(source, target, monkeypatch):
     monkeypatch.setattr(upload, "RETRY_DELAYS", (0.01, 0.01, 0.01))
     monkeypatch.setattr(upload, "_EXIT_STATUS_TIMEOUT", 0.01)
     upload_to_host(DroppingRunner(2), source, str(target), sha256=CONTENT_SHA256)
@@ -97,9 +93,7 @@ def test_upload_retries_dropped_connections_a_limited_number_of_times(
     assert not target.exists()
 
 
-def test_upload_progress_resets_the_retry_limit(
-    source: Path, target: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_upload_progress_resets_the_retry_limit(source, target, monkeypatch):
     monkeypatch.setattr(upload, "RETRY_DELAYS", (0.01,))
     monkeypatch.setattr(upload, "_EXIT_STATUS_TIMEOUT", 0.01)
     host = DroppingRunner(3)
@@ -112,7 +106,7 @@ def test_upload_progress_resets_the_retry_limit(
         upload_to_host(DroppingRunner(99, lost=True), source, str(target), sha256=CONTENT_SHA256)
 
 
-def test_cancelled_upload_does_not_create_the_target_file(source: Path, target: Path) -> None:
+def test_cancelled_upload_does_not_create_the_target_file(source, target):
     stop = threading.Event()
     with pytest.raises(Cancelled, match="was stopped"):
         upload_to_host(
@@ -130,7 +124,7 @@ FILE_SIZE_LIMIT_PREFIX = ("sh", "-c", 'trap "" XFSZ; ulimit -f 600; exec "$@"', 
 """Used in place of sudo. Limits files to 300 or 600 KiB, depending on the shell's unit."""
 
 
-def test_write_error_on_the_host_is_reported_and_leaves_no_file(source: Path, target: Path) -> None:
+def test_write_error_on_the_host_is_reported_and_leaves_no_file(source, target):
     with pytest.raises(CommandFailed, match=r"snapshot\.db on .* cannot be written: .*File too large"):
         upload_to_host(LocalRunner(), source, str(target), sha256=CONTENT_SHA256, sudo=FILE_SIZE_LIMIT_PREFIX)
     assert list(target.parent.iterdir()) == []

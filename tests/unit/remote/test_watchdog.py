@@ -12,7 +12,7 @@ from etcdtui.remote.watchdog import Watchdog
 from tests.support.waiting import WAIT_TIMEOUT
 
 
-def test_short_timer_fires_on_time_after_a_longer_timer_was_started() -> None:
+def test_short_timer_fires_on_time_after_a_longer_timer_was_started():
     timers, fired = Watchdog(), threading.Event()
     later = timers.start_timer(60, lambda: None)
     started = time.monotonic()
@@ -21,7 +21,7 @@ def test_short_timer_fires_on_time_after_a_longer_timer_was_started() -> None:
     timers.cancel_timer(later)
 
 
-def test_cancelled_timer_does_not_fire() -> None:
+def test_cancelled_timer_does_not_fire():
     timers, calls = Watchdog(), list[int]()
     for number in range(50):
         timers.cancel_timer(timers.start_timer(0.02, lambda number=number: calls.append(number)))
@@ -30,7 +30,7 @@ def test_cancelled_timer_does_not_fire() -> None:
     assert last.wait(WAIT_TIMEOUT) and calls == []
 
 
-def test_blocking_callback_does_not_delay_other_timers() -> None:
+def test_blocking_callback_does_not_delay_other_timers():
     timers, released, fired = Watchdog(), threading.Event(), threading.Event()
     timers.start_timer(0, released.wait)
     timers.start_timer(-1, fired.set)
@@ -38,7 +38,7 @@ def test_blocking_callback_does_not_delay_other_timers() -> None:
     released.set()
 
 
-def test_all_timers_share_a_single_thread() -> None:
+def test_all_timers_share_a_single_thread():
     timers, before = Watchdog(), set(threading.enumerate())
     numbers = [timers.start_timer(60, lambda: None) for _ in range(100)]
     # Unrelated threads may start or finish in the meantime.
@@ -48,7 +48,7 @@ def test_all_timers_share_a_single_thread() -> None:
     timers.cancel_timer(numbers[0])
 
 
-def test_overdue_timers_get_a_grace_period_after_the_process_resumes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_overdue_timers_get_a_grace_period_after_the_process_resumes(monkeypatch):
     """Otherwise Ctrl-Z would close healthy connections, with every command on them."""
     monkeypatch.setattr(watchdog, "SUSPEND_THRESHOLD_SECONDS", 0.01)
     monkeypatch.setattr(watchdog, "RESUME_GRACE_SECONDS", WAIT_TIMEOUT)
@@ -61,7 +61,7 @@ def test_overdue_timers_get_a_grace_period_after_the_process_resumes(monkeypatch
     assert calls == []
 
 
-def test_watchdog_recovers_after_its_thread_could_not_be_started(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watchdog_recovers_after_its_thread_could_not_be_started(monkeypatch):
     timers, fired = Watchdog(), threading.Event()
     with monkeypatch.context() as patch:
         patch.setattr(threading.Thread, "start", fail_to_start_thread)

@@ -6,7 +6,6 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -63,7 +62,7 @@ def list_leftovers(item: UploadItem) -> list[Path]:
 
 
 @pytest.mark.parametrize("has_leftover", [False, True])
-def test_file_corrupted_after_verification_is_not_encrypted(item: UploadItem, has_leftover: bool) -> None:
+def test_file_corrupted_after_verification_is_not_encrypted(item, has_leftover):
     if has_leftover:
         interrupt_upload(item)
     item.path.write_bytes(DATA[:-1] + b"?")
@@ -76,16 +75,14 @@ def test_file_corrupted_after_verification_is_not_encrypted(item: UploadItem, ha
 
 
 @pytest.mark.parametrize("damage", [lambda b: b[:-100], lambda b: b[:-1] + bytes([b[-1] ^ 1]), lambda b: b""])
-def test_file_is_encrypted_again_if_the_ciphertext_of_an_interrupted_upload_is_corrupt(
-    item: UploadItem, damage
-) -> None:  # type: ignore[no-untyped-def]
+def test_file_is_encrypted_again_if_the_ciphertext_of_an_interrupted_upload_is_corrupt(item, damage):
     path = interrupt_upload(item)
     path.write_bytes(damage(path.read_bytes()))
     assert encrypt_and_decrypt(item) == DATA
     assert not list_leftovers(item)
 
 
-def test_ciphertext_left_under_its_temporary_name_is_encrypted_again(item: UploadItem) -> None:
+def test_ciphertext_left_under_its_temporary_name_is_encrypted_again(item):
     path = interrupt_upload(item)
     path.rename(path.with_name(path.name.rpartition("-")[0] + ".age"))
     assert encrypt_and_decrypt(item) == DATA
@@ -109,7 +106,7 @@ def uploaded(sandbox: BackupSandbox) -> EncryptedSandbox:
     return EncryptedSandbox.with_backup(sandbox.root)
 
 
-def test_store_gets_only_encrypted_files_and_a_manifest_that_lists_them(uploaded: EncryptedSandbox) -> None:
+def test_store_gets_only_encrypted_files_and_a_manifest_that_lists_them(uploaded):
     assert set(uploaded.store_copy.iterdir()) == {*uploaded.encrypted_files, uploaded.store_manifest_path}
     assert uploaded.manifests_match_store() and not list(uploaded.local_copy.glob(".*.age"))
     (uploaded.root / "identity").write_text(str(IDENTITY))
@@ -118,9 +115,7 @@ def test_store_gets_only_encrypted_files_and_a_manifest_that_lists_them(uploaded
 
 
 @pytest.mark.parametrize("without_local_copy", [False, True])
-def test_second_download_keeps_encrypted_objects_even_if_the_store_is_full(
-    uploaded: EncryptedSandbox, without_local_copy: bool
-) -> None:
+def test_second_download_keeps_encrypted_objects_even_if_the_store_is_full(uploaded, without_local_copy):
     before = hash_backup_files(uploaded.store_copy)
     if without_local_copy:
         uploaded.delete_local_copy()
@@ -128,7 +123,7 @@ def test_second_download_keeps_encrypted_objects_even_if_the_store_is_full(
     assert hash_backup_files(uploaded.store_copy) == before and uploaded.manifests_match_store()
 
 
-def test_objects_uploaded_before_their_manifest_are_not_sent_again(uploaded: EncryptedSandbox) -> None:
+def test_objects_uploaded_before_their_manifest_are_not_sent_again(uploaded):
     before = hash_backup_files(uploaded.store_copy)
     uploaded.store_manifest_path.unlink()
     assert uploaded.repeat_download().ending is Ending.DONE
@@ -143,11 +138,8 @@ def test_objects_uploaded_before_their_manifest_are_not_sent_again(uploaded: Enc
 @pytest.mark.parametrize("damage", [lambda b: b[:-1], lambda b: b[:-1] + bytes([b[-1] ^ 1]), None])
 @pytest.mark.parametrize("without_local_copy", [False, True])
 def test_only_the_corrupt_object_is_uploaded_again_and_the_manifest_is_updated(
-    uploaded: EncryptedSandbox,
-    damaged: int,
-    damage: Callable[[bytes], bytes] | None,
-    without_local_copy: bool,
-) -> None:
+    uploaded, damaged, damage, without_local_copy
+):
     before = hash_backup_files(uploaded.store_copy)
     path, other = uploaded.encrypted_files[damaged], uploaded.encrypted_files[1 - damaged]
     if damage is None:
@@ -165,9 +157,7 @@ def test_only_the_corrupt_object_is_uploaded_again_and_the_manifest_is_updated(
 
 
 @pytest.mark.parametrize("content", [b"{}", manifests.encode_manifest(make_manifest())])
-def test_objects_are_never_overwritten_if_the_store_has_a_different_manifest_for_them(
-    sandbox: BackupSandbox, content: bytes
-) -> None:
+def test_objects_are_never_overwritten_if_the_store_has_a_different_manifest_for_them(sandbox, content):
     (sandbox.root / "sealed").mkdir()
     environment = EncryptedSandbox(sandbox.root / "sealed")
     environment.store_copy.mkdir(parents=True)
@@ -179,7 +169,7 @@ def test_objects_are_never_overwritten_if_the_store_has_a_different_manifest_for
     assert hash_backup_files(environment.store_copy) == before
 
 
-def test_plain_copy_and_its_manifest_are_kept_after_encryption_is_enabled(sandbox: BackupSandbox) -> None:
+def test_plain_copy_and_its_manifest_are_kept_after_encryption_is_enabled(sandbox):
     sandbox.take_backup()
     before = hash_backup_files(sandbox.store_copy)
     environment = EncryptedSandbox.__new__(EncryptedSandbox)
@@ -194,9 +184,7 @@ def test_plain_copy_and_its_manifest_are_kept_after_encryption_is_enabled(sandbo
     "damage", [lambda b: b[:-100], lambda b: b + bytes(100), lambda b: b + bytes(60_000), None]
 )
 @pytest.mark.parametrize("damaged", [0, 1])
-def test_encrypted_copy_is_verified_only_if_its_sizes_match_the_manifest(
-    uploaded: EncryptedSandbox, damaged: int, damage: Callable[[bytes], bytes] | None
-) -> None:
+def test_encrypted_copy_is_verified_only_if_its_sizes_match_the_manifest(uploaded, damaged, damage):
     if damage is not None:
         path = uploaded.encrypted_files[damaged]
         path.write_bytes(damage(path.read_bytes()))

@@ -11,10 +11,7 @@ import pytest
 from etcdtui.errors import NotFound
 from etcdtui.stores import s3
 from etcdtui.stores.s3 import S3Store
-from tests.support.http_servers import (
-    QuietHandler,
-    serve,
-)
+from tests.support.http_servers import QuietHandler, serve
 
 pytest.importorskip("boto3")
 pytestmark = pytest.mark.usefixtures("shared_boto_loader")

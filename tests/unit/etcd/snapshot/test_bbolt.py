@@ -68,7 +68,7 @@ def classify_pages(path: Path) -> dict[str, list[int]]:
         return {"branch": [keys.root], "leaves": list(keys.leaves), "free": free, "root": [meta.root]}
 
 
-def test_intact_file_has_no_problems_and_every_page_is_accounted_for(path: Path) -> None:
+def test_intact_file_has_no_problems_and_every_page_is_accounted_for(path):
     report = check_file_structure(path)
     assert not report.problems and report.reached_pages + report.free_pages == report.pages
     assert {b"key", b"meta", b"members"} <= report.buckets.keys()
@@ -82,16 +82,14 @@ def test_intact_file_has_no_problems_and_every_page_is_accounted_for(path: Path)
         (0, "Page {0} says it is page 0: zeroed or overwritten."),
     ],
 )
-def test_page_with_the_wrong_page_number_is_reported_as_overwritten(
-    path: Path, number: int, expected: str
-) -> None:
+def test_page_with_the_wrong_page_number_is_reported_as_overwritten(path, number, expected):
     page = classify_pages(path)["leaves"][1]
     assert get_first_problem(
         path, with_page(INTACT_SNAPSHOT, page, struct.pack("<Q", number))
     ) == expected.format(page)
 
 
-def test_page_of_a_wrong_or_unknown_type_is_reported(path: Path) -> None:
+def test_page_of_a_wrong_or_unknown_type_is_reported(path):
     page = classify_pages(path)["leaves"][0]
     problem = get_first_problem(path, with_page(INTACT_SNAPSHOT, page, struct.pack("<H", FREELIST), 8))
     assert problem.startswith(f"Page {page} is a free list") and "a branch page or a leaf page" in problem
@@ -99,7 +97,7 @@ def test_page_of_a_wrong_or_unknown_type_is_reported(path: Path) -> None:
     assert "of the unknown type 0x77" in problem
 
 
-def test_invalid_element_counts_overflows_and_offsets_are_reported(path: Path) -> None:
+def test_invalid_element_counts_overflows_and_offsets_are_reported(path):
     page = classify_pages(path)["leaves"][0]
     assert "claims 65535 elements" in get_first_problem(
         path, with_page(INTACT_SNAPSHOT, page, b"\xff\xff", 10)
@@ -126,7 +124,7 @@ def test_invalid_element_counts_overflows_and_offsets_are_reported(path: Path) -
     )
 
 
-def test_keys_out_of_order_are_reported(path: Path) -> None:
+def test_keys_out_of_order_are_reported(path):
     page = classify_pages(path)["leaves"][1]
     count = read_page_header(INTACT_SNAPSHOT, page)[2]
     start = page * PAGE_SIZE + HEADER_BYTES
@@ -142,7 +140,7 @@ def test_keys_out_of_order_are_reported(path: Path) -> None:
     assert count > 1
 
 
-def test_branch_with_duplicate_invalid_or_no_children_is_reported(path: Path) -> None:
+def test_branch_with_duplicate_invalid_or_no_children_is_reported(path):
     pages = classify_pages(path)
     (page,), leaf_pages = pages["branch"], pages["leaves"]
     offset = HEADER_BYTES + HEADER_BYTES + 8  # the second child
@@ -159,7 +157,7 @@ def test_branch_with_duplicate_invalid_or_no_children_is_reported(path: Path) ->
     assert "without children" in get_first_problem(path, with_page(INTACT_SNAPSHOT, page, b"\0\0", 10))
 
 
-def test_damaged_meta_pages_are_rejected(path: Path) -> None:
+def test_damaged_meta_pages_are_rejected(path):
     path.write_bytes(with_page(INTACT_SNAPSHOT, 0, b"\0", HEADER_BYTES + 48))
     with PagedFile(path) as file:
         metas, problems = read_meta_pages(file)
@@ -177,7 +175,7 @@ def test_damaged_meta_pages_are_rejected(path: Path) -> None:
     assert fnv64a(b"a") == 0xAF63DC4C8601EC8C
 
 
-def test_huge_high_water_mark_does_not_exhaust_memory(path: Path) -> None:
+def test_huge_high_water_mark_does_not_exhaust_memory(path):
     report = check_file_structure(path, with_meta(INTACT_SNAPSHOT, high_water=1 << 60))
     assert report.pages == 1 << 60 and not report.problems
 
@@ -194,7 +192,7 @@ def with_freelist(
     return with_page(with_meta(INTACT_SNAPSHOT, freelist=list_page), list_page, page)
 
 
-def test_stored_free_list_is_checked_against_the_pages_in_use(path: Path) -> None:
+def test_stored_free_list_is_checked_against_the_pages_in_use(path):
     pages = classify_pages(path)
     free, used = pages["free"], pages["leaves"][0]
     assert len(free) > 2
@@ -222,7 +220,7 @@ def make_large_leaf(value: bytes, overflow: int, key: bytes = b"/a/large/key") -
     return struct.pack("<QHHI", 2, LEAF, 1, overflow) + element + name + stored
 
 
-def test_only_the_start_of_a_very_large_leaf_is_read(path: Path) -> None:
+def test_only_the_start_of_a_very_large_leaf_is_read(path):
     page = make_large_leaf(bytes(200_000), 49)
     path.write_bytes(bytes(2 * PAGE_SIZE) + page.ljust(50 * PAGE_SIZE, b"\0"))
     with PagedFile(path) as file:
@@ -233,7 +231,7 @@ def test_only_the_start_of_a_very_large_leaf_is_read(path: Path) -> None:
     assert leaf.value_sizes[0] == 200_000 + 14 and len(leaf.data) < 1000
 
 
-def test_leaf_pages_give_the_same_keys_whether_parsed_together_or_separately(path: Path) -> None:
+def test_leaf_pages_give_the_same_keys_whether_parsed_together_or_separately(path):
     numbers = classify_pages(path)["leaves"]
     with PagedFile(path) as file:
         separate = [parse_leaf(file, *file.read_page(number), number) for number in numbers]
@@ -250,7 +248,7 @@ def test_leaf_pages_give_the_same_keys_whether_parsed_together_or_separately(pat
     )
 
 
-def test_counting_live_keys_in_shards_matches_a_single_pass(path: Path) -> None:
+def test_counting_live_keys_in_shards_matches_a_single_pass(path):
     numbers = classify_pages(path)["leaves"]
     with PagedFile(path) as file:
         leaves = [parse_leaf(file, *file.read_page(number), number) for number in numbers]
@@ -271,7 +269,7 @@ def test_counting_live_keys_in_shards_matches_a_single_pass(path: Path) -> None:
     assert marks[0] == marks[1] and sum(marks[0]) == 74
 
 
-def test_page_that_points_to_itself_is_reported_instead_of_looping(path: Path) -> None:
+def test_page_that_points_to_itself_is_reported_instead_of_looping(path):
     page = struct.pack("<QHHIIIQ", 2, BRANCH, 1, 0, HEADER_BYTES, 1, 2) + b"a"
     path.write_bytes(
         with_meta(
@@ -287,7 +285,7 @@ def test_page_that_points_to_itself_is_reported_instead_of_looping(path: Path) -
             list_leaf_pages(file, meta, 2)
 
 
-def test_varints_and_revisions_are_parsed_and_malformed_input_is_rejected() -> None:
+def test_varints_and_revisions_are_parsed_and_malformed_input_is_rejected():
     assert parse_varint(b"\xac\x02", 0) == (300, 2)
     for bad in (b"", b"\x80", b"\xff" * 11):
         with pytest.raises(DamagedDatabase):

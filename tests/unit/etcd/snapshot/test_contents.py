@@ -29,7 +29,7 @@ def path(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
     return write_snapshot_file(tmp_path, REAL_SNAPSHOTS[request.param])
 
 
-def test_live_keys_are_listed_once_each_in_revision_order(path: Path) -> None:
+def test_live_keys_are_listed_once_each_in_revision_order(path):
     with SnapshotReader(path) as contents:
         entries = list(contents.iter_live_keys())
     assert [entry.revision for entry in entries] == sorted(entry.revision for entry in entries)
@@ -40,7 +40,7 @@ def test_live_keys_are_listed_once_each_in_revision_order(path: Path) -> None:
         assert list(contents.iter_live_keys()) == entries
 
 
-def test_revision_bump_marker_is_not_listed_as_a_key(tmp_path: Path) -> None:
+def test_revision_bump_marker_is_not_listed_as_a_key(tmp_path):
     path = write_snapshot_file(tmp_path, BUMPED_SNAPSHOT)
     with SnapshotReader(path) as contents:
         assert [entry.text for entry in contents.iter_live_keys()] == ["/k/1", "/k/3", "/k/4", "/k/5"]
@@ -50,7 +50,7 @@ def test_revision_bump_marker_is_not_listed_as_a_key(tmp_path: Path) -> None:
     assert [sample.text for sample in read_samples(path, 10)] == ["/k/1", "/k/3", "/k/4", "/k/5"]
 
 
-def test_summary_counts_keys_by_kind_namespace_and_prefix(path: Path) -> None:
+def test_summary_counts_keys_by_kind_namespace_and_prefix(path):
     with SnapshotReader(path) as contents:
         summary = contents.summarize()
     assert (summary.keys, summary.tombstones) == (74, 1)
@@ -71,7 +71,7 @@ def test_summary_counts_keys_by_kind_namespace_and_prefix(path: Path) -> None:
     "query",
     ["deployment prod/web", "deploy prod/web", "Deployments web", "/kubernetes.io/deployments/prod/web"],
 )
-def test_object_is_found_by_kind_and_name_or_by_full_key(path: Path, query: str) -> None:
+def test_object_is_found_by_kind_and_name_or_by_full_key(path, query):
     with SnapshotReader(path) as contents:
         (match,) = find_keys(contents, None, query)
         assert match.text == "/kubernetes.io/deployments/prod/web"
@@ -83,7 +83,7 @@ def test_object_is_found_by_kind_and_name_or_by_full_key(path: Path, query: str)
         ]
 
 
-def test_comparison_lists_added_changed_and_removed_keys(path: Path) -> None:
+def test_comparison_lists_added_changed_and_removed_keys(path):
     assert compare_snapshots(path, path).is_identical and compare_snapshots(path, path).unchanged == 74
     before = [
         LiveKey(b"a", (2, 0), 1),
@@ -109,7 +109,7 @@ def test_comparison_lists_added_changed_and_removed_keys(path: Path) -> None:
         compare_entries(before, after, max_keys=3)
 
 
-def test_reader_raises_when_cancelled_or_when_the_file_is_damaged(path: Path) -> None:
+def test_reader_raises_when_cancelled_or_when_the_file_is_damaged(path):
     with SnapshotReader(path, cancelled=lambda: True) as contents, pytest.raises(Cancelled):
         contents.summarize()
     path.write_bytes(b"nothing")
@@ -140,28 +140,28 @@ def test_reader_raises_when_cancelled_or_when_the_file_is_damaged(path: Path) ->
         ("/", ObjectName("", "", "", "")),
     ],
 )  # fmt: skip
-def test_key_is_parsed_into_group_kind_namespace_and_name(key: str, name: ObjectName) -> None:
+def test_key_is_parsed_into_group_kind_namespace_and_name(key, name):
     assert parse_object_name(key) == name
 
 
 @pytest.mark.parametrize("plural", ["namespaces", "services", "minions"])
-def test_custom_resource_with_a_built_in_plural_keeps_its_kind_and_namespace(plural: str) -> None:
+def test_custom_resource_with_a_built_in_plural_keeps_its_kind_and_namespace(plural):
     name = parse_object_name(f"/registry/example.com/{plural}/team/shop")
     assert name == ObjectName("example.com", plural, "team", "shop") and not name.is_namespace
     assert parse_object_name(f"/registry/example.com/{plural}/shop").namespace == ""
 
 
-def test_only_a_core_namespace_is_a_namespace() -> None:
+def test_only_a_core_namespace_is_a_namespace():
     assert parse_object_name("/registry/namespaces/shop").is_namespace
     assert not parse_object_name("/namespaces/shop").is_namespace
 
 
-def test_object_name_escapes_control_characters() -> None:
+def test_object_name_escapes_control_characters():
     assert str(parse_object_name("/registry/pods/prod/\x1b[31m")) == "pods prod/\\x1b[31m"
 
 
 @pytest.mark.parametrize("version", REAL_SNAPSHOTS)
-def test_sampled_keys_have_their_latest_revision(version: str, tmp_path: Path) -> None:
+def test_sampled_keys_have_their_latest_revision(version, tmp_path):
     path = write_snapshot_file(tmp_path, REAL_SNAPSHOTS[version])
     with SnapshotReader(path) as contents:
         live = {entry.key: entry.revision[0] for entry in contents.iter_live_keys()}
@@ -173,14 +173,11 @@ def test_sampled_keys_have_their_latest_revision(version: str, tmp_path: Path) -
     assert 5 <= len(few_samples) <= 8 and set(few_samples) <= set(all_samples)
     assert {min(live), max(live), max(live, key=lambda key: live[key])} & {
         sample.key for sample in few_samples
-    } >= {
-        min(live),
-        max(live),
-    }
+    } >= {min(live), max(live)}
 
 
 @pytest.mark.parametrize("source", [*RECORDED_VERSIONS, 100, 9000, 3 << 20])
-def test_value_read_by_location_equals_the_value_read_in_order(tmp_path: Path, source: str | int) -> None:
+def test_value_read_by_location_equals_the_value_read_in_order(tmp_path, source):
     path = tmp_path / "snapshot.db"
     if isinstance(source, str):
         path.write_bytes(REAL_SNAPSHOTS[source])

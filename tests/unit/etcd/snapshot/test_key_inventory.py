@@ -29,7 +29,7 @@ def list_keys(inventory: KeyInventory) -> list[KeyUsage]:
     return sorted(key for group in inventory.groups.values() for key in group.keys)
 
 
-def test_inventory_matches_the_measurement_and_the_live_keys(path: Path) -> None:
+def test_inventory_matches_the_measurement_and_the_live_keys(path):
     inventory = take_inventory(path)
     with SnapshotReader(path) as contents:
         live_sizes = {entry.text: entry.size for entry in contents.iter_live_keys()}
@@ -40,22 +40,20 @@ def test_inventory_matches_the_measurement_and_the_live_keys(path: Path) -> None
 
 
 @pytest.mark.parametrize("entries_per_pass", [10, 1000])
-def test_only_the_largest_keys_are_listed_above_the_limit(path: Path, entries_per_pass: int) -> None:
+def test_only_the_largest_keys_are_listed_above_the_limit(path, entries_per_pass):
     sizes = sorted(key.live + key.history for key in list_keys(take_inventory(path)))
     inventory = take_inventory(path, limit=entries_per_pass, max_keys=7)
     assert sorted(key.live + key.history for key in list_keys(inventory)) == sizes[-7:]
     assert not inventory.is_complete
 
 
-def test_keys_beyond_the_prefix_limit_keep_their_whole_names(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_keys_beyond_the_prefix_limit_keep_their_whole_names(path, monkeypatch):
     names = {key.prefix + key.name for key in list_keys(take_inventory(path))}
     monkeypatch.setattr(space_usage, "MAX_PREFIXES", 2)
     assert {key.prefix + key.name for key in list_keys(take_inventory(path))} == names
 
 
-def test_values_and_overlong_keys_are_counted_but_not_kept(tmp_path: Path) -> None:
+def test_values_and_overlong_keys_are_counted_but_not_kept(tmp_path):
     values = {"/registry/secrets/a/login": b"hunter2", "/registry/secrets/a/" + "x" * 100: b"1"}
     write_values(tmp_path / "snapshot.db", values)
     with pytest.MonkeyPatch.context() as patch:

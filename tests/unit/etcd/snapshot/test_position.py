@@ -28,9 +28,7 @@ def data_directory(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
     return tmp_path / "etcd"
 
 
-def test_raft_position_read_from_a_few_pages_matches_that_from_a_full_verification(
-    data_directory: Path,
-) -> None:
+def test_raft_position_read_from_a_few_pages_matches_that_from_a_full_verification(data_directory):
     path = data_directory / "member" / "snap" / "db"
     facts = verify_snapshot(path).facts
     assert facts is not None
@@ -57,7 +55,7 @@ class CountingRunner(LocalRunner):
         return result
 
 
-def test_reading_the_raft_position_on_a_host_transfers_only_a_few_pages(data_directory: Path) -> None:
+def test_reading_the_raft_position_on_a_host_transfers_only_a_few_pages(data_directory):
     path = data_directory / "member" / "snap" / "db"
     with path.open("r+b") as file:
         # Grow the file as bbolt does, with unused space after the last page.
@@ -71,7 +69,7 @@ def test_reading_the_raft_position_on_a_host_transfers_only_a_few_pages(data_dir
     assert runner.bytes_read < 200_000
 
 
-def test_damaged_and_missing_databases_raise_different_errors(data_directory: Path) -> None:
+def test_damaged_and_missing_databases_raise_different_errors(data_directory):
     path = data_directory / "member" / "snap" / "db"
     data = path.read_bytes()
     path.write_bytes(b"\0" * len(data))
@@ -82,7 +80,7 @@ def test_damaged_and_missing_databases_raise_different_errors(data_directory: Pa
         read_database_position(CountingRunner(), (), str(data_directory))
 
 
-def test_read_is_retried_up_to_a_limit_when_the_database_changes(data_directory: Path) -> None:
+def test_read_is_retried_up_to_a_limit_when_the_database_changes(data_directory):
     path = data_directory / "member" / "snap" / "db"
     first = path.read_bytes()
     metas = [first[page * 4096 + 16 : page * 4096 + 80] for page in (0, 1)]

@@ -44,14 +44,14 @@ def get_failure_message(result: ResourcesVerification) -> str:
     return next(check.message for check in result.checks if check.outcome is CheckOutcome.FAILED)
 
 
-def test_valid_archive_passes_and_reports_its_pod_revisions(path: Path) -> None:
+def test_valid_archive_passes_and_reports_its_pod_revisions(path):
     result = write_and_verify(path, VALID_ARCHIVE)
     assert result.is_good and dict(result.revisions) == POD_REVISIONS and result.has_restore_pod
     assert "kube-scheduler 6" in result.verdict
     assert (result.size, len(result.sha256)) == (len(VALID_ARCHIVE), 64) and result.unpacked_bytes > 2800
 
 
-def test_archive_without_the_restore_pod_passes_with_a_note(path: Path) -> None:
+def test_archive_without_the_restore_pod_passes_with_a_note(path):
     buffer = io.BytesIO()
     with (
         tarfile.open(mode="r:gz", fileobj=io.BytesIO(VALID_ARCHIVE)) as old,
@@ -66,7 +66,7 @@ def test_archive_without_the_restore_pod_passes_with_a_note(path: Path) -> None:
 
 
 @pytest.mark.parametrize("pod", STATIC_PODS)
-def test_archive_fails_if_a_static_pod_is_missing(path: Path, pod: str) -> None:
+def test_archive_fails_if_a_static_pod_is_missing(path, pod):
     assert (
         get_failure_message(write_and_verify(path, make_resources_archive(omit_pod=pod)))
         == f"The resources of {pod} are missing."
@@ -74,7 +74,7 @@ def test_archive_fails_if_a_static_pod_is_missing(path: Path, pod: str) -> None:
 
 
 @pytest.mark.parametrize("pod", STATIC_PODS)
-def test_archive_fails_if_a_pod_directory_has_no_manifest(path: Path, pod: str) -> None:
+def test_archive_fails_if_a_pod_directory_has_no_manifest(path, pod):
     name = f"static-pod-resources/{pod}-pod-{POD_REVISIONS[pod]}/{pod}-pod.yaml"
     for replacement in (
         {name: b""},
@@ -88,7 +88,7 @@ def test_archive_fails_if_a_pod_directory_has_no_manifest(path: Path, pod: str) 
         )
 
 
-def test_empty_directories_and_symlinks_do_not_count_as_pods(path: Path) -> None:
+def test_empty_directories_and_symlinks_do_not_count_as_pods(path):
     for kind in (tarfile.DIRTYPE, tarfile.SYMTYPE):
         buffer = io.BytesIO()
         with tarfile.open(mode="w:gz", fileobj=buffer) as archive:
@@ -101,7 +101,7 @@ def test_empty_directories_and_symlinks_do_not_count_as_pods(path: Path) -> None
         )
 
 
-def test_damaged_tar_header_is_detected_at_any_position(path: Path) -> None:
+def test_damaged_tar_header_is_detected_at_any_position(path):
     plain = gzip.decompress(VALID_ARCHIVE)
     with tarfile.open(fileobj=io.BytesIO(plain)) as archive:
         headers = [member.offset for member in archive]
@@ -110,7 +110,7 @@ def test_damaged_tar_header_is_detected_at_any_position(path: Path) -> None:
         assert "header" in get_failure_message(write_and_verify(path, gzip.compress(broken)))
 
 
-def test_archive_must_end_with_two_zero_blocks_and_no_trailing_data(path: Path) -> None:
+def test_archive_must_end_with_two_zero_blocks_and_no_trailing_data(path):
     plain = gzip.decompress(VALID_ARCHIVE)
     end = len(plain.rstrip(b"\0")) // 512 * 512 + 512
     assert write_and_verify(path, gzip.compress(plain[:end] + bytes(1024))).is_good
@@ -128,7 +128,7 @@ def test_archive_must_end_with_two_zero_blocks_and_no_trailing_data(path: Path) 
     assert message == "There is unexpected data after the end of the archive."
 
 
-def test_archive_with_two_revisions_of_a_pod_fails(path: Path) -> None:
+def test_archive_with_two_revisions_of_a_pod_fails(path):
     message = get_failure_message(
         write_and_verify(path, make_resources_archive({"static-pod-resources/etcd-pod-8/x": b"x"}))
     )
@@ -145,15 +145,13 @@ def test_archive_with_two_revisions_of_a_pod_fails(path: Path) -> None:
         make_link_entry("static-pod-resources/a", "../x", tarfile.LNKTYPE),
     ],
 )
-def test_archive_fails_if_a_path_or_link_leads_outside_the_target(
-    path: Path, extra: dict[str, bytes | tarfile.TarInfo]
-) -> None:
+def test_archive_fails_if_a_path_or_link_leads_outside_the_target(path, extra):
     assert "outside the directory." in get_failure_message(
         write_and_verify(path, make_resources_archive(extra))
     )
 
 
-def test_archive_may_contain_internal_links_but_no_devices(path: Path) -> None:
+def test_archive_may_contain_internal_links_but_no_devices(path):
     assert write_and_verify(
         path,
         make_resources_archive(make_link_entry("static-pod-resources/etcd-pod-9/now", "configmaps/config")),
@@ -164,7 +162,7 @@ def test_archive_may_contain_internal_links_but_no_devices(path: Path) -> None:
     )
 
 
-def test_truncated_corrupt_or_wrongly_compressed_archive_fails(path: Path) -> None:
+def test_truncated_corrupt_or_wrongly_compressed_archive_fails(path):
     assert "not a readable gzip tar" in get_failure_message(write_and_verify(path, VALID_ARCHIVE[:-10]))
     assert "not a readable gzip tar" in get_failure_message(write_and_verify(path, b"<html>404</html>"))
     assert "decompressed in transit" in get_failure_message(
@@ -181,9 +179,7 @@ def test_truncated_corrupt_or_wrongly_compressed_archive_fails(path: Path) -> No
     ] is CheckOutcome.NOT_APPLICABLE
 
 
-def test_archive_that_exceeds_the_size_or_file_limit_fails(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_archive_that_exceeds_the_size_or_file_limit_fails(path, monkeypatch):
     monkeypatch.setattr(resources_archive, "MAX_UNPACKED_BYTES", 1 << 20)
     message = get_failure_message(
         write_and_verify(
@@ -195,7 +191,7 @@ def test_archive_that_exceeds_the_size_or_file_limit_fails(
     assert "more than 3 files" in get_failure_message(write_and_verify(path, VALID_ARCHIVE))
 
 
-def test_verification_raises_when_the_file_is_missing_or_it_is_cancelled(path: Path) -> None:
+def test_verification_raises_when_the_file_is_missing_or_it_is_cancelled(path):
     with pytest.raises(UnreadableDatabase):
         verify_resources(path)
     path.write_bytes(VALID_ARCHIVE)
@@ -203,7 +199,7 @@ def test_verification_raises_when_the_file_is_missing_or_it_is_cancelled(path: P
         verify_resources(path, cancelled=lambda: True)
 
 
-def test_absolute_and_parent_paths_count_as_outside_the_target() -> None:
+def test_absolute_and_parent_paths_count_as_outside_the_target():
     for bad in ("/x", "../x", "a/../../x", "\\x", "C:\\x", "a\\..\\..\\x", "a\0b"):
         assert is_outside_target(bad), bad
     for fine in ("x", "./x", "a/../x", "a/b/../../x", "..x/y"):
@@ -212,7 +208,7 @@ def test_absolute_and_parent_paths_count_as_outside_the_target() -> None:
 
 @given(seed=st.integers(0, 1 << 48), inside=st.booleans())
 @scale_examples(1.5)
-def test_verifying_a_randomly_damaged_archive_always_returns_a_result(seed: int, inside: bool) -> None:
+def test_verifying_a_randomly_damaged_archive_always_returns_a_result(seed, inside):
     rng = random.Random(seed)
     data = bytearray(gzip.decompress(VALID_ARCHIVE) if inside else VALID_ARCHIVE)
     for _ in range(rng.randrange(1, 6)):

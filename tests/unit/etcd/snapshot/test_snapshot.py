@@ -61,7 +61,7 @@ def get_failures(result: SnapshotVerification) -> dict[str, str]:
     return {check.name: check.message for check in result.failed_checks}
 
 
-def test_real_snapshot_passes_verification_and_its_metadata_matches_etcdctl(path: Path, version: str) -> None:
+def test_real_snapshot_passes_verification_and_its_metadata_matches_etcdctl(path, version):
     result = verify_snapshot(path, etcd_hash=True)
     assert result.is_good and not result.failed_checks
     assert [check.name for check in result.checks] == [
@@ -79,7 +79,7 @@ def test_real_snapshot_passes_verification_and_its_metadata_matches_etcdctl(path
     )
 
 
-def test_snapshot_with_a_bumped_revision_passes_and_the_marker_is_not_counted(tmp_path: Path) -> None:
+def test_snapshot_with_a_bumped_revision_passes_and_the_marker_is_not_counted(tmp_path):
     result = verify_snapshot(write_snapshot_file(tmp_path, BUMPED_SNAPSHOT), etcd_hash=True)
     assert result.is_good, result.format_verdict(DASHBOARD_HINTS)
     facts = result.facts
@@ -93,7 +93,7 @@ def test_snapshot_with_a_bumped_revision_passes_and_the_marker_is_not_counted(tm
     assert "4 live keys" in result.format_verdict(DASHBOARD_HINTS)
 
 
-def test_empty_entry_is_accepted_only_as_the_revision_bump_marker(tmp_path: Path) -> None:
+def test_empty_entry_is_accepted_only_as_the_revision_bump_marker(tmp_path):
     marker_revision = 1_000_000_007
 
     def describe_failures(data: bytes) -> str:
@@ -113,12 +113,12 @@ def test_empty_entry_is_accepted_only_as_the_revision_bump_marker(tmp_path: Path
     assert describe_failures(BUMPED_SNAPSHOT) == ""
 
 
-def test_empty_tombstone_is_not_mistaken_for_a_revision_bump_marker(path: Path, version: str) -> None:
+def test_empty_tombstone_is_not_mistaken_for_a_revision_bump_marker(path, version):
     path.write_bytes(with_entry(REAL_SNAPSHOTS[version], 9, size=0, mark=b"t"))
     assert "does not start with a key" in " ".join(get_failures(verify_snapshot(path)).values())
 
 
-def test_verification_reports_progress_to_the_end_and_can_be_cancelled(path: Path) -> None:
+def test_verification_reports_progress_to_the_end_and_can_be_cancelled(path):
     updates: list[tuple[int, int]] = []
     verify_snapshot(path, progress=lambda done, total: updates.append((done, total)))
     assert updates == sorted(updates) and updates[-1][0] == updates[-1][1]
@@ -126,7 +126,7 @@ def test_verification_reports_progress_to_the_end_and_can_be_cancelled(path: Pat
         verify_snapshot(path, cancelled=lambda: True)
 
 
-def test_wrong_or_missing_digest_fails_verification(path: Path, version: str) -> None:
+def test_wrong_or_missing_digest_fails_verification(path, version):
     intact = REAL_SNAPSHOTS[version]
     path.write_bytes(intact[:-1] + bytes([intact[-1] ^ 1]))
     assert get_failures(verify_snapshot(path)) == {
@@ -139,7 +139,7 @@ def test_wrong_or_missing_digest_fails_verification(path: Path, version: str) ->
     assert messages["digest"].startswith("The sha256 at the end of the snapshot is missing")
 
 
-def test_truncated_padded_or_empty_file_fails_the_length_check(path: Path, version: str) -> None:
+def test_truncated_padded_or_empty_file_fails_the_length_check(path, version):
     intact = REAL_SNAPSHOTS[version]
     path.write_bytes(intact[: len(intact) // 2])
     assert get_failures(verify_snapshot(path))["length"].startswith("The end of the file is missing: ")
@@ -153,30 +153,30 @@ def test_truncated_padded_or_empty_file_fails_the_length_check(path: Path, versi
     assert {check.name: check.outcome for check in result.checks}["structure"] is CheckOutcome.NOT_APPLICABLE
 
 
-def test_file_of_zeros_fails_the_meta_page_check(path: Path) -> None:
+def test_file_of_zeros_fails_the_meta_page_check(path):
     path.write_bytes(bytes(10 * PAGE_SIZE + 32))
     assert get_failures(verify_snapshot(path))["meta pages"] == "Meta page 0 is all zeros."
 
 
-def test_snapshot_with_zero_padding_instead_of_a_digest_fails(path: Path, version: str) -> None:
+def test_snapshot_with_zero_padding_instead_of_a_digest_fails(path, version):
     path.write_bytes(REAL_SNAPSHOTS[version][:-32] + bytes(64 * PAGE_SIZE))
     messages = get_failures(verify_snapshot(path))
     assert "more than its database" in messages["length"] and "digest" in messages
 
 
-def test_file_modified_during_verification_fails(path: Path) -> None:
+def test_file_modified_during_verification_fails(path):
     def touch(done: int, total: int) -> None:
         os.utime(path, (1, 1))
 
     assert "unchanged" in get_failures(verify_snapshot(path, progress=touch))
 
 
-def test_file_truncated_during_verification_fails(path: Path) -> None:
+def test_file_truncated_during_verification_fails(path):
     result = verify_snapshot(path, progress=lambda done, total: os.truncate(path, PAGE_SIZE))
     assert not result.is_good
 
 
-def test_missing_file_directory_or_pipe_raises_unreadable_database(tmp_path: Path) -> None:
+def test_missing_file_directory_or_pipe_raises_unreadable_database(tmp_path):
     with pytest.raises(UnreadableDatabase, match="No such file"):
         verify_snapshot(tmp_path / "none.db")
     with pytest.raises(UnreadableDatabase, match="is not a file"):
@@ -187,7 +187,7 @@ def test_missing_file_directory_or_pipe_raises_unreadable_database(tmp_path: Pat
         verify_snapshot(pipe)
 
 
-def test_members_bucket_is_required_but_the_cluster_bucket_is_optional(path: Path, version: str) -> None:
+def test_members_bucket_is_required_but_the_cluster_bucket_is_optional(path, version):
     """Renaming a bucket leaves a valid bbolt file, so only the cluster check can notice it."""
     renaming = b"cluster", b"clusteq"  # still in order
     path.write_bytes(recompute_digest(REAL_SNAPSHOTS[version].replace(*renaming)))
@@ -198,7 +198,7 @@ def test_members_bucket_is_required_but_the_cluster_bucket_is_optional(path: Pat
 
 @given(seed=st.integers(0, 1 << 48), good=st.sampled_from(INTACT_SNAPSHOTS), times=st.integers(1, 3))
 @scale_examples(3)
-def test_randomly_damaged_snapshot_never_passes(seed: int, good: bytes, times: int) -> None:
+def test_randomly_damaged_snapshot_never_passes(seed, good, times):
     rng, damaged = random.Random(seed), good
     for _ in range(times):
         damaged = damage_randomly(damaged, rng) if len(damaged) >= PAGE_SIZE else damaged
@@ -213,9 +213,7 @@ def test_randomly_damaged_snapshot_never_passes(seed: int, good: bytes, times: i
 
 @given(seed=st.integers(0, 1 << 48), good=st.sampled_from(INTACT_SNAPSHOTS), times=st.integers(1, 3))
 @scale_examples(3)
-def test_random_damage_with_a_valid_digest_raises_only_etcdtui_errors(
-    seed: int, good: bytes, times: int
-) -> None:
+def test_random_damage_with_a_valid_digest_raises_only_etcdtui_errors(seed, good, times):
     rng, damaged = random.Random(seed), good
     for _ in range(times):
         damaged = damage_randomly(damaged, rng) if len(damaged) >= PAGE_SIZE else damaged
@@ -243,7 +241,7 @@ def test_random_damage_with_a_valid_digest_raises_only_etcdtui_errors(
 @given(data=st.binary(max_size=3 * PAGE_SIZE))
 @example(data=b"BZh")
 @scale_examples(0.5)
-def test_arbitrary_bytes_fail_verification_or_are_rejected_as_compressed(data: bytes) -> None:
+def test_arbitrary_bytes_fail_verification_or_are_rejected_as_compressed(data):
     with tempfile.TemporaryDirectory() as directory:
         path = write_snapshot_file(Path(directory), data)
         if data.startswith(tuple(COMPRESSION_FORMATS)):
@@ -253,7 +251,7 @@ def test_arbitrary_bytes_fail_verification_or_are_rejected_as_compressed(data: b
             assert not verify_snapshot(path).is_good
 
 
-def test_structure_check_detects_every_zeroed_page_that_is_in_use(path: Path, version: str) -> None:
+def test_structure_check_detects_every_zeroed_page_that_is_in_use(path, version):
     """The digest is recomputed, so it cannot reveal the damage. A free page may hold anything."""
     intact = REAL_SNAPSHOTS[version]
     baseline = verify_snapshot(path)
@@ -269,29 +267,29 @@ def test_structure_check_detects_every_zeroed_page_that_is_in_use(path: Path, ve
     assert detected == baseline.facts.pages - baseline.facts.free_pages
 
 
-def test_snapshot_with_an_active_alarm_passes_the_cluster_check_with_a_note() -> None:
+def test_snapshot_with_an_active_alarm_passes_the_cluster_check_with_a_note():
     facts = SnapshotFacts(
         1, 1, 1, 4096, members=(Member(1, "m1"),), alarms=(SnapshotAlarm(1, "NOSPACE"),), term=4
     )
-    structure = StructureReport(buckets=dict.fromkeys((b"key", b"meta", b"members")))  # type: ignore[arg-type]
+    structure = StructureReport(buckets=dict.fromkeys((b"key", b"meta", b"members")))
     check = _check_cluster(structure, facts, [])
     assert check.ok and check.details == ("The alarm NOSPACE on m1 was active when it was taken.",)
     assert ("alarms", "NOSPACE on m1") in facts.descriptions and ("raft", "term 4") in facts.descriptions
 
 
-def test_revision_lag_is_described_as_behind_current_or_ahead() -> None:
+def test_revision_lag_is_described_as_behind_current_or_ahead():
     assert describe_revision_lag(9, 9 + 283).startswith("283 revisions behind: ")
     assert describe_revision_lag(9, 10).startswith("1 revision behind: ")
     assert "Nothing has been written" in describe_revision_lag(9, 9)
     assert "AHEAD" in describe_revision_lag(9, 8)
 
 
-def test_result_without_any_checks_is_not_verified() -> None:
+def test_result_without_any_checks_is_not_verified():
     result = SnapshotVerification("x.db", 0, "", ())
     assert not result.is_good and result.format_verdict(DASHBOARD_HINTS) == "x.db is not verified."
 
 
-def test_truncated_snapshot_has_no_etcd_hash(path: Path, version: str) -> None:
+def test_truncated_snapshot_has_no_etcd_hash(path, version):
     path.write_bytes(REAL_SNAPSHOTS[version][:PAGE_SIZE])
     facts = verify_snapshot(path, etcd_hash=True).facts
     assert facts is not None and facts.etcd_hash is None

@@ -30,7 +30,7 @@ def measure_snapshot(path: Path, limit: int = space_usage.MAX_ENTRIES_PER_PASS) 
     return space_usage.measure_space(path, lambda done, total: None, lambda: False, limit)
 
 
-def test_space_usage_totals_match_the_key_listing_and_the_counts_from_verification(path: Path) -> None:
+def test_space_usage_totals_match_the_key_listing_and_the_counts_from_verification(path):
     space, facts = measure_snapshot(path), verify_snapshot(path).facts
     with SnapshotReader(path) as contents:
         live = sorted(((entry.size, entry.text) for entry in contents.iter_live_keys()), reverse=True)
@@ -50,12 +50,12 @@ def test_space_usage_totals_match_the_key_listing_and_the_counts_from_verificati
     assert groups[space_usage.OTHER_KEYS_LABEL].prefix == ""
 
 
-def test_measuring_in_shards_gives_the_same_result(path: Path) -> None:
+def test_measuring_in_shards_gives_the_same_result(path):
     whole, sharded = measure_snapshot(path), measure_snapshot(path, limit=10)
     assert (sharded.groups, sharded.rewritten) == (whole.groups, whole.rewritten)
 
 
-def test_prefixes_beyond_the_limit_are_counted_together(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_prefixes_beyond_the_limit_are_counted_together(path, monkeypatch):
     whole = measure_snapshot(path)
     monkeypatch.setattr(space_usage, "MAX_PREFIXES", 2)
     space = measure_snapshot(path)
@@ -63,11 +63,11 @@ def test_prefixes_beyond_the_limit_are_counted_together(path: Path, monkeypatch:
     assert not any(group.prefix for group in space.groups)
 
 
-def test_revision_bump_marker_is_not_counted_as_a_key(tmp_path: Path) -> None:
+def test_revision_bump_marker_is_not_counted_as_a_key(tmp_path):
     assert measure_snapshot(write_snapshot_file(tmp_path, BUMPED_SNAPSHOT)).keys == 4
 
 
-def test_key_group_reports_no_prefix_if_the_prefix_would_also_match_other_keys() -> None:
+def test_key_group_reports_no_prefix_if_the_prefix_would_also_match_other_keys():
     prefixes = (
         b"/kubernetes.io/events/",
         b"/kubernetes.io/events/prod/",
@@ -79,7 +79,7 @@ def test_key_group_reports_no_prefix_if_the_prefix_would_also_match_other_keys()
     assert [group.prefix for group in groups if group.prefix] == ["/kubernetes.io/events/prod/"]
 
 
-def test_measuring_stops_when_cancelled(path: Path) -> None:
+def test_measuring_stops_when_cancelled(path):
     with pytest.raises(Cancelled):
         space_usage.measure_space(path, lambda done, total: None, lambda: True)
 
@@ -89,7 +89,7 @@ def encode_stream(*pieces: bytes) -> bytes:
     return "".join(f"{line}\n" for line in lines).encode()
 
 
-def test_snapshot_stream_is_decoded_however_it_is_split() -> None:
+def test_snapshot_stream_is_decoded_however_it_is_split():
     body = encode_stream(b"data", b"base", hashlib.sha256(b"database").digest())
     assert (
         b"".join(decode_snapshot(body[offset : offset + 7] for offset in range(0, len(body), 7)))
@@ -107,14 +107,12 @@ def test_snapshot_stream_is_decoded_however_it_is_split() -> None:
         b'{"result":{"blob":"x"}}\n',
     ],
 )
-def test_incomplete_or_corrupt_snapshot_stream_is_rejected(body: bytes) -> None:
+def test_incomplete_or_corrupt_snapshot_stream_is_rejected(body):
     with pytest.raises(UnexpectedOutput):
         list(decode_snapshot([body]))
 
 
-def test_space_command_measures_an_archive_and_its_growth_since_an_older_snapshot(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_space_command_measures_an_archive_and_its_growth_since_an_older_snapshot(tmp_path, capsys):
     before, after, archive = tmp_path / "before.db", tmp_path / "after.db", tmp_path / "backup.tar"
     before.write_bytes(BUMPED_SNAPSHOT)
     after.write_bytes(REAL_SNAPSHOTS[RECORDED_VERSIONS[0]])
@@ -130,9 +128,7 @@ def test_space_command_measures_an_archive_and_its_growth_since_an_older_snapsho
     assert main(["space", str(tmp_path)]) == 2, "several backups"
 
 
-def test_space_command_prints_no_numbers_for_a_damaged_snapshot(
-    path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_space_command_prints_no_numbers_for_a_damaged_snapshot(path, capsys):
     path.write_bytes(path.read_bytes().replace(b"/prod/web", b"/prod/bew"))
     assert main(["space", str(path)]) == 2
     assert capsys.readouterr().out == ""

@@ -70,13 +70,11 @@ def patch_object(
         ({"a": 1}, {"a": {"b": {"c": None}}}, {"a": {"b": {}}}),
     ],
 )
-def test_merge_patch_merges_objects_replaces_lists_and_removes_nulls(
-    before: Any, patch: Any, after: Any
-) -> None:
+def test_merge_patch_merges_objects_replaces_lists_and_removes_nulls(before, patch, after):
     assert writes.apply_merge_patch(before, patch) == after
 
 
-def test_patches_turn_the_quorum_guard_off_and_on_and_raise_the_resource_version(api_context: Any) -> None:
+def test_patches_turn_the_quorum_guard_off_and_on_and_raise_the_resource_version(api_context):
     off = {
         "spec": {"unsupportedConfigOverrides": {"useUnsupportedUnsafeNonHANonProductionUnstableEtcd": True}}
     }
@@ -89,13 +87,13 @@ def test_patches_turn_the_quorum_guard_off_and_on_and_raise_the_resource_version
     assert second["metadata"]["generation"] == 3
 
 
-def test_patch_that_changes_nothing_keeps_the_resource_version(api_context: Any) -> None:
+def test_patch_that_changes_nothing_keeps_the_resource_version(api_context):
     before = writes.get_object(api_context, ETCDS, "cluster")["metadata"]
     after = patch_object(api_context, ETCDS, "cluster", {"spec": {"forceRedeploymentReason": ""}})["metadata"]
     assert before == after
 
 
-def test_dry_run_changes_nothing(api_context: Any) -> None:
+def test_dry_run_changes_nothing(api_context):
     response = patch_object(
         api_context, ETCDS, "cluster", {"spec": {"forceRedeploymentReason": "x"}}, dry=True
     )
@@ -159,8 +157,8 @@ def test_dry_run_changes_nothing(api_context: Any) -> None:
     ],
 )
 def test_invalid_update_is_rejected_with_the_matching_http_status(
-    api_context: Any, resource: Any, name: str, body: Any, media: str, code: int, message: str
-) -> None:
+    api_context, resource, name, body, media, code, message
+):
     with pytest.raises(LabApiError, match=message) as caught:
         patch_object(api_context, resource, name, body, media=media)
     assert caught.value.code == code
@@ -176,15 +174,13 @@ def test_invalid_update_is_rejected_with_the_matching_http_status(
         ("text", 400, "unrecognized"),
     ],
 )
-def test_invalid_machine_is_rejected_with_the_matching_http_status(
-    api_context: Any, body: Any, code: int, message: str
-) -> None:
+def test_invalid_machine_is_rejected_with_the_matching_http_status(api_context, body, code, message):
     with pytest.raises(LabApiError, match=message) as caught:
         writes.create_object(api_context, MACHINES, body, dry_run=False)
     assert caught.value.code == code
 
 
-def test_machine_cannot_be_created_twice_and_its_finalizer_delays_deletion(api_context: Any) -> None:
+def test_machine_cannot_be_created_twice_and_its_finalizer_delays_deletion(api_context):
     created = writes.create_object(
         api_context, MACHINES, make_machine() | {"status": {"phase": "Running"}}, dry_run=False
     )
@@ -197,7 +193,7 @@ def test_machine_cannot_be_created_twice_and_its_finalizer_delays_deletion(api_c
     assert api_context.store.list_names(MACHINES.name) == ("lab-master-3",)
 
 
-def test_secret_is_deleted_immediately_unless_the_uid_precondition_fails(api_context: Any) -> None:
+def test_secret_is_deleted_immediately_unless_the_uid_precondition_fails(api_context):
     with pytest.raises(LabApiError, match="Precondition failed") as caught:
         writes.delete_object(
             api_context, SECRETS, "etcd-peer-masternode1", {"preconditions": {"uid": "x"}}, dry_run=False
@@ -211,7 +207,7 @@ def test_secret_is_deleted_immediately_unless_the_uid_precondition_fails(api_con
         writes.delete_object(api_context, SECRETS, "etcd-peer-masternode1", None, dry_run=False)
 
 
-def test_node_update_stores_user_taints_but_drops_the_unreachable_taint(api_context: Any) -> None:
+def test_node_update_stores_user_taints_but_drops_the_unreachable_taint(api_context):
     user_taints = [{"key": "mine", "effect": "NoSchedule"}]
     all_taints = [*user_taints, {"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]
     patch_object(api_context, NODES, "masternode1", {"spec": {"unschedulable": True, "taints": all_taints}})
@@ -221,7 +217,7 @@ def test_node_update_stores_user_taints_but_drops_the_unreachable_taint(api_cont
     }
 
 
-def test_csr_can_be_approved_only_through_the_approval_subresource(api_context: Any) -> None:
+def test_csr_can_be_approved_only_through_the_approval_subresource(api_context):
     approved = {"type": "Approved", "status": "True", "reason": "seen", "message": ""}
     csr = writes.get_object(api_context, CSRS, "csr-1")
     csr["status"] = {"conditions": [approved], "certificate": "forged"}

@@ -78,7 +78,7 @@ def shop() -> DeletedShop:
 
 
 @pytest.mark.parametrize("kind", [kind.kind for kind in SAMPLE_KINDS if kind.kind != "Namespace"])
-def test_created_object_is_stored_under_its_old_key_with_a_new_uid(shop: DeletedShop, kind: str) -> None:
+def test_created_object_is_stored_under_its_old_key_with_a_new_uid(shop, kind):
     original, created = shop.get_original(kind), shop.create(kind)
     assert shop.list_objects(kind) == [created]
     (key,) = (key for key, body in shop.backup.items() if body is original)
@@ -90,12 +90,12 @@ def test_created_object_is_stored_under_its_old_key_with_a_new_uid(shop: Deleted
     assert [entry["manager"] for entry in stored["metadata"]["managedFields"]] == ["etcdtui"]
 
 
-def test_status_of_a_created_object_is_dropped(shop: DeletedShop) -> None:
+def test_status_of_a_created_object_is_dropped(shop):
     assert shop.create("Deployment")["status"] == {}
     assert shop.create("Pod")["status"] == {"phase": "Pending"}
 
 
-def test_dry_runs_store_nothing(shop: DeletedShop) -> None:
+def test_dry_runs_store_nothing(shop):
     shop.create("Secret")
     values = dict(shop.etcd.values)
     assert "resourceVersion" not in shop.create("Service", dry_run=True)["metadata"]
@@ -105,7 +105,7 @@ def test_dry_runs_store_nothing(shop: DeletedShop) -> None:
 
 
 @pytest.mark.parametrize("dry_run", [False, True])
-def test_creation_in_a_missing_namespace_or_of_a_taken_name_is_refused(dry_run: bool) -> None:
+def test_creation_in_a_missing_namespace_or_of_a_taken_name_is_refused(dry_run):
     shop = DeletedShop()
     shop.assert_refused(lambda: shop.create("Secret", dry_run=dry_run), 404, "NotFound")
     for kind in ("Namespace", "Secret"):
@@ -114,7 +114,7 @@ def test_creation_in_a_missing_namespace_or_of_a_taken_name_is_refused(dry_run: 
     shop.assert_refused(lambda: shop.create("Namespace", dry_run=dry_run), 409, "AlreadyExists")
 
 
-def test_creation_that_loses_a_race_does_not_overwrite_the_winner(shop: DeletedShop) -> None:
+def test_creation_that_loses_a_race_does_not_overwrite_the_winner(shop):
     shop.etcd.before_write = lambda: shop.create("ConfigMap", {"data": {"winner": "yes"}})
     with pytest.raises(LabApiError, match="already exists"):
         shop.create("ConfigMap")
@@ -158,18 +158,16 @@ def test_creation_that_loses_a_race_does_not_overwrite_the_winner(shop: DeletedS
         ("Namespace", {"metadata": {"name": "other"}}, 405, "MethodNotAllowed"),
     ],
 )
-def test_invalid_or_unsupported_object_is_refused(
-    shop: DeletedShop, kind: str, changes: Document, code: int, reason: str
-) -> None:
+def test_invalid_or_unsupported_object_is_refused(shop, kind, changes, code, reason):
     shop.assert_refused(lambda: shop.create(kind, changes), code, reason)
 
 
-def test_error_of_a_full_database_reaches_the_client(shop: DeletedShop) -> None:
+def test_error_of_a_full_database_reaches_the_client(shop):
     shop.etcd.write_error = NO_SPACE
     assert shop.assert_refused(lambda: shop.create("Secret"), 500, "InternalError").message == NO_SPACE
 
 
-def test_patch_restores_field_managers_and_owners(shop: DeletedShop) -> None:
+def test_patch_restores_field_managers_and_owners(shop):
     created = shop.create("Secret")["metadata"]
     restored = {
         "managedFields": shop.get_original("Secret")["metadata"]["managedFields"],
@@ -181,7 +179,7 @@ def test_patch_restores_field_managers_and_owners(shop: DeletedShop) -> None:
     assert shop.list_objects("Secret") == [patched]
 
 
-def test_patch_with_invalid_field_managers_changes_nothing(shop: DeletedShop) -> None:
+def test_patch_with_invalid_field_managers_changes_nothing(shop):
     created = shop.create("Secret")
     assert shop.patch("Secret", {"metadata": {"managedFields": [{"manager": "helm"}]}}) == created
 
@@ -197,13 +195,13 @@ def test_patch_with_invalid_field_managers_changes_nothing(shop: DeletedShop) ->
         ([], 400, "BadRequest"),
     ],
 )
-def test_stale_or_unsupported_patch_is_refused(shop: DeletedShop, patch: Any, code: int, reason: str) -> None:
+def test_stale_or_unsupported_patch_is_refused(shop, patch, code, reason):
     shop.assert_refused(lambda: shop.patch("Deployment", patch), 404, "NotFound")
     shop.create("Deployment")
     shop.assert_refused(lambda: shop.patch("Deployment", patch), code, reason)
 
 
-def test_patch_keeps_a_concurrent_write_of_the_controller(shop: DeletedShop) -> None:
+def test_patch_keeps_a_concurrent_write_of_the_controller(shop):
     shop.create("Deployment")
     shop.etcd.before_write = shop.run_controller
     patched = shop.patch("Deployment", {"metadata": {"ownerReferences": [OWNER]}})
@@ -220,18 +218,18 @@ def test_patch_keeps_a_concurrent_write_of_the_controller(shop: DeletedShop) -> 
         "/apis/apps/v1/deployments",
     ],
 )
-def test_other_namespaces_and_kinds_are_not_samples(path: str) -> None:
+def test_other_namespaces_and_kinds_are_not_samples(path):
     assert samples.parse_sample_path(path) is None
 
 
-def test_config_map_of_the_shop_is_served_with_its_stored_data() -> None:
+def test_config_map_of_the_shop_is_served_with_its_stored_data():
     key, value = next(
         entry for entry in generate_entries(99) if f"configmaps/{NAMESPACE_TO_DELETE}" in entry[0]
     )
     assert configmaps.build_configmap(key.encode(), value, 7)["data"] == decode_object(value)["data"]
 
 
-def test_controller_creates_the_old_replica_set_and_new_pods_once(shop: DeletedShop) -> None:
+def test_controller_creates_the_old_replica_set_and_new_pods_once(shop):
     deployment = shop.create("Deployment")
     shop.run_controller()
     (replica_set,) = (body["metadata"] for body in shop.list_objects("ReplicaSet"))
@@ -245,7 +243,7 @@ def test_controller_creates_the_old_replica_set_and_new_pods_once(shop: DeletedS
     assert shop.etcd.revision == revision
 
 
-def test_controller_adopts_a_replica_set_that_was_recovered_first(shop: DeletedShop) -> None:
+def test_controller_adopts_a_replica_set_that_was_recovered_first(shop):
     shop.create("ReplicaSet", {"metadata": {"ownerReferences": None}})
     deployment = shop.create("Deployment")
     shop.run_controller()
@@ -254,14 +252,14 @@ def test_controller_adopts_a_replica_set_that_was_recovered_first(shop: DeletedS
     assert len(shop.list_objects("Pod")) == 3
 
 
-def test_controller_does_not_adopt_a_replica_set_that_has_another_owner(shop: DeletedShop) -> None:
+def test_controller_does_not_adopt_a_replica_set_that_has_another_owner(shop):
     owners = shop.create("ReplicaSet")["metadata"]["ownerReferences"]
     shop.create("Deployment")
     shop.run_controller()
     assert [body["metadata"]["ownerReferences"] for body in shop.list_objects("ReplicaSet")] == [owners]
 
 
-def test_controller_continues_once_etcd_accepts_writes_again(shop: DeletedShop) -> None:
+def test_controller_continues_once_etcd_accepts_writes_again(shop):
     shop.create("Deployment")
     shop.etcd.write_error = NO_SPACE
     shop.run_controller()
@@ -271,7 +269,7 @@ def test_controller_continues_once_etcd_accepts_writes_again(shop: DeletedShop) 
     assert len(shop.list_objects("Pod")) == 3
 
 
-def test_namespace_counts_as_recovered_only_when_all_lasting_objects_are_back_unchanged() -> None:
+def test_namespace_counts_as_recovered_only_when_all_lasting_objects_are_back_unchanged():
     shop = DeletedShop()
     assert shop.list_lost_kinds() == {kind.kind for kind in SAMPLE_KINDS}
     for kind in ("Namespace", "Secret", "ConfigMap", "Service", "Deployment"):

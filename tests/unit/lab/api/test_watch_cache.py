@@ -50,7 +50,7 @@ def list_events_since(watch_cache: WatchCache, revision: int) -> list[tuple[str,
         ("/api/v1/namespaces/openshift-etcd/pods", None),
     ],
 )
-def test_request_path_is_parsed_into_a_configmap_query(path: str, expected: ConfigMapQuery | None) -> None:
+def test_request_path_is_parsed_into_a_configmap_query(path, expected):
     assert configmaps.parse_configmap_path(path) == expected
 
 
@@ -65,11 +65,11 @@ def test_request_path_is_parsed_into_a_configmap_query(path: str, expected: Conf
         (b"shop/one", False),
     ],
 )
-def test_only_well_formed_configmap_keys_are_recognized(key: bytes, expected: bool) -> None:
+def test_only_well_formed_configmap_keys_are_recognized(key, expected):
     assert configmaps.is_configmap_key(key) is expected
 
 
-def test_configmap_is_built_with_the_revision_and_a_hash_of_the_value() -> None:
+def test_configmap_is_built_with_the_revision_and_a_hash_of_the_value():
     assert configmaps.build_configmap(FIRST_KEY, b"value", 7) == {
         "metadata": {"name": "one", "namespace": "shop", "resourceVersion": "7"},
         "data": {"sha256": hashlib.sha256(b"value").hexdigest()},
@@ -80,7 +80,7 @@ def encode_watch_line(**result: Any) -> bytes:
     return json.dumps({"result": {"header": {"revision": "9"}, **result}}).encode()
 
 
-def test_etcd_watch_responses_are_parsed_into_changes_or_errors() -> None:
+def test_etcd_watch_responses_are_parsed_into_changes_or_errors():
     key, value = base64.b64encode(FIRST_KEY).decode(), base64.b64encode(b"v").decode()
     put = {"kv": {"key": key, "value": value, "mod_revision": "8", "create_revision": "3"}}
     deletion = {"type": "DELETE", "kv": {"key": key, "mod_revision": "9"}}
@@ -101,7 +101,7 @@ def test_etcd_watch_responses_are_parsed_into_changes_or_errors() -> None:
             etcd_watch.parse_events(malformed)
 
 
-def test_cache_delivers_events_in_order_and_lists_the_resulting_objects() -> None:
+def test_cache_delivers_events_in_order_and_lists_the_resulting_objects():
     watch_cache = make_cache()
     watch_cache.apply_changes(
         [
@@ -125,14 +125,14 @@ def test_cache_delivers_events_in_order_and_lists_the_resulting_objects() -> Non
     assert ([item["metadata"]["resourceVersion"] for item in objects], revision) == (["12"], 14)
 
 
-def test_resource_version_older_than_the_cache_is_expired() -> None:
+def test_resource_version_older_than_the_cache_is_expired():
     with pytest.raises(LabApiError) as caught:
         make_cache(revision=10).wait_for_events(9, 0)
     assert (caught.value.code, caught.value.reason) == (HTTPStatus.GONE, "Expired")
     assert caught.value.message == "too old resource version: 9 (10)"
 
 
-def test_resource_version_expires_only_when_its_events_are_evicted() -> None:
+def test_resource_version_expires_only_when_its_events_are_evicted():
     watch_cache = make_cache(max_events=2)
     watch_cache.apply_changes([KeyChange(SECOND_KEY, b"", revision) for revision in (11, 12, 13)])
     assert [revision for _, _, revision in list_events_since(watch_cache, 11)] == [12, 13]
@@ -140,7 +140,7 @@ def test_resource_version_expires_only_when_its_events_are_evicted() -> None:
         watch_cache.wait_for_events(10, 0)
 
 
-def test_watch_from_a_future_revision_gets_only_later_events() -> None:
+def test_watch_from_a_future_revision_gets_only_later_events():
     watch_cache = make_cache()
     watch_cache.apply_changes([KeyChange(SECOND_KEY, b"", 11)])
     assert list_events_since(watch_cache, 12) == []
@@ -148,7 +148,7 @@ def test_watch_from_a_future_revision_gets_only_later_events() -> None:
     assert list_events_since(watch_cache, 12) == [("ADDED", "y", 13)]
 
 
-def test_waiting_watcher_wakes_up_on_a_new_event_or_when_the_cache_closes() -> None:
+def test_waiting_watcher_wakes_up_on_a_new_event_or_when_the_cache_closes():
     watch_cache = make_cache()
     threading.Timer(0.05, watch_cache.apply_changes, ([KeyChange(SECOND_KEY, b"", 11)],)).start()
     assert len(watch_cache.wait_for_events(10, 30)) == 1
@@ -182,9 +182,7 @@ class FakeMemberMonitor:
             yield None
 
 
-def test_cache_resumes_on_another_member_when_the_watched_member_freezes(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_cache_resumes_on_another_member_when_the_watched_member_freezes(monkeypatch):
     members = FakeMemberMonitor(monkeypatch, etcd_watch.WatchEvents((KeyChange(SECOND_KEY, b"", 12),)))
     watch_cache = members.updater.wait_for_cache(5)
     assert len(watch_cache.wait_for_events(10, 5)) == 1
@@ -197,9 +195,7 @@ def test_cache_resumes_on_another_member_when_the_watched_member_freezes(
     assert watch_cache.is_closed
 
 
-def test_compaction_in_etcd_makes_the_cache_relist_and_expire_old_watches(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_compaction_in_etcd_makes_the_cache_relist_and_expire_old_watches(monkeypatch):
     members = FakeMemberMonitor(monkeypatch, etcd_watch.WatchEvents((), "compacted at revision 15"))
     poll_until(lambda: members.list_count == 2)
     watch_cache = members.updater.wait_for_cache(5)
@@ -215,13 +211,13 @@ def collect_watch_events(watch_cache: WatchCache, **query: str) -> list[Any]:
     return list(watches.start_watch(watch_cache, query, lambda item: True))
 
 
-def test_watch_ends_when_its_cache_closes() -> None:
+def test_watch_ends_when_its_cache_closes():
     watch_cache = make_cache()
     threading.Timer(0.05, watch_cache.close).start()
     assert [event for event in collect_watch_events(watch_cache, resourceVersion="10") if event] == []
 
 
-def test_watch_from_an_expired_version_gets_an_error_event() -> None:
+def test_watch_from_an_expired_version_gets_an_error_event():
     (error,) = collect_watch_events(make_cache(), resourceVersion="3")
     assert error["type"] == "ERROR"
     assert error["object"] == {
@@ -236,7 +232,7 @@ def test_watch_from_an_expired_version_gets_an_error_event() -> None:
 
 
 @pytest.mark.parametrize("since", ["", "0"])
-def test_watch_without_a_resource_version_starts_with_the_existing_objects(since: str) -> None:
+def test_watch_without_a_resource_version_starts_with_the_existing_objects(since):
     first = next(watches.start_watch(make_cache(), {"resourceVersion": since}, lambda item: True))
     assert first is not None and (first["type"], first["object"]["kind"]) == ("ADDED", "ConfigMap")
 
@@ -249,9 +245,7 @@ def test_watch_without_a_resource_version_starts_with_the_existing_objects(since
         ({"sendInitialEvents": "true"}, "Invalid"),
     ],
 )
-def test_invalid_watch_parameters_are_rejected_before_the_watch_starts(
-    query: dict[str, str], reason: str
-) -> None:
+def test_invalid_watch_parameters_are_rejected_before_the_watch_starts(query, reason):
     with pytest.raises(LabApiError) as caught:
         watches.start_watch(make_cache(), query, lambda item: True)
     assert caught.value.reason == reason
@@ -262,14 +256,12 @@ def test_invalid_watch_parameters_are_rejected_before_the_watch_starts(
     [({}, False), ({"watch": "0"}, False), ({"watch": "False"}, False), ({"watch": "1"}, True),
      ({"watch": "true"}, True), ({"watch": ""}, True)],
 )  # fmt: skip
-def test_watch_query_parameter_decides_whether_a_request_is_a_watch(
-    query: dict[str, str], expected: bool
-) -> None:
+def test_watch_query_parameter_decides_whether_a_request_is_a_watch(query, expected):
     assert watches.is_watch_request(query) is expected
 
 
-def test_watch_over_the_limit_is_rejected_until_a_slot_is_free() -> None:
-    server: Any = watches.WatchManager(SimpleNamespace())  # type: ignore[arg-type]
+def test_watch_over_the_limit_is_rejected_until_a_slot_is_free():
+    server: Any = watches.WatchManager(SimpleNamespace())
     with contextlib.ExitStack() as held:
         for _ in range(watches.MAX_WATCHES):
             held.enter_context(server.reserve_slot())
@@ -281,8 +273,8 @@ def test_watch_over_the_limit_is_rejected_until_a_slot_is_free() -> None:
         pass
 
 
-def test_request_before_the_cache_is_ready_fails_with_a_too_many_requests_error() -> None:
-    server: Any = watches.WatchManager(SimpleNamespace())  # type: ignore[arg-type]
+def test_request_before_the_cache_is_ready_fails_with_a_too_many_requests_error():
+    server: Any = watches.WatchManager(SimpleNamespace())
     with pytest.raises(LabApiError) as caught:
         server.get_cache()
     assert caught.value.reason == "TooManyRequests"

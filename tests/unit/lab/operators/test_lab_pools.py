@@ -41,7 +41,7 @@ class FakeLab:
         return [{**node, "status": ready} for node in self.store.list(NODES)]
 
     def list_pools(self) -> tuple[PoolFacts, ...]:
-        return parse_pools(machine_config_pools.list_pools(self))  # type: ignore[arg-type]
+        return parse_pools(machine_config_pools.list_pools(self))
 
     def get_node_state(self, name: str) -> tuple[bool, NodeUpdate]:
         return next((n.cordoned, n.update) for n in parse_nodes(self.list_nodes()) if n.name == name)
@@ -54,12 +54,12 @@ def lab(monkeypatch: pytest.MonkeyPatch) -> FakeLab:
     return fake_lab
 
 
-def test_new_pool_is_up_to_date_and_no_node_is_cordoned(lab: FakeLab) -> None:
+def test_new_pool_is_up_to_date_and_no_node_is_cordoned(lab):
     assert lab.list_pools() == (PoolFacts("master", 3, 3),)
     assert {lab.get_node_state(name) for name in NAMES} == {(False, NodeUpdate.NONE)}
 
 
-def test_pool_reports_updating_while_a_node_is_cordoned(lab: FakeLab) -> None:
+def test_pool_reports_updating_while_a_node_is_cordoned(lab):
     lab.run_action("cordon", "masternode2")
     assert lab.list_pools() == (PoolFacts("master", 3, 3, updating=True),)
     assert lab.get_node_state("masternode2") == (True, NodeUpdate.NONE)
@@ -67,7 +67,7 @@ def test_pool_reports_updating_while_a_node_is_cordoned(lab: FakeLab) -> None:
     assert lab.list_pools() == (PoolFacts("master", 3, 3),) and not lab.get_node_state("masternode2")[0]
 
 
-def test_pool_rollout_cordons_a_node_until_the_update_finishes(lab: FakeLab) -> None:
+def test_pool_rollout_cordons_a_node_until_the_update_finishes(lab):
     lab.run_action("pool-rollout", "masternode2")
     assert lab.list_pools() == (PoolFacts("master", 3, 0, updating=True),)
     assert lab.get_node_state("masternode2") == (True, NodeUpdate.RUNNING)
@@ -79,7 +79,7 @@ def test_pool_rollout_cordons_a_node_until_the_update_finishes(lab: FakeLab) -> 
     assert lab.get_node_state("masternode2") == (False, NodeUpdate.NONE)
 
 
-def test_arbiter_node_has_its_own_pool(lab: FakeLab) -> None:
+def test_arbiter_node_has_its_own_pool(lab):
     lab.run_action("arbiter", "masternode3")
     assert lab.list_pools() == (PoolFacts("arbiter", 1, 1), PoolFacts("master", 2, 2))
     assert lab.get_node_state("masternode3") == (False, NodeUpdate.NONE)
@@ -88,16 +88,16 @@ def test_arbiter_node_has_its_own_pool(lab: FakeLab) -> None:
     assert lab.list_pools() == (PoolFacts("arbiter", 1, 1), PoolFacts("master", 2, 2))
 
 
-def test_cordoning_an_unknown_node_is_refused(lab: FakeLab) -> None:
+def test_cordoning_an_unknown_node_is_refused(lab):
     with pytest.raises(NotAllowed, match="no node masternode9"):
         lab.run_action("cordon", "masternode9")
 
 
-def test_pool_is_updating_while_its_status_lags_behind_a_new_configuration(lab: FakeLab) -> None:
+def test_pool_is_updating_while_its_status_lags_behind_a_new_configuration(lab):
     def parse_pool_with(configuration: str) -> PoolFacts:
         (document,) = (
             item for item in machine_config_pools.list_pools(lab) if item["metadata"]["name"] == "master"
-        )  # type: ignore[arg-type]
+        )
         (facts,) = parse_pools(
             [{**document, "status": {**document["status"], "configuration": {"name": configuration}}}]
         )

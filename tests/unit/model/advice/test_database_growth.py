@@ -33,7 +33,7 @@ QUOTA = 8 * 1024 * MIB
         ((300,), 0),
     ],
 )
-def test_growth_rate_is_measured_since_the_database_last_shrank(sizes: tuple[int, ...], per_day: int) -> None:
+def test_growth_rate_is_measured_since_the_database_last_shrank(sizes, per_day):
     points = tuple((NOW - SECONDS_PER_DAY * (len(sizes) - 1 - n), size * MIB) for n, size in enumerate(sizes))
     growth = DatabaseGrowth(points, QUOTA)
     assert growth.bytes_per_day == pytest.approx(per_day * MIB)
@@ -60,7 +60,7 @@ def make_growing_cluster(current_mib: int) -> ClusterView:
     )
 
 
-def test_fast_growth_is_reported_days_before_the_quota_is_reached() -> None:
+def test_fast_growth_is_reported_days_before_the_quota_is_reached():
     view = make_growing_cluster(5000)
     assert len(estimate_growth(view, 5000 * MIB, QUOTA).points) == 8
     finding = next(
@@ -77,7 +77,7 @@ def test_fast_growth_is_reported_days_before_the_quota_is_reached() -> None:
     ]
 
 
-def test_quota_is_taken_from_the_metrics_when_the_status_has_none() -> None:
+def test_quota_is_taken_from_the_metrics_when_the_status_has_none():
     """Only etcd 3.6 and newer have it in the status."""
     view = make_growing_cluster(5000)
     older = []

@@ -123,7 +123,7 @@ def get_blocker_text(verdict: MaintenanceVerdict) -> str:
 
 
 class TestTakeDownCheck:
-    def test_follower_of_a_healthy_cluster_can_go_down_and_every_check_is_listed(self) -> None:
+    def test_follower_of_a_healthy_cluster_can_go_down_and_every_check_is_listed(self):
         verdict = check_take_down(make_maintenance_ready_view(), NODE2_ID)
         assert verdict.allowed and verdict.message == "masternode2 can go down now."
         assert {reason.weight for reason in verdict.reasons} == {Weight.OK}
@@ -140,18 +140,18 @@ class TestTakeDownCheck:
         ):
             assert expected in text
 
-    def test_leader_can_go_down_with_advice_to_move_the_leadership_first(self) -> None:
+    def test_leader_can_go_down_with_advice_to_move_the_leadership_first(self):
         verdict = check_take_down(make_maintenance_ready_view(), NODE1_ID)
         assert verdict.allowed
         assert verdict.message.startswith("masternode1 can go down now. Note: masternode1 is the leader")
         assert "Move leadership to masternode2 first" in verdict.message
 
-    def test_unknown_member_id_is_refused(self) -> None:
+    def test_unknown_member_id_is_refused(self):
         verdict = check_take_down(make_maintenance_ready_view(), 0xBEEF)
         assert verdict.message.startswith("Do not take beef down:") and not verdict.allowed
 
     @pytest.mark.parametrize("fault", [Fault.REFUSED, Fault.SILENT, Fault.UNREACHABLE])
-    def test_no_member_can_go_down_while_a_member_is_already_down(self, fault: Fault) -> None:
+    def test_no_member_can_go_down_while_a_member_is_already_down(self, fault):
         view = with_endpoint(2, make_down_endpoint(2, fault))
         verdict = check_take_down(view, NODE2_ID)
         assert not verdict.allowed and "Take no other node down until it is healthy" in verdict.message
@@ -165,7 +165,7 @@ class TestTakeDownCheck:
             0xA2,
         )
 
-    def test_only_member_of_a_cluster_cannot_go_down(self) -> None:
+    def test_only_member_of_a_cluster_cannot_go_down(self):
         view = make_maintenance_ready_view(
             members=Reading(MemberList(0xC1, (make_member(1),), NODE1_ID), NOW - 1),
             endpoints=(make_endpoint(1),),
@@ -234,9 +234,7 @@ class TestTakeDownCheck:
             ),
         ],
     )
-    def test_rollouts_unready_nodes_jobs_and_missing_backups_block_maintenance(
-        self, changes: dict[str, object], expected: str
-    ) -> None:
+    def test_rollouts_unready_nodes_jobs_and_missing_backups_block_maintenance(self, changes, expected):
         verdict = check_take_down(make_maintenance_ready_view(**changes), NODE2_ID)
         assert expected in get_blocker_text(verdict)
         assert verdict.message.startswith("Do not take masternode2 down: ")
@@ -263,10 +261,10 @@ class TestTakeDownCheck:
             ),
         ],
     )
-    def test_problem_on_another_member_blocks_maintenance(self, changed: EndpointView, expected: str) -> None:
+    def test_problem_on_another_member_blocks_maintenance(self, changed, expected):
         assert expected in get_blocker_text(check_take_down(with_endpoint(3, changed), NODE2_ID))
 
-    def test_problems_on_the_target_member_are_only_warnings(self) -> None:
+    def test_problems_on_the_target_member_are_only_warnings(self):
         view = make_maintenance_ready_view(
             api=make_api_with_operators(
                 nodes=make_nodes(2), pods=make_pods(2), operators=make_operators("dns")
@@ -278,22 +276,21 @@ class TestTakeDownCheck:
         assert "node masternode2 is not Ready already" in warning and "3/4 ready already" in warning
         assert "dns" in warning and "(2 more reasons.)" in verdict.message
 
-    def test_maintenance_is_allowed_with_a_warning_when_no_api_is_configured(self) -> None:
+    def test_maintenance_is_allowed_with_a_warning_when_no_api_is_configured(self):
         verdict = check_take_down(make_maintenance_ready_view(api=Reading(), api_configured=False), NODE2_ID)
         assert verdict.allowed and "Note: rollouts and nodes" in verdict.message
 
-    def test_slow_remaining_member_is_only_a_warning(self) -> None:
+    def test_slow_remaining_member_is_only_a_warning(self):
         slow = make_endpoint(3, serializable=LatencySeries((0.3,) * 10))
         verdict = check_take_down(with_endpoint(3, slow), NODE2_ID)
         assert verdict.allowed and "masternode3 is slow" in verdict.message
 
-    def test_learner_can_go_down_and_only_causes_a_warning_when_another_member_is_to_go_down(self) -> None:
+    def test_learner_can_go_down_and_only_causes_a_warning_when_another_member_is_to_go_down(self):
         listed = MemberList(
             0xC1, (*(make_member(n) for n in (1, 2, 3)), make_member(4, learner=True)), NODE1_ID
         )
         ready = make_api_with_operators(
-            nodes=(*make_nodes(), NodeFacts("masternode4", "", True)),
-            pods=(*make_pods(), make_pod(4)),
+            nodes=(*make_nodes(), NodeFacts("masternode4", "", True)), pods=(*make_pods(), make_pod(4))
         )
         fourth = make_endpoint(4, status=Reading(make_member_status(4, learner=True), NOW - 0.5))
         view = make_maintenance_ready_view(
@@ -307,7 +304,7 @@ class TestTakeDownCheck:
         other = check_take_down(view, NODE2_ID)
         assert other.allowed and "masternode4 is a learner" in other.message
 
-    def test_learner_next_to_a_single_voter_can_go_down_but_the_voter_cannot(self) -> None:
+    def test_learner_next_to_a_single_voter_can_go_down_but_the_voter_cannot(self):
         """After a restore the others come back as learners."""
         listed = MemberList(0xC1, (make_member(1), make_member(2, learner=True)), NODE1_ID)
         second = make_endpoint(2, status=Reading(make_member_status(2, learner=True), NOW - 0.5))
@@ -319,7 +316,7 @@ class TestTakeDownCheck:
         )
         assert "is the only member" in get_blocker_text(check_take_down(view, NODE1_ID))
 
-    def test_unreachable_host_gives_a_warning_that_a_backup_may_be_running(self) -> None:
+    def test_unreachable_host_gives_a_warning_that_a_backup_may_be_running(self):
         verdict = check_take_down(
             make_maintenance_ready_view(hosts=make_hosts(make_host_view(3, facts=Reading()))), NODE2_ID
         )
@@ -328,7 +325,7 @@ class TestTakeDownCheck:
         )
         assert not any("No backup is running" in message for message in verdict.get_messages(Weight.OK))
 
-    def test_backup_dated_in_the_future_does_not_satisfy_the_backup_requirement(self) -> None:
+    def test_backup_dated_in_the_future_does_not_satisfy_the_backup_requirement(self):
         assert "dated in the future" in get_blocker_text(
             check_take_down(
                 make_maintenance_ready_view(locations=(make_location_view(make_verified_copy(-48)),)),
@@ -343,7 +340,7 @@ class TestTakeDownCheck:
         )
         assert "30 h old (here), but the limit is 24 h" in get_blocker_text(both)
 
-    def test_forced_backup_does_not_satisfy_the_backup_requirement(self) -> None:
+    def test_forced_backup_does_not_satisfy_the_backup_requirement(self):
         clean = make_verified_copy()
         names = ((f.name, f.name.replace(".", "__POSSIBLY_DIRTY__.", 1)) for f in clean.file_set.files)
         files = [ListedFile("here", "/b", new, 512 + 32, NOW) for _, new in names]
@@ -361,7 +358,7 @@ class TestTakeDownCheck:
             check_take_down(make_maintenance_ready_view(locations=(make_location_view(dirty),)), NODE2_ID)
         )
 
-    def test_older_backup_satisfies_the_backup_requirement_when_the_age_limit_is_raised(self) -> None:
+    def test_older_backup_satisfies_the_backup_requirement_when_the_age_limit_is_raised(self):
         assert check_take_down(
             make_maintenance_ready_view(
                 locations=(make_location_view(make_verified_copy(30)),), max_backup_age=48 * 3600.0
@@ -372,12 +369,12 @@ class TestTakeDownCheck:
 
 def change_node(number: int, **changes: object) -> dict[str, object]:
     """Return the API facts with one node changed."""
-    changed_node = replace(make_nodes()[number - 1], **changes)  # type: ignore[arg-type]
+    changed_node = replace(make_nodes()[number - 1], **changes)
     return {"nodes": tuple(changed_node if n.name == changed_node.name else n for n in make_nodes())}
 
 
 def make_pool(updated: int = 3, **changes: object) -> PoolFacts:
-    return replace(PoolFacts("master", 3, updated), **changes)  # type: ignore[arg-type]
+    return replace(PoolFacts("master", 3, updated), **changes)
 
 
 class TestCordonedAndUpdatingNodes:
@@ -401,9 +398,7 @@ class TestCordonedAndUpdatingNodes:
             (change_node(2, cordoned=True) | {"pools": (make_pool(0),)}, "Uncordon masternode2, then wait"),
         ],
     )
-    def test_other_node_being_cordoned_updated_or_deleted_blocks_maintenance(
-        self, facts: dict[str, object], expected: str
-    ) -> None:
+    def test_other_node_being_cordoned_updated_or_deleted_blocks_maintenance(self, facts, expected):
         verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(**facts)), NODE2_ID)
         assert verdict.get_messages(Weight.BLOCKER) == (
             next(message for message in verdict.get_messages(Weight.BLOCKER) if expected in message),
@@ -435,16 +430,14 @@ class TestCordonedAndUpdatingNodes:
             ({"updating": True}, "OpenShift is being updated to 4.16.3"),
         ],
     )
-    def test_cordon_or_update_of_the_target_node_is_at_most_a_warning(
-        self, facts: dict[str, object], warning: str
-    ) -> None:
+    def test_cordon_or_update_of_the_target_node_is_at_most_a_warning(self, facts, warning):
         verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(**facts)), NODE2_ID)
         assert verdict.allowed, verdict.message
         assert warning in " ".join(verdict.get_messages(Weight.WARNING)) and bool(warning) == (
             "Note: " in verdict.message
         )
 
-    def test_only_the_cordoned_node_can_go_down(self) -> None:
+    def test_only_the_cordoned_node_can_go_down(self):
         verdict = check_take_down_any(
             make_maintenance_ready_view(api=make_api_with_operators(**change_node(3, cordoned=True)))
         )
@@ -453,7 +446,7 @@ class TestCordonedAndUpdatingNodes:
             "Finish its maintenance, then run `oc adm uncordon masternode3`. The same applies to masternode2."
         )
 
-    def test_no_member_can_go_down_until_the_previous_node_is_uncordoned(self) -> None:
+    def test_no_member_can_go_down_until_the_previous_node_is_uncordoned(self):
         verdict = check_take_down_any(
             make_maintenance_ready_view(api=make_api_with_operators(**change_node(3, cordoned=True))),
             done=(NODE3_ID,),
@@ -463,7 +456,7 @@ class TestCordonedAndUpdatingNodes:
 
 
 class TestNextLeader:
-    def test_fastest_member_that_is_not_lagging_is_chosen_as_the_next_leader(self) -> None:
+    def test_fastest_member_that_is_not_lagging_is_chosen_as_the_next_leader(self):
         quick = make_endpoint(3, linearizable=LatencySeries((0.001,) * 10))
         candidate = choose_next_leader(with_endpoint(3, quick), NODE1_ID)
         assert candidate is not None and candidate.member.id == NODE3_ID
@@ -473,7 +466,7 @@ class TestNextLeader:
         )
         assert candidate is not None and candidate.member.id == NODE2_ID
 
-    def test_no_leader_is_chosen_when_no_other_member_is_healthy(self) -> None:
+    def test_no_leader_is_chosen_when_no_other_member_is_healthy(self):
         view = make_maintenance_ready_view(
             endpoints=(make_endpoint(1), make_down_endpoint(2), make_leaderless_endpoint(3))
         )
@@ -481,7 +474,7 @@ class TestNextLeader:
 
 
 class TestTakeDownAnyMember:
-    def test_maintenance_verdict_lists_the_members_that_can_go_down_with_the_leader_last(self) -> None:
+    def test_maintenance_verdict_lists_the_members_that_can_go_down_with_the_leader_last(self):
         verdict = check_take_down_any(make_maintenance_ready_view())
         assert verdict.allowed
         assert (
@@ -489,37 +482,37 @@ class TestTakeDownAnyMember:
             == "One member can go down now: masternode2 or masternode3; masternode1 last (leader)."
         )
 
-    def test_maintenance_verdict_names_the_members_that_must_stay_up(self) -> None:
+    def test_maintenance_verdict_names_the_members_that_must_stay_up(self):
         verdict = check_take_down_any(with_endpoint(3, make_lagging_endpoint(3, 5000)))
         assert verdict.allowed and verdict.message.startswith("One member can go down now: masternode3. ")
         assert "Do not take masternode1 down: masternode3" in verdict.message
         assert [reason.weight for reason in verdict.reasons] == [Weight.BLOCKER, Weight.BLOCKER, Weight.OK]
 
-    def test_maintenance_verdict_gives_the_reason_that_blocks_all_members(self) -> None:
+    def test_maintenance_verdict_gives_the_reason_that_blocks_all_members(self):
         verdict = check_take_down_any(make_maintenance_ready_view(locations=()))
         assert verdict.message.startswith(
             "No member can go down now: no verified backup is stored off the cluster"
         )
         assert not verdict.allowed
 
-    def test_maintenance_verdict_includes_a_warning_that_applies_to_all_members(self) -> None:
+    def test_maintenance_verdict_includes_a_warning_that_applies_to_all_members(self):
         verdict = check_take_down_any(make_maintenance_ready_view(api=Reading(), api_configured=False))
         assert verdict.allowed and "Note: rollouts and nodes" in verdict.message
         assert {reason.weight for reason in verdict.reasons} == {Weight.WARNING}
 
-    def test_maintenance_verdict_names_the_member_that_is_already_down(self) -> None:
+    def test_maintenance_verdict_names_the_member_that_is_already_down(self):
         verdict = check_take_down_any(with_member_down(3))
         assert not verdict.allowed
         assert verdict.message.startswith("No member can go down now: masternode3 is down")
 
-    def test_members_that_finished_maintenance_are_not_suggested_again(self) -> None:
+    def test_members_that_finished_maintenance_are_not_suggested_again(self):
         verdict = check_take_down_any(make_maintenance_ready_view(), done=(NODE2_ID,))
         assert "masternode2" not in verdict.message and "masternode3" in verdict.message
         assert not check_take_down_any(
             make_maintenance_ready_view(), done=(NODE1_ID, NODE2_ID, NODE3_ID)
         ).allowed
 
-    def test_no_member_can_go_down_before_any_data_has_arrived(self) -> None:
+    def test_no_member_can_go_down_before_any_data_has_arrived(self):
         assert not check_take_down_any(ClusterView("prod", NOW)).allowed
 
 
@@ -579,7 +572,7 @@ def make_locked_view(silent_seconds: float = 3.0, end_reason: str = "") -> Clust
     )
 
 
-def test_no_member_can_go_down_while_a_procedure_holds_the_lock() -> None:
+def test_no_member_can_go_down_while_a_procedure_holds_the_lock():
     verdict = check_take_down(make_locked_view(), 0xA1)
     assert not verdict.allowed
     assert (
@@ -589,7 +582,7 @@ def test_no_member_can_go_down_while_a_procedure_holds_the_lock() -> None:
 
 
 @pytest.mark.parametrize(("silent_seconds", "end_reason"), [(900.0, ""), (3.0, "it was stopped")])
-def test_interrupted_procedure_is_only_a_warning(silent_seconds: float, end_reason: str) -> None:
+def test_interrupted_procedure_is_only_a_warning(silent_seconds, end_reason):
     verdict = check_take_down(make_locked_view(silent_seconds, end_reason), 0xA1)
     assert verdict.allowed
     assert any(
@@ -598,7 +591,7 @@ def test_interrupted_procedure_is_only_a_warning(silent_seconds: float, end_reas
     )
 
 
-def test_node_without_an_etcd_member_is_only_a_warning() -> None:
+def test_node_without_an_etcd_member_is_only_a_warning():
     more = (*make_nodes(), NodeFacts("masternode4", "", True), NodeFacts("masternode5", "", True))
     verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(nodes=more)), 0xA1)
     assert verdict.allowed
@@ -615,8 +608,7 @@ def make_view_from_states(states: list[str], learners: int, stale: str) -> Clust
         "endpoints": tuple(MEMBER_STATES[state][0](n) for n, state in zip(numbers, states, strict=True)),
         "hosts": tuple(make_host_view(n) for n in numbers),
         "api": make_api_with_operators(
-            nodes=tuple(NodeFacts(name, "", True) for name in names),
-            pods=tuple(make_pod(n) for n in numbers),
+            nodes=tuple(NodeFacts(name, "", True) for name in names), pods=tuple(make_pod(n) for n in numbers)
         ),
         "locations": (make_location_view(make_verified_copy()),),
     }
@@ -637,9 +629,7 @@ def make_view_from_states(states: list[str], learners: int, stale: str) -> Clust
     st.sampled_from([*STALE_SOURCES, *[""] * 5]),
     st.data(),
 )
-def test_maintenance_is_allowed_only_if_the_other_members_surely_keep_quorum(
-    states: list[str], learners: int, stale: str, data: st.DataObject
-) -> None:
+def test_maintenance_is_allowed_only_if_the_other_members_surely_keep_quorum(states, learners, stale, data):
     learners = min(learners, len(states) - 1)
     target = data.draw(st.integers(0, len(states) - 1))
     view = make_view_from_states(states, learners, stale)
@@ -680,16 +670,16 @@ class FakeContextWithoutBackups(FakeContext):
         return replace(self.current_view, locations=(make_location_view(),))
 
 
-def test_backups_are_listed_again_before_a_member_may_go_down() -> None:
+def test_backups_are_listed_again_before_a_member_may_go_down():
     check = make_plan().steps[0].prechecks[0]
-    assert check(FakeContext(make_maintenance_ready_view(), FakeRunner())).allowed  # type: ignore[arg-type]
-    verdict = check(FakeContextWithoutBackups(make_maintenance_ready_view(), FakeRunner()))  # type: ignore[arg-type]
+    assert check(FakeContext(make_maintenance_ready_view(), FakeRunner())).allowed
+    verdict = check(FakeContextWithoutBackups(make_maintenance_ready_view(), FakeRunner()))
     assert not verdict.allowed and "no verified backup is stored off the cluster" in verdict.reason
     final_check = make_plan().steps[-1].prechecks[0]
     assert (
         "No member can go down now"
         in final_check(FakeContextWithoutBackups(make_maintenance_ready_view(), FakeRunner())).reason
-    )  # type: ignore[arg-type]
+    )
 
 
 def advance_view(view: ClusterView, seconds: float) -> ClusterView:
@@ -731,7 +721,7 @@ def with_member_down(number: int = 2, view: ClusterView | None = None) -> Cluste
 
 
 class TestMaintenanceProcedure:
-    def test_procedure_watches_a_follower_go_down_and_come_back(self, tmp_path: Path) -> None:
+    def test_procedure_watches_a_follower_go_down_and_come_back(self, tmp_path):
         procedure = make_plan()
         assert [step.key for step in procedure.steps] == ["check", "down", "back", "next"]
         assert procedure.reasons[0] == "masternode2 can go down now."
@@ -755,9 +745,9 @@ class TestMaintenanceProcedure:
         assert "One member can go down now: masternode3; masternode1 last (leader)." in finished.message
         back_event = next(e for e in user.events if getattr(e, "step", "") == "back" and "pod 4/4" in str(e))
         assert "node Ready" in str(back_event) and "It was down for 1 min." in str(back_event)
-        assert not context.runners["masternode2"].commands  # type: ignore[attr-defined]
+        assert not context.runners["masternode2"].commands
 
-    def test_member_counts_as_back_only_after_it_stays_healthy(self, tmp_path: Path) -> None:
+    def test_member_counts_as_back_only_after_it_stays_healthy(self, tmp_path):
         flapping_views = (
             advance_view(make_maintenance_ready_view(), 30),
             advance_view(make_maintenance_ready_view(), 34),
@@ -783,9 +773,7 @@ class TestMaintenanceProcedure:
             ({"api": make_api_with_operators(nodes=make_nodes(2))}, "its node is not Ready yet"),
         ],
     )
-    def test_procedure_waits_for_the_pod_and_the_node_to_be_ready(
-        self, tmp_path: Path, changes: dict[str, object], expected: str
-    ) -> None:
+    def test_procedure_waits_for_the_pod_and_the_node_to_be_ready(self, tmp_path, changes, expected):
         context = FakeScriptedContext(
             make_maintenance_ready_view(),
             make_maintenance_ready_view(),
@@ -799,7 +787,7 @@ class TestMaintenanceProcedure:
         assert finished.ending is Ending.DONE
         assert any(expected in message for message in user.awaited + _read_verdict_reasons(tmp_path))
 
-    def test_refused_procedure_lists_all_reasons_and_asks_no_question(self, tmp_path: Path) -> None:
+    def test_refused_procedure_lists_all_reasons_and_asks_no_question(self, tmp_path):
         view = make_maintenance_ready_view(
             locations=(), api=make_api_with_operators(operators=make_operators("etcd"))
         )
@@ -814,13 +802,13 @@ class TestMaintenanceProcedure:
         assert "rolling out" in finished.message and "No verified backup" in finished.message
         assert user.questions == []
 
-    def test_planning_for_an_unknown_member_is_refused(self) -> None:
+    def test_planning_for_an_unknown_member_is_refused(self):
         with pytest.raises(NotAllowed, match="no known member beef"):
             maintenance.plan_maintenance(
                 make_maintenance_ready_view(), 0xBEEF, find_etcdctl, procedure_id=RUN_ID
             )
 
-    def test_leadership_is_moved_before_the_leader_goes_down(self, tmp_path: Path) -> None:
+    def test_leadership_is_moved_before_the_leader_goes_down(self, tmp_path):
         procedure = make_plan(1)
         move = procedure.get_step("move")
         assert [step.key for step in procedure.steps][:3] == ["check", "move", "down"]
@@ -840,7 +828,7 @@ class TestMaintenanceProcedure:
         assert runner.commands == [move.argv]
         assert ("move", StepState.DONE) in user.states
 
-    def test_move_leader_in_a_container_passes_the_environment_as_flags(self) -> None:
+    def test_move_leader_in_a_container_passes_the_environment_as_flags(self):
         """Older versions of etcdctl report a conflict with their own environment in move-leader."""
         inside = ClientAccess(container="abc")
         procedure = maintenance.plan_maintenance(
@@ -858,17 +846,15 @@ class TestMaintenanceProcedure:
         assert " etcdctl --cacert=/a b --key=/k --endpoints=https://192.168.50.10:2379 " in output
         assert output.endswith(" move-leader a2")
 
-    def test_declining_the_leadership_move_skips_the_step(self, tmp_path: Path) -> None:
+    def test_declining_the_leadership_move_skips_the_step(self, tmp_path):
         context = FakeContext(make_maintenance_ready_view(), FakeRunner())
         user = FakeUser(UserAnswer(UserChoice.NO))
         user.reactions.append((_is_progress_of("down"), lambda engine: engine.cancel()))
         finished, _ = run_procedure(make_plan(1), Journal(tmp_path), context=context, user=user)
         assert ("move", StepState.SKIPPED) in user.states
-        assert finished.ending is Ending.CANCELLED and context.runners["masternode2"].commands == []  # type: ignore[attr-defined]
+        assert finished.ending is Ending.CANCELLED and context.runners["masternode2"].commands == []
 
-    def test_leadership_move_counts_as_done_if_the_member_is_no_longer_the_leader(
-        self, tmp_path: Path
-    ) -> None:
+    def test_leadership_move_counts_as_done_if_the_member_is_no_longer_the_leader(self, tmp_path):
         user = FakeUser()
         user.reactions.append((_is_progress_of("down"), lambda engine: engine.leave()))
         run_procedure(
@@ -876,7 +862,7 @@ class TestMaintenanceProcedure:
         )
         assert ("move", StepState.DONE) in user.states
 
-    def test_plan_has_no_leadership_move_without_etcdctl_or_in_read_only_mode(self) -> None:
+    def test_plan_has_no_leadership_move_without_etcdctl_or_in_read_only_mode(self):
         def find_no_etcdctl() -> tuple[str, ClientAccess]:
             raise Unreachable("No control plane host with etcdctl can be reached.")
 
@@ -890,7 +876,7 @@ class TestMaintenanceProcedure:
         procedure = make_plan(1, make_maintenance_ready_view(read_only=True))
         assert "move" not in [s.key for s in procedure.steps] and "read-only" in procedure.reasons[-1]
 
-    def test_member_that_goes_down_during_the_precheck_is_still_watched(self, tmp_path: Path) -> None:
+    def test_member_that_goes_down_during_the_precheck_is_still_watched(self, tmp_path):
         """It goes down between the poll that finds it healthy and the precheck of the step."""
         context = FakeScriptedContext(
             make_maintenance_ready_view(),
@@ -903,7 +889,7 @@ class TestMaintenanceProcedure:
         finished, user = run_procedure(make_plan(), Journal(tmp_path), context=context)
         assert finished.ending is Ending.DONE and user.questions
 
-    def test_user_is_warned_if_another_member_fails_before_the_target_goes_down(self, tmp_path: Path) -> None:
+    def test_user_is_warned_if_another_member_fails_before_the_target_goes_down(self, tmp_path):
         context = FakeScriptedContext(
             make_maintenance_ready_view(),
             make_maintenance_ready_view(),
@@ -919,7 +905,7 @@ class TestMaintenanceProcedure:
         assert finished.ending is Ending.CANCELLED
         assert any("masternode3" in message or "quorum would be lost" in message for message in user.awaited)
 
-    def test_user_is_warned_if_another_member_fails_while_the_target_is_down(self, tmp_path: Path) -> None:
+    def test_user_is_warned_if_another_member_fails_while_the_target_is_down(self, tmp_path):
         both = with_member_down(3, with_member_down(2))
         context = FakeScriptedContext(
             make_maintenance_ready_view(),
@@ -934,7 +920,7 @@ class TestMaintenanceProcedure:
         assert finished.ending is Ending.STOPPED
         assert any("masternode3 is down" in message for message in user.awaited)
 
-    def test_procedure_resumed_while_the_member_is_down_waits_for_its_return(self, tmp_path: Path) -> None:
+    def test_procedure_resumed_while_the_member_is_down_waits_for_its_return(self, tmp_path):
         user = FakeUser()
         user.reactions.append((_is_progress_of("back"), lambda engine: engine.leave()))
         journal = Journal(tmp_path)
@@ -961,7 +947,7 @@ class TestMaintenanceProcedure:
         assert "masternode2 is back after 2 min." in finished.message
         assert ("down", StepState.VERIFYING) not in user.states
 
-    def test_procedure_resumed_after_the_member_is_back_finishes(self, tmp_path: Path) -> None:
+    def test_procedure_resumed_after_the_member_is_back_finishes(self, tmp_path):
         user = FakeUser()
         user.reactions.append((_is_progress_of("back"), lambda engine: engine.leave()))
         journal = Journal(tmp_path)
@@ -981,7 +967,7 @@ class TestMaintenanceProcedure:
         assert finished.ending is Ending.DONE
         assert finished.message.startswith("masternode1 is back. One member can go")
 
-    def test_plan_rebuilt_from_the_journal_has_the_same_steps(self) -> None:
+    def test_plan_rebuilt_from_the_journal_has_the_same_steps(self):
         procedure = make_plan(1)
         again = rebuild_from_record(procedure)
         assert [(s.key, s.argv, s.host) for s in again.steps] == [
@@ -989,7 +975,7 @@ class TestMaintenanceProcedure:
         ]
 
 
-def test_member_is_not_recovered_while_it_is_lagging_leaderless_or_stale() -> None:
+def test_member_is_not_recovered_while_it_is_lagging_leaderless_or_stale():
     assert check_member_recovered(make_maintenance_ready_view(), NODE2_ID).allowed
     for endpoint_view in (
         make_lagging_endpoint(2, 2000),
@@ -1005,14 +991,14 @@ def test_member_is_not_recovered_while_it_is_lagging_leaderless_or_stale() -> No
     )
 
 
-def test_advice_to_start_the_member_appears_only_if_another_member_is_down() -> None:
+def test_advice_to_start_the_member_appears_only_if_another_member_is_down():
     assert describe_other_unhealthy_members(with_member_down(2), NODE2_ID) == ""
     assert "Start masternode2 now" in describe_other_unhealthy_members(
         with_member_down(3, with_member_down(2)), NODE2_ID
     )
 
 
-def test_single_missed_response_does_not_count_as_going_down() -> None:
+def test_single_missed_response_does_not_count_as_going_down():
     """While a node is being drained, its etcd may miss a response."""
     silent = make_down_endpoint(2, Fault.SILENT)
     late = replace(silent, status=replace(silent.status, failing_since=NOW - 2))
@@ -1036,7 +1022,7 @@ def _read_verdict_reasons(directory: Path) -> list[str]:
     ]
 
 
-def test_host_used_for_queries_also_runs_etcdctl_if_it_has_etcdctl() -> None:
+def test_host_used_for_queries_also_runs_etcdctl_if_it_has_etcdctl():
     selector = QueryHostSelector(
         ClusterState(ClusterSettings("prod", False, False), lambda: NOW), lambda: None
     )
@@ -1055,7 +1041,7 @@ def test_host_used_for_queries_also_runs_etcdctl_if_it_has_etcdctl() -> None:
     assert selector.find_etcdctl()[0] == selector.get_selected_host().host == "a"
 
 
-def test_etcdctl_runs_on_a_host_with_a_healthy_member_if_possible(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_etcdctl_runs_on_a_host_with_a_healthy_member_if_possible(monkeypatch):
     state = ClusterState(ClusterSettings("prod", False, False), lambda: NOW)
     selector = QueryHostSelector(state, lambda: None)
     for name in ("masternode1", "masternode2"):
@@ -1067,7 +1053,7 @@ def test_etcdctl_runs_on_a_host_with_a_healthy_member_if_possible(monkeypatch: p
     assert selector.find_etcdctl("masternode2")[0] == "masternode1"
 
 
-def test_maintenance_is_refused_on_a_control_plane_managed_by_pacemaker() -> None:
+def test_maintenance_is_refused_on_a_control_plane_managed_by_pacemaker():
     view = make_maintenance_ready_view(api=make_api_with_operators(topology="DualReplica"))
     verdict = check_take_down(view, 0xA1)
     assert not verdict.allowed and "pacemaker" in verdict.message

@@ -67,7 +67,7 @@ def make_cluster(*states: str, **changes: object) -> ClusterView:
         query_host="masternode1",
         query_host_count=len(states),
     )
-    return replace(view, **changes)  # type: ignore[arg-type]
+    return replace(view, **changes)
 
 
 CLUSTERS = st.lists(st.sampled_from(STATES), min_size=1, max_size=9)
@@ -82,9 +82,7 @@ def count_voters(states: list[str], without: int | None = None) -> tuple[int, in
 
 
 @given(CLUSTERS, st.data())
-def test_removal_is_allowed_only_if_quorum_holds_before_and_after(
-    states: list[str], data: st.DataObject
-) -> None:
+def test_removal_is_allowed_only_if_quorum_holds_before_and_after(states, data):
     target = data.draw(st.integers(0, len(states) - 1))
     verdict = assess_member_removal(make_cluster(*states), 0xA1 + target)
     voters, healthy_count, quorum_before = count_voters(states)
@@ -109,9 +107,7 @@ def test_removal_is_allowed_only_if_quorum_holds_before_and_after(
 
 
 @given(CLUSTERS, st.lists(st.integers(0, 8), unique=True, max_size=4), st.data())
-def test_only_the_first_of_several_selected_members_can_be_removed(
-    states: list[str], marks: list[int], data: st.DataObject
-) -> None:
+def test_only_the_first_of_several_selected_members_can_be_removed(states, marks, data):
     view = make_cluster(*states)
     marked = [0xA1 + n for n in marks if n < len(states)]
     allowed = [member_id for member_id in marked if assess_member_removal(view, member_id, marked).allowed]
@@ -136,9 +132,7 @@ def test_only_the_first_of_several_selected_members_can_be_removed(
 
 
 @given(CLUSTERS, st.floats(5.01, 1e6), st.data())
-def test_no_member_can_be_removed_or_added_while_the_cluster_status_is_stale(
-    states: list[str], late: float, data: st.DataObject
-) -> None:
+def test_no_member_can_be_removed_or_added_while_the_cluster_status_is_stale(states, late, data):
     view = make_cluster(*states)
     target = 0xA1 + data.draw(st.integers(0, len(states) - 1))
     assert not assess_member_removal(view, target, now=NOW + late).allowed
@@ -146,9 +140,7 @@ def test_no_member_can_be_removed_or_added_while_the_cluster_status_is_stale(
 
 
 @given(CLUSTERS, st.booleans(), st.sampled_from(["3.4.23", "3.5.29", "3.5.30", "3.6.10", "3.6.11"]))
-def test_addition_is_allowed_only_if_quorum_and_the_etcd_version_permit_it(
-    states: list[str], learner: bool, version: str
-) -> None:
+def test_addition_is_allowed_only_if_quorum_and_the_etcd_version_permit_it(states, learner, version):
     verdict = check_member_addition(make_cluster(*states), learner=learner, version=version)
     voters, healthy_count, has_quorum = count_voters(states)
     all_healthy = all(s in HEALTHY_STATES or s == "learner" for s in states)
@@ -162,7 +154,7 @@ def test_addition_is_allowed_only_if_quorum_and_the_etcd_version_permit_it(
     assert f"{healthy_count} of {voters + (not learner)} members are healthy" in verdict.reason
 
 
-def test_failed_member_of_a_three_member_cluster_can_be_removed() -> None:
+def test_failed_member_of_a_three_member_cluster_can_be_removed():
     verdict = assess_member_removal(make_cluster("healthy", "healthy", "down"), 0xA3)
     assert verdict.allowed
     assert verdict.reason == (
@@ -170,7 +162,7 @@ def test_failed_member_of_a_three_member_cluster_can_be_removed() -> None:
     )
 
 
-def test_healthy_member_cannot_be_removed_while_another_is_down_or_unstarted() -> None:
+def test_healthy_member_cannot_be_removed_while_another_is_down_or_unstarted():
     for other, expected in (("down", "masternode3 is down"), ("unstarted", "never started")):
         verdict = assess_member_removal(make_cluster("healthy", "healthy", other), 0xA2)
         assert not verdict.allowed and expected in verdict.reason
@@ -179,12 +171,12 @@ def test_healthy_member_cannot_be_removed_while_another_is_down_or_unstarted() -
     assert not verdict.allowed and "it is healthy. Replace unstarted" in verdict.reason
 
 
-def test_member_that_just_came_back_does_not_count_toward_quorum_for_five_seconds() -> None:
+def test_member_that_just_came_back_does_not_count_toward_quorum_for_five_seconds():
     view = make_cluster("healthy", "healthy", "back")
     assert (
         assess_cluster_health(view).find_member(0xA3)
         and assess_cluster_health(view).find_member(0xA3).state is MemberState.HEALTHY
-    )  # type: ignore[union-attr]
+    )
     verdict = assess_member_removal(view, 0xA2)
     assert not verdict.allowed and "masternode3 came back less than 5 s ago" in verdict.reason
     # A member that is down can be removed at any time.
@@ -202,13 +194,13 @@ def make_five_with_two_failed(version: str, **changes: object) -> ClusterView:
         )
         for n, endpoint_view in enumerate(down.endpoints, 1)
     ]
-    return replace(down, endpoints=tuple(endpoints), **changes)  # type: ignore[arg-type]
+    return replace(down, endpoints=tuple(endpoints), **changes)
 
 
 FAILED_MEMBER_IDS = (0xA4, 0xA5)
 
 
-def test_two_failed_members_of_five_are_replaced_in_turn_on_newer_etcd() -> None:
+def test_two_failed_members_of_five_are_replaced_in_turn_on_newer_etcd():
     for version in ("3.5.30", "3.6.11"):
         first = assess_member_removal(make_five_with_two_failed(version), 0xA4, FAILED_MEMBER_IDS)
         assert first.allowed and "Then replace masternode5." in first.reason
@@ -232,9 +224,7 @@ def test_two_failed_members_of_five_are_replaced_in_turn_on_newer_etcd() -> None
     ],
     ids=["old etcd", "unknown etcd", "operator", "operator and old etcd"],
 )
-def test_both_failed_members_are_removed_first_if_etcd_would_refuse_a_new_member(
-    view: ClusterView, component: str
-) -> None:
+def test_both_failed_members_are_removed_first_if_etcd_would_refuse_a_new_member(view, component):
     because = f"{component} adds no member while a failed one is listed"
     first = assess_member_removal(view, 0xA4, FAILED_MEMBER_IDS)
     assert first.allowed
@@ -251,7 +241,7 @@ def test_both_failed_members_are_removed_first_if_etcd_would_refuse_a_new_member
     assert "follows once masternode4 is replaced" in assess_member_removal(view, 0xA1, (0xA4, 0xA1)).reason
 
 
-def test_three_failed_members_of_seven_are_removed_in_the_order_they_were_selected() -> None:
+def test_three_failed_members_of_seven_are_removed_in_the_order_they_were_selected():
     view = make_cluster(*["healthy"] * 4, *["down"] * 3)
     marked = (0xA6, 0xA5, 0xA7)
     first, last = assess_member_removal(view, 0xA6, marked), assess_member_removal(view, 0xA7, marked)
@@ -259,7 +249,7 @@ def test_three_failed_members_of_seven_are_removed_in_the_order_they_were_select
     assert "masternode7 is removed right after masternode6 and masternode5" in last.reason
 
 
-def test_removal_order_is_left_open_until_the_api_has_responded() -> None:
+def test_removal_order_is_left_open_until_the_api_has_responded():
     reason = assess_member_removal(
         make_five_with_two_failed("3.5.30", api_configured=True), 0xA5, FAILED_MEMBER_IDS
     ).reason
@@ -267,7 +257,7 @@ def test_removal_order_is_left_open_until_the_api_has_responded() -> None:
     assert "is replaced" not in reason
 
 
-def test_next_removal_waits_until_the_new_learner_is_promoted() -> None:
+def test_next_removal_waits_until_the_new_learner_is_promoted():
     """The fourth member's replacement is still catching up, so the fifth, which also failed, must wait."""
     refused = assess_member_removal(make_cluster("healthy", "healthy", "healthy", "learner", "down"), 0xA5)
     assert not refused.allowed and "wait until the learner masternode4 is promoted" in refused.reason
@@ -277,13 +267,13 @@ def test_next_removal_waits_until_the_new_learner_is_promoted() -> None:
     ).allowed
 
 
-def test_removal_is_refused_for_the_last_voter_and_without_quorum() -> None:
+def test_removal_is_refused_for_the_last_voter_and_without_quorum():
     assert "last voting member" in assess_member_removal(make_cluster("healthy"), 0xA1).reason
     lost = assess_member_removal(make_cluster("leaderless", "down", "down"), 0xA2)
     assert not lost.allowed and "has no quorum" in lost.reason
 
 
-def test_removal_is_refused_in_read_only_mode_or_with_an_unconfirmed_member_list() -> None:
+def test_removal_is_refused_in_read_only_mode_or_with_an_unconfirmed_member_list():
     view = make_cluster("healthy", "healthy", "down", read_only=True)
     assert (
         "read-only" in assess_member_removal(view, 0xA3).reason
@@ -297,12 +287,12 @@ def test_removal_is_refused_in_read_only_mode_or_with_an_unconfirmed_member_list
     assert not assess_member_removal(unconfirmed, 0xA3).allowed
 
 
-def test_member_that_is_not_listed_cannot_be_removed() -> None:
+def test_member_that_is_not_listed_cannot_be_removed():
     verdict = assess_member_removal(make_cluster("healthy"), 0xBEEF)
     assert not verdict.allowed and "beef" in verdict.reason
 
 
-def test_learner_can_be_removed_and_removing_the_leader_adds_a_warning() -> None:
+def test_learner_can_be_removed_and_removing_the_leader_adds_a_warning():
     learner = assess_member_removal(make_cluster("healthy", "healthy", "learner"), 0xA3)
     assert learner.allowed and "does not vote" in learner.reason
     leads = assess_member_removal(make_cluster("healthy", "healthy", "healthy"), 0xA1)
@@ -310,9 +300,7 @@ def test_learner_can_be_removed_and_removing_the_leader_adds_a_warning() -> None
 
 
 @pytest.mark.parametrize("transport", [EndpointTransport.PIPE, EndpointTransport.ETCDCTL])
-def test_removal_is_refused_if_a_members_last_read_probe_is_older_than_five_seconds(
-    transport: EndpointTransport,
-) -> None:
+def test_removal_is_refused_if_a_members_last_read_probe_is_older_than_five_seconds(transport):
     old = make_endpoint(2, transport=transport)
     old = replace(old, reads=replace(old.reads, read_at=NOW - 6))
     view = make_cluster("healthy", "healthy", "down")
@@ -320,7 +308,7 @@ def test_removal_is_refused_if_a_members_last_read_probe_is_older_than_five_seco
     assert not assess_member_removal(view, 0xA3).allowed
 
 
-def test_addition_check_defaults_to_the_etcd_version_that_the_members_report() -> None:
+def test_addition_check_defaults_to_the_etcd_version_that_the_members_report():
     view = make_cluster("healthy", "healthy", "down")
     assert "etcd 3.5.14 adds no member until masternode3" in check_member_addition(view).reason
     refused = check_member_addition(view, version="3.5.30")

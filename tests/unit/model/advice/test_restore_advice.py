@@ -50,7 +50,7 @@ def make_view_without_quorum() -> ClusterView:
     return make_view_with_endpoints(make_down_endpoint(1), make_down_endpoint(2), make_leaderless_endpoint(3))
 
 
-def test_cluster_with_quorum_needs_no_restore_and_its_failed_member_is_replaced() -> None:
+def test_cluster_with_quorum_needs_no_restore_and_its_failed_member_is_replaced():
     advice = advise_restore(
         make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3)),
         [make_survivor(1, running=True)],
@@ -68,7 +68,7 @@ def test_cluster_with_quorum_needs_no_restore_and_its_failed_member_is_replaced(
     assert dict(advice.facts)["API"] == "responding"
 
 
-def test_restore_advice_quotes_the_error_from_the_api() -> None:
+def test_restore_advice_quotes_the_error_from_the_api():
     problem = Problem(
         Fault.UNEXPECTED_RESPONSE, "The API answers with error 500: etcdserver: request timed out."
     )
@@ -80,7 +80,7 @@ def test_restore_advice_quotes_the_error_from_the_api() -> None:
     assert dict(advice.facts)["API"] == f"not responding: {problem.message}"
 
 
-def test_advice_names_what_restoring_the_best_backup_would_lose() -> None:
+def test_advice_names_what_restoring_the_best_backup_would_lose():
     survivors = [make_survivor(n, 1400, running=True, last_write_time=NOW - 30) for n in (1, 2, 3)]
     advice = advise_restore(
         make_healthy_view(), survivors, [make_aged_backup(7200, 500), make_aged_backup(3600, 1000)]
@@ -92,7 +92,7 @@ def test_advice_names_what_restoring_the_best_backup_would_lose() -> None:
     assert "No backup of this cluster is known." in other.reason
 
 
-def test_quorum_restore_is_offered_only_when_quorum_is_known_to_be_lost() -> None:
+def test_quorum_restore_is_offered_only_when_quorum_is_known_to_be_lost():
     survivors = [make_survivor(1, 1400, running=True)]
     for view in (
         make_view_with_endpoints(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)),
@@ -121,7 +121,7 @@ def get_start_alternative(advice: RestoreAdvice) -> Alternative:
     return alternative
 
 
-def test_stopped_member_with_intact_data_is_started_instead_of_restoring() -> None:
+def test_stopped_member_with_intact_data_is_started_instead_of_restoring():
     advice = advise_restore(
         make_view_without_quorum(), [make_survivor(1), make_survivor(3, running=True)], [make_aged_backup()]
     )
@@ -135,7 +135,7 @@ def test_stopped_member_with_intact_data_is_started_instead_of_restoring() -> No
     assert without.need is RestoreNeed.YES and AlternativeKind.START not in list_alternative_kinds(without)
 
 
-def test_unreadable_data_makes_the_need_for_a_restore_unknown() -> None:
+def test_unreadable_data_makes_the_need_for_a_restore_unknown():
     """The cause may be a slow connection or a full disk, so enough data for quorum may still be there."""
     unread = make_survivor(1, position=None, unreadable=True, error="It did not answer in time.")
     advice = advise_restore(
@@ -151,7 +151,7 @@ def test_unreadable_data_makes_the_need_for_a_restore_unknown() -> None:
     assert advice.need is RestoreNeed.UNKNOWN and advice.alternatives[1].title == "Start etcd on masternode3"
 
 
-def test_advice_does_not_start_a_member_that_is_waiting_for_its_peers() -> None:
+def test_advice_does_not_start_a_member_that_is_waiting_for_its_peers():
     """When started without quorum, etcd keeps its port open but does not respond until its peers are up."""
     view = make_healthy_view(
         endpoints=(
@@ -172,7 +172,7 @@ def test_advice_does_not_start_a_member_that_is_waiting_for_its_peers() -> None:
     )
 
 
-def test_member_waiting_for_its_peers_counts_toward_quorum_even_if_its_data_is_unreadable() -> None:
+def test_member_waiting_for_its_peers_counts_toward_quorum_even_if_its_data_is_unreadable():
     view = make_healthy_view(
         endpoints=(
             make_down_endpoint(1, Fault.SILENT),
@@ -207,9 +207,7 @@ def test_member_waiting_for_its_peers_counts_toward_quorum_even_if_its_data_is_u
         (1, 0, 1, 1),
     ],
 )
-def test_advice_starts_only_as_many_members_as_quorum_needs(
-    voters: int, running: int, stopped: int, started: int
-) -> None:
+def test_advice_starts_only_as_many_members_as_quorum_needs(voters, running, stopped, started):
     """``running`` voters have no leader, ``stopped`` voters still have their data, and the rest lost it."""
     numbers = range(1, voters + 1)
     members = MemberList(0xC1, tuple(make_member(n) for n in numbers), 0xA1)
@@ -230,7 +228,7 @@ def test_advice_starts_only_as_many_members_as_quorum_needs(
     assert advice.need is (RestoreNeed.NO if started else RestoreNeed.YES)
 
 
-def test_members_with_the_newest_data_are_started_first() -> None:
+def test_members_with_the_newest_data_are_started_first():
     survivors = [make_survivor(1, 800), make_survivor(2, 900), make_survivor(3, 900, running=True)]
     assert (
         get_start_alternative(advise_restore(make_view_without_quorum(), survivors, [])).title
@@ -244,7 +242,7 @@ def test_members_with_the_newest_data_are_started_first() -> None:
     )
 
 
-def test_responding_learner_does_not_count_toward_quorum() -> None:
+def test_responding_learner_does_not_count_toward_quorum():
     members = MemberList(0xC1, (*(make_member(n) for n in (1, 2, 3)), make_member(4, learner=True)), 0xA1)
     view = make_healthy_view(
         members=Reading(members, NOW - 1),
@@ -264,7 +262,7 @@ def test_responding_learner_does_not_count_toward_quorum() -> None:
     assert get_start_alternative(advise_restore(view, survivors, [])).title == "Start etcd on masternode2"
 
 
-def test_unresponsive_members_that_could_form_quorum_are_diagnosed_first() -> None:
+def test_unresponsive_members_that_could_form_quorum_are_diagnosed_first():
     view = make_healthy_view(
         endpoints=(
             make_down_endpoint(1, Fault.SILENT),
@@ -277,7 +275,7 @@ def test_unresponsive_members_that_could_form_quorum_are_diagnosed_first() -> No
     assert get_start_alternative(advice).title == "Find the cause on masternode1 and masternode2"
 
 
-def test_restore_is_advised_only_if_the_unreachable_hosts_cannot_return() -> None:
+def test_restore_is_advised_only_if_the_unreachable_hosts_cannot_return():
     """Their data may be intact, and either of them would form quorum with the running member."""
     view = make_healthy_view(
         endpoints=(
@@ -295,7 +293,7 @@ def test_restore_is_advised_only_if_the_unreachable_hosts_cannot_return() -> Non
     assert advice.alternatives[0].title == "Bring back masternode2 or masternode3, if you can"
 
 
-def test_restore_is_needed_if_either_of_two_hosts_required_for_quorum_is_lost() -> None:
+def test_restore_is_needed_if_either_of_two_hosts_required_for_quorum_is_lost():
     view = make_healthy_view(
         endpoints=(
             make_down_endpoint(1),
@@ -315,7 +313,7 @@ def test_restore_is_needed_if_either_of_two_hosts_required_for_quorum_is_lost() 
     assert advice.alternatives[0].title == "Bring back masternode2 and masternode3, if you can"
 
 
-def test_missing_ssh_is_reported_only_for_a_host_that_is_reachable_through_the_api() -> None:
+def test_missing_ssh_is_reported_only_for_a_host_that_is_reachable_through_the_api():
     """A lost host only has to be confirmed as off, or a cluster that lost its hosts could not be restored."""
     gone_host = replace(make_unreachable_host(2), access_method=AccessMethod.API)
     assert (
@@ -338,7 +336,7 @@ def make_unreachable_host(number: int) -> HostView:
     )
 
 
-def test_running_members_without_a_leader_need_no_restore() -> None:
+def test_running_members_without_a_leader_need_no_restore():
     """The cause may be a firewall or an expired peer certificate. All data is still there."""
     for endpoints in (
         (make_leaderless_endpoint(1), make_leaderless_endpoint(2), make_leaderless_endpoint(3)),
@@ -353,7 +351,7 @@ def test_running_members_without_a_leader_need_no_restore() -> None:
         assert "Check the network between the members" in get_start_alternative(advice).reason
 
 
-def test_responding_member_counts_toward_quorum_even_if_its_host_is_unknown() -> None:
+def test_responding_member_counts_toward_quorum_even_if_its_host_is_unknown():
     view = replace(
         make_view_with_endpoints(
             make_leaderless_endpoint(1), make_leaderless_endpoint(2), make_down_endpoint(3)
@@ -376,7 +374,7 @@ VOTER_STATES: dict[str, Callable[[int], EndpointView]] = {
 
 
 @given(st.lists(st.sampled_from(sorted(VOTER_STATES)), min_size=1, max_size=5))
-def test_restore_is_unnecessary_while_a_majority_of_members_has_reachable_data(kinds: list[str]) -> None:
+def test_restore_is_unnecessary_while_a_majority_of_members_has_reachable_data(kinds):
     numbers = range(1, len(kinds) + 1)
     view = make_healthy_view(
         members=Reading(MemberList(0xC1, tuple(make_member(n) for n in numbers), 0xA1), NOW - 1),
@@ -398,13 +396,13 @@ def test_restore_is_unnecessary_while_a_majority_of_members_has_reachable_data(k
         assert get_start_alternative(advice).member_id is not None
 
 
-def test_need_for_a_restore_is_unknown_when_quorum_cannot_be_checked() -> None:
+def test_need_for_a_restore_is_unknown_when_quorum_cannot_be_checked():
     view = make_healthy_view(endpoints=(), hosts=tuple(make_host_view(n) for n in (1, 2, 3)), api=Reading())
     advice = advise_restore(view, [make_survivor(1)], [make_aged_backup()])
     assert advice.need is RestoreNeed.UNKNOWN and advice.answer.startswith("UNKNOWN. ")
 
 
-def test_advice_without_data_or_backups_offers_no_recovery_source() -> None:
+def test_advice_without_data_or_backups_offers_no_recovery_source():
     advice = advise_restore(make_view_without_quorum(), [make_survivor(1, position=None, error="No.")], [])
     assert (
         advice.need is RestoreNeed.YES
@@ -413,7 +411,7 @@ def test_advice_without_data_or_backups_offers_no_recovery_source() -> None:
     )
 
 
-def test_backups_are_listed_even_when_no_host_has_data() -> None:
+def test_backups_are_listed_even_when_no_host_has_data():
     """Every control plane node is lost."""
     advice = advise_restore(
         make_view_without_quorum(),
@@ -424,9 +422,7 @@ def test_backups_are_listed_even_when_no_host_has_data() -> None:
     assert description.startswith("Backup ") and "loss unknown" in description
 
 
-def test_host_scan_combines_the_status_of_running_members_with_data_on_disk(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_host_scan_combines_the_status_of_running_members_with_data_on_disk(monkeypatch):
     view = replace(
         make_view_without_quorum(),
         endpoints=(
@@ -465,9 +461,7 @@ def test_host_scan_combines_the_status_of_running_members_with_data_on_disk(
     assert find_newest_survivor((first, second, third)) is first
 
 
-def test_host_scan_uses_the_same_status_reading_to_rank_members_and_count_lost_writes(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_host_scan_uses_the_same_status_reading_to_rank_members_and_count_lost_writes(monkeypatch):
     """On a cluster that is still accepting writes, every reading has a different revision."""
 
     class FakeWritingCluster(FakeContext):
@@ -494,7 +488,7 @@ def test_host_scan_uses_the_same_status_reading_to_rank_members_and_count_lost_w
     assert newest.position.revision == member_status.revision
 
 
-def test_data_of_another_cluster_is_recognized_by_its_member_ids(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_data_of_another_cluster_is_recognized_by_its_member_ids(monkeypatch):
     def read_position(runner: FakeRunner, sudo: tuple[str, ...], directory: str) -> DatabaseOnDisk:
         if runner.host == "masternode2":
             raise NotFound("There is no database of etcd in /var/lib/etcd on masternode2.")
@@ -513,7 +507,7 @@ def test_data_of_another_cluster_is_recognized_by_its_member_ids(monkeypatch: py
     assert second.has_no_data and not second.unreadable
 
 
-def test_member_is_matched_by_address_when_its_host_has_another_name() -> None:
+def test_member_is_matched_by_address_when_its_host_has_another_name():
     alias = replace(make_host_view(2), name="second", node="", facts=Reading())
     view = make_healthy_view(hosts=(make_host_view(1), alias, make_host_view(3)))
     matched = find_member_on_host(view, alias)
@@ -524,7 +518,7 @@ def test_member_is_matched_by_address_when_its_host_has_another_name() -> None:
     assert find_member_on_host(ambiguous, alias) is None
 
 
-def test_advice_under_nospace_is_to_free_space_and_replace_only_a_failed_member() -> None:
+def test_advice_under_nospace_is_to_free_space_and_replace_only_a_failed_member():
     alarm = ("memberID:161 alarm:NOSPACE ",)
     full = [
         make_endpoint(n, status=Reading(make_member_status(n, errors=alarm), NOW - 0.5)) for n in (1, 2, 3)

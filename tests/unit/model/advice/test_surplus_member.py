@@ -51,7 +51,7 @@ def make_nodes(*names: str) -> tuple[NodeFacts, ...]:
 
 @pytest.mark.parametrize("extra", [BOOTSTRAP, UNSTARTED, FORMER], ids=["bootstrap", "unstarted", "same name"])
 @pytest.mark.parametrize("replicas", [0, 3])
-def test_extra_failed_member_without_a_node_is_surplus(extra: Member, replicas: int) -> None:
+def test_extra_failed_member_without_a_node_is_surplus(extra, replicas):
     view = make_view_with_extra_member(extra, api=make_api_reading(replicas=replicas))
     assert is_surplus_member(view, extra)
     assert not any(is_surplus_member(view, make_member(n)) for n in (1, 2, 3)), "who votes is needed"
@@ -60,7 +60,7 @@ def test_extra_failed_member_without_a_node_is_surplus(extra: Member, replicas: 
     )
 
 
-def test_advice_for_a_surplus_member_is_removal_not_repair_or_replacement() -> None:
+def test_advice_for_a_surplus_member_is_removal_not_repair_or_replacement():
     refused = ConnectionAttempt(
         "masternode1", Port.CLIENT, "192.168.50.18:2379", problem=Problem(Fault.REFUSED, "refused")
     )
@@ -77,7 +77,7 @@ def test_advice_for_a_surplus_member_is_removal_not_repair_or_replacement() -> N
     ]
 
 
-def test_unstarted_member_of_a_new_node_is_not_surplus() -> None:
+def test_unstarted_member_of_a_new_node_is_not_surplus():
     view = make_view_with_extra_member(
         UNSTARTED, api=make_api_reading(nodes=make_nodes(*NODE_NAMES, "masternode4"))
     )
@@ -108,14 +108,12 @@ def test_unstarted_member_of_a_new_node_is_not_surplus() -> None:
     ],
     ids=["its node was deleted", "an arbiter is the third", "its node is there", "silent API", "no API"],
 )
-def test_failed_member_of_a_three_member_cluster_is_never_surplus(view: ClusterView) -> None:
+def test_failed_member_of_a_three_member_cluster_is_never_surplus(view):
     assert not is_surplus_member(view, make_member(3))
 
 
 @pytest.mark.parametrize(("replicas", "expected"), [(0, False), (5, False), (3, True)])
-def test_failed_member_of_five_is_surplus_only_if_three_replicas_are_configured(
-    replicas: int, expected: bool
-) -> None:
+def test_failed_member_of_five_is_surplus_only_if_three_replicas_are_configured(replicas, expected):
     view = make_healthy_view(
         members=make_member_list(*(make_member(n) for n in range(1, 6))),
         endpoints=(*(make_endpoint(n) for n in (1, 2, 3)), make_down_endpoint(4), make_down_endpoint(5)),

@@ -54,7 +54,7 @@ def check_maintenance(
         (EtcdTuiError(""), "etcd-endpoints-7"),
     ],
 )
-def test_unreadable_config_map_warns_that_a_rollout_may_be_pending(error: EtcdTuiError, cause: str) -> None:
+def test_unreadable_config_map_warns_that_a_rollout_may_be_pending(error, cause):
     verdict = check_maintenance(error)
     (warning,) = (text for text in verdict.get_messages(Weight.WARNING) if UNKNOWN_ROLLOUT in text)
     assert verdict.allowed
@@ -62,7 +62,7 @@ def test_unreadable_config_map_warns_that_a_rollout_may_be_pending(error: EtcdTu
     assert NO_ROLLOUT not in [reason.message for reason in verdict.reasons]
 
 
-def test_unreadable_operator_status_warns_that_a_rollout_may_be_pending() -> None:
+def test_unreadable_operator_status_warns_that_a_rollout_may_be_pending():
     verdict = check_maintenance({}, etcd_error=Forbidden("Forbidden.", permission="get etcds"))
     (warning,) = (text for text in verdict.get_messages(Weight.WARNING) if UNKNOWN_ROLLOUT in text)
     assert "get etcds" in warning
@@ -77,27 +77,25 @@ def test_unreadable_operator_status_warns_that_a_rollout_may_be_pending() -> Non
         pytest.param({"data": {"a1": "", "a2": "", "a3": ""}}, id="same voters"),
     ],
 )
-def test_maintenance_is_allowed_if_the_config_map_is_absent_or_shows_no_change_of_voters(
-    config_map: dict[str, Any] | EtcdTuiError,
-) -> None:
+def test_maintenance_is_allowed_if_the_config_map_is_absent_or_shows_no_change_of_voters(config_map):
     verdict = check_maintenance(config_map)
     assert verdict.allowed
     assert NO_ROLLOUT in [reason.message for reason in verdict.reasons]
 
 
-def test_changed_voters_block_maintenance_as_a_pending_rollout() -> None:
+def test_changed_voters_block_maintenance_as_a_pending_rollout():
     verdict = check_maintenance({"data": {"a1": "", "a2": ""}})
     assert verdict.get_messages(Weight.BLOCKER) == (
         "An etcd rollout is pending. Wait until it has finished.",
     )
 
 
-def test_running_rollout_is_reported_instead_of_the_unreadable_config_map() -> None:
+def test_running_rollout_is_reported_instead_of_the_unreadable_config_map():
     (message,) = check_maintenance(Forbidden("Forbidden."), "etcd").get_messages(Weight.BLOCKER)
     assert "is rolling out" in message
 
 
-def test_cluster_without_an_api_still_allows_maintenance() -> None:
+def test_cluster_without_an_api_still_allows_maintenance():
     assert check_take_down(
         make_maintenance_ready_view(api=Reading(), api_configured=False), FOLLOWER_ID
     ).allowed

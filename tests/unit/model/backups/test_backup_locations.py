@@ -16,13 +16,13 @@ from etcdtui.model.backups.file_names import (
 from etcdtui.model.backups.grouping import group_copies_into_backups
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy
-from etcdtui.model.backups.manifest import Manifest, ManifestFile
+from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, find_pending_uploads
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
-from etcdtui.model.membership.members import Member, MemberList
+from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from tests.support.backups.listed_copies import (
@@ -45,13 +45,13 @@ from tests.support.backups.listed_copies import (
 from tests.support.clusters.views import make_api_reading, make_healthy_view, make_host_view, make_member
 
 
-def test_backup_names_contain_only_characters_safe_for_stores_and_filesystems() -> None:
+def test_backup_names_contain_only_characters_safe_for_stores_and_filesystems():
     assert format_backup_directory_name(STAMP, "core@[fd00::1]:22") == f"{STAMP}-core__fd00__1__22"
     assert make_safe_name("prod/../x y") == "prod_.._x_y"
     assert format_manifest_name(make_copy(LOCAL_MACHINE).file_set) == f"snapshot_{STAMP}.manifest.json"
 
 
-def test_copies_with_the_same_digest_form_a_single_backup_that_lists_all_their_locations() -> None:
+def test_copies_with_the_same_digest_form_a_single_backup_that_lists_all_their_locations():
     (backup,) = group_copies_into_backups(
         [
             make_copy(NEXUS, make_manifest()),
@@ -68,7 +68,7 @@ def test_copies_with_the_same_digest_form_a_single_backup_that_lists_all_their_l
     )
 
 
-def test_copies_with_a_different_digest_timestamp_or_dirty_suffix_are_separate_backups() -> None:
+def test_copies_with_a_different_digest_timestamp_or_dirty_suffix_are_separate_backups():
     later = "2026-09-22_020000"
     backups = group_copies_into_backups(
         [
@@ -83,7 +83,7 @@ def test_copies_with_a_different_digest_timestamp_or_dirty_suffix_are_separate_b
     assert [candidate.dirty for candidate in backups].count(True) == 1
 
 
-def test_host_copy_without_a_manifest_uses_the_manifest_of_an_identical_copy() -> None:
+def test_host_copy_without_a_manifest_uses_the_manifest_of_an_identical_copy():
     (backup,) = group_copies_into_backups(
         [make_copy(NODE1_LOCATION), make_copy(LOCAL_MACHINE, make_manifest())]
     )
@@ -98,13 +98,13 @@ def test_host_copy_without_a_manifest_uses_the_manifest_of_an_identical_copy() -
     assert [candidate.is_verified for candidate in apart].count(True) == 1
 
 
-def test_store_copy_without_a_manifest_is_grouped_but_not_verified() -> None:
+def test_store_copy_without_a_manifest_is_grouped_but_not_verified():
     (backup,) = group_copies_into_backups([make_copy(NEXUS), make_copy(LOCAL_MACHINE, make_manifest())])
     copy = backup.find_copy(NEXUS)
     assert copy is not None and not copy.is_verified
 
 
-def test_manifest_verifies_a_host_copy_only_on_the_host_that_it_names() -> None:
+def test_manifest_verifies_a_host_copy_only_on_the_host_that_it_names():
     (backup,) = group_copies_into_backups(
         [make_copy(NODE2_LOCATION), make_copy(NODE1_LOCATION), make_copy(LOCAL_MACHINE, make_manifest())]
     )
@@ -129,7 +129,7 @@ def test_manifest_verifies_a_host_copy_only_on_the_host_that_it_names() -> None:
     assert all(candidate.is_verified for candidate in backups)
 
 
-def test_copy_on_a_host_that_no_manifest_names_stays_unverified() -> None:
+def test_copy_on_a_host_that_no_manifest_names_stays_unverified():
     (backup,) = group_copies_into_backups(
         [make_copy(NODE2_LOCATION), make_copy(LOCAL_MACHINE, make_manifest())]
     )
@@ -139,7 +139,7 @@ def test_copy_on_a_host_that_no_manifest_names_stays_unverified() -> None:
     ]
 
 
-def test_incomplete_copy_is_not_grouped_with_other_copies() -> None:
+def test_incomplete_copy_is_not_grouped_with_other_copies():
     backups = group_copies_into_backups(
         [
             make_copy(NODE1_LOCATION, sizes=(SNAPSHOT_BYTES,)),
@@ -154,7 +154,7 @@ def test_incomplete_copy_is_not_grouped_with_other_copies() -> None:
     ]
 
 
-def test_copy_is_verified_only_if_it_matches_a_manifest_whose_checks_passed() -> None:
+def test_copy_is_verified_only_if_it_matches_a_manifest_whose_checks_passed():
     assert make_copy(LOCAL_MACHINE, make_manifest()).is_verified
     assert not make_copy(
         LOCAL_MACHINE, make_manifest(), sizes=(SNAPSHOT_BYTES + 512, ARCHIVE_BYTES)
@@ -168,7 +168,7 @@ def test_copy_is_verified_only_if_it_matches_a_manifest_whose_checks_passed() ->
     )
 
 
-def test_encrypted_copy_matches_its_manifest_allowing_for_encryption_overhead() -> None:
+def test_encrypted_copy_matches_its_manifest_allowing_for_encryption_overhead():
     def encrypted_size(size: int) -> int:
         return 200 + 16 + size + 16 * -(-size // 65536)
 
@@ -201,7 +201,7 @@ def test_encrypted_copy_matches_its_manifest_allowing_for_encryption_overhead() 
     ), "its size alone tells nothing"
 
 
-def test_timestamp_is_read_as_utc_by_default_and_an_invalid_timestamp_gives_no_time() -> None:
+def test_timestamp_is_read_as_utc_by_default_and_an_invalid_timestamp_gives_no_time():
     (backup,) = group_copies_into_backups([make_copy(NODE1_LOCATION)])
     assert backup.taken_at == datetime(2026, 9, 21, 2, 0, tzinfo=UTC).timestamp()
     (odd,) = group_copies_into_backups([make_copy(NODE1_LOCATION, stamp="2026-19-41_020000")])
@@ -226,20 +226,20 @@ RENAMED = tuple(replace(m, name=f"masternode{n}") for n, m in enumerate(FOREIGN_
     ],
 )
 def test_backup_of_another_cluster_is_recognized_by_cluster_name_and_members(
-    backup_manifest: Manifest | None, name: str, members: tuple[Member, ...], foreign: bool | None
-) -> None:
+    backup_manifest, name, members, foreign
+):
     (backup,) = group_copies_into_backups([make_copy(LOCAL_MACHINE, backup_manifest)])
     assert backup.is_foreign_to(RunningCluster(name, members)) is foreign
 
 
-def test_backup_of_unconfirmed_origin_belongs_to_this_cluster_only_if_a_member_matches() -> None:
+def test_backup_of_unconfirmed_origin_belongs_to_this_cluster_only_if_a_member_matches():
     checks = (*PASSED_CHECKS, Check("identity", CheckOutcome.NOT_APPLICABLE, "Nobody can tell."))
     (backup,) = group_copies_into_backups([make_copy(LOCAL_MACHINE, make_manifest(checks=checks))])
     assert backup.is_verified and backup.is_foreign_to(RunningCluster("prod", ())) is None
     assert backup.is_foreign_to(RunningCluster("prod", (make_member(1),))) is False
 
 
-def test_different_openshift_id_means_another_cluster_but_the_same_id_alone_proves_nothing() -> None:
+def test_different_openshift_id_means_another_cluster_but_the_same_id_alone_proves_nothing():
     (backup,) = group_copies_into_backups([make_copy(LOCAL_MACHINE, make_manifest(openshift_id="8c1f"))])
     assert backup.is_foreign_to(RunningCluster("prod", (make_member(1),), ClusterVersion("77aa"))) is True
     assert backup.is_foreign_to(RunningCluster("prod", (make_member(1),), ClusterVersion("8c1f"))) is False
@@ -249,7 +249,7 @@ def test_different_openshift_id_means_another_cluster_but_the_same_id_alone_prov
     assert find_latest_verified_backup(replace(view, api=make_api_reading(cluster_id="77aa"))) is None
 
 
-def test_latest_verified_backup_is_never_an_unverified_backup_or_that_of_another_cluster() -> None:
+def test_latest_verified_backup_is_never_an_unverified_backup_or_that_of_another_cluster():
     newer, newest = "2026-09-22_020000", "2026-09-23_020000"
     foreign = make_manifest(newer, cluster="test", members=FOREIGN_MEMBERS)
     view = make_view_with_copies(
@@ -262,7 +262,7 @@ def test_latest_verified_backup_is_never_an_unverified_backup_or_that_of_another
     assert find_latest_verified_backup(make_healthy_view()) is None
 
 
-def test_host_backup_and_local_copy_of_a_different_size_are_listed_separately() -> None:
+def test_host_backup_and_local_copy_of_a_different_size_are_listed_separately():
     view = make_view_with_copies(make_copy(LOCAL_MACHINE, make_manifest()))
     view_with_host = make_view_with_copies(
         make_copy(LOCAL_MACHINE, make_manifest()), hosts=(make_host_view(2),)
@@ -274,7 +274,7 @@ def test_host_backup_and_local_copy_of_a_different_size_are_listed_separately() 
     }, "of another size"
 
 
-def test_host_copy_is_no_longer_verified_after_its_files_change() -> None:
+def test_host_copy_is_no_longer_verified_after_its_files_change():
     facts = make_host_view(2).facts.value
     assert facts is not None
     (on_host,) = group_files_into_sets(facts.backups)
@@ -305,7 +305,7 @@ def list_pending_stamps(view: ClusterView) -> list[str]:
     return [backup.stamp for backup, store in find_pending_uploads(view, ("nexus",)) if store == "nexus"]
 
 
-def test_newest_local_backup_and_those_newer_than_the_stores_latest_are_uploaded_if_missing() -> None:
+def test_newest_local_backup_and_those_newer_than_the_stores_latest_are_uploaded_if_missing():
     assert list_pending_stamps(
         make_view_with_copies(make_local_copy(1), make_local_copy(2), make_local_copy(3))
     ) == [stamp_after_days(3), stamp_after_days(2), stamp_after_days(1)]
@@ -321,7 +321,7 @@ def test_newest_local_backup_and_those_newer_than_the_stores_latest_are_uploaded
     ) == [stamp_after_days(2)]
 
 
-def test_upload_without_its_manifest_is_still_pending() -> None:
+def test_upload_without_its_manifest_is_still_pending():
     interrupted = make_copy(NEXUS, stamp=stamp_after_days(1))
     assert list_pending_stamps(make_view_with_copies(make_local_copy(1), interrupted)) == [
         stamp_after_days(1)
@@ -334,7 +334,7 @@ def test_upload_without_its_manifest_is_still_pending() -> None:
     )
 
 
-def test_no_upload_is_pending_if_the_backup_is_unverified_or_another_clusters_or_the_store_is_down() -> None:
+def test_no_upload_is_pending_if_the_backup_is_unverified_or_another_clusters_or_the_store_is_down():
     foreign = make_copy(
         LOCAL_MACHINE,
         make_manifest(stamp_after_days(4), cluster="test", members=FOREIGN_MEMBERS),
@@ -355,9 +355,7 @@ def test_no_upload_is_pending_if_the_backup_is_unverified_or_another_clusters_or
     assert find_pending_uploads(make_view_with_copies(make_local_copy(1)), ("unheard of",)) == ()
 
 
-def test_copies_are_grouped_once_per_listing_not_on_every_screen_redraw(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_copies_are_grouped_once_per_listing_not_on_every_screen_redraw(monkeypatch):
     joins = 0
     real = group_copies_into_backups
 
@@ -379,7 +377,7 @@ def test_copies_are_grouped_once_per_listing_not_on_every_screen_redraw(
     assert changed.known_backups != first.known_backups and joins == 2
 
 
-def test_backup_is_matched_to_the_cluster_by_address_when_members_are_inferred_from_hosts() -> None:
+def test_backup_is_matched_to_the_cluster_by_address_when_members_are_inferred_from_hosts():
     inferred = replace(make_member(1), id=1, name="", peer_urls=(), listed=False)
     view = replace(
         make_view_with_copies(make_local_copy(0)), members=Reading(MemberList(0, (inferred,)), None)
@@ -387,7 +385,7 @@ def test_backup_is_matched_to_the_cluster_by_address_when_members_are_inferred_f
     assert find_latest_verified_backup(view) is not None
 
 
-def test_dirty_backup_is_never_the_latest_verified_and_blocks_no_clean_upload() -> None:
+def test_dirty_backup_is_never_the_latest_verified_and_blocks_no_clean_upload():
     view = make_view_with_copies(make_forced_copy(LOCAL_MACHINE, 0), make_local_copy(-1))
     assert [candidate.is_verified for candidate in view.known_backups] == [True, True]
     last = find_latest_verified_backup(view)

@@ -29,7 +29,7 @@ SNAPSHOT = make_file(f"snapshot_{STAMP}.db", modified=5.0)
 RESOURCES = make_file(f"static_kuberesources_{STAMP}.tar.gz", 100, modified=7.0)
 
 
-def test_snapshot_and_archive_form_a_complete_backup() -> None:
+def test_snapshot_and_archive_form_a_complete_backup():
     file_set = group_single_set(SNAPSHOT, RESOURCES)
     assert file_set.is_complete and file_set.snapshot == SNAPSHOT and file_set.resources == RESOURCES
     assert (file_set.size, file_set.last_modified, file_set.dirty) == (644, 7.0, False)
@@ -49,18 +49,16 @@ def test_snapshot_and_archive_form_a_complete_backup() -> None:
         ((SNAPSHOT, make_file(SNAPSHOT.name + ".part"), RESOURCES), Completeness.HALF_WRITTEN),
     ],
 )
-def test_backup_with_a_missing_empty_or_partial_file_is_incomplete(
-    files: tuple[ListedFile, ...], expected: Completeness
-) -> None:
+def test_backup_with_a_missing_empty_or_partial_file_is_incomplete(files, expected):
     file_set = group_single_set(*files)
     assert file_set.completeness is expected and not file_set.is_complete
 
 
-def test_backup_is_incomplete_while_it_is_being_written() -> None:
+def test_backup_is_incomplete_while_it_is_being_written():
     assert group_single_set(SNAPSHOT, RESOURCES, writing=True).completeness is Completeness.WRITING
 
 
-def test_forced_backup_is_a_separate_set_marked_as_dirty() -> None:
+def test_forced_backup_is_a_separate_set_marked_as_dirty():
     dirty = (
         make_file(f"snapshot_{STAMP}__POSSIBLY_DIRTY__.db"),
         make_file(f"static_kuberesources_{STAMP}__POSSIBLY_DIRTY__.tar.gz"),
@@ -71,7 +69,7 @@ def test_forced_backup_is_a_separate_set_marked_as_dirty() -> None:
     )
 
 
-def test_files_of_different_hosts_or_directories_are_not_grouped() -> None:
+def test_files_of_different_hosts_or_directories_are_not_grouped():
     other = make_file(RESOURCES.name, host="m2")
     elsewhere = make_file(RESOURCES.name, directory="/c")
     assert {candidate.completeness for candidate in group_files_into_sets((SNAPSHOT, other, elsewhere))} == {
@@ -80,13 +78,13 @@ def test_files_of_different_hosts_or_directories_are_not_grouped() -> None:
     }
 
 
-def test_backup_sets_are_sorted_newest_first() -> None:
+def test_backup_sets_are_sorted_newest_first():
     stamps = ["2025-01-01_000000", "2026-01-01_000000", "2025-12-31_235959"]
     file_sets = group_files_into_sets(make_file(f"snapshot_{stamp}.db") for stamp in stamps)
     assert [candidate.stamp for candidate in file_sets] == sorted(stamps, reverse=True)
 
 
-def test_backup_with_an_invalid_date_in_its_name_has_no_time() -> None:
+def test_backup_with_an_invalid_date_in_its_name_has_no_time():
     assert group_single_set(make_file("snapshot_2026-13-45_999999.db")).taken_at is None
 
 
@@ -100,11 +98,11 @@ def test_backup_with_an_invalid_date_in_its_name_has_no_time() -> None:
         *HOSTILE_STRINGS,
     ],
 )
-def test_files_with_other_names_are_ignored(name: str) -> None:
+def test_files_with_other_names_are_ignored(name):
     assert group_files_into_sets([make_file(name)]) == ()
 
 
 @given(st.lists(st.tuples(st.text(max_size=40), st.integers(min_value=0)), max_size=5))
-def test_arbitrary_file_names_cause_no_error(files: list[tuple[str, int]]) -> None:
+def test_arbitrary_file_names_cause_no_error(files):
     for backup in group_files_into_sets([SNAPSHOT, *(make_file(name, size) for name, size in files)]):
         assert backup.completeness and backup.size >= 0

@@ -66,16 +66,14 @@ def list_ages_in_minutes(view: ClusterView) -> list[int]:
 @pytest.mark.parametrize("zone", [TAIPEI, KATHMANDU, NEW_YORK])
 @pytest.mark.parametrize("zone_known", [True, False], ids=["zone known", "zone unknown"])
 @pytest.mark.parametrize("ahead", [0.0, -5400.0])
-def test_backup_age_is_correct_for_any_host_time_zone_and_clock_offset(
-    zone: ZoneInfo, zone_known: bool, ahead: float
-) -> None:
+def test_backup_age_is_correct_for_any_host_time_zone_and_clock_offset(zone, zone_known, ahead):
     listed_files = make_backup_files("masternode1", NOW - HOUR, zone, ahead=ahead)
     assert list_ages_in_minutes(
         make_healthy_view(hosts=(make_host_in_zone(1, listed_files, zone if zone_known else None, ahead),))
     ) == [60]
 
 
-def test_backups_are_sorted_by_real_time_not_by_name() -> None:
+def test_backups_are_sorted_by_real_time_not_by_name():
     young, old = (
         make_backup_files("masternode1", NOW - HOUR, NEW_YORK),
         make_backup_files("masternode2", NOW - 5 * HOUR, TAIPEI),
@@ -86,7 +84,7 @@ def test_backups_are_sorted_by_real_time_not_by_name() -> None:
     assert list_ages_in_minutes(view) == [60, 300]
 
 
-def test_copied_backup_keeps_its_original_age() -> None:
+def test_copied_backup_keeps_its_original_age():
     copied = make_backup_files("masternode1", NOW - 30 * HOUR, TAIPEI, modified=NOW - 60)
     view = make_healthy_view(hosts=(make_host_in_zone(1, copied, TAIPEI),))
     assert list_ages_in_minutes(view) == [30 * 60]
@@ -99,7 +97,7 @@ def test_copied_backup_keeps_its_original_age() -> None:
 
 
 @pytest.mark.parametrize("location", [LOCAL_MACHINE, Location(LocationKind.STORE, "nexus")])
-def test_timestamp_of_an_off_cluster_copy_is_read_in_the_time_zone_of_the_hosts(location: Location) -> None:
+def test_timestamp_of_an_off_cluster_copy_is_read_in_the_time_zone_of_the_hosts(location):
     copied = make_backup_files(location.name, NOW - 3 * HOUR, TAIPEI, modified=NOW - 60)
     location_view = LocationView(location, Reading(build_backup_copies(location, copied, {}, NOW), NOW))
     assert list_ages_in_minutes(
@@ -107,14 +105,14 @@ def test_timestamp_of_an_off_cluster_copy_is_read_in_the_time_zone_of_the_hosts(
     ) == [180]
 
 
-def test_backup_taken_in_daylight_saving_time_is_dated_correctly_in_winter() -> None:
+def test_backup_taken_in_daylight_saving_time_is_dated_correctly_in_winter():
     summer = datetime(2026, 7, 1, 2, 0, tzinfo=NEW_YORK).timestamp()
     clock = HostClock(-5 * HOUR)
     moment = resolve_backup_time("2026-07-01_020000", summer + 4, clock)
     assert moment is not None and moment.certain and moment.timestamp == summer + 4
 
 
-def test_backup_lag_behind_the_newest_data_is_correct_for_a_host_in_another_time_zone() -> None:
+def test_backup_lag_behind_the_newest_data_is_correct_for_a_host_in_another_time_zone():
     """The backup is an hour older than the data, not fifteen hours newer."""
     view = make_healthy_view(
         hosts=(make_host_in_zone(1, make_backup_files("masternode1", NOW - HOUR, TAIPEI), TAIPEI),)
@@ -126,7 +124,7 @@ def test_backup_lag_behind_the_newest_data_is_correct_for_a_host_in_another_time
     assert gap.is_behind and gap.seconds == pytest.approx(HOUR, abs=5)
 
 
-def test_backup_time_is_shown_in_the_local_time_zone() -> None:
+def test_backup_time_is_shown_in_the_local_time_zone():
     view = make_healthy_view(
         hosts=(make_host_in_zone(1, make_backup_files("masternode1", NOW - HOUR, TAIPEI), TAIPEI),)
     )
@@ -136,12 +134,12 @@ def test_backup_time_is_shown_in_the_local_time_zone() -> None:
     )
 
 
-def test_file_without_a_modification_time_is_dated_by_its_name() -> None:
+def test_file_without_a_modification_time_is_dated_by_its_name():
     named = datetime(2026, 7, 1, 2, 0, tzinfo=TAIPEI).timestamp()
     assert resolve_backup_time("2026-07-01_020000", 0.0, HostClock(8 * HOUR)) == (named, False)
 
 
-def test_utc_offsets_are_parsed_and_span_all_time_zones() -> None:
+def test_utc_offsets_are_parsed_and_span_all_time_zones():
     assert [parse_utc_offset(text) for text in ("+0800", "-0330", "+0000", "CST", "")] == [
         8 * HOUR,
         -int(3.5 * HOUR),

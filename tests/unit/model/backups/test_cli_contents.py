@@ -25,9 +25,7 @@ def backup_directory(tmp_path: Path) -> Path:
     return Path(write_local_copy(tmp_path, STAMP, OLD).file_set.directory)
 
 
-def test_contents_flag_adds_a_summary_to_the_normal_output(
-    backup_directory: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_contents_flag_adds_a_summary_to_the_normal_output(backup_directory, capsys):
     assert main.main(["verify", "--contents", str(backup_directory)]) == 0
     output = capsys.readouterr().out
     assert main.main(["verify", str(backup_directory)]) == 0
@@ -44,9 +42,7 @@ def test_contents_flag_adds_a_summary_to_the_normal_output(
         assert added_lines.index(f"KEYS    SIZE  {title}") < added_lines.index(row)
 
 
-def test_json_includes_the_full_contents_only_with_the_flag(
-    backup_directory: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_json_includes_the_full_contents_only_with_the_flag(backup_directory, capsys):
     assert main.main(["verify", "--json", str(backup_directory)]) == 0
     assert all("contents" not in file for file in json.loads(capsys.readouterr().out)["files"])
     assert main.main(["verify", "--json", "--contents", str(backup_directory)]) == 0
@@ -62,18 +58,14 @@ def test_json_includes_the_full_contents_only_with_the_flag(
     assert {"name": "prod", "keys": 2, "size": 95} in contents["namespaces"]
 
 
-def test_damaged_snapshot_gets_no_contents_summary(
-    backup_directory: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_damaged_snapshot_gets_no_contents_summary(backup_directory, capsys):
     (backup_directory / SNAPSHOT).write_bytes(REAL_SNAPSHOTS[OLD][:-1] + b"?")
     assert main.main(["verify", "--json", "--contents", str(backup_directory / SNAPSHOT)]) == 1
     (snapshot,) = json.loads(capsys.readouterr().out)["files"]
     assert snapshot["facts"] is not None and snapshot["contents"] is None
 
 
-def test_intact_snapshot_that_differs_from_its_manifest_gets_a_contents_summary(
-    backup_directory: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_intact_snapshot_that_differs_from_its_manifest_gets_a_contents_summary(backup_directory, capsys):
     """Its contents help to find out which cluster it came from."""
     (backup_directory / SNAPSHOT).write_bytes(REAL_SNAPSHOTS[NEW])
     assert main.main(["verify", "--contents", str(backup_directory / SNAPSHOT)]) == 1
@@ -81,9 +73,7 @@ def test_intact_snapshot_that_differs_from_its_manifest_gets_a_contents_summary(
     assert "is NOT good" in output and "Live keys: 74" in output
 
 
-def test_verification_result_is_kept_when_reading_the_contents_fails(
-    backup_directory: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_verification_result_is_kept_when_reading_the_contents_fails(backup_directory, monkeypatch, capsys):
     def fail_to_summarize(*_: object) -> ContentSummary:
         raise EtcdTuiError("The disk is gone.")
 
@@ -98,7 +88,7 @@ def test_verification_result_is_kept_when_reading_the_contents_fails(
     assert main.main(["verify", "--contents", str(backup_directory)]) == 1
 
 
-def test_long_lists_are_truncated_and_control_characters_are_escaped() -> None:
+def test_long_lists_are_truncated_and_control_characters_are_escaped():
     kinds = (Tally("\x1b[2Jpods", 5, 2048), *(Tally(f"kind{n}", 2, 10) for n in range(MAX_TALLY_ROWS + 2)))
     lines = list(format_contents(ContentSummary(9, 99, kinds, (), (), "a\nb", 7, 0)))
     assert "        5    2.0K  \\x1b[2Jpods" in lines and "        6     30B  3 more" in lines
@@ -106,6 +96,6 @@ def test_long_lists_are_truncated_and_control_characters_are_escaped() -> None:
     assert len([line for line in lines if "kind1" in line]) == 2  # kind1 and kind10
 
 
-def test_empty_database_has_no_newest_change() -> None:
+def test_empty_database_has_no_newest_change():
     lines = list(format_contents(ContentSummary(0, 0, (), (), (), "", 0, 0)))
     assert "Newest change: none" in lines

@@ -10,17 +10,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.model.backups.manifest import (
-    BadManifest,
-    Manifest,
-    manifest_from_json,
-    manifest_to_json,
-)
+from etcdtui.model.backups.manifest import BadManifest, Manifest, manifest_from_json, manifest_to_json
 from tests.support.backups.sample_manifest import FULL_MANIFEST, TAKEN_AT
 from tests.support.tiers import scale_examples
 
 
-def test_manifest_survives_a_json_round_trip() -> None:
+def test_manifest_survives_a_json_round_trip():
     document = json.loads(json.dumps(manifest_to_json(FULL_MANIFEST)))
     assert manifest_from_json(document) == FULL_MANIFEST
     assert document["schema"] == 1 and document["cluster"]["members"][0]["id"] == "6fc1e7c9db35841d"
@@ -54,9 +49,7 @@ def test_manifest_survives_a_json_round_trip() -> None:
         (["keys", "dead"], 1, "keys.dead is not a known field"),
     ],
 )
-def test_invalid_field_is_named_in_the_error(
-    field_path: list[str | int], value: object, expected: str
-) -> None:
+def test_invalid_field_is_named_in_the_error(field_path, value, expected):
     document = copy.deepcopy(manifest_to_json(FULL_MANIFEST))
     parent: Any = document
     for step in field_path[:-1]:
@@ -67,7 +60,7 @@ def test_invalid_field_is_named_in_the_error(
     assert expected in error.value.message
 
 
-def test_missing_field_is_named_in_the_error() -> None:
+def test_missing_field_is_named_in_the_error():
     document = manifest_to_json(FULL_MANIFEST)
     for key in document:
         with pytest.raises(BadManifest, match=f"{key} is missing"):
@@ -83,7 +76,7 @@ _JSON = st.recursive(
 
 @given(key=st.sampled_from(sorted(manifest_to_json(FULL_MANIFEST))), value=_JSON, whole=st.booleans())
 @scale_examples(2)
-def test_parsing_arbitrary_json_raises_only_bad_manifest_errors(key: str, value: object, whole: bool) -> None:
+def test_parsing_arbitrary_json_raises_only_bad_manifest_errors(key, value, whole):
     try:
         manifest_from_json(value if whole else {**manifest_to_json(FULL_MANIFEST), key: value})
     except BadManifest as error:

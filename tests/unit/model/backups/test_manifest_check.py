@@ -106,9 +106,7 @@ def remove_resources_entry(document: dict[str, Any]) -> None:
         ),
     ],
 )
-def test_edited_manifest_fails_verification_and_the_difference_is_named(
-    edit: ManifestEdit, expected: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_edited_manifest_fails_verification_and_the_difference_is_named(edit, expected, tmp_path, capsys):
     copy = write_local_copy(tmp_path, STAMP, OLD)
     directory = Path(copy.file_set.directory)
     manifest = edit_manifest(directory, edit)
@@ -128,9 +126,7 @@ def test_edited_manifest_fails_verification_and_the_difference_is_named(
     assert not manifest.exists()
 
 
-def test_different_snapshot_under_the_same_name_fails_verification(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_different_snapshot_under_the_same_name_fails_verification(tmp_path, capsys):
     """The message gives the digest first, then the facts that identify the file."""
     directory = Path(write_local_copy(tmp_path, STAMP, OLD).file_set.directory)
     (directory / SNAPSHOT).write_bytes(REAL_SNAPSHOTS[NEW])
@@ -143,9 +139,7 @@ def test_different_snapshot_under_the_same_name_fails_verification(
     assert f"members m1 ({MEMBER_ID}), but the snapshot has 92 and m1 (" in output
 
 
-def test_first_differences_are_named_and_the_rest_are_counted(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_first_differences_are_named_and_the_rest_are_counted(tmp_path, capsys):
     directory = Path(write_local_copy(tmp_path, STAMP, OLD).file_set.directory)
 
     def change_many_fields(document: dict[str, Any]) -> None:
@@ -158,16 +152,14 @@ def test_first_differences_are_named_and_the_rest_are_counted(
     assert "and 3 key revisions, but the snapshot has 9, 74, 90 and 86 (and 1 more difference): it" in output
 
 
-def test_file_missing_from_the_manifest_fails_verification(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_file_missing_from_the_manifest_fails_verification(tmp_path, capsys):
     directory = Path(write_local_copy(tmp_path, STAMP, OLD).file_set.directory)
     edit_manifest(directory, remove_resources_entry)
     assert main.main(["verify", str(directory)]) == 1
     assert f"The manifest does not list {ARCHIVE}" in capsys.readouterr().out
 
 
-def test_missing_archive_that_the_manifest_lists_is_reported(tmp_path: Path) -> None:
+def test_missing_archive_that_the_manifest_lists_is_reported(tmp_path):
     copy = write_local_copy(tmp_path, STAMP, OLD)
     (tmp_path / "half").mkdir()
     half = write_local_copy(tmp_path / "half", STAMP, OLD, resources=False)
@@ -178,7 +170,7 @@ def test_missing_archive_that_the_manifest_lists_is_reported(tmp_path: Path) -> 
     ]
 
 
-def test_manually_copied_backup_gets_a_manifest_when_verified_against_a_cluster(tmp_path: Path) -> None:
+def test_manually_copied_backup_gets_a_manifest_when_verified_against_a_cluster(tmp_path):
     copy = write_local_copy(tmp_path, STAMP, OLD)
     manifest = Path(copy.file_set.directory) / f"snapshot_{STAMP}.manifest.json"
     manifest.unlink()
@@ -191,9 +183,7 @@ def test_manually_copied_backup_gets_a_manifest_when_verified_against_a_cluster(
 
 
 @pytest.mark.parametrize("version", RECORDED_VERSIONS)
-def test_matching_manifest_passes_for_both_files(
-    version: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_matching_manifest_passes_for_both_files(version, tmp_path, capsys):
     directory = Path(write_local_copy(tmp_path, STAMP, version).file_set.directory)
     assert main.main(["verify", str(directory)]) == 0
     output = capsys.readouterr().out

@@ -57,9 +57,7 @@ UNCONFIRMED = replace(MANIFEST, checks=(Check(IDENTITY_CHECK, CheckOutcome.FAILE
         ((), Origin.UNKNOWN),
     ],
 )
-def test_origin_of_a_snapshot_is_identified_by_its_members(
-    members: tuple[Member, ...], origin: Origin
-) -> None:
+def test_origin_of_a_snapshot_is_identified_by_its_members(members, origin):
     assert identify_origin(FACTS, RunningCluster("prod", members)).origin is origin
     assert identify_origin(FACTS, RunningCluster("prod", members, ClusterVersion("b"))).origin is Origin.OTHER
 
@@ -83,17 +81,17 @@ def test_origin_of_a_snapshot_is_identified_by_its_members(
     ],
 )
 def test_source_cluster_of_a_manifest_is_also_identified_by_cluster_name_and_etcd_cluster_id(
-    manifest: Manifest | None, cluster: RunningCluster, origin: Origin
-) -> None:
+    manifest, cluster, origin
+):
     assert identify_origin(manifest, cluster).origin is origin
 
 
-def test_backup_from_before_a_restore_still_belongs_to_this_cluster() -> None:
+def test_backup_from_before_a_restore_still_belongs_to_this_cluster():
     verdict = identify_origin(MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c2"))
     assert verdict.is_foreign is False and verdict.check.ok
 
 
-def test_retention_counts_a_backup_only_if_its_etcd_id_is_known_and_matches() -> None:
+def test_retention_counts_a_backup_only_if_its_etcd_id_is_known_and_matches():
     members = ((), (ORIGINAL,), (RESTORED,), (MOVED,), (INFERRED,))
     counted = set()
     for backup_id, running_id, name, live in product(("", "c1"), ("", "c1", "c2"), ("prod", "test"), members):
@@ -103,7 +101,7 @@ def test_retention_counts_a_backup_only_if_its_etcd_id_is_known_and_matches() ->
     assert counted == {("c1", "c1")}
 
 
-def test_member_with_the_same_name_and_a_new_id_is_called_replaced() -> None:
+def test_member_with_the_same_name_and_a_new_id_is_called_replaced():
     backup = replace(FACTS, members=(ORIGINAL, Member(2, "m2")))
     verdict = identify_origin(backup, RunningCluster(members=(ORIGINAL, Member(9, "m2"))))
     assert verdict.evidence == "Taken from this cluster: same IDs (m1), m2 replaced since."

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import stat
-from pathlib import Path
 
 import pytest
 
@@ -24,7 +23,7 @@ from tests.support.backups.listed_copies import (
 from tests.support.clusters.views import NOW, make_healthy_view
 
 
-def test_metrics_report_the_latest_verified_backup_of_each_location() -> None:
+def test_metrics_report_the_latest_verified_backup_of_each_location():
     views = (
         LocationView(
             LOCAL_MACHINE,
@@ -48,7 +47,7 @@ def test_metrics_report_the_latest_verified_backup_of_each_location() -> None:
     assert 'place="nexus"' not in "".join(line for line in text.splitlines() if "last_proven" in line)
 
 
-def test_forced_or_future_dated_backup_is_not_reported_as_the_latest() -> None:
+def test_forced_or_future_dated_backup_is_not_reported_as_the_latest():
     ahead = "2026-09-29_020000"
     unusable = (
         make_forced_copy(LOCAL_MACHINE, 0),
@@ -71,7 +70,7 @@ def test_forced_or_future_dated_backup_is_not_reported_as_the_latest() -> None:
         assert expected_count == 0 or f" {TAKEN_AT.timestamp() - 86400:.17g}\n" in text
 
 
-def test_metrics_contain_no_duplicate_series() -> None:
+def test_metrics_contain_no_duplicate_series():
     location_view = LocationView(Location(LocationKind.HOST, "masternode1"), Reading((), NOW))
     text = prometheus_metrics.format_backup_metrics(
         make_healthy_view(locations=(location_view,)), success=True
@@ -80,7 +79,7 @@ def test_metrics_contain_no_duplicate_series() -> None:
     assert len(series) == len(set(series)) > 3
 
 
-def test_every_metric_has_a_type_and_label_values_are_escaped() -> None:
+def test_every_metric_has_a_type_and_label_values_are_escaped():
     text = prometheus_metrics.format_backup_metrics(
         make_healthy_view(name='a"b\\c\nd', locations=()), success=False
     )
@@ -91,7 +90,7 @@ def test_every_metric_has_a_type_and_label_values_are_escaped() -> None:
 
 
 @pytest.mark.parametrize("umask", [0o022, 0o077])
-def test_metrics_file_is_replaced_atomically_and_is_world_readable(tmp_path: Path, umask: int) -> None:
+def test_metrics_file_is_replaced_atomically_and_is_world_readable(tmp_path, umask):
     path = tmp_path / "etcdtui.prom"
     before = os.umask(umask)
     try:
@@ -104,6 +103,6 @@ def test_metrics_file_is_replaced_atomically_and_is_world_readable(tmp_path: Pat
     assert [p.name for p in tmp_path.iterdir()] == ["etcdtui.prom"]
 
 
-def test_writing_to_a_missing_directory_raises_a_readable_error(tmp_path: Path) -> None:
+def test_writing_to_a_missing_directory_raises_a_readable_error(tmp_path):
     with pytest.raises(LocalFileError, match="cannot be written"):
         prometheus_metrics.write_metrics_file(tmp_path / "gone" / "etcdtui.prom", "x")

@@ -32,7 +32,7 @@ DAY = 86400.0
         ("last=2,days=1.5", RetentionRule(count=2, days=1.5)),
     ],
 )
-def test_rule_is_parsed_from_text(text: str, rule: RetentionRule) -> None:
+def test_rule_is_parsed_from_text(text, rule):
     assert parse_retention_rule(text) == rule
 
 
@@ -47,7 +47,7 @@ rules = st.builds(RetentionRule, st.none() | counts, days, counts, counts, count
 @example(RetentionRule(days=0.25))
 @example(RetentionRule(days=1e-7))
 @example(RetentionRule(days=1e23))
-def test_rule_survives_a_journal_round_trip(rule: RetentionRule) -> None:
+def test_rule_survives_a_journal_round_trip(rule):
     assert msgspec.convert(serialize_decision(rule), RetentionRule) == rule
 
 
@@ -67,7 +67,7 @@ def test_rule_survives_a_journal_round_trip(rule: RetentionRule) -> None:
         ("hourly=3", "'hourly' is not a retention setting; choose from last, days"),
     ],
 )
-def test_invalid_rule_text_is_rejected_with_the_reason(text: str, expected: str) -> None:
+def test_invalid_rule_text_is_rejected_with_the_reason(text, expected):
     with pytest.raises(ValueError, match=expected):
         parse_retention_rule(text)
 
@@ -97,11 +97,11 @@ def list_kept_keys(candidates, rule):
         (RetentionRule(count=2, daily=3, weekly=2, monthly=2), [0, 1, 2, 23]),
     ],
 )
-def test_each_part_of_a_rule_keeps_the_expected_backups(rule: RetentionRule, expected) -> None:
+def test_each_part_of_a_rule_keeps_the_expected_backups(rule, expected):
     assert list_kept_keys(make_daily_backups(40), rule) == list(expected)
 
 
-def test_reasons_are_given_for_kept_and_deleted_backups() -> None:
+def test_reasons_are_given_for_kept_and_deleted_backups():
     result = apply_retention_rule(make_daily_backups(3), RetentionRule(count=1, weekly=1), NOW)
     assert result.keep[0].reasons == (
         "is the last verified backup",
@@ -111,17 +111,17 @@ def test_reasons_are_given_for_kept_and_deleted_backups() -> None:
     assert result.delete[0].reasons == ("is not among the 1 newest or the 1 weekly",)
 
 
-def test_last_verified_backup_is_kept_however_old_it_is() -> None:
+def test_last_verified_backup_is_kept_however_old_it_is():
     old = RetentionCandidate("old", NOW - 900 * DAY, Origin.THIS, verified=True)
     newer = [replace(candidate, verified=False) for candidate in make_daily_backups(5)]
     assert list_kept_keys([*newer, old], RetentionRule(count=1)) == [0, 1, 2, 3, 4, "old"]
 
 
-def test_nothing_is_deleted_without_a_verified_backup() -> None:
+def test_nothing_is_deleted_without_a_verified_backup():
     assert list_kept_keys(make_daily_backups(5, verified=False), RetentionRule(count=1)) == [0, 1, 2, 3, 4]
 
 
-def test_unverified_and_incomplete_backups_are_deleted_and_do_not_count_toward_the_limit() -> None:
+def test_unverified_and_incomplete_backups_are_deleted_and_do_not_count_toward_the_limit():
     candidates = make_daily_backups(4)
     candidates[1] = replace(candidates[1], verified=False)
     assert list_kept_keys(candidates, RetentionRule(count=2)) == [0, 2]
@@ -131,7 +131,7 @@ def test_unverified_and_incomplete_backups_are_deleted_and_do_not_count_toward_t
     assert "is incomplete" in result.delete[1].reasons[0]
 
 
-def test_dirty_backup_does_not_displace_a_clean_backup() -> None:
+def test_dirty_backup_does_not_displace_a_clean_backup():
     candidates = make_daily_backups(3)
     candidates[0] = replace(candidates[0], dirty=True)
     # The dirty one is newer than the last clean one
@@ -159,7 +159,7 @@ def test_dirty_backup_does_not_displace_a_clean_backup() -> None:
         ({"failed_rehearsal": True}, "failed a rehearsal"),
     ],
 )
-def test_protected_backup_is_kept_and_does_not_count_toward_the_limit(change, reason) -> None:
+def test_protected_backup_is_kept_and_does_not_count_toward_the_limit(change, reason):
     protected = replace(RetentionCandidate("odd", NOW - 90 * DAY, Origin.THIS, verified=True), **change)
     result = apply_retention_rule([protected, *make_daily_backups(3)], RetentionRule(count=2), NOW)
     reasons = {entry.backup.key: entry.reasons for entry in result.keep}
@@ -167,7 +167,7 @@ def test_protected_backup_is_kept_and_does_not_count_toward_the_limit(change, re
     assert set(reasons) == {"odd", 0, 1}
 
 
-def test_copies_of_the_same_backup_count_once() -> None:
+def test_copies_of_the_same_backup_count_once():
     """A restore leaves a second copy in the backup directory of its host."""
     candidates = [replace(candidate, backup_id=candidate.key) for candidate in make_daily_backups(4)]
     copies = [replace(candidates[number], key=f"copy of {number}") for number in (0, 3)]
@@ -177,7 +177,7 @@ def test_copies_of_the_same_backup_count_once() -> None:
     assert [entry.backup.key for entry in result.delete] == [2, 3, "copy of 3"]
 
 
-def test_rule_with_a_negative_count_is_rejected() -> None:
+def test_rule_with_a_negative_count_is_rejected():
     with pytest.raises(ValueError, match="count of a retention rule"):
         RetentionRule(count=-1)
 
@@ -207,7 +207,7 @@ RULES = st.builds(
 
 
 @given(CANDIDATE_LISTS, RULES, st.randoms(use_true_random=False))
-def test_no_rule_deletes_a_protected_backup_or_the_newest_verified_backup(sets, rule, random) -> None:
+def test_no_rule_deletes_a_protected_backup_or_the_newest_verified_backup(sets, rule, random):
     result = apply_retention_rule(sets, rule, NOW)
     deleted = [entry.backup for entry in result.delete]
     remaining = [entry.backup for entry in result.keep]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -72,7 +71,7 @@ def plan_nospace_repair(view: ClusterView) -> Procedure:
     return nospace_plan.plan_nospace_repair(view, FakeEtcdctlContext(view), procedure_id=RUN_ID, now=NOW)
 
 
-def test_followers_are_defragmented_by_largest_gain_and_the_leader_last() -> None:
+def test_followers_are_defragmented_by_largest_gain_and_the_leader_last():
     plan = plan_defragmentation(make_view_with_usage(10, 60, 40))
     jobs = [step for step in plan.steps if isinstance(step.action, HostJob)]
     assert [step.title for step in jobs] == [f"Defragment masternode{n}" for n in (3, 2, 1)]
@@ -82,13 +81,13 @@ def test_followers_are_defragmented_by_largest_gain_and_the_leader_last() -> Non
     assert move_leader.argv[-2:] == ("move-leader", "a3"), "to a member that is already defragmented"
 
 
-def test_member_with_little_to_reclaim_is_not_defragmented() -> None:
+def test_member_with_little_to_reclaim_is_not_defragmented():
     assert "defragment a2" not in {
         step.key for step in plan_defragmentation(make_view_with_usage(10, 97, 40)).steps
     }
 
 
-def test_next_member_is_not_defragmented_until_the_previous_member_has_recovered(tmp_path: Path) -> None:
+def test_next_member_is_not_defragmented_until_the_previous_member_has_recovered(tmp_path):
     view = make_view_with_usage(95, 10, 10)
     context, jobs = FakeEtcdctlContext(view, FakeRunner()), FakeJobs()
 
@@ -126,15 +125,13 @@ def test_next_member_is_not_defragmented_until_the_previous_member_has_recovered
         (make_view_with_usage(99, 99, 99, errors=NOSPACE), "F on masternode2"),
     ],
 )
-def test_unsafe_or_pointless_defragmentation_is_refused_with_the_reason(
-    view: ClusterView, expected: str
-) -> None:
+def test_unsafe_or_pointless_defragmentation_is_refused_with_the_reason(view, expected):
     with pytest.raises(NotAllowed) as caught:
         plan_defragmentation(view)
     assert expected in str(caught.value)
 
 
-def test_defragmentation_is_refused_without_disk_space_for_the_new_file() -> None:
+def test_defragmentation_is_refused_without_disk_space_for_the_new_file():
     view = make_view_with_usage(80, 80, 80)
     facts = view.hosts[1].facts.value
     assert facts is not None and facts.data_disk is not None
@@ -146,16 +143,16 @@ def test_defragmentation_is_refused_without_disk_space_for_the_new_file() -> Non
     assert check_defragmentation(view, 0xA3).allowed
 
 
-def test_member_is_not_defragmented_while_it_is_the_leader() -> None:
+def test_member_is_not_defragmented_while_it_is_the_leader():
     assert "it is the leader" in check_defragmentation(make_view_with_usage(1, 1, 1), 0xA1).reason
 
 
-def test_etcd_versions_with_a_defragmentation_defect_are_recognized() -> None:
+def test_etcd_versions_with_a_defragmentation_defect_are_recognized():
     assert all(map(find_defrag_defect, ("3.4.3", "3.5.0", "3.5.5")))
     assert not any(map(find_defrag_defect, ("3.4.4", "3.4.9", "3.4.21", "3.5.6", "odd")))
 
 
-def test_nospace_repair_compacts_defragments_disarms_and_then_tests_a_write() -> None:
+def test_nospace_repair_compacts_defragments_disarms_and_then_tests_a_write():
     plan = plan_nospace_repair(make_view_with_usage(99, 99, 99, errors=NOSPACE))
     keys = [step.key for step in plan.steps]
     order = [keys.index(key) for key in ("compact", "defragment a2", "defragment a1", "disarm", "write")]
@@ -165,25 +162,25 @@ def test_nospace_repair_compacts_defragments_disarms_and_then_tests_a_write() ->
     assert plan.steps[0].gate.optional or plan.steps[0].key != "take"
 
 
-def test_nospace_repair_on_a_defective_etcd_version_requires_typing_the_cluster_name() -> None:
+def test_nospace_repair_on_a_defective_etcd_version_requires_typing_the_cluster_name():
     plan = plan_nospace_repair(make_view_with_usage(99, 99, 99, errors=NOSPACE, version="3.5.4"))
     assert plan.get_step("risk").gate.phrase == "prod" and "corrupt" in dict(plan.summary)["Risk"]
 
 
-def test_nospace_repair_is_refused_unless_nospace_is_the_only_alarm() -> None:
+def test_nospace_repair_is_refused_unless_nospace_is_the_only_alarm():
     with pytest.raises(NotAllowed, match="not raised"):
         plan_nospace_repair(make_healthy_view())
     with pytest.raises(NotAllowed, match="CORRUPT and NOSPACE"):
         plan_nospace_repair(make_view_with_usage(1, 1, 1, errors=(*NOSPACE, "memberID:162 alarm:CORRUPT ")))
 
 
-def test_nospace_repair_is_refused_while_a_member_is_down() -> None:
+def test_nospace_repair_is_refused_while_a_member_is_down():
     view = make_view_with_usage(99, 99, 99, errors=NOSPACE)
     with pytest.raises(NotAllowed, match="masternode3 is down"):
         plan_nospace_repair(replace(view, endpoints=(*view.endpoints[:2], make_down_endpoint(3))))
 
 
-def test_interrupted_plans_are_rebuilt_unchanged_from_the_journal(tmp_path: Path) -> None:
+def test_interrupted_plans_are_rebuilt_unchanged_from_the_journal(tmp_path):
     for plan in (
         plan_defragmentation(make_view_with_usage(10, 60, 40)),
         plan_nospace_repair(make_view_with_usage(99, 99, 99, errors=NOSPACE)),
@@ -206,7 +203,7 @@ def test_interrupted_plans_are_rebuilt_unchanged_from_the_journal(tmp_path: Path
     ("switched_off", "expected"),
     [(False, "operator defragments automatically"), (True, "etcd-disable-defrag turns off")],
 )
-def test_plan_notes_whether_the_operator_defragments_automatically(switched_off: bool, expected: str) -> None:
+def test_plan_notes_whether_the_operator_defragments_automatically(switched_off, expected):
     class FakeApi:
         def get(self, path: str) -> dict[str, object]:
             assert path.endswith("/configmaps/etcd-disable-defrag")
@@ -216,6 +213,6 @@ def test_plan_notes_whether_the_operator_defragments_automatically(switched_off:
 
     view = make_view_with_usage(10, 10, 10)
     context = FakeEtcdctlContext(view)
-    context.get_api_client = FakeApi  # type: ignore[assignment, method-assign]
+    context.get_api_client = FakeApi
     plan = defragment_plan.plan_defragmentation(view, context, procedure_id=RUN_ID)
     assert expected in plan.reasons[-1]

@@ -54,24 +54,24 @@ def describe_defects(version: str) -> str:
 
 @pytest.mark.parametrize(("summary", "last_affected", "first_fixed"), DEFECT_BOUNDARIES)
 def test_defect_is_reported_for_the_last_affected_version_but_not_the_fixed_version(
-    summary: str, last_affected: str, first_fixed: str
-) -> None:
+    summary, last_affected, first_fixed
+):
     assert summary in describe_defects(last_affected)
     assert summary not in describe_defects(first_fixed)
 
 
-def test_defect_is_not_reported_before_the_version_that_introduced_it() -> None:
+def test_defect_is_not_reported_before_the_version_that_introduced_it():
     assert "have been reported to diverge" not in describe_defects("3.4.17")
     assert "become learners" not in describe_defects("3.5.0")
     assert "killed under load" not in describe_defects("3.4.45")
 
 
-def test_newest_versions_have_no_known_defects() -> None:
+def test_newest_versions_have_no_known_defects():
     for version in ("3.5.33", "3.6.14", "3.7.1"):
         assert etcd_versions.list_known_defects(version) == ()
 
 
-def test_most_serious_defect_is_listed_first() -> None:
+def test_most_serious_defect_is_listed_first():
     assert "data inconsistency" in etcd_versions.list_known_defects("3.5.1")[0].summary
     assert "#13766" in etcd_versions.list_known_defects("3.5.1")[0].issue
 
@@ -90,18 +90,16 @@ def test_most_serious_defect_is_listed_first() -> None:
         ("9" * 5000 + ".1.1", None),
     ],
 )
-def test_version_is_parsed_into_three_numbers_or_none_if_invalid(
-    text: str, number: tuple[int, int, int] | None
-) -> None:
+def test_version_is_parsed_into_three_numbers_or_none_if_invalid(text, number):
     assert etcd_versions.parse_version(text) == number
 
 
 @given(st.text(max_size=30))
-def test_arbitrary_version_text_causes_no_error(text: str) -> None:
+def test_arbitrary_version_text_causes_no_error(text):
     etcd_versions.list_known_defects(text)
 
 
 @given(st.tuples(*[st.integers(min_value=0, max_value=60)] * 3))
-def test_every_defect_has_a_summary_and_advice(number: tuple[int, int, int]) -> None:
+def test_every_defect_has_a_summary_and_advice(number):
     for defect in etcd_versions.list_known_defects(".".join(map(str, number))):
         assert defect.summary and defect.advice.endswith(".")

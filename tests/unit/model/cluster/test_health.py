@@ -37,7 +37,7 @@ def list_member_states(view: ClusterView) -> list[MemberState]:
 
 
 def make_member_list(*members: object) -> Reading[MemberList]:
-    return Reading(MemberList(0xC1, members, 0xA1), NOW - 1)  # type: ignore[arg-type]
+    return Reading(MemberList(0xC1, members, 0xA1), NOW - 1)
 
 
 def without_ssh(view: ClusterView) -> ClusterView:
@@ -50,7 +50,7 @@ def without_ssh(view: ClusterView) -> ClusterView:
     )
 
 
-def test_three_healthy_members_make_a_healthy_cluster() -> None:
+def test_three_healthy_members_make_a_healthy_cluster():
     health = assess_cluster_health(make_healthy_view())
     assert (health.level, health.level.label) == (HealthLevel.HEALTHY, "HEALTHY")
     assert health.summary == "3/3 members healthy." and health.quorum.fault_tolerance == 1
@@ -59,7 +59,7 @@ def test_three_healthy_members_make_a_healthy_cluster() -> None:
     assert health.source == "etcd" and health.age == 0.5
 
 
-def test_cluster_is_degraded_when_a_member_of_three_is_down() -> None:
+def test_cluster_is_degraded_when_a_member_of_three_is_down():
     health = assess_cluster_health(
         make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
     )
@@ -86,7 +86,7 @@ def make_view_with_voters(count: int, **changes: object) -> ClusterView:
 
 
 @pytest.mark.parametrize("count", [1, 2])
-def test_cluster_with_fewer_voters_than_control_plane_nodes_is_degraded(count: int) -> None:
+def test_cluster_with_fewer_voters_than_control_plane_nodes_is_degraded(count):
     """After a restore with two nodes off, the remaining member is healthy but no failure is tolerated."""
     view = make_view_with_voters(count, api=make_api_with_nodes(3))
     health = assess_cluster_health(view)
@@ -101,7 +101,7 @@ def test_cluster_with_fewer_voters_than_control_plane_nodes_is_degraded(count: i
 
 
 @pytest.mark.parametrize("count", [1, 2, 3])
-def test_cluster_with_a_voter_on_every_control_plane_node_is_healthy(count: int) -> None:
+def test_cluster_with_a_voter_on_every_control_plane_node_is_healthy(count):
     view = make_view_with_voters(count, api=make_api_with_nodes(count))
     assert (
         assess_cluster_health(view).level is HealthLevel.HEALTHY
@@ -109,7 +109,7 @@ def test_cluster_with_a_voter_on_every_control_plane_node_is_healthy(count: int)
     )
 
 
-def test_without_an_api_more_hosts_than_voters_is_degraded_only_if_no_failure_is_tolerated() -> None:
+def test_without_an_api_more_hosts_than_voters_is_degraded_only_if_no_failure_is_tolerated():
     alone = make_view_with_voters(1, api=Reading(), api_configured=False)
     assert (
         assess_cluster_health(alone).level is HealthLevel.DEGRADED
@@ -124,12 +124,12 @@ def test_without_an_api_more_hosts_than_voters_is_degraded_only_if_no_failure_is
     )
 
 
-def test_cluster_is_degraded_when_the_operator_reports_fewer_members_than_nodes() -> None:
+def test_cluster_is_degraded_when_the_operator_reports_fewer_members_than_nodes():
     report = OperatorMemberReport(1, 1, "1 members are available")
     view = replace(
         without_ssh(make_view_with_voters(1)),
         api=make_api_reading(nodes=make_api_with_nodes(3).value.nodes, member_report=report),
-    )  # type: ignore[union-attr]
+    )
     assert (
         assess_cluster_health(view).source == "operator"
         and assess_cluster_health(view).level is HealthLevel.DEGRADED
@@ -137,14 +137,14 @@ def test_cluster_is_degraded_when_the_operator_reports_fewer_members_than_nodes(
 
 
 @given(st.integers(1, 5), st.integers(0, 7))
-def test_cluster_is_healthy_only_with_a_voter_for_every_node(count: int, known: int) -> None:
+def test_cluster_is_healthy_only_with_a_voter_for_every_node(count, known):
     health = assess_cluster_health(
         make_view_with_voters(count, api=make_api_with_nodes(known), hosts=(make_host_view(1),))
     )
     assert (health.level is HealthLevel.HEALTHY) == (known <= count) and health.all_voters_healthy
 
 
-def test_quorum_is_lost_when_two_members_of_three_are_down() -> None:
+def test_quorum_is_lost_when_two_members_of_three_are_down():
     health = assess_cluster_health(
         make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
     )
@@ -152,7 +152,7 @@ def test_quorum_is_lost_when_two_members_of_three_are_down() -> None:
     assert "0 of 3 members healthy, 2 needed: masternode1 has no leader" in health.summary
 
 
-def test_quorum_is_lost_even_if_the_last_member_still_reports_a_leader() -> None:
+def test_quorum_is_lost_even_if_the_last_member_still_reports_a_leader():
     late = Problem(Fault.NO_QUORUM_READ, "No read was confirmed.")
     view = make_view_with_endpoints(
         make_endpoint(1, reads=Reading(None, None, late, NOW - 1)),
@@ -163,7 +163,7 @@ def test_quorum_is_lost_even_if_the_last_member_still_reports_a_leader() -> None
     assert list_member_states(view)[0] is MemberState.ISOLATED
 
 
-def test_successful_linearizable_read_proves_quorum_despite_unresponsive_members() -> None:
+def test_successful_linearizable_read_proves_quorum_despite_unresponsive_members():
     view = make_view_with_endpoints(
         make_endpoint(1), make_down_endpoint(2, Fault.SILENT), make_down_endpoint(3, Fault.SILENT)
     )
@@ -171,13 +171,13 @@ def test_successful_linearizable_read_proves_quorum_despite_unresponsive_members
     assert health.level is HealthLevel.DEGRADED and "still serves quorum reads" in health.summary
 
 
-def test_quorum_is_lost_when_no_member_responds_but_the_hosts_do() -> None:
+def test_quorum_is_lost_when_no_member_responds_but_the_hosts_do():
     view = make_view_with_endpoints(*(make_down_endpoint(n, Fault.SILENT) for n in (1, 2, 3)))
     health = assess_cluster_health(view)
     assert health.level is HealthLevel.NO_QUORUM and "is not responding" in health.summary
 
 
-def test_health_is_unknown_when_neither_members_nor_hosts_respond() -> None:
+def test_health_is_unknown_when_neither_members_nor_hosts_respond():
     view = make_view_with_endpoints(*(make_down_endpoint(n, Fault.SILENT) for n in (1, 2, 3)))
     unreachable = replace(
         view,
@@ -201,9 +201,7 @@ def test_health_is_unknown_when_neither_members_nor_hosts_respond() -> None:
         (OperatorMemberReport(1, 3, "1 of 3 members are available"), HealthLevel.UNKNOWN),
     ],
 )
-def test_health_comes_from_the_operator_when_ssh_is_unavailable(
-    report: OperatorMemberReport, level: HealthLevel
-) -> None:
+def test_health_comes_from_the_operator_when_ssh_is_unavailable(report, level):
     health = assess_cluster_health(
         replace(without_ssh(make_healthy_view()), api=make_api_reading(member_report=report))
     )
@@ -211,33 +209,33 @@ def test_health_comes_from_the_operator_when_ssh_is_unavailable(
     assert "etcd itself was not queried" in health.summary
 
 
-def test_status_from_etcd_takes_precedence_over_the_operator_report() -> None:
+def test_status_from_etcd_takes_precedence_over_the_operator_report():
     health = assess_cluster_health(
         make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
     )
     assert health.level is HealthLevel.NO_QUORUM and health.source == "etcd"
 
 
-def test_health_is_unknown_without_ssh_and_with_a_stale_api_response() -> None:
+def test_health_is_unknown_without_ssh_and_with_a_stale_api_response():
     old = replace(make_api_reading(), read_at=NOW - 120)
     assert (
         assess_cluster_health(replace(without_ssh(make_healthy_view()), api=old)).level is HealthLevel.UNKNOWN
     )
 
 
-def test_health_is_unknown_before_any_response() -> None:
+def test_health_is_unknown_before_any_response():
     health = assess_cluster_health(ClusterView("new", NOW))
     assert (health.level, health.summary) == (HealthLevel.UNKNOWN, "No response yet.")
     assert health.members == () and health.age is None and health.leader is None
 
 
-def test_health_becomes_unknown_when_the_readings_are_stale() -> None:
+def test_health_becomes_unknown_when_the_readings_are_stale():
     health = assess_cluster_health(replace(make_healthy_view(), now=NOW + 60, api=Reading()))
     assert health.level is HealthLevel.UNKNOWN and health.age == pytest.approx(60.5)
     assert not any(row.is_healthy for row in health.members)
 
 
-def test_learner_does_not_count_toward_quorum() -> None:
+def test_learner_does_not_count_toward_quorum():
     new = make_member(4, learner=True)
     view = replace(
         make_healthy_view(),
@@ -252,7 +250,7 @@ def test_learner_does_not_count_toward_quorum() -> None:
     assert health.members[-1].state is MemberState.LEARNER and health.members[-1].role == "learner"
 
 
-def test_unstarted_voter_counts_toward_the_cluster_size() -> None:
+def test_unstarted_voter_counts_toward_the_cluster_size():
     new = make_member(4, name="", client_urls=())
     view = replace(make_healthy_view(), members=make_member_list(*(make_member(n) for n in (1, 2, 3)), new))
     health = assess_cluster_health(view)
@@ -261,7 +259,7 @@ def test_unstarted_voter_counts_toward_the_cluster_size() -> None:
     assert health.members[-1].state is MemberState.UNSTARTED
 
 
-def test_unstarted_voter_does_not_hide_a_lost_quorum() -> None:
+def test_unstarted_voter_does_not_hide_a_lost_quorum():
     new = make_member(4, name="", client_urls=())
     view = replace(
         make_view_with_endpoints(
@@ -276,9 +274,7 @@ def test_unstarted_voter_does_not_hide_a_lost_quorum() -> None:
     ("alarm", "alarmed"),
     [("memberID:161 alarm:NOSPACE ", 3), ("memberID:161 alarm:CORRUPT ", 1), ("alarm:CORRUPT ", 3)],
 )
-def test_alarm_marks_all_members_unless_it_is_a_corrupt_alarm_for_a_specific_member(
-    alarm: str, alarmed: int
-) -> None:
+def test_alarm_marks_all_members_unless_it_is_a_corrupt_alarm_for_a_specific_member(alarm, alarmed):
     """A full database stops all writes. Corruption concerns a single member, if etcd knows which."""
     base_status = make_member_status(1, errors=(alarm,))
     view = make_view_with_endpoints(
@@ -301,7 +297,7 @@ def test_alarm_marks_all_members_unless_it_is_a_corrupt_alarm_for_a_specific_mem
         (Fault.NO_TOOLS, MemberState.UNKNOWN),
     ],
 )
-def test_connection_fault_maps_to_a_member_state(fault: Fault, state: MemberState) -> None:
+def test_connection_fault_maps_to_a_member_state(fault, state):
     assert (
         list_member_states(
             make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3, fault))
@@ -310,7 +306,7 @@ def test_connection_fault_maps_to_a_member_state(fault: Fault, state: MemberStat
     )
 
 
-def test_slow_member_is_marked_slow_but_the_cluster_stays_healthy() -> None:
+def test_slow_member_is_marked_slow_but_the_cluster_stays_healthy():
     slow = make_endpoint(3, serializable=LatencySeries((0.001,) * 5 + (0.4,) * MEDIAN_WINDOW_SAMPLES))
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), slow)
     assert (
@@ -319,14 +315,14 @@ def test_slow_member_is_marked_slow_but_the_cluster_stays_healthy() -> None:
     )
 
 
-def test_latency_is_slow_only_after_several_slow_responses() -> None:
+def test_latency_is_slow_only_after_several_slow_responses():
     assert not is_latency_slow(LatencySeries((0.001, 0.001, 0.001, 0.9)))
     assert not is_latency_slow(LatencySeries((0.9, 0.9)))
     assert not is_latency_slow(LatencySeries((None, None, None, None, 0.9)))
     assert is_latency_slow(LatencySeries((0.9, 0.9, 0.9)))
 
 
-def test_slow_linearizable_reads_alone_do_not_mark_a_member_slow() -> None:
+def test_slow_linearizable_reads_alone_do_not_mark_a_member_slow():
     late = make_endpoint(1, reads=Reading(ReadTimes(0.8, 0.001), NOW), linearizable=LatencySeries((0.8,) * 9))
     assert (
         list_member_states(make_view_with_endpoints(late, make_endpoint(2), make_endpoint(3)))[0]
@@ -334,7 +330,7 @@ def test_slow_linearizable_reads_alone_do_not_mark_a_member_slow() -> None:
     )
 
 
-def test_lag_is_the_number_of_entries_behind_the_leader() -> None:
+def test_lag_is_the_number_of_entries_behind_the_leader():
     behind = make_endpoint(3, status=Reading(make_member_status(3, raft_applied=988), NOW))
     rows = assess_cluster_health(make_view_with_endpoints(make_endpoint(1), make_endpoint(2), behind)).members
     assert [row.lag for row in rows] == [0, 0, 12]
@@ -343,7 +339,7 @@ def test_lag_is_the_number_of_entries_behind_the_leader() -> None:
 MEMBER_KINDS = st.sampled_from(["healthy", "gone", "silent", "leaderless", "unknown", "alarm"])
 
 
-def test_leaderless_majority_means_lost_quorum_but_a_single_leaderless_member_means_unknown() -> None:
+def test_leaderless_majority_means_lost_quorum_but_a_single_leaderless_member_means_unknown():
     odd = make_down_endpoint(3, Fault.UNEXPECTED_RESPONSE, "strange words")
     assert (
         assess_cluster_health(
@@ -356,16 +352,14 @@ def test_leaderless_majority_means_lost_quorum_but_a_single_leaderless_member_me
     assert health.level is HealthLevel.UNKNOWN and "masternode1 has no leader" in health.summary
 
 
-def test_health_is_unknown_until_the_first_read_has_been_tried() -> None:
+def test_health_is_unknown_until_the_first_read_has_been_tried():
     """Each member has reported its status, but no read has been tried yet."""
     view = make_view_with_endpoints(*(make_endpoint(n, reads=Reading()) for n in (1, 2, 3)))
     assert assess_cluster_health(replace(view, api=Reading())).level is HealthLevel.UNKNOWN
 
 
 @given(st.lists(MEMBER_KINDS, min_size=1, max_size=9))
-def test_cluster_is_never_wrongly_reported_as_healthy_or_without_quorum_for_any_mix_of_members(
-    kinds: list[str],
-) -> None:
+def test_cluster_is_never_wrongly_reported_as_healthy_or_without_quorum_for_any_mix_of_members(kinds):
 
     def make_endpoint_of_kind(kind: str, number: int) -> EndpointView:
         match kind:
@@ -408,14 +402,14 @@ def test_cluster_is_never_wrongly_reported_as_healthy_or_without_quorum_for_any_
 class TestAccessFailures:
     """A failure of etcdtui's own access must never be reported as a lost quorum."""
 
-    def test_health_is_unknown_when_every_tls_handshake_fails(self) -> None:
+    def test_health_is_unknown_when_every_tls_handshake_fails(self):
         view = replace(
             make_view_with_endpoints(*(make_down_endpoint(n, Fault.TLS) for n in (1, 2, 3))), api=Reading()
         )
         health = assess_cluster_health(view)
         assert health.level is HealthLevel.UNKNOWN and "fails the TLS handshake" in health.summary
 
-    def test_health_is_unknown_when_the_hosts_lack_the_required_tools(self) -> None:
+    def test_health_is_unknown_when_the_hosts_lack_the_required_tools(self):
         view = replace(
             make_view_with_endpoints(*(make_down_endpoint(n, Fault.NO_TOOLS) for n in (1, 2, 3))),
             api=Reading(),
@@ -423,9 +417,7 @@ class TestAccessFailures:
         assert assess_cluster_health(view).level is HealthLevel.UNKNOWN
 
     @pytest.mark.parametrize("own_endpoint", [make_leaderless_endpoint(1), make_down_endpoint(1)])
-    def test_lost_quorum_seen_from_an_isolated_host_needs_a_second_host_to_confirm(
-        self, own_endpoint: EndpointView
-    ) -> None:
+    def test_lost_quorum_seen_from_an_isolated_host_needs_a_second_host_to_confirm(self, own_endpoint):
         """The query host's member has no quorum. The others do not respond, but their hosts are up."""
         view = make_view_with_endpoints(
             own_endpoint, make_down_endpoint(2, Fault.SILENT), make_down_endpoint(3, Fault.SILENT)
@@ -436,7 +428,7 @@ class TestAccessFailures:
         agreed = replace(cut_off, checked_from=("masternode1", "masternode2"))
         assert assess_cluster_health(agreed).level is HealthLevel.NO_QUORUM
 
-    def test_quorum_is_lost_when_two_nodes_are_powered_off(self) -> None:
+    def test_quorum_is_lost_when_two_nodes_are_powered_off(self):
         """Two nodes respond to neither etcd requests nor SSH, and the third member has no leader."""
         off = {n: make_host_view(n, link=Reading(0.001, NOW - 60, NO_ANSWER, NOW - 60)) for n in (2, 3)}
         view = make_view_with_endpoints(
@@ -452,7 +444,7 @@ class TestAccessFailures:
         )
 
 
-def test_different_etcd_responding_at_a_members_address_is_detected() -> None:
+def test_different_etcd_responding_at_a_members_address_is_detected():
     foreign_status = make_member_status(3, cluster_id=0xBAD, leader_id=0xA3)
     health = assess_cluster_health(
         make_view_with_endpoints(
@@ -468,7 +460,7 @@ def test_different_etcd_responding_at_a_members_address_is_detected() -> None:
     assert "masternode3 is not at its address: the member responding there is ff, not a3" in problem
 
 
-def test_alarm_does_not_reduce_the_number_of_healthy_voters() -> None:
+def test_alarm_does_not_reduce_the_number_of_healthy_voters():
     alarm = ("memberID:161 alarm:NOSPACE ",)
     view = make_view_with_endpoints(
         *(make_endpoint(n, status=Reading(make_member_status(n, errors=alarm), NOW)) for n in (1, 2, 3))
@@ -478,7 +470,7 @@ def test_alarm_does_not_reduce_the_number_of_healthy_voters() -> None:
     assert (health.quorum.healthy, health.quorum.fault_tolerance) == (3, 1)
 
 
-def test_writes_between_two_status_readings_are_not_counted_as_lag() -> None:
+def test_writes_between_two_status_readings_are_not_counted_as_lag():
     """The leader reported its index a second after the follower, with 500 writes in between."""
     leader = make_endpoint(1, raft_index_history=((NOW - 1.5, 1000), (NOW - 0.5, 1500)))
     follower = make_endpoint(2, status=Reading(make_member_status(2, raft_applied=1000), NOW - 1.4))
@@ -486,7 +478,7 @@ def test_writes_between_two_status_readings_are_not_counted_as_lag() -> None:
     assert health.members[1].lag == 0
 
 
-def test_downtime_from_before_monitoring_is_taken_from_the_operator() -> None:
+def test_downtime_from_before_monitoring_is_taken_from_the_operator():
     """Without the operator's condition, only a lower bound is known."""
     never_responded = replace(
         make_down_endpoint(3), status=replace(make_down_endpoint(3).status, value=None, read_at=None)
@@ -504,7 +496,7 @@ def test_downtime_from_before_monitoring_is_taken_from_the_operator() -> None:
     )
 
 
-def test_downtime_is_not_shortened_by_a_late_operator_report() -> None:
+def test_downtime_is_not_shortened_by_a_late_operator_report():
     never_responded = replace(
         make_down_endpoint(3), status=replace(make_down_endpoint(3).status, value=None, read_at=None)
     )

@@ -20,7 +20,5 @@ from etcdtui.model.cluster.hostnames import is_same_host
         ("", "master-0", False),
     ],
 )
-def test_host_names_match_by_short_name_only_if_either_has_no_domain(
-    name: str, other_name: str, expected: bool
-) -> None:
+def test_host_names_match_by_short_name_only_if_either_has_no_domain(name, other_name, expected):
     assert is_same_host(name, other_name) is expected and is_same_host(other_name, name) is expected

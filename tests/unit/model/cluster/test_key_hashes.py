@@ -36,14 +36,12 @@ def make_responses(*hashes: int | None, compacted: tuple[int, ...] = ()) -> list
         (make_responses(7), HashVerdict.UNKNOWN, "Nothing to compare"),
     ],
 )
-def test_hashes_are_compared_as_identical_different_or_unknown(
-    responses: list[HashResponse], expected: HashVerdict, text: str
-) -> None:
+def test_hashes_are_compared_as_identical_different_or_unknown(responses, expected, text):
     result = compare_key_hashes(40, responses)
     assert result.verdict is expected and text in result.message
 
 
-def test_result_says_that_learners_were_not_compared() -> None:
+def test_result_says_that_learners_were_not_compared():
     assert compare_key_hashes(40, make_responses(7, 7), ["m9"]).message.endswith(
         "m9 is a learner and was not compared."
     )
@@ -57,7 +55,7 @@ class FakeEtcdctlHost(FakeRunner):
         self.respond_to_hashkv = respond_to_hashkv
         self.hash_requests: list[tuple[str, int]] = []
 
-    def run(self, argv, *, timeout, stdin=b""):  # type: ignore[no-untyped-def]
+    def run(self, argv, *, timeout, stdin=b""):
         url = next(arg.partition("=")[2] for arg in argv if arg.startswith("--endpoints="))
         if "hashkv" in argv:
             revision = int(next(arg.partition("=")[2] for arg in argv if arg.startswith("--rev=")))
@@ -76,18 +74,18 @@ def make_hashkv_result(url: str, value: int) -> CommandResult:
 
 def make_context(host: FakeEtcdctlHost) -> FakeContext:
     context = FakeContext(make_healthy_view(), host)
-    context.find_etcdctl = lambda: (host.host, ClientAccess())  # type: ignore[method-assign,attr-defined]
+    context.find_etcdctl = lambda: (host.host, ClientAccess())
     return context
 
 
-def test_hashes_are_requested_at_the_lowest_revision_of_all_members() -> None:
+def test_hashes_are_requested_at_the_lowest_revision_of_all_members():
     host = FakeEtcdctlHost(lambda url, revision: make_hashkv_result(url, 7))
     result = compare_hashes(make_context(host))
     assert result.verdict is HashVerdict.IDENTICAL and {r for _, r in host.hash_requests} == {40}
     assert len(host.hash_requests) == 3
 
 
-def test_hashes_are_requested_again_after_a_compaction() -> None:
+def test_hashes_are_requested_again_after_a_compaction():
     is_compacted = iter([True, False, False, False, False, False])
 
     def respond_to_hashkv(url: str, revision: int) -> CommandResult:
@@ -101,7 +99,7 @@ def test_hashes_are_requested_again_after_a_compaction() -> None:
     )
 
 
-def test_hash_comparison_is_inconclusive_and_names_the_member_that_does_not_respond() -> None:
+def test_hash_comparison_is_inconclusive_and_names_the_member_that_does_not_respond():
     def respond_to_hashkv(url: str, revision: int) -> CommandResult:
         if url.endswith(".11:2379"):
             return CommandResult((), 1, b"", b"context deadline exceeded")

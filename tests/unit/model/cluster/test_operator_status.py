@@ -37,7 +37,7 @@ def find_disagreement(view: ClusterView) -> Finding | None:
 
 
 @pytest.mark.parametrize(("available", "expected"), [(3, 0), (2, -1), (5, 2)])
-def test_discrepancy_is_the_operator_count_minus_the_healthy_members(available: int, expected: int) -> None:
+def test_discrepancy_is_the_operator_count_minus_the_healthy_members(available, expected):
     assert (
         count_operator_discrepancy(
             make_operator_report(available), assess_cluster_health(make_healthy_view())
@@ -47,20 +47,20 @@ def test_discrepancy_is_the_operator_count_minus_the_healthy_members(available: 
 
 
 @pytest.mark.parametrize("available", [3, 4])
-def test_there_is_no_discrepancy_whether_or_not_the_operator_counts_a_learner(available: int) -> None:
+def test_there_is_no_discrepancy_whether_or_not_the_operator_counts_a_learner(available):
     members = (*(make_member(n) for n in (1, 2, 3)), make_member(4, learner=True))
     view = replace(make_healthy_view(), members=Reading(MemberList(0xC1, members), NOW - 1))
     assert count_operator_discrepancy(make_operator_report(available, 4), assess_cluster_health(view)) == 0
 
 
-def test_there_is_no_finding_while_the_operator_and_etcd_agree() -> None:
+def test_there_is_no_finding_while_the_operator_and_etcd_agree():
     assert (
         find_disagreement(make_healthy_view(api=make_api_reading(member_report=make_operator_report(3))))
         is None
     )
 
 
-def test_finding_for_a_failed_member_quotes_the_operators_outdated_member_count() -> None:
+def test_finding_for_a_failed_member_quotes_the_operators_outdated_member_count():
     view = replace(
         make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3)),
         api=make_api_reading(member_report=make_operator_report(3)),
@@ -70,7 +70,7 @@ def test_finding_for_a_failed_member_quotes_the_operators_outdated_member_count(
     assert "The etcd operator reports 3 of 3 members available." in failed.evidence
 
 
-def test_operator_that_counts_fewer_members_than_etcd_causes_a_finding() -> None:
+def test_operator_that_counts_fewer_members_than_etcd_causes_a_finding():
     finding = find_disagreement(
         make_healthy_view(api=make_api_reading(member_report=make_operator_report(2)))
     )
@@ -79,7 +79,7 @@ def test_operator_that_counts_fewer_members_than_etcd_causes_a_finding() -> None
     assert finding.evidence.endswith("etcd itself reports 3 of 3 healthy.")
 
 
-def test_operator_count_is_shown_with_a_caveat_while_etcd_health_is_unknown() -> None:
+def test_operator_count_is_shown_with_a_caveat_while_etcd_health_is_unknown():
     # One member has completed a linearizable read. The others have not been queried yet.
     not_queried = (EndpointView(make_endpoint(n).url, 0xA0 + n) for n in (2, 3))
     view = replace(

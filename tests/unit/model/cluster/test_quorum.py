@@ -19,15 +19,13 @@ def make_members(voters: int, learners: int = 0) -> list[Member]:
     ("voters", "needed", "tolerated"),
     [(1, 1, 0), (2, 2, 0), (3, 2, 1), (4, 3, 1), (5, 3, 2), (6, 4, 2), (7, 4, 3), (8, 5, 3), (9, 5, 4)],
 )
-def test_quorum_size_and_fault_tolerance_match_the_etcd_documentation(
-    voters: int, needed: int, tolerated: int
-) -> None:
+def test_quorum_size_and_fault_tolerance_match_the_etcd_documentation(voters, needed, tolerated):
     quorum = Quorum(voters, voters)
     assert (quorum.needed, quorum.fault_tolerance, quorum.has_majority) == (needed, tolerated, True)
     assert Quorum(voters, needed).has_majority and not Quorum(voters, needed - 1).has_majority
 
 
-def test_cluster_without_voters_has_no_quorum() -> None:
+def test_cluster_without_voters_has_no_quorum():
     assert not Quorum(0, 0).has_majority and Quorum(0, 0).fault_tolerance == 0
 
 
@@ -35,9 +33,7 @@ VOTER_COUNTS = st.integers(min_value=1, max_value=9)
 
 
 @given(VOTER_COUNTS, st.integers(min_value=0, max_value=3), st.data())
-def test_allowed_removal_always_keeps_quorum_for_any_mix_of_members(
-    voters: int, learners: int, data: st.DataObject
-) -> None:
+def test_allowed_removal_always_keeps_quorum_for_any_mix_of_members(voters, learners, data):
     all_members = make_members(voters, learners)
     ids = [m.id for m in all_members]
     healthy = data.draw(st.sets(st.sampled_from(ids)))
@@ -64,27 +60,27 @@ def test_allowed_removal_always_keeps_quorum_for_any_mix_of_members(
         assert verdict.allowed == before.has_majority
 
 
-def test_failed_member_of_three_can_be_removed() -> None:
+def test_failed_member_of_three_can_be_removed():
     verdict = check_member_removal(make_members(3), {1, 2}, 3)
     assert verdict.allowed and "2 of 2 healthy afterwards, 2 needed" in verdict.reason
 
 
-def test_removal_of_a_healthy_member_is_refused_while_another_is_down() -> None:
+def test_removal_of_a_healthy_member_is_refused_while_another_is_down():
     verdict = check_member_removal(make_members(3), {1, 2}, 2)
     assert not verdict.allowed and "quorum would be lost" in verdict.reason
 
 
-def test_removal_is_refused_without_quorum() -> None:
+def test_removal_is_refused_without_quorum():
     verdict = check_member_removal(make_members(3), {1}, 3)
     assert not verdict.allowed and "no quorum" in verdict.reason
 
 
-def test_last_voter_cannot_be_removed() -> None:
+def test_last_voter_cannot_be_removed():
     verdict = check_member_removal(make_members(1, 1), {1, 100}, 1)
     assert not verdict.allowed and "last voting member" in verdict.reason
 
 
-def test_member_that_never_started_counts_as_a_voter() -> None:
+def test_member_that_never_started_counts_as_a_voter():
     new = Member(9, "", ("https://10.0.0.9:2380",))
     all_members = [*make_members(3), new]
     assert compute_quorum(all_members, {1, 2, 3}).needed == 3
@@ -92,11 +88,11 @@ def test_member_that_never_started_counts_as_a_voter() -> None:
     assert not check_member_removal(all_members, {1, 2, 3}, 1).allowed
 
 
-def test_healthy_member_of_five_can_be_removed_only_if_all_are_healthy() -> None:
+def test_healthy_member_of_five_can_be_removed_only_if_all_are_healthy():
     assert check_member_removal(make_members(5), {1, 2, 3, 4, 5}, 1).allowed
     assert not check_member_removal(make_members(5), {1, 2, 3, 4}, 1).allowed
 
 
-def test_unknown_member_cannot_be_removed() -> None:
+def test_unknown_member_cannot_be_removed():
     assert not check_member_removal(make_members(3), {1, 2, 3}, 0xABC).allowed
     assert "abc" in check_member_removal(make_members(3), {1, 2, 3}, 0xABC).reason

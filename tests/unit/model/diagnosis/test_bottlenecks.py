@@ -520,8 +520,7 @@ def test_process_that_keeps_the_disk_busy_without_writing_much_is_named(device, 
     ],
 )
 @pytest.mark.parametrize(
-    "shortage",
-    [{"etcd": EtcdLoad(0.05, 4)}, {"etcd": EtcdLoad(faults=300), "memory_free": 0.02}],
+    "shortage", [{"etcd": EtcdLoad(0.05, 4)}, {"etcd": EtcdLoad(faults=300), "memory_free": 0.02}]
 )
 def test_pid_1_and_small_processes_are_never_blamed(process, shortage):
     view = add_profile(

@@ -157,7 +157,7 @@ def get_layer_status(report: DiagnosisReport, layer: str) -> LayerStatus:
     return next(layer_result.status for layer_result in report.layers if layer_result.name == layer)
 
 
-def test_healthy_member_passes_every_check_and_needs_no_action() -> None:
+def test_healthy_member_passes_every_check_and_needs_no_action():
     report = diagnose_node3(ALL_HEALTHY, make_probe(make_attempts(), make_inspection(RUNNING)))
     assert (report.cause, report.confidence, report.advice) == (
         Cause.HEALTHY,
@@ -171,7 +171,7 @@ def test_healthy_member_passes_every_check_and_needs_no_action() -> None:
     ]  # fmt: skip
 
 
-def test_exited_process_is_diagnosed_with_advice_to_restart() -> None:
+def test_exited_process_is_diagnosed_with_advice_to_restart():
     report = diagnose_node3(
         NODE3_DOWN, make_probe(make_attempts(REFUSED), make_inspection(make_exited_container(143)))
     )
@@ -188,7 +188,7 @@ def test_exited_process_is_diagnosed_with_advice_to_restart() -> None:
     )
 
 
-def test_missing_manifest_is_diagnosed_with_advice_to_repair() -> None:
+def test_missing_manifest_is_diagnosed_with_advice_to_repair():
     report = diagnose_node3(
         NODE3_DOWN, make_probe(make_attempts(REFUSED), make_inspection(None, has_manifest=False))
     )
@@ -196,7 +196,7 @@ def test_missing_manifest_is_diagnosed_with_advice_to_repair() -> None:
     assert (report.confidence, report.advice) == (Confidence.CERTAIN, RecommendedAction.REPAIR)
 
 
-def test_missing_manifest_is_the_likely_cause_while_etcd_is_still_stopping() -> None:
+def test_missing_manifest_is_the_likely_cause_while_etcd_is_still_stopping():
     """etcd closes its ports first, so its container keeps running for a while without responding."""
     for started in (NOW - 9, NOW - 3600):
         report = diagnose_node3(
@@ -217,7 +217,7 @@ def test_missing_manifest_is_the_likely_cause_while_etcd_is_still_stopping() -> 
     assert still_serving.cause is Cause.HEALTHY, still_serving.one_line_text
 
 
-def test_suspended_process_is_diagnosed_as_frozen() -> None:
+def test_suspended_process_is_diagnosed_as_frozen():
     stopped = make_inspection(replace(RUNNING, process_state="T"))
     report = diagnose_node3(
         make_view_with_node3(make_down_endpoint(3, Fault.SILENT)),
@@ -234,7 +234,7 @@ def test_suspended_process_is_diagnosed_as_frozen() -> None:
     )
 
 
-def test_running_process_that_does_not_respond_is_diagnosed_as_hung() -> None:
+def test_running_process_that_does_not_respond_is_diagnosed_as_hung():
     report = diagnose_node3(
         make_view_with_node3(make_down_endpoint(3, Fault.SILENT)),
         make_probe(make_attempts(TLS_TIMEOUT, connected=True), make_inspection(RUNNING)),
@@ -242,7 +242,7 @@ def test_running_process_that_does_not_respond_is_diagnosed_as_hung() -> None:
     assert report.cause is Cause.HUNG and report.advice is RecommendedAction.RESTART
 
 
-def test_unresponsive_member_is_left_alone_while_all_other_members_are_down() -> None:
+def test_unresponsive_member_is_left_alone_while_all_other_members_are_down():
     """An etcd that starts without quorum accepts connections but does not respond."""
     view = make_healthy_view(
         endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3, Fault.SILENT))
@@ -266,7 +266,7 @@ def test_unresponsive_member_is_left_alone_while_all_other_members_are_down() ->
     ), "the lost quorum ranks higher"
 
 
-def test_unresponsive_member_may_be_hung_if_another_member_responds_without_quorum() -> None:
+def test_unresponsive_member_may_be_hung_if_another_member_responds_without_quorum():
     view = make_healthy_view(
         endpoints=(make_down_endpoint(1), make_leaderless_endpoint(2), make_down_endpoint(3, Fault.SILENT))
     )
@@ -301,9 +301,7 @@ def test_unresponsive_member_may_be_hung_if_another_member_responds_without_quor
         ),
     ],
 )
-def test_certificate_error_is_diagnosed_from_the_openssl_verify_code(
-    code: int, verdict: str, cause: Cause, expected: str
-) -> None:
+def test_certificate_error_is_diagnosed_from_the_openssl_verify_code(code, verdict, cause, expected):
     certificate = ServerCertificate("CN = it", "CN = a-stranger", NOW - 9e6, NOW - 3600, ("10.9.9.9",))
     bad = Problem(Fault.TLS, f"its certificate is invalid: {verdict}")
     attempts = make_attempts(
@@ -391,9 +389,7 @@ def test_certificate_error_is_diagnosed_from_the_openssl_verify_code(
         ),
     ],
 )
-def test_crash_loop_is_diagnosed_from_the_last_log_lines(
-    line: str, cause: Cause, advice: RecommendedAction
-) -> None:
+def test_crash_loop_is_diagnosed_from_the_last_log_lines(line, cause, advice):
     report = diagnose_node3(
         NODE3_DOWN,
         make_probe(
@@ -406,7 +402,7 @@ def test_crash_loop_is_diagnosed_from_the_last_log_lines(
         assert report.case is ReplacementScenario.CRASH_LOOP
 
 
-def test_crash_loop_with_an_unknown_log_line_quotes_that_line() -> None:
+def test_crash_loop_with_an_unknown_log_line_quotes_that_line():
     report = diagnose_node3(
         NODE3_DOWN,
         make_probe(
@@ -453,9 +449,7 @@ def make_api_with_node3(third: NodeFacts | None) -> Any:
 @pytest.mark.parametrize(
     ("fault", "cause"), [(Fault.SILENT, Cause.NODE_DOWN), (Fault.REFUSED, Cause.PROCESS_EXITED)]
 )
-def test_host_that_was_never_reached_is_diagnosed_as_down_unless_it_refuses_connections(
-    fault: Fault, cause: Cause
-) -> None:
+def test_host_that_was_never_reached_is_diagnosed_as_down_unless_it_refuses_connections(fault, cause):
     """SSH has failed, so the host's problem is that the API cannot reach its kubelet."""
     kubelet_problem = Problem(Fault.KUBELET, "The API does not reach its kubelet.")
     view = make_view_with_node3(
@@ -480,7 +474,7 @@ def test_host_that_was_never_reached_is_diagnosed_as_down_unless_it_refuses_conn
         assert "masternode3 is not reachable through the API" in report.reasons
 
 
-def test_deleted_node_or_terminated_machine_is_diagnosed_as_machine_gone() -> None:
+def test_deleted_node_or_terminated_machine_is_diagnosed_as_machine_gone():
     view, probe_result = make_unreachable_node3(api=make_api_with_node3(None))
     report = diagnose_node3(view, probe_result)
     assert (report.cause, report.confidence, report.advice, report.case) == (
@@ -504,14 +498,14 @@ def test_deleted_node_or_terminated_machine_is_diagnosed_as_machine_gone() -> No
     assert any("terminated" in reason for reason in report.reasons)
 
 
-def test_node_is_diagnosed_as_down_even_if_a_power_loss_cut_its_inspection_short() -> None:
+def test_node_is_diagnosed_as_down_even_if_a_power_loss_cut_its_inspection_short():
     view, probe_result = make_unreachable_node3()
     cut = Problem(Fault.NO_TOOLS, "the state of etcd cannot be read")
     assert diagnose_node3(view, replace(probe_result, own_host_problem=cut)).cause is Cause.NODE_DOWN
 
 
 @pytest.mark.parametrize("bare_metal", [True, False])
-def test_missing_machine_object_is_not_the_main_evidence_for_a_node_being_down(bare_metal: bool) -> None:
+def test_missing_machine_object_is_not_the_main_evidence_for_a_node_being_down(bare_metal):
     view, probe_result = make_unreachable_node3(
         10.0, api=make_api_with_node3(NodeFacts(NODE3, "192.168.50.12", False, "unreachable"))
     )
@@ -523,7 +517,7 @@ def test_missing_machine_object_is_not_the_main_evidence_for_a_node_being_down(b
     )
 
 
-def test_advice_for_a_stopped_machine_is_to_start_it() -> None:
+def test_advice_for_a_stopped_machine_is_to_start_it():
     view, probe_result = make_unreachable_node3(
         10.0, api=make_api_with_node3(NodeFacts(NODE3, "192.168.50.12", True))
     )
@@ -541,7 +535,7 @@ def test_advice_for_a_stopped_machine_is_to_start_it() -> None:
     )
 
 
-def test_lost_node_without_quorum_points_to_restore_not_to_replacement() -> None:
+def test_lost_node_without_quorum_points_to_restore_not_to_replacement():
     view, probe_result = make_unreachable_node3(
         10.0, api=make_api_with_node3(NodeFacts(NODE3, "192.168.50.12", True))
     )
@@ -557,7 +551,7 @@ def test_lost_node_without_quorum_points_to_restore_not_to_replacement() -> None
         assert report.cause is cause and report.step.endswith("R") and "Replace" not in report.step
 
 
-def test_node_that_is_down_is_waited_for_and_then_checked_but_not_replaced() -> None:
+def test_node_that_is_down_is_waited_for_and_then_checked_but_not_replaced():
     not_ready = NodeFacts(NODE3, "192.168.50.12", False, "Kubelet stopped posting node status")
     view, probe_result = make_unreachable_node3(api=make_api_with_node3(not_ready))
     report = diagnose_node3(view, probe_result)
@@ -573,7 +567,7 @@ def test_node_that_is_down_is_waited_for_and_then_checked_but_not_replaced() -> 
     )
 
 
-def test_node_down_diagnosis_is_not_certain_while_the_api_is_also_down() -> None:
+def test_node_down_diagnosis_is_not_certain_while_the_api_is_also_down():
     silent_api = Reading(None, None, Problem(Fault.REFUSED, "The API refuses."), NOW - 100)
     view, probe_result = make_unreachable_node3(api=silent_api)
     report = diagnose_node3(view, probe_result)
@@ -581,7 +575,7 @@ def test_node_down_diagnosis_is_not_certain_while_the_api_is_also_down() -> None
     assert get_layer_status(report, "Node") is LayerStatus.UNKNOWN
 
 
-def test_node_down_diagnosis_is_not_certain_while_the_api_reports_the_node_ready() -> None:
+def test_node_down_diagnosis_is_not_certain_while_the_api_reports_the_node_ready():
     view, probe_result = make_unreachable_node3(
         api=make_api_with_node3(NodeFacts(NODE3, "192.168.50.12", True))
     )
@@ -590,7 +584,7 @@ def test_node_down_diagnosis_is_not_certain_while_the_api_reports_the_node_ready
     assert "still reports the node as Ready" in " ".join(report.reasons)
 
 
-def test_running_member_is_left_alone_when_quorum_is_lost() -> None:
+def test_running_member_is_left_alone_when_quorum_is_lost():
     view = make_healthy_view(
         endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_leaderless_endpoint(3)),
         query_host=NODE3,
@@ -602,7 +596,7 @@ def test_running_member_is_left_alone_when_quorum_is_lost() -> None:
     assert "masternode1 is down" in " ".join(report.reasons)
 
 
-def test_different_etcd_at_the_member_address_is_diagnosed_as_address_reused() -> None:
+def test_different_etcd_at_the_member_address_is_diagnosed_as_address_reused():
     foreign_status = make_member_status(3, member_id=0xBAD, cluster_id=0xBAD)
     stranger = make_endpoint(3, member_id=None, status=Reading(foreign_status, NOW - 0.5))
     report = diagnose_node3(
@@ -612,7 +606,7 @@ def test_different_etcd_at_the_member_address_is_diagnosed_as_address_reused() -
     assert report.advice is RecommendedAction.REPAIR, "a member is not removed while its address responds"
 
 
-def test_different_host_name_at_the_member_address_is_diagnosed_as_address_reused() -> None:
+def test_different_host_name_at_the_member_address_is_diagnosed_as_address_reused():
     """The files there are not the member's, so the missing manifest is not reported."""
     inspection = make_inspection(
         None, hostname="worker7.example.com", has_manifest=False, data=DataDirectoryInfo("/var/lib/etcd")
@@ -629,7 +623,7 @@ def test_different_host_name_at_the_member_address_is_diagnosed_as_address_reuse
     assert get_layer_status(report, "SSH") is LayerStatus.BAD
 
 
-def test_host_name_may_differ_from_the_member_name_by_convention_or_by_domain() -> None:
+def test_host_name_may_differ_from_the_member_name_by_convention_or_by_domain():
     """If the other hosts are also named differently from their members, the name proves nothing."""
     facts = make_host_view(1).facts.value
     assert facts is not None
@@ -652,7 +646,7 @@ def test_host_name_may_differ_from_the_member_name_by_convention_or_by_domain() 
     )
 
 
-def test_full_disk_is_diagnosed_even_though_etcd_responds() -> None:
+def test_full_disk_is_diagnosed_even_though_etcd_responds():
     full = DiskSpace("/var", 100 * GIB, 0, 1_000_000)
     report = diagnose_node3(ALL_HEALTHY, make_probe(make_attempts(), make_inspection(RUNNING, disk=full)))
     assert report.cause is Cause.DISK_FULL and "masternode3's etcd disk is full" in report.one_line_text
@@ -666,7 +660,7 @@ def test_full_disk_is_diagnosed_even_though_etcd_responds() -> None:
     )
 
 
-def test_slow_flushes_are_diagnosed_as_a_slow_disk() -> None:
+def test_slow_flushes_are_diagnosed_as_a_slow_disk():
     slow = make_fsync_endpoint(3, 0.812)
     report = diagnose_node3(make_view_with_node3(slow), make_probe(make_attempts(), make_inspection(RUNNING)))
     assert (
@@ -676,7 +670,7 @@ def test_slow_flushes_are_diagnosed_as_a_slow_disk() -> None:
     )
 
 
-def test_disk_is_not_blamed_when_requests_that_need_no_disk_are_slow_too() -> None:
+def test_disk_is_not_blamed_when_requests_that_need_no_disk_are_slow_too():
     late = LatencySeries((0.2,) * 6)
     report = diagnose_node3(
         make_view_with_node3(make_fsync_endpoint(3, 0.812, serializable=late, diskless=late)),
@@ -690,9 +684,7 @@ def test_disk_is_not_blamed_when_requests_that_need_no_disk_are_slow_too() -> No
 
 
 @pytest.mark.parametrize(("answered", "cause"), [(-1.0, Cause.FROZEN), (1.0, Cause.SLOW)])
-def test_stopped_process_is_not_called_frozen_if_it_responded_during_the_probe(
-    answered: float, cause: Cause
-) -> None:
+def test_stopped_process_is_not_called_frozen_if_it_responded_during_the_probe(answered, cause):
     probe_result = make_probe((), make_inspection(replace(RUNNING, process_state="T")))
     silent = Reading(make_member_status(3), probe_result.started_at + answered).with_problem(
         Problem(Fault.SILENT, "late"), NOW
@@ -701,7 +693,7 @@ def test_stopped_process_is_not_called_frozen_if_it_responded_during_the_probe(
     assert diagnose_node3(make_view_with_node3(late), probe_result).cause is cause
 
 
-def test_occasional_slow_fsyncs_are_not_enough_to_blame_the_disk() -> None:
+def test_occasional_slow_fsyncs_are_not_enough_to_blame_the_disk():
     report = diagnose_node3(
         make_view_with_node3(make_fsync_endpoint(3, 0.812, median=0.002)),
         make_probe(make_attempts(), make_inspection(RUNNING)),
@@ -710,9 +702,7 @@ def test_occasional_slow_fsyncs_are_not_enough_to_blame_the_disk() -> None:
 
 
 @pytest.mark.parametrize(("stalls", "cause"), [(1, Cause.CUT_OFF), (5, Cause.SLOW_DISK)])
-def test_repeated_slow_flushes_in_the_log_point_to_the_disk_not_to_isolation(
-    stalls: int, cause: Cause
-) -> None:
+def test_repeated_slow_flushes_in_the_log_point_to_the_disk_not_to_isolation(stalls, cause):
     logged = find_signatures(['{"level":"warn","msg":"slow fdatasync","took":"1.2s"}'] * stalls, running=True)
     late = make_endpoint(3, reads=Reading(problem=Problem(Fault.NO_QUORUM_READ, "late")))
     assert (
@@ -732,16 +722,14 @@ def test_repeated_slow_flushes_in_the_log_point_to_the_disk_not_to_isolation(
         ("alarm:CORRUPT ", Cause.DIVERGED, Confidence.UNSURE),
     ],
 )
-def test_only_the_member_named_in_a_corrupt_alarm_is_diagnosed_as_diverged(
-    alarm: str, cause: Cause, confidence: Confidence
-) -> None:
+def test_only_the_member_named_in_a_corrupt_alarm_is_diagnosed_as_diverged(alarm, cause, confidence):
     """Every member reports the alarm, and a healthy member must not be replaced because of it."""
     view = make_view_with_node3(make_endpoint(3, status=Reading(make_member_status(3, errors=(alarm,)), NOW)))
     report = diagnose_node3(view, make_probe(make_attempts(), make_inspection(RUNNING)))
     assert (report.cause, report.confidence) == (cause, confidence)
 
 
-def test_clock_skew_is_diagnosed_only_if_the_clock_differs_from_the_other_hosts() -> None:
+def test_clock_skew_is_diagnosed_only_if_the_clock_differs_from_the_other_hosts():
     report = diagnose_node3(
         ALL_HEALTHY, make_probe(make_attempts(), make_inspection(RUNNING, clock_offset=-90.0))
     )
@@ -761,7 +749,7 @@ def test_clock_skew_is_diagnosed_only_if_the_clock_differs_from_the_other_hosts(
     )
 
 
-def test_clock_problem_is_still_described_when_another_cause_ranks_higher() -> None:
+def test_clock_problem_is_still_described_when_another_cause_ranks_higher():
     late = make_probe(make_attempts(REFUSED), make_inspection(make_exited_container(143), clock_offset=-90.0))
     assert diagnose_node3(NODE3_DOWN, late).cause is Cause.PROCESS_EXITED
     assert describe_clock_problem(NODE3_DOWN, 0xA3, late) == "The clock on masternode3 is 90 s behind"
@@ -770,12 +758,12 @@ def test_clock_problem_is_still_described_when_another_cause_ranks_higher() -> N
     )
 
 
-def test_disk_of_unknown_size_is_not_diagnosed_as_full() -> None:
+def test_disk_of_unknown_size_is_not_diagnosed_as_full():
     nothing = make_inspection(RUNNING, disk=DiskSpace("/var", 0, 0))
     assert diagnose_node3(ALL_HEALTHY, make_probe(make_attempts(), nothing)).cause is Cause.HEALTHY
 
 
-def test_expiring_certificate_or_filling_disk_is_diagnosed_only_if_nothing_else_is_wrong() -> None:
+def test_expiring_certificate_or_filling_disk_is_diagnosed_only_if_nothing_else_is_wrong():
     facts = make_host_view(3).facts.value
     assert facts is not None
     expiring = replace(facts, certificates=(Certificate("/x/etcd-peer-masternode3.crt", NOW + 86400 * 5),))
@@ -808,14 +796,14 @@ def test_expiring_certificate_or_filling_disk_is_diagnosed_only_if_nothing_else_
     )
 
 
-def test_tiny_negative_clock_offset_is_not_shown_as_minus_zero() -> None:
+def test_tiny_negative_clock_offset_is_not_shown_as_minus_zero():
     report = diagnose_node3(
         ALL_HEALTHY, make_probe(make_attempts(), make_inspection(RUNNING, clock_offset=-0.03))
     )
     assert next(layer.summary for layer in report.layers if "clock" in layer.summary).endswith("clock +0.0 s")
 
 
-def test_member_reachable_only_from_its_own_host_has_a_network_problem() -> None:
+def test_member_reachable_only_from_its_own_host_has_a_network_problem():
     mixed = (*make_attempts(hosts=(NODE3,)), *make_attempts(CONNECT_TIMEOUT, hosts=NODE_NAMES[:2]))
     report = diagnose_node3(
         make_view_with_node3(make_down_endpoint(3, Fault.SILENT)), make_probe(mixed, make_inspection(RUNNING))
@@ -823,7 +811,7 @@ def test_member_reachable_only_from_its_own_host_has_a_network_problem() -> None
     assert report.cause is Cause.NETWORK and "is not reachable from" in report.one_line_text
 
 
-def test_member_that_never_started_or_is_not_in_the_member_list_is_diagnosed_as_such() -> None:
+def test_member_that_never_started_or_is_not_in_the_member_list_is_diagnosed_as_such():
     members = MemberList(
         0xC1, (make_member(1), make_member(2), make_member(3, name="", client_urls=())), 0xA1
     )
@@ -834,7 +822,7 @@ def test_member_that_never_started_or_is_not_in_the_member_list_is_diagnosed_as_
     assert diagnose_member(view, 0xBEEF, make_probe()).cause is Cause.NOT_LISTED
 
 
-def test_member_that_could_not_be_probed_gets_an_unsure_report_and_no_action() -> None:
+def test_member_that_could_not_be_probed_gets_an_unsure_report_and_no_action():
     down_endpoint = make_down_endpoint(3, Fault.NOT_QUERIED, "no host")
     report = diagnose_node3(
         make_view_with_node3(down_endpoint), make_probe(skipped_hosts=(("masternode1", TLS_TIMEOUT),))
@@ -847,7 +835,7 @@ def test_member_that_could_not_be_probed_gets_an_unsure_report_and_no_action() -
     assert get_layer_status(report, "TCP") is LayerStatus.NOT_CHECKED
 
 
-def test_diagnosis_is_not_certain_while_probes_are_pending() -> None:
+def test_diagnosis_is_not_certain_while_probes_are_pending():
     half = make_probe(
         make_attempts(REFUSED),
         make_inspection(make_exited_container(143)),
@@ -884,8 +872,8 @@ NODE3_ENDPOINTS = st.sampled_from(
 
 @given(NODE3_ENDPOINTS, st.lists(PROBLEMS, max_size=3), CONTAINERS, st.booleans(), st.booleans())
 def test_any_probe_result_gives_a_report_that_fits_a_line_and_has_safe_advice(
-    third: Any, problems: list[Problem | None], container: ContainerInfo | None, probed: bool, manifest: bool
-) -> None:
+    third, problems, container, probed, manifest
+):
     attempts = tuple(
         attempt
         for name, problem in zip(NODE_NAMES, problems, strict=False)
@@ -906,7 +894,7 @@ def test_any_probe_result_gives_a_report_that_fits_a_line_and_has_safe_advice(
         assert report.cause not in (Cause.MACHINE_GONE, Cause.NODE_DOWN, Cause.CANNOT_PROBE)
 
 
-def test_every_cause_has_a_remedy() -> None:
+def test_every_cause_has_a_remedy():
     assert set(REMEDIES) == set(Cause)
     for remedy in REMEDIES.values():
         assert (remedy.case is not ReplacementScenario.NONE) <= (
@@ -914,7 +902,7 @@ def test_every_cause_has_a_remedy() -> None:
         )
 
 
-def test_changed_ssh_host_key_is_diagnosed_as_address_reused() -> None:
+def test_changed_ssh_host_key_is_diagnosed_as_address_reused():
     other = Problem(Fault.HOST_KEY_CHANGED, "192.168.50.12 shows another SSH host key than the known one")
     not_ready = NodeFacts(NODE3, "192.168.50.12", False, "unreachable")
     view, probe_result = make_unreachable_node3(api=make_api_with_node3(not_ready))
@@ -933,7 +921,7 @@ def test_changed_ssh_host_key_is_diagnosed_as_address_reused() -> None:
     assert "another machine may have masternode3's address" in report.one_line_text
 
 
-def test_host_with_a_timed_out_inspection_is_not_down_while_ssh_still_works() -> None:
+def test_host_with_a_timed_out_inspection_is_not_down_while_ssh_still_works():
     slow = Problem(Fault.SILENT, "no answer within 4.6 s")
     probe_result = make_probe(make_attempts(REFUSED), None, own_host_problem=slow)
     fresh = replace(make_view_with_node3(make_down_endpoint(3)), now=NOW + 10)
@@ -943,7 +931,7 @@ def test_host_with_a_timed_out_inspection_is_not_down_while_ssh_still_works() ->
     assert diagnose_node3(replace(fresh, hosts=silent), probe_result).cause is Cause.NODE_DOWN
 
 
-def test_healthy_diagnosis_is_not_certain_if_the_host_clock_could_not_be_read() -> None:
+def test_healthy_diagnosis_is_not_certain_if_the_host_clock_could_not_be_read():
     report = diagnose_node3(
         ALL_HEALTHY, make_probe(make_attempts(), make_inspection(RUNNING, clock_offset=None))
     )
@@ -968,7 +956,7 @@ def make_starting_container(
     return replace(RUNNING, started=NOW - seconds, startup=startup, **changes)
 
 
-def test_starting_etcd_is_given_time_even_without_quorum() -> None:
+def test_starting_etcd_is_given_time_even_without_quorum():
     """All control plane nodes were switched on together."""
     view = make_healthy_view(
         endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)), api=Reading()
@@ -982,7 +970,7 @@ def test_starting_etcd_is_given_time_even_without_quorum() -> None:
 @pytest.mark.parametrize(
     "startup", [StartupPhase.FETCHING_MEMBERS, StartupPhase.WAITING_FOR_PORTS, StartupPhase.OPENING_DATABASE]
 )
-def test_container_in_a_startup_phase_is_waited_for_not_restarted(startup: StartupPhase) -> None:
+def test_container_in_a_startup_phase_is_waited_for_not_restarted(startup):
     """Stopping the container would only make it start its wait again, every time."""
     report = diagnose_node3(
         NODE3_DOWN, make_probe(make_attempts(REFUSED), make_inspection(make_starting_container(100, startup)))
@@ -995,7 +983,7 @@ def test_container_in_a_startup_phase_is_waited_for_not_restarted(startup: Start
     assert startup.value in report.one_line_text and "crictl stop" not in report.one_line_text
 
 
-def test_startup_without_log_output_is_waited_for_until_the_timeout() -> None:
+def test_startup_without_log_output_is_waited_for_until_the_timeout():
     assert (
         diagnose_node3(
             NODE3_DOWN, make_probe(make_attempts(REFUSED), make_inspection(make_starting_container(150)))
@@ -1010,7 +998,7 @@ def test_startup_without_log_output_is_waited_for_until_the_timeout() -> None:
     )
 
 
-def test_ports_that_never_become_free_are_diagnosed_as_taken() -> None:
+def test_ports_that_never_become_free_are_diagnosed_as_taken():
     long = diagnose_node3(
         NODE3_DOWN,
         make_probe(
@@ -1048,7 +1036,7 @@ def test_ports_that_never_become_free_are_diagnosed_as_taken() -> None:
     assert by_hand.cause is Cause.STARTING, "the previous container was stopped by hand"
 
 
-def test_hung_startup_calls_for_a_restart_and_means_a_locked_database_if_it_recurs() -> None:
+def test_hung_startup_calls_for_a_restart_and_means_a_locked_database_if_it_recurs():
     """A restart frees a lock held inside the container. If the lock persists, its holder is elsewhere."""
     slow = diagnose_node3(
         NODE3_DOWN,
@@ -1082,7 +1070,7 @@ def test_hung_startup_calls_for_a_restart_and_means_a_locked_database_if_it_recu
     ) and "lslocks" in again.command
 
 
-def test_restarted_container_waiting_again_for_the_member_list_counts_as_starting() -> None:
+def test_restarted_container_waiting_again_for_the_member_list_counts_as_starting():
     before = replace(make_starting_container(400, StartupPhase.FETCHING_MEMBERS), state="exited", exit_code=1)
     repeated = make_inspection(
         containers=(make_starting_container(20, StartupPhase.FETCHING_MEMBERS), before)
@@ -1090,7 +1078,7 @@ def test_restarted_container_waiting_again_for_the_member_list_counts_as_startin
     assert diagnose_node3(NODE3_DOWN, make_probe(make_attempts(REFUSED), repeated)).cause is Cause.STARTING
 
 
-def test_startup_that_finds_its_data_destroyed_is_diagnosed_as_data_wiped() -> None:
+def test_startup_that_finds_its_data_destroyed_is_diagnosed_as_data_wiped():
     report = diagnose_node3(
         NODE3_DOWN,
         make_probe(
@@ -1108,7 +1096,7 @@ def test_startup_that_finds_its_data_destroyed_is_diagnosed_as_data_wiped() -> N
     assert "its data was deleted" in report.one_line_text
 
 
-def test_member_not_yet_in_the_member_list_waits_for_the_operator() -> None:
+def test_member_not_yet_in_the_member_list_waits_for_the_operator():
     container = make_starting_container(
         9, StartupPhase.FETCHING_MEMBERS, signatures=find_signatures((NOT_IN_MEMBER_LIST_LINE,), running=True)
     )
@@ -1119,7 +1107,7 @@ def test_member_not_yet_in_the_member_list_waits_for_the_operator() -> None:
         )
 
 
-def test_panic_message_is_quoted_in_the_reasons() -> None:
+def test_panic_message_is_quoted_in_the_reasons():
     report = diagnose_node3(
         NODE3_DOWN,
         make_probe(
@@ -1130,7 +1118,7 @@ def test_panic_message_is_quoted_in_the_reasons() -> None:
     assert "its log: panic: failed to nodeToMember" in report.reasons
 
 
-def test_advice_for_an_overloaded_host_is_to_wait_not_to_restart_etcd() -> None:
+def test_advice_for_an_overloaded_host_is_to_wait_not_to_restart_etcd():
     busy = make_inspection(RUNNING, load=9.0)
     report = diagnose_node3(
         make_view_with_node3(make_down_endpoint(3, Fault.SILENT)),
@@ -1141,7 +1129,7 @@ def test_advice_for_an_overloaded_host_is_to_wait_not_to_restart_etcd() -> None:
     )
 
 
-def test_host_that_accepts_connections_but_does_not_respond_is_overloaded_not_down() -> None:
+def test_host_that_accepts_connections_but_does_not_respond_is_overloaded_not_down():
     """Not even SSH responds, but the machine is overloaded and must not be replaced."""
     late = Problem(Fault.SILENT, "no session within 8 s")
     view = make_view_with_node3(
@@ -1170,9 +1158,7 @@ def test_host_that_accepts_connections_but_does_not_respond_is_overloaded_not_do
         (make_view_with_node3(make_down_endpoint(3, Fault.SILENT)), make_probe(make_attempts(TLS_TIMEOUT))),
     ],
 )
-def test_diagnosis_is_not_final_while_a_probe_is_pending(
-    view: ClusterView, probe_result: MemberProbeResult
-) -> None:
+def test_diagnosis_is_not_final_while_a_probe_is_pending(view, probe_result):
     probe_result = replace(probe_result, duration=None, pending=("masternode2",))
     assert diagnose_node3(view, probe_result).cause is Cause.STILL_PROBING and not is_diagnosis_final(
         view, 0xA3, probe_result
@@ -1183,7 +1169,7 @@ def test_diagnosis_is_not_final_while_a_probe_is_pending(
     )
 
 
-def test_healthy_diagnosis_is_not_final_until_the_host_is_inspected() -> None:
+def test_healthy_diagnosis_is_not_final_until_the_host_is_inspected():
     probe_result = make_probe(make_attempts(), duration=None, pending=("its host",))
     assert not is_diagnosis_final(ALL_HEALTHY, 0xA3, probe_result)
     assert is_diagnosis_final(ALL_HEALTHY, 0xA3, replace(probe_result, own_host=make_inspection(RUNNING)))
@@ -1192,7 +1178,7 @@ def test_healthy_diagnosis_is_not_final_until_the_host_is_inspected() -> None:
 # Two members with the same name.
 
 
-def test_advice_for_the_old_member_of_a_rebuilt_host_is_to_remove_only_the_member() -> None:
+def test_advice_for_the_old_member_of_a_rebuilt_host_is_to_remove_only_the_member():
     report = diagnose_member(
         VIEW_WITH_FORMER_MEMBER_DOWN, FORMER_MEMBER.id, make_probe(make_attempts(REFUSED))
     )
@@ -1207,7 +1193,7 @@ def test_advice_for_the_old_member_of_a_rebuilt_host_is_to_remove_only_the_membe
     assert current.cause is Cause.HEALTHY and "192.168.50.12" in current.one_line_text
 
 
-def test_host_is_matched_to_the_running_one_of_two_members_with_the_same_name() -> None:
+def test_host_is_matched_to_the_running_one_of_two_members_with_the_same_name():
     view = make_view_with_duplicate_name(
         make_endpoint(1), make_endpoint(2), make_endpoint(3), make_down_endpoint(9), address=""
     )
@@ -1216,7 +1202,7 @@ def test_host_is_matched_to_the_running_one_of_two_members_with_the_same_name() 
     assert rows[FORMER_MEMBER.id].host is None and rows[FORMER_MEMBER.id].pod is None
 
 
-def test_backup_and_restore_map_a_host_to_its_running_member_not_the_former_member() -> None:
+def test_backup_and_restore_map_a_host_to_its_running_member_not_the_former_member():
     third = next(h for h in VIEW_WITH_FORMER_MEMBER_DOWN.hosts if h.name == NODE3)
     on_host, of_host = (
         host_selection.find_member_on_host(VIEW_WITH_FORMER_MEMBER_DOWN, third),
@@ -1226,7 +1212,7 @@ def test_backup_and_restore_map_a_host_to_its_running_member_not_the_former_memb
     assert of_host is not None and of_host.id == 0xA3, "a restore reads its data"
 
 
-def test_neither_member_with_a_duplicate_name_is_removed_while_both_are_down() -> None:
+def test_neither_member_with_a_duplicate_name_is_removed_while_both_are_down():
     known = make_view_with_duplicate_name(
         make_endpoint(1), make_endpoint(2), make_down_endpoint(3), make_down_endpoint(9)
     )
@@ -1250,7 +1236,7 @@ def test_neither_member_with_a_duplicate_name_is_removed_while_both_are_down() -
     )
 
 
-def test_former_member_is_identified_by_its_address_while_its_replacement_restarts() -> None:
+def test_former_member_is_identified_by_its_address_while_its_replacement_restarts():
     view = make_view_with_duplicate_name(
         make_endpoint(1), make_endpoint(2), make_down_endpoint(3), make_down_endpoint(9)
     )
@@ -1263,7 +1249,7 @@ def test_former_member_is_identified_by_its_address_while_its_replacement_restar
     )
 
 
-def test_former_member_is_removed_only_after_a_failed_connection_attempt() -> None:
+def test_former_member_is_removed_only_after_a_failed_connection_attempt():
     assert (
         diagnose_member(VIEW_WITH_FORMER_MEMBER_DOWN, FORMER_MEMBER.id, make_probe()).advice
         is RecommendedAction.LEAVE
@@ -1278,7 +1264,7 @@ def test_former_member_is_removed_only_after_a_failed_connection_attempt() -> No
     )
 
 
-def test_advice_without_quorum_is_to_start_other_members_before_removing_a_former_one() -> None:
+def test_advice_without_quorum_is_to_start_other_members_before_removing_a_former_one():
     view = make_view_with_duplicate_name(
         make_leaderless_endpoint(1), make_leaderless_endpoint(2), make_endpoint(3), make_down_endpoint(9)
     )
@@ -1288,7 +1274,7 @@ def test_advice_without_quorum_is_to_start_other_members_before_removing_a_forme
     )
 
 
-def test_member_is_diagnosed_as_former_if_etcd_on_its_host_has_another_peer_url() -> None:
+def test_member_is_diagnosed_as_former_if_etcd_on_its_host_has_another_peer_url():
     """The host was rebuilt at another address, and its new etcd is not in the list yet."""
     other = replace(RUNNING, peer_url="https://192.168.50.99:2380", process_state="T")
     report = diagnose_node3(NODE3_DOWN, make_probe(make_attempts(REFUSED), make_inspection(other)))
@@ -1301,7 +1287,7 @@ def test_member_is_diagnosed_as_former_if_etcd_on_its_host_has_another_peer_url(
     )
 
 
-def test_member_listed_by_host_name_is_not_mistaken_for_a_former_member() -> None:
+def test_member_listed_by_host_name_is_not_mistaken_for_a_former_member():
     """Clusters installed with 4.3 have such members, although their etcd starts with an IP address."""
     third = make_member(3, peer_urls=("https://etcd-2.ocp.lab:2380",))
     members = Reading(MemberList(0xC1, (make_member(1), make_member(2), third), 0xA1), NOW - 1)
@@ -1312,7 +1298,7 @@ def test_member_listed_by_host_name_is_not_mistaken_for_a_former_member() -> Non
     assert report.cause is Cause.FROZEN, report.one_line_text
 
 
-def test_finding_identifies_the_former_member_by_its_address() -> None:
+def test_finding_identifies_the_former_member_by_its_address():
     findings = collect_findings(
         replace(VIEW_WITH_FORMER_MEMBER_DOWN, probes={FORMER_MEMBER.id: make_probe(make_attempts(REFUSED))}),
         assess_cluster_health(VIEW_WITH_FORMER_MEMBER_DOWN),
@@ -1325,7 +1311,7 @@ def test_finding_identifies_the_former_member_by_its_address() -> None:
     )
 
 
-def test_client_port_that_serves_no_http_is_not_a_fault() -> None:
+def test_client_port_that_serves_no_http_is_not_a_fault():
     """From OpenShift 4.23 on, the client port closes the connection on an HTTP request."""
     closed = Problem(Fault.DROPPED, "it closes the connection without an answer")
     silent = make_probe(
@@ -1340,13 +1326,13 @@ def test_client_port_that_serves_no_http_is_not_a_fault() -> None:
     assert report.cause is Cause.HEALTHY
 
 
-def test_every_repairable_cause_has_a_repair_procedure() -> None:
+def test_every_repairable_cause_has_a_repair_procedure():
     from etcdtui.procedures.repair.member_plan import REPAIR_BY_CAUSE
 
     assert {*REPAIR_BY_CAUSE, Cause.QUOTA} == REPAIRABLE_CAUSES
 
 
-def test_conclusion_is_labelled_likely_when_the_cause_is_not_certain() -> None:
+def test_conclusion_is_labelled_likely_when_the_cause_is_not_certain():
     report = DiagnosisReport(
         "m3", (), Cause.NODE_DOWN, Confidence.LIKELY, "m3 is down", RecommendedAction.LEAVE
     )

@@ -117,7 +117,7 @@ class FakeCluster:
         return probe, updates
 
 
-def test_probe_tries_both_ports_from_every_host_and_inspects_the_members_own_host() -> None:
+def test_probe_tries_both_ports_from_every_host_and_inspects_the_members_own_host():
     probe, updates = FakeCluster().run_probe()
     assert [(attempt.host, attempt.port) for attempt in probe.attempts] == [
         (n, p) for n in NODE_NAMES for p in Port
@@ -142,9 +142,7 @@ class BlockedResponse:
         return self.output
 
 
-def test_hanging_host_is_skipped_when_the_other_results_are_conclusive(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_hanging_host_is_skipped_when_the_other_results_are_conclusive(monkeypatch):
     monkeypatch.setattr(member_probe, "QUICK_RESULT_SECONDS", 0.2)
     cluster, blocked = FakeCluster(), BlockedResponse(CONNECT_OUTPUT)
     cluster.hosts["masternode2"].connect_response = blocked
@@ -157,7 +155,7 @@ def test_hanging_host_is_skipped_when_the_other_results_are_conclusive(
     assert len(updates) == count and updates[-1] == probe, "late results are dropped"
 
 
-def test_probe_waits_for_the_slow_host_of_a_failed_member(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_probe_waits_for_the_slow_host_of_a_failed_member(monkeypatch):
     monkeypatch.setattr(member_probe, "QUICK_RESULT_SECONDS", 0.0)
     cluster, blocked = (
         FakeCluster(
@@ -183,7 +181,7 @@ def test_probe_waits_for_the_slow_host_of_a_failed_member(monkeypatch: pytest.Mo
     assert "waiting for the host inspection" in report.one_line_text
 
 
-def test_port_that_times_out_is_tried_again() -> None:
+def test_port_that_times_out_is_tried_again():
     late = b"etcdtui try\nclient code 124\nclient tcp\npeer code 124\npeer tcp\nend\n"
     answers = iter([late, CONNECT_OUTPUT])
     cluster = FakeCluster(query_host_names=NODE_NAMES[:1])
@@ -198,7 +196,7 @@ def test_port_that_times_out_is_tried_again() -> None:
     } and len(probe.attempts) == 2
 
 
-def test_retry_gets_the_longer_timeout_only_if_the_tcp_connection_succeeded() -> None:
+def test_retry_gets_the_longer_timeout_only_if_the_tcp_connection_succeeded():
     off = b"etcdtui try\nclient code 124\npeer code 124\nend\n"
     busy = b"etcdtui try\nclient code 124\nclient tcp\npeer code 124\npeer tcp\nend\n"
     for response, retry_timeout in (
@@ -212,7 +210,7 @@ def test_retry_gets_the_longer_timeout_only_if_the_tcp_connection_succeeded() ->
         assert host.connect_timeouts == [member_probe.PORT_TIMEOUT, retry_timeout]
 
 
-def test_probe_gives_up_on_a_hanging_host_after_the_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_probe_gives_up_on_a_hanging_host_after_the_timeout(monkeypatch):
     monkeypatch.setattr(member_probe, "QUICK_RESULT_SECONDS", 0.02)
     monkeypatch.setattr(member_probe, "PROBE_TIMEOUT", 0.06)
     cluster, blocked = (
@@ -231,7 +229,7 @@ def test_probe_gives_up_on_a_hanging_host_after_the_timeout(monkeypatch: pytest.
     blocked.released.set()
 
 
-def test_partial_results_are_reported_as_they_arrive() -> None:
+def test_partial_results_are_reported_as_they_arrive():
     gate = threading.Event()
     cluster = FakeCluster()
 
@@ -259,7 +257,7 @@ def test_partial_results_are_reported_as_they_arrive() -> None:
         EtcdTuiError("sudo wants a password"),
     ],
 )
-def test_host_errors_are_recorded_as_problems_instead_of_raised(error: Exception) -> None:
+def test_host_errors_are_recorded_as_problems_instead_of_raised(error):
     cluster = FakeCluster()
     cluster.hosts["masternode3"].inspect_response = error
     cluster.hosts["masternode1"].connect_response = error
@@ -269,14 +267,14 @@ def test_host_errors_are_recorded_as_problems_instead_of_raised(error: Exception
     assert [host for host, _ in probe.skipped_hosts] == ["masternode1"]
 
 
-def test_hosts_that_cannot_query_etcd_are_skipped_but_can_still_be_inspected() -> None:
+def test_hosts_that_cannot_query_etcd_are_skipped_but_can_still_be_inspected():
     probe, _ = FakeCluster(query_host_names=NODE_NAMES[:1]).run_probe()
     assert [host for host, _ in probe.skipped_hosts] == ["masternode2", "masternode3"]
     assert {attempt.host for attempt in probe.attempts} == {"masternode1"}
     assert probe.own_host is not None, "inspecting a host needs no access to etcd"
 
 
-def test_machine_is_queried_only_when_the_api_is_available() -> None:
+def test_machine_is_queried_only_when_the_api_is_available():
     assert FakeCluster(machines=FakeMachineApi(NotFound("no such kind"))).run_probe()[0].machine is not None
     assert FakeCluster(machines=FakeMachineApi(TimedOut("the API is silent"))).run_probe()[0].machine is None
     silent = Reading(None, None, Problem(Fault.SILENT, "the API is silent"), NOW - 30)
@@ -286,7 +284,7 @@ def test_machine_is_queried_only_when_the_api_is_available() -> None:
     assert not FakeCluster(machines=FakeMachineApi(TimedOut("x"))).run_probe()[0].skipped_hosts
 
 
-def test_probe_skips_unlisted_members_and_the_client_port_of_unstarted_members() -> None:
+def test_probe_skips_unlisted_members_and_the_client_port_of_unstarted_members():
     unstarted = MemberList(0xC1, (make_member(1), make_member(3, name="", client_urls=())), 0xA1)
     probe, _ = FakeCluster(current_view=make_healthy_view(members=Reading(unstarted, NOW))).run_probe()
     assert {
@@ -298,7 +296,7 @@ def test_probe_skips_unlisted_members_and_the_client_port_of_unstarted_members()
     assert probe.is_complete and not probe.attempts and not updates
 
 
-def test_results_that_arrive_after_the_timeout_are_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_results_that_arrive_after_the_timeout_are_dropped(monkeypatch):
     monkeypatch.setattr(member_probe, "QUICK_RESULT_SECONDS", 0.02)
     monkeypatch.setattr(member_probe, "PROBE_TIMEOUT", 0.06)
     cluster, connect, inspect = (
@@ -318,7 +316,7 @@ def test_results_that_arrive_after_the_timeout_are_dropped(monkeypatch: pytest.M
     assert probe.own_host is None and updates[-1] is probe
 
 
-def test_general_evidence_is_collected_only_from_the_host_of_a_failed_member() -> None:
+def test_general_evidence_is_collected_only_from_the_host_of_a_failed_member():
     cluster = FakeCluster(
         current_view=make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
     )

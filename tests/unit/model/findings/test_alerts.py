@@ -78,9 +78,7 @@ def make_growing_endpoint(*sizes: int) -> EndpointView:
         (make_growing_endpoint(1000, 1400, 1800), Alert.GROWTH),
     ],
 )
-def test_each_alert_condition_gives_a_single_finding_that_fits_two_lines(
-    first: EndpointView, alert: Alert
-) -> None:
+def test_each_alert_condition_gives_a_single_finding_that_fits_two_lines(first, alert):
     (finding,) = list_alerts(first)
     assert finding.alert is alert
     assert len(finding.summary) <= 74 and len(finding.next_step) <= 72
@@ -101,7 +99,7 @@ def test_each_alert_condition_gives_a_single_finding_that_fits_two_lines(
         make_growing_endpoint(1000, 1010, 1020),
     ],
 )
-def test_isolated_stall_or_too_few_samples_give_no_finding(first: EndpointView) -> None:
+def test_isolated_stall_or_too_few_samples_give_no_finding(first):
     assert list_alerts(first) == []
 
 
@@ -118,7 +116,7 @@ def collect_with_firing_alert(name: str, *first: EndpointView) -> tuple[Finding,
         ("etcdGRPCRequestsSlow", make_measured_endpoint(1, writes=Timing(30, 6.0, 7.0))),
     ],
 )
-def test_firing_alert_becomes_evidence_of_the_matching_finding(name: str, first: EndpointView) -> None:
+def test_firing_alert_becomes_evidence_of_the_matching_finding(name, first):
     findings = collect_with_firing_alert(name, first)
     assert [name in candidate.evidence for candidate in findings if candidate.alert] == [True]
     assert FindingCode.ALERT_FIRING not in [candidate.code for candidate in findings]
@@ -128,9 +126,7 @@ def test_firing_alert_becomes_evidence_of_the_matching_finding(name: str, first:
     ("name", "topic"),
     [(Alert.FSYNC.value,) * 2, ("etcdBackendQuotaLowSpace",) * 2, ("etcdOwn\x1b[31m", "alerts")],
 )
-def test_firing_alert_without_a_matching_finding_is_a_warning_with_a_help_topic(
-    name: str, topic: str
-) -> None:
+def test_firing_alert_without_a_matching_finding_is_a_warning_with_a_help_topic(name, topic):
     (finding,) = (
         candidate
         for candidate in collect_with_firing_alert(name)
@@ -140,7 +136,7 @@ def test_firing_alert_without_a_matching_finding_is_a_warning_with_a_help_topic(
     assert finding.next_step.endswith(f"help {topic}")
 
 
-def test_lost_quorum_finding_lists_the_alerts_that_it_causes() -> None:
+def test_lost_quorum_finding_lists_the_alerts_that_it_causes():
     quorum, *_ = list_alerts(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
     assert quorum.alert is Alert.INSUFFICIENT_MEMBERS and Alert.NO_LEADER in quorum.evidence
 
@@ -158,13 +154,11 @@ def test_lost_quorum_finding_lists_the_alerts_that_it_causes() -> None:
         ),
     ],
 )
-def test_disk_is_blamed_only_if_fsync_is_steadily_slow_and_etcd_is_otherwise_responsive(
-    first: EndpointView, code: FindingCode, cause: Cause | None
-) -> None:
+def test_disk_is_blamed_only_if_fsync_is_steadily_slow_and_etcd_is_otherwise_responsive(first, code, cause):
     assert [(finding.code, finding.cause) for finding in list_alerts(first)] == [(code, cause)]
 
 
-def test_slow_round_trips_to_a_slow_member_raise_no_network_alert() -> None:
+def test_slow_round_trips_to_a_slow_member_raise_no_network_alert():
     assert (
         list_alerts(
             make_measured_endpoint(1, peers=SLOW_PEER),
@@ -184,7 +178,7 @@ def make_endpoint_with_elections(
     )
 
 
-def test_six_recent_leader_changes_give_a_warning_with_count_and_time() -> None:
+def test_six_recent_leader_changes_give_a_warning_with_count_and_time():
     view = build_view(
         *(make_endpoint_with_elections(n, 46, (NOW - 400, 40), (NOW - 50, 40)) for n in (1, 2, 3))
     )
@@ -195,25 +189,23 @@ def test_six_recent_leader_changes_give_a_warning_with_count_and_time() -> None:
 
 
 @pytest.mark.parametrize(("changes", "age", "expected"), [(7, 90, True), (6, 90, False), (46, 9e6, False)])
-def test_leader_changes_since_etcd_started_count_only_if_it_started_recently(
-    changes: int, age: float, expected: bool
-) -> None:
+def test_leader_changes_since_etcd_started_count_only_if_it_started_recently(changes, age, expected):
     assert (
         bool(list_alerts(*(make_endpoint_with_elections(n, changes, age=age) for n in (1, 2, 3)))) is expected
     )
 
 
-def test_leader_changes_seen_by_a_single_member_raise_no_alert() -> None:
+def test_leader_changes_seen_by_a_single_member_raise_no_alert():
     assert list_alerts(make_endpoint_with_elections(1, 20, age=90)) == []
 
 
-def test_member_stops_being_slow_after_as_many_fast_reads_as_slow_ones_or_after_ten() -> None:
+def test_member_stops_being_slow_after_as_many_fast_reads_as_slow_ones_or_after_ten():
     for slow, quick in ((3, 3), (6, 6), (60, 10)):
         assert is_latency_slow(LatencySeries((0.2,) * slow + (0.001,) * (quick - 1)))
         assert not is_latency_slow(LatencySeries((0.2,) * slow + (0.001,) * quick))
 
 
-def test_slow_state_does_not_flap_when_fast_and_slow_reads_alternate() -> None:
+def test_slow_state_does_not_flap_when_fast_and_slow_reads_alternate():
     latencies_ms = (
         4,
         7,
@@ -250,9 +242,7 @@ def test_slow_state_does_not_flap_when_fast_and_slow_reads_alternate() -> None:
     ("window", "median", "expected"),
     [(None, 0.002, False), (1, 0.002, True), (1, 0.2, False), (5, 0.2, True)],
 )
-def test_status_command_collects_metrics_for_longer_only_if_fsync_seems_slow(
-    window: float | None, median: float, expected: bool
-) -> None:
+def test_status_command_collects_metrics_for_longer_only_if_fsync_seems_slow(window, median, expected):
     assert (
         has_enough_metrics(build_view(make_measured_endpoint(1, window, fsync=Timing(4, median, median))))
         is expected

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from enum import StrEnum
 from importlib.resources import files
 
 import pytest
@@ -13,7 +12,7 @@ from etcdtui.model.findings.codes import FindingCode
 
 
 @pytest.mark.parametrize(("field", "codes"), [("code", FindingCode), ("cause", Cause)])
-def test_manual_lists_exactly_the_codes_that_exist(field: str, codes: type[StrEnum]) -> None:
+def test_manual_lists_exactly_the_codes_that_exist(field, codes):
     paragraphs = (files("etcdtui.manual") / "json.md").read_text().split("\n\n")
     listing = next(paragraph for paragraph in paragraphs if paragraph.startswith(f"`{field}` is"))
     documented = set(re.findall(r"`(.+?)`", listing)) - {field, "null"}
@@ -38,8 +37,6 @@ def test_manual_lists_exactly_the_codes_that_exist(field: str, codes: type[StrEn
         ("disk almost full", Cause.DISK_ALMOST_FULL),
     ],
 )
-def test_cause_names_from_earlier_releases_become_codes_when_spaces_become_hyphens(
-    stored: str, cause: Cause
-) -> None:
+def test_cause_names_from_earlier_releases_become_codes_when_spaces_become_hyphens(stored, cause):
     """The migration of older records relies on that."""
     assert Cause(stored.replace(" ", "-")) is cause

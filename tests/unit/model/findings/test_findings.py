@@ -53,7 +53,7 @@ from tests.support.clusters.views import (
 )
 
 
-def test_healthy_cluster_has_no_finding_worse_than_advice() -> None:
+def test_healthy_cluster_has_no_finding_worse_than_advice():
     view = make_healthy_view()
     assert assess_cluster_health(view).level is HealthLevel.HEALTHY
     assert {f.severity for f in list_findings(view)} <= {Severity.ADVICE, Severity.GOOD}
@@ -71,7 +71,7 @@ def test_healthy_cluster_has_no_finding_worse_than_advice() -> None:
         (Fault.TLS, "TLS handshake"),
     ],
 )
-def test_unreachable_member_finding_names_the_kind_of_failure(fault: Fault, expected: str) -> None:
+def test_unreachable_member_finding_names_the_kind_of_failure(fault, expected):
     finding = get_finding(
         make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3, fault)),
         "member-a3",
@@ -82,7 +82,7 @@ def test_unreachable_member_finding_names_the_kind_of_failure(fault: Fault, expe
     assert finding.next_step
 
 
-def test_failed_member_finding_warns_that_another_failure_would_lose_quorum() -> None:
+def test_failed_member_finding_warns_that_another_failure_would_lose_quorum():
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
     assert assess_cluster_health(view).level is HealthLevel.DEGRADED
     assert "One more failure will lose quorum." in get_finding(view, "member-a3").evidence
@@ -111,7 +111,7 @@ def test_member_that_stays_down_is_not_explained_by_the_rollout_that_waits_for_i
     assert "updating" not in get_finding(view, "member-a3").summary
 
 
-def test_missing_voters_are_reported_before_unreachable_hosts_and_unready_nodes() -> None:
+def test_missing_voters_are_reported_before_unreachable_hosts_and_unready_nodes():
     nodes = tuple(NodeFacts(f"masternode{n}", f"192.168.50.1{n}", n == 1) for n in (1, 2, 3))
     no_answer = Problem(Fault.SILENT, "It does not answer.")
     degraded = OperatorFacts("etcd", True, False, True, "2 nodes are not Ready")
@@ -133,7 +133,7 @@ def test_missing_voters_are_reported_before_unreachable_hosts_and_unready_nodes(
     )
 
 
-def test_lost_quorum_finding_comes_first_and_offers_restore_as_the_last_resort() -> None:
+def test_lost_quorum_finding_comes_first_and_offers_restore_as_the_last_resort():
     view = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
     first = list_findings(view)[0]
     assert first.key == "quorum" and first.severity is Severity.CRITICAL
@@ -141,7 +141,7 @@ def test_lost_quorum_finding_comes_first_and_offers_restore_as_the_last_resort()
     assert "masternode1" in first.evidence
 
 
-def test_unreachable_hosts_are_reported_instead_of_members_of_unknown_state() -> None:
+def test_unreachable_hosts_are_reported_instead_of_members_of_unknown_state():
     refused = Problem(Fault.REFUSED, "masternode1: connection refused on port 22.")
     not_queried = Problem(Fault.NOT_QUERIED, "No host can be asked.")
     view = make_healthy_view(
@@ -161,7 +161,7 @@ def test_unreachable_hosts_are_reported_instead_of_members_of_unknown_state() ->
     assert "api" in [f.key for f in others]
 
 
-def test_network_outage_gives_a_single_finding() -> None:
+def test_network_outage_gives_a_single_finding():
     no_answer = Problem(Fault.SILENT, "No answer within 3 s.")
     view = make_healthy_view(
         hosts=tuple(make_host_view(n, link=Reading(0.001, NOW - 60, no_answer, NOW - 60)) for n in (1, 2, 3)),
@@ -175,7 +175,7 @@ def test_network_outage_gives_a_single_finding() -> None:
     assert not [f.key for f in others if f.severity in (Severity.CRITICAL, Severity.WARNING)]
 
 
-def test_nospace_finding_advises_compact_defragment_and_disarm_in_that_order() -> None:
+def test_nospace_finding_advises_compact_defragment_and_disarm_in_that_order():
     alarmed = make_member_status(1, errors=("memberID:161 alarm:NOSPACE ",))
     view = make_view_with_endpoints(
         make_endpoint(1, status=Reading(alarmed, NOW)), make_endpoint(2), make_endpoint(3)
@@ -186,7 +186,7 @@ def test_nospace_finding_advises_compact_defragment_and_disarm_in_that_order() -
     assert order == sorted(order)
 
 
-def test_learner_has_a_finding_with_its_lag_and_is_not_counted_as_a_voter() -> None:
+def test_learner_has_a_finding_with_its_lag_and_is_not_counted_as_a_voter():
     listed = MemberList(0xC1, (make_member(1), make_member(2), make_member(3), make_member(4, learner=True)))
     learner = make_endpoint(
         4, status=Reading(make_member_status(4, learner=True, raft_applied=400), NOW - 0.5)
@@ -202,7 +202,7 @@ def test_learner_has_a_finding_with_its_lag_and_is_not_counted_as_a_voter() -> N
     assert "600 entries behind" in get_finding(view, "learner").evidence
 
 
-def test_slow_member_and_slow_quorum_are_different_findings() -> None:
+def test_slow_member_and_slow_quorum_are_different_findings():
     own = make_endpoint(3, serializable=LatencySeries((0.4,) * 6), linearizable=LatencySeries((0.5,) * 6))
     assert (
         "masternode3 is slow"
@@ -217,9 +217,7 @@ def test_slow_member_and_slow_quorum_are_different_findings() -> None:
 @pytest.mark.parametrize(
     ("fsync", "severity"), [(0.009, None), (0.011, Severity.ADVICE), (0.812, Severity.WARNING)]
 )
-def test_fsync_latency_is_advice_or_a_warning_depending_on_its_size(
-    fsync: float, severity: Severity | None
-) -> None:
+def test_fsync_latency_is_advice_or_a_warning_depending_on_its_size(fsync, severity):
     view = make_view_with_endpoints(make_fsync_endpoint(1, fsync), make_endpoint(2), make_endpoint(3))
     findings = [f for f in list_findings(view) if "WAL fsync" in f.summary]
     assert [f.severity for f in findings] == ([severity] if severity else [])
@@ -227,7 +225,7 @@ def test_fsync_latency_is_advice_or_a_warning_depending_on_its_size(
     assert choose_status_label(assess_cluster_health(view), list_findings(view))[0] == label
 
 
-def test_slow_disk_and_the_latencies_it_causes_give_a_single_finding() -> None:
+def test_slow_disk_and_the_latencies_it_causes_give_a_single_finding():
     slow = LatencySeries((0.4,) * 6)
     view = make_view_with_endpoints(
         make_endpoint(1), make_endpoint(2), make_fsync_endpoint(3, 0.812, serializable=slow)
@@ -237,7 +235,7 @@ def test_slow_disk_and_the_latencies_it_causes_give_a_single_finding() -> None:
     assert "backend commit p99 40.0 ms" in reported[0].evidence and "400 ms" in reported[0].evidence
 
 
-def test_slow_disks_of_several_members_give_a_single_finding() -> None:
+def test_slow_disks_of_several_members_give_a_single_finding():
     view = make_view_with_endpoints(
         make_fsync_endpoint(1, 0.6), make_fsync_endpoint(2, 0.812), make_fsync_endpoint(3, 0.6)
     )
@@ -255,7 +253,7 @@ def test_slow_disks_of_several_members_give_a_single_finding() -> None:
     )
 
 
-def test_slow_member_is_not_merged_into_the_slow_disk_finding_of_another_member() -> None:
+def test_slow_member_is_not_merged_into_the_slow_disk_finding_of_another_member():
     late = make_endpoint(2, serializable=LatencySeries((0.4,) * 6))
     keys = [
         f.key
@@ -266,7 +264,7 @@ def test_slow_member_is_not_merged_into_the_slow_disk_finding_of_another_member(
     assert {"slow-a2", "slow-disk"} <= set(keys)
 
 
-def test_status_is_labelled_not_checked_when_health_is_known_only_from_the_operator() -> None:
+def test_status_is_labelled_not_checked_when_health_is_known_only_from_the_operator():
     view = make_healthy_view(endpoints=(), query_host="")
     assert assess_cluster_health(view).source == "operator"
     assert choose_status_label(assess_cluster_health(view), list_findings(view)) == (
@@ -275,7 +273,7 @@ def test_status_is_labelled_not_checked_when_health_is_known_only_from_the_opera
     )
 
 
-def test_stale_disk_metrics_give_no_finding() -> None:
+def test_stale_disk_metrics_give_no_finding():
     slow = replace(make_fsync_endpoint(1, 0.8).metrics, read_at=NOW - 300)
     findings = list_findings(
         make_view_with_endpoints(make_endpoint(1, metrics=slow), make_endpoint(2), make_endpoint(3))
@@ -286,9 +284,7 @@ def test_stale_disk_metrics_give_no_finding() -> None:
 @pytest.mark.parametrize(
     ("fraction", "severity"), [(0.70, None), (0.80, Severity.WARNING), (0.90, Severity.CRITICAL)]
 )
-def test_quota_finding_gets_more_severe_as_the_database_fills(
-    fraction: float, severity: Severity | None
-) -> None:
+def test_quota_finding_gets_more_severe_as_the_database_fills(fraction, severity):
     large = make_member_status(
         2, db_size=int(fraction * 8 * 1024 * MIB), db_in_use=int(fraction * 8 * 1024 * MIB)
     )
@@ -298,7 +294,7 @@ def test_quota_finding_gets_more_severe_as_the_database_fills(
     assert [f.severity for f in list_findings(view) if "quota" in f.key] == ([severity] if severity else [])
 
 
-def test_mismatched_versions_and_cluster_ids_are_reported() -> None:
+def test_mismatched_versions_and_cluster_ids_are_reported():
     view = make_view_with_endpoints(
         make_endpoint(1),
         make_endpoint(2),
@@ -308,7 +304,7 @@ def test_mismatched_versions_and_cluster_ids_are_reported() -> None:
     assert get_finding(view, "cluster-ids").severity is Severity.CRITICAL
 
 
-def test_worst_known_defect_of_the_running_version_is_reported_with_advice() -> None:
+def test_worst_known_defect_of_the_running_version_is_reported_with_advice():
     view = make_view_with_endpoints(
         *(make_endpoint(n, status=Reading(make_member_status(n, version="3.5.1"), NOW)) for n in (1, 2, 3))
     )
@@ -317,7 +313,7 @@ def test_worst_known_defect_of_the_running_version_is_reported_with_advice() -> 
     assert assess_cluster_health(view).level is HealthLevel.HEALTHY
 
 
-def test_api_outage_is_a_warning_and_a_member_finding_quotes_a_stale_operator_count() -> None:
+def test_api_outage_is_a_warning_and_a_member_finding_quotes_a_stale_operator_count():
     down = make_healthy_view(api=Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 30))
     assert get_finding(down, "api").severity is Severity.WARNING
     stale = replace(
@@ -327,7 +323,7 @@ def test_api_outage_is_a_warning_and_a_member_finding_quotes_a_stale_operator_co
     assert "3 of 3 members available" in get_finding(stale, "member-a3").evidence
 
 
-def test_api_server_without_certificate_verification_is_a_warning() -> None:
+def test_api_server_without_certificate_verification_is_a_warning():
     finding = get_finding(make_healthy_view(api=make_api_reading(authenticated=False)), "api-unauthenticated")
     assert "not authenticated" in finding.summary and "insecure-skip-tls-verify" in finding.evidence
     assert finding.severity is Severity.WARNING
@@ -345,7 +341,7 @@ def get_voters_finding(count: int, *, learner: bool = False, node_count: int = 3
     return next(f for f in collect_findings(view, assess_cluster_health(view)) if f.key == "voters")
 
 
-def test_missing_voters_finding_explains_how_the_missing_member_will_join() -> None:
+def test_missing_voters_finding_explains_how_the_missing_member_will_join():
     two = get_voters_finding(2).next_step
     assert two == "Wait for the etcd operator to add masternode3. Do not reboot any node."
     joining = get_voters_finding(3, learner=True).next_step
@@ -357,14 +353,14 @@ def test_missing_voters_finding_explains_how_the_missing_member_will_join() -> N
     assert "Before any reboot: m." in three.evidence
 
 
-def test_cordoned_node_is_reported_with_the_uncordon_command() -> None:
+def test_cordoned_node_is_reported_with_the_uncordon_command():
     nodes = tuple(NodeFacts(f"masternode{n}", "", True, cordoned=n == 2) for n in (1, 2, 3))
     reported = get_finding(make_healthy_view(api=make_api_reading(nodes=nodes)), "leaving")
     assert (reported.summary, reported.subject) == ("masternode2 is cordoned.", "masternode2")
     assert reported.severity is Severity.ADVICE and "oc adm uncordon masternode2" in reported.next_step
 
 
-def test_node_problems_and_operator_rollouts_or_failures_are_reported() -> None:
+def test_node_problems_and_operator_rollouts_or_failures_are_reported():
     view = make_healthy_view(
         api=make_api_reading(
             nodes=(NodeFacts("masternode1", "", True), NodeFacts("other", "", False, "kubelet stopped")),
@@ -383,13 +379,13 @@ def test_node_problems_and_operator_rollouts_or_failures_are_reported() -> None:
     assert "degraded" in get_finding(view, "operator-etcd").summary
 
 
-def test_disabled_quorum_guard_gives_a_warning() -> None:
+def test_disabled_quorum_guard_gives_a_warning():
     reported = get_finding(make_healthy_view(api=make_api_reading(quorum_guard_off=True)), "guard")
     assert reported.severity is Severity.WARNING and ":guard" in reported.next_step
     assert not [f for f in list_findings(make_healthy_view(api=make_api_reading())) if f.key == "guard"]
 
 
-def test_low_disk_space_clock_skew_and_expiring_certificates_are_reported() -> None:
+def test_low_disk_space_clock_skew_and_expiring_certificates_are_reported():
     facts = make_host_view(1).facts.value
     assert facts is not None
     bad = replace(
@@ -414,7 +410,7 @@ def test_low_disk_space_clock_skew_and_expiring_certificates_are_reported() -> N
     assert not [f for f in list_findings(view) if "fine.crt" in f.key]
 
 
-def test_data_disk_without_free_space_or_inodes_is_critical() -> None:
+def test_data_disk_without_free_space_or_inodes_is_critical():
     facts = make_host_view(1).facts.value
     assert facts is not None
     full = replace(facts, data_disk=DiskSpace("/var", 100 * MIB, 0), backup_disk=None)
@@ -426,7 +422,7 @@ def test_data_disk_without_free_space_or_inodes_is_critical() -> None:
     assert "no inodes left" in get_finding(view, "disk").summary
 
 
-def test_disk_certificate_and_clock_warnings_give_a_time_span_and_the_key_to_press() -> None:
+def test_disk_certificate_and_clock_warnings_give_a_time_span_and_the_key_to_press():
     """A disk that is filling up, a certificate about to expire, and a clock without a time server."""
     gib, hour = 1024 * MIB, 3600.0
     filling = tuple((NOW - n * hour, (50 - n) * gib) for n in range(10, 0, -1))
@@ -449,7 +445,7 @@ def test_disk_certificate_and_clock_warnings_give_a_time_span_and_the_key_to_pre
         assert finding.next_step.startswith("Press F on masternode1 to ") and finding.member_id == 0xA1
 
 
-def test_brief_isolated_or_reversed_disk_growth_gives_no_finding() -> None:
+def test_brief_isolated_or_reversed_disk_growth_gives_no_finding():
     gib, hour = 1024 * MIB, 3600
     once = tuple((NOW - n * hour, (20 if n > 7 else 50) * gib) for n in range(10, 0, -1))
     cleaned = ((NOW - 25 * hour, 99 * gib), (NOW - 24 * hour, 50 * gib))
@@ -458,7 +454,7 @@ def test_brief_isolated_or_reversed_disk_growth_gives_no_finding() -> None:
         assert not [f for f in list_findings(view) if f.key.startswith("disk")]
 
 
-def test_local_clock_is_blamed_when_all_hosts_agree_with_each_other() -> None:
+def test_local_clock_is_blamed_when_all_hosts_agree_with_each_other():
     view = make_healthy_view(hosts=tuple(make_changed_host(n, clock_offset=-30.0) for n in (1, 2, 3)))
     assert get_finding(view, "clock").summary == "This machine's clock is 30 s ahead."
     alone = make_healthy_view(
@@ -477,7 +473,7 @@ CLOCK_CODES = (FindingCode.CLOCK_OFF, FindingCode.LOCAL_CLOCK_OFF, FindingCode.N
 @pytest.mark.parametrize(
     "source", [TimeSource(alternative_source="PTP", disabled=True), TimeSource(alternative_source="local")]
 )
-def test_clock_configured_without_a_time_server_is_reported_only_if_it_is_wrong(source: TimeSource) -> None:
+def test_clock_configured_without_a_time_server_is_reported_only_if_it_is_wrong(source):
     assert not list_codes(
         make_healthy_view(hosts=(make_changed_host(1, time_source=source), make_host_view(2))), *CLOCK_CODES
     )
@@ -487,7 +483,7 @@ def test_clock_configured_without_a_time_server_is_reported_only_if_it_is_wrong(
     ]
 
 
-def test_clock_comparison_allows_for_the_round_trip_time_of_a_slow_host() -> None:
+def test_clock_comparison_allows_for_the_round_trip_time_of_a_slow_host():
     slow = make_changed_host(1, clock_offset=-32.0, clock_error=2.5)
     assert list_codes(
         make_healthy_view(hosts=(slow, make_host_view(2), make_host_view(3))), *CLOCK_CODES
@@ -523,21 +519,19 @@ CERTIFICATE_CODES = (
         (-1, [Severity.CRITICAL]),
     ],
 )
-def test_expiring_signer_is_reported_once_instead_of_for_each_member_certificate(
-    days: int, severities: list[Severity]
-) -> None:
+def test_expiring_signer_is_reported_once_instead_of_for_each_member_certificate(days, severities):
     view = with_certificates(signer_days=days, peer_days=days)
     reported = [(f.code, f.severity, f.member_id) for f in list_findings(view) if f.code in CERTIFICATE_CODES]
     assert reported == [(FindingCode.SIGNER_EXPIRES, severity, None) for severity in severities]
     assert not find_expiring_certificates(view.hosts[0].facts.value, "masternode1", NOW)
 
 
-def test_advice_for_an_expiring_signer_depends_on_the_openshift_release() -> None:
+def test_advice_for_an_expiring_signer_depends_on_the_openshift_release():
     views = (with_certificates(300, 300, version) for version in ("4.15.2", "4.16.3", "4.17.0"))
     assert len({get_finding(view, "signer").next_step for view in views}) == 3
 
 
-def test_member_certificate_is_reported_half_a_year_before_it_expires() -> None:
+def test_member_certificate_is_reported_half_a_year_before_it_expires():
     assert not list_codes(with_certificates(signer_days=1500, peer_days=210), *CERTIFICATE_CODES)
     assert (
         list_codes(with_certificates(signer_days=1500, peer_days=179), *CERTIFICATE_CODES)
@@ -546,7 +540,7 @@ def test_member_certificate_is_reported_half_a_year_before_it_expires() -> None:
 
 
 @pytest.mark.parametrize(("name", "count"), [("kube-apiserver", 1), ("dns", 0)])
-def test_rollout_is_reported_only_for_control_plane_operators(name: str, count: int) -> None:
+def test_rollout_is_reported_only_for_control_plane_operators(name, count):
     view = make_healthy_view(api=make_api_reading(operators=(OperatorFacts(name, True, True, False),)))
     assert len(list_codes(view, FindingCode.OPERATOR_PROGRESSING)) == count
 
@@ -561,9 +555,7 @@ def test_rollout_is_reported_only_for_control_plane_operators(name: str, count: 
     ],
     ids=["progressing", "both sources", "the ClusterOperator lags", "the ClusterOperator is unreadable"],
 )
-def test_rollout_gives_one_piece_of_advice_and_leaves_the_cluster_healthy(
-    api_facts: dict[str, object],
-) -> None:
+def test_rollout_gives_one_piece_of_advice_and_leaves_the_cluster_healthy(api_facts):
     view = make_healthy_view(api=make_api_reading(**api_facts))
     finding, health = get_finding(view, "rolling-etcd"), assess_cluster_health(view)
     assert finding.severity is Severity.ADVICE and "backup" in (finding.summary + finding.evidence).lower()
@@ -572,7 +564,7 @@ def test_rollout_gives_one_piece_of_advice_and_leaves_the_cluster_healthy(
 
 
 @pytest.mark.parametrize(("count", "subject"), [(1, "Operator etcd is"), (4, "4 operators are")])
-def test_rollouts_of_degraded_operators_give_one_finding_of_their_own(count: int, subject: str) -> None:
+def test_rollouts_of_degraded_operators_give_one_finding_of_their_own(count, subject):
     operators = tuple(OperatorFacts(name, True, True, True) for name in CONTROL_PLANE_OPERATORS[:count])
     view = make_healthy_view(api=make_api_reading(operators=operators))
     assert get_finding(view, "rolling-degraded").summary == f"{subject} rolling out. Backups have to wait."
@@ -580,15 +572,13 @@ def test_rollouts_of_degraded_operators_give_one_finding_of_their_own(count: int
 
 
 @pytest.mark.parametrize(("commit", "code"), [(0.3, FindingCode.DISK_LATENCY), (0.6, FindingCode.DISK_SLOW)])
-def test_slow_commit_counts_as_a_slow_disk_only_above_the_alert_threshold(
-    commit: float, code: FindingCode
-) -> None:
+def test_slow_commit_counts_as_a_slow_disk_only_above_the_alert_threshold(commit, code):
     metrics = Reading(DiskMetrics(0.004, commit, window=10.0, commit=Timing(40, 0.01, commit)), NOW)
     view = make_view_with_endpoints(make_endpoint(1, metrics=metrics), make_endpoint(2), make_endpoint(3))
     assert list_codes(view, FindingCode.DISK_LATENCY, FindingCode.DISK_SLOW) == [code]
 
 
-def test_fragmentation_is_left_to_the_operator_unless_it_does_not_defragment() -> None:
+def test_fragmentation_is_left_to_the_operator_unless_it_does_not_defragment():
     def list_advice_verbs(used: int, **facts: object) -> list[str]:
         first = make_endpoint(
             1, status=Reading(make_member_status(1, db_size=400 * MIB, db_in_use=used * MIB), NOW)
@@ -609,7 +599,7 @@ def test_fragmentation_is_left_to_the_operator_unless_it_does_not_defragment() -
     )
 
 
-def test_certificates_that_expire_together_give_a_single_finding() -> None:
+def test_certificates_that_expire_together_give_a_single_finding():
     names = ("peer", "serving", "serving-metrics")
     expiring = tuple(
         Certificate(f"/x/etcd-{name}-masternode1.crt", NOW + 86400 * (5 + number))
@@ -630,13 +620,13 @@ def test_certificates_that_expire_together_give_a_single_finding() -> None:
     )
 
 
-def test_each_missing_tool_or_file_on_a_host_is_listed_in_the_evidence() -> None:
+def test_each_missing_tool_or_file_on_a_host_is_listed_in_the_evidence():
     lacking = make_host_view(1, missing_tools=("/x/etcd.env cannot be read", "no client key is named"))
     finding = get_finding(make_healthy_view(hosts=(lacking, make_host_view(2), make_host_view(3))), "missing")
     assert finding.evidence.startswith("/x/etcd.env cannot be read; no client key is named.")
 
 
-def test_unreachable_host_that_is_only_left_in_the_configuration_is_just_advice() -> None:
+def test_unreachable_host_that_is_only_left_in_the_configuration_is_just_advice():
     off = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer within 3 s."), NOW - 50)
     replaced = make_host_view(3, name="masternode9", node="", address="192.168.50.99", link=off)
     view = make_healthy_view(hosts=(make_host_view(1), make_host_view(2), make_host_view(3), replaced))
@@ -646,7 +636,7 @@ def test_unreachable_host_that_is_only_left_in_the_configuration_is_just_advice(
     assert get_finding(silent, "host-masternode3").severity is Severity.WARNING, "a member's host is missed"
 
 
-def test_missing_old_and_incomplete_backups_are_reported() -> None:
+def test_missing_old_and_incomplete_backups_are_reported():
     none = make_healthy_view(hosts=tuple(make_host_view(n) for n in (1, 3)))
     assert "No backup found" in get_finding(none, "backup").summary
     facts = make_host_view(2).facts.value
@@ -664,7 +654,7 @@ def test_missing_old_and_incomplete_backups_are_reported() -> None:
     assert "incomplete" in finding.summary and half.name in finding.evidence
 
 
-def test_backup_dated_in_the_future_does_not_count_as_recent() -> None:
+def test_backup_dated_in_the_future_does_not_count_as_recent():
     """The clock of its host was wrong when it was taken, and is right now."""
     facts = make_host_view(2).facts.value
     assert facts is not None
@@ -682,7 +672,7 @@ def test_backup_dated_in_the_future_does_not_count_as_recent() -> None:
     )
 
 
-def test_backup_files_omitted_from_the_listing_are_reported() -> None:
+def test_backup_files_omitted_from_the_listing_are_reported():
     two = make_host_view(2)
     assert two.facts.value is not None
     many = replace(two, facts=Reading(replace(two.facts.value, omitted_backup_files=12), NOW))
@@ -695,7 +685,7 @@ def test_backup_files_omitted_from_the_listing_are_reported() -> None:
     assert "12 files" in reported[0].summary
 
 
-def test_backup_written_by_a_running_job_is_not_reported_as_incomplete() -> None:
+def test_backup_written_by_a_running_job_is_not_reported_as_incomplete():
     facts = make_host_view(2).facts.value
     assert facts is not None
     part = ListedFile("masternode2", "/b", "snapshot_2026-09-22_020000.db.part", 12, NOW - 3)
@@ -705,7 +695,7 @@ def test_backup_written_by_a_running_job_is_not_reported_as_incomplete() -> None
     assert not [f for f in list_findings(view) if "half" in f.key]
 
 
-def test_findings_are_sorted_worst_first_and_their_keys_are_unique() -> None:
+def test_findings_are_sorted_worst_first_and_their_keys_are_unique():
     view = replace(
         make_view_with_endpoints(
             make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3, Fault.SILENT)
@@ -718,7 +708,7 @@ def test_findings_are_sorted_worst_first_and_their_keys_are_unique() -> None:
     assert len({f.key for f in findings}) == len(findings)
 
 
-def test_every_finding_fits_two_lines_at_80_columns() -> None:
+def test_every_finding_fits_two_lines_at_80_columns():
     for view in make_faulty_views():
         for finding in list_findings(view):
             assert len(finding.summary) <= 74, finding.summary
@@ -726,7 +716,7 @@ def test_every_finding_fits_two_lines_at_80_columns() -> None:
             assert finding.next_step or finding.severity is Severity.GOOD, finding
 
 
-def test_failed_member_and_its_effects_are_merged_into_the_first_finding() -> None:
+def test_failed_member_and_its_effects_are_merged_into_the_first_finding():
     """The effects concern its pod, its node, the operator and the fault tolerance."""
     view = make_faulty_views()[1]
     first = list_findings(view)[0]
@@ -737,7 +727,7 @@ def test_failed_member_and_its_effects_are_merged_into_the_first_finding() -> No
     assert not [key for key in subjects if key.startswith(("pod-", "operator-", "tolerance"))]
 
 
-def test_merged_finding_takes_the_higher_severity_of_its_effect() -> None:
+def test_merged_finding_takes_the_higher_severity_of_its_effect():
     mild = Finding(FindingCode.FRAGMENTED, "cause", Severity.ADVICE, "Cause.")
     grave = Finding(FindingCode.NO_TOLERANCE, "effect", Severity.CRITICAL, "Effect.", effect_of=("cause",))
     alone = Finding(FindingCode.NO_TOLERANCE, "other", Severity.WARNING, "Other.", effect_of=("gone",))
@@ -759,11 +749,11 @@ def test_merged_finding_takes_the_higher_severity_of_its_effect() -> None:
         ),
     ],
 )
-def test_lost_quorum_finding_names_the_members_to_start(endpoints: Any, step: str) -> None:
+def test_lost_quorum_finding_names_the_members_to_start(endpoints, step):
     assert get_finding(make_view_with_endpoints(*endpoints), "quorum").next_step.startswith(step)
 
 
-def test_lost_quorum_finding_names_only_members_on_reachable_hosts() -> None:
+def test_lost_quorum_finding_names_only_members_on_reachable_hosts():
     off = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer."), NOW - 50)
     view = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
     finding = get_finding(
@@ -773,12 +763,12 @@ def test_lost_quorum_finding_names_only_members_on_reachable_hosts() -> None:
     assert finding.member_id == 0xA3
 
 
-def test_pending_certificate_requests_are_reported() -> None:
+def test_pending_certificate_requests_are_reported():
     finding = get_finding(make_healthy_view(api=make_api_reading(pending_csrs=2)), "csrs")
     assert finding.summary == "2 certificate requests pending." and ":csr" in finding.next_step
 
 
-def test_expired_certificate_is_merged_into_the_tls_handshake_finding() -> None:
+def test_expired_certificate_is_merged_into_the_tls_handshake_finding():
     facts = make_host_view(3).facts.value
     assert facts is not None
     expired = replace(facts, certificates=(Certificate("/x/etcd-serving-masternode3.crt", NOW - 3600),))
@@ -792,7 +782,7 @@ def test_expired_certificate_is_merged_into_the_tls_handshake_finding() -> None:
     assert not [f for f in others if "certificate" in f.key]
 
 
-def test_etcd_start_is_not_advised_on_a_host_that_has_never_responded() -> None:
+def test_etcd_start_is_not_advised_on_a_host_that_has_never_responded():
     """Such a host may have no power, whereas a refused connection shows that a host is on."""
     no_reading = Reading()
     hosts = (
@@ -812,7 +802,7 @@ def test_etcd_start_is_not_advised_on_a_host_that_has_never_responded() -> None:
     assert step.startswith("Bring back masternode2 or masternode3 ")
 
 
-def test_etcd_start_is_not_advised_for_a_member_that_is_waiting_for_its_peers() -> None:
+def test_etcd_start_is_not_advised_for_a_member_that_is_waiting_for_its_peers():
     """When started without quorum, etcd keeps its port open but does not respond."""
     off = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer."), NOW - 50)
     hosts = (make_host_view(1), replace(make_host_view(2), link=off), make_host_view(3))
@@ -830,9 +820,7 @@ def test_etcd_start_is_not_advised_for_a_member_that_is_waiting_for_its_peers() 
         (Fault.SILENT, "masternode3: host unreachable, etcd not responding"),
     ],
 )
-def test_host_is_not_called_unreachable_if_it_refuses_connections_to_etcd(
-    fault: Fault, expected: str
-) -> None:
+def test_host_is_not_called_unreachable_if_it_refuses_connections_to_etcd(fault, expected):
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3, fault))
     silent = Problem(Fault.SILENT, "masternode3 does not answer by SSH.")
     hosts = (*view.hosts[:2], replace(view.hosts[2], link=Reading(problem=silent, failing_since=NOW - 3)))
@@ -840,7 +828,7 @@ def test_host_is_not_called_unreachable_if_it_refuses_connections_to_etcd(
 
 
 @pytest.mark.logs_exception("KeyError")
-def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch):
     def disk_shape(view: ClusterView, health: object) -> Any:
         raise KeyError("odd \x1b")
 
@@ -875,7 +863,5 @@ def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch:
         ),
     ],
 )
-def test_next_step_in_read_only_mode_suggests_no_key_that_changes_the_cluster(
-    view: ClusterView, key: str, step: str
-) -> None:
+def test_next_step_in_read_only_mode_suggests_no_key_that_changes_the_cluster(view, key, step):
     assert get_finding(replace(view, read_only=True), key).next_step == step

@@ -39,14 +39,14 @@ def collect_findings_by_key(view: ClusterView) -> dict[str, Finding]:
     ("problem", "expected"),
     [(LOGIN_REJECTED, "does not accept this login"), (PERMISSION_DENIED, "may not read the cluster")],
 )
-def test_rejected_login_gives_a_single_finding_with_its_hint(problem: Problem, expected: str) -> None:
+def test_rejected_login_gives_a_single_finding_with_its_hint(problem, expected):
     findings = collect_findings_by_key(make_view_without_access(problem, problem))
     assert expected in findings["api"].summary and findings["api"].next_step == problem.hint
     assert findings["unknown"].next_step == problem.hint
     assert not [key for key in findings if key.startswith(("host-", "exec"))]
 
 
-def test_login_without_exec_permission_gives_a_single_finding() -> None:
+def test_login_without_exec_permission_gives_a_single_finding():
     findings = collect_findings_by_key(make_view_without_access(PERMISSION_DENIED, None))
     assert (
         "may not run commands" in findings["exec"].summary
@@ -55,21 +55,21 @@ def test_login_without_exec_permission_gives_a_single_finding() -> None:
     assert not [key for key in findings if key.startswith(("host-", "api"))]
 
 
-def test_api_outage_finding_includes_the_hosts_that_it_makes_unreachable() -> None:
+def test_api_outage_finding_includes_the_hosts_that_it_makes_unreachable():
     findings = collect_findings_by_key(make_view_without_access(API_DOWN, API_DOWN))
     assert "Get “ssh core@masternode1” working" in findings["api"].next_step
     assert "masternode2: not reachable through the API" in findings["api"].evidence
     assert not [key for key in findings if key.startswith("host-")]
 
 
-def test_missing_kubeconfig_is_the_summary_of_the_api_finding() -> None:
+def test_missing_kubeconfig_is_the_summary_of_the_api_finding():
     missing = Problem(Fault.UNEXPECTED_RESPONSE, "There is no kubeconfig /nowhere.")
     view = replace(make_view_without_access(missing, missing), hosts=())
     finding = collect_findings_by_key(view)["api"]
     assert finding.summary == missing.message and "SSH" not in finding.next_step
 
 
-def test_missing_backup_finding_says_that_hosts_are_not_searched_through_the_api() -> None:
+def test_missing_backup_finding_says_that_hosts_are_not_searched_through_the_api():
     facts = make_host_view(1).facts.value
     assert facts is not None
     hidden = Reading(replace(facts, backups=(), has_host_access=False), NOW)
@@ -82,7 +82,7 @@ def test_missing_backup_finding_says_that_hosts_are_not_searched_through_the_api
     )
 
 
-def test_unresponsive_kubelet_is_given_as_the_reason_for_an_unreachable_host() -> None:
+def test_unresponsive_kubelet_is_given_as_the_reason_for_an_unreachable_host():
     silent = Reading[float]().with_problem(Problem(Fault.KUBELET, "Its kubelet does not answer."), NOW)
     view = make_healthy_view(
         hosts=(

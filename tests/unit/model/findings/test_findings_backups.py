@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -57,7 +56,7 @@ def get_single_finding(view: ClusterView, key: str) -> Finding:
     return finding
 
 
-def test_recent_verified_backup_off_the_cluster_is_reported_as_good() -> None:
+def test_recent_verified_backup_off_the_cluster_is_reported_as_good():
     finding = get_single_finding(
         make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), make_verified_copy(NEXUS, 2)), "backup"
     )
@@ -66,7 +65,7 @@ def test_recent_verified_backup_off_the_cluster_is_reported_as_good() -> None:
     assert finding.evidence == f"{stamp_hours_ago(2)}, here and in nexus."
 
 
-def test_location_with_two_copies_of_a_backup_is_named_once() -> None:
+def test_location_with_two_copies_of_a_backup_is_named_once():
     again = replace(
         make_verified_copy(NEXUS, 2),
         file_set=replace(make_verified_copy(NEXUS, 2).file_set, directory="restore-1"),
@@ -76,14 +75,14 @@ def test_location_with_two_copies_of_a_backup_is_named_once() -> None:
     assert get_single_finding(view, "backup").evidence.count("nexus") == 1
 
 
-def test_missing_backup_is_a_warning_that_names_the_unreachable_stores() -> None:
+def test_missing_backup_is_a_warning_that_names_the_unreachable_stores():
     problem = Problem(Fault.REFUSED, "nexus: connection refused.")
     finding = get_single_finding(make_view_with_copies(problem=problem), "backup")
     assert finding.severity is Severity.WARNING and finding.summary == "No backup found."
     assert finding.evidence == "Could not reach nexus." and "Press b" in finding.next_step
 
 
-def test_unverified_backup_or_backup_of_another_cluster_does_not_count_as_verified() -> None:
+def test_unverified_backup_or_backup_of_another_cluster_does_not_count_as_verified():
     view = make_view_with_copies(make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(2)))
     assert "No backup has been verified" in get_single_finding(view, "backup").summary
     assert stamp_hours_ago(2) in get_single_finding(view, "backup").evidence
@@ -93,7 +92,7 @@ def test_unverified_backup_or_backup_of_another_cluster_does_not_count_as_verifi
     )
 
 
-def test_verified_backup_older_than_the_configured_limit_is_reported() -> None:
+def test_verified_backup_older_than_the_configured_limit_is_reported():
     view = make_view_with_copies(
         make_verified_copy(LOCAL_MACHINE, 30),
         make_verified_copy(NEXUS, 30),
@@ -108,7 +107,7 @@ def test_verified_backup_older_than_the_configured_limit_is_reported() -> None:
     assert get_single_finding(replace(view, max_backup_age=36 * 3600.0), "backup").severity is Severity.GOOD
 
 
-def test_backup_dated_in_the_future_does_not_count_as_recent() -> None:
+def test_backup_dated_in_the_future_does_not_count_as_recent():
     finding = get_single_finding(make_view_with_copies(make_verified_copy(LOCAL_MACHINE, -48)), "backup")
     assert "dated in the future" in finding.summary and "Compare this machine's clock" in finding.evidence
     assert (
@@ -135,7 +134,7 @@ def test_backup_dated_in_the_future_does_not_count_as_recent() -> None:
     )  # clocks differ a little
 
 
-def test_backup_that_exists_only_on_the_cluster_is_reported() -> None:
+def test_backup_that_exists_only_on_the_cluster_is_reported():
     hosts, copies = put_copy_on_host(make_verified_copy(NODE1_LOCATION, 2))
     finding = get_single_finding(make_view_with_copies(*copies, hosts=hosts), "backup")
     assert finding.summary == "The last backup (2 h old) is on the cluster only."
@@ -146,7 +145,7 @@ def test_backup_that_exists_only_on_the_cluster_is_reported() -> None:
     assert "off the cluster is 2 d 2 h old" in older.summary and stamp_hours_ago(50) in older.evidence
 
 
-def test_local_copy_is_not_off_the_cluster_when_etcdtui_runs_on_a_cluster_host() -> None:
+def test_local_copy_is_not_off_the_cluster_when_etcdtui_runs_on_a_cluster_host():
     here = replace(LOCAL_MACHINE, on_host=True)
     finding = get_single_finding(make_view_with_copies(make_verified_copy(here, 2)), "backup")
     assert "on the cluster only" in finding.summary
@@ -174,9 +173,7 @@ def put_copy_on_host(copy: BackupCopy) -> tuple[tuple[HostView, ...], list[Backu
 @pytest.mark.parametrize(
     "copies", [(), (make_verified_copy(LOCAL_MACHINE, 50),)], ids=["nothing known", "only an old backup"]
 )
-def test_missing_backup_is_reported_only_after_every_location_has_been_listed(
-    copies: Sequence[BackupCopy],
-) -> None:
+def test_missing_backup_is_reported_only_after_every_location_has_been_listed(copies):
     view = make_view_with_copies(*copies)
     waiting = replace(view, locations=(view.locations[0], LocationView(NEXUS)))
     assert not find_findings(waiting, "backup")
@@ -184,7 +181,7 @@ def test_missing_backup_is_reported_only_after_every_location_has_been_listed(
     assert find_findings(listed, "backup")
 
 
-def test_unreachable_store_is_reported_instead_of_its_pending_uploads() -> None:
+def test_unreachable_store_is_reported_instead_of_its_pending_uploads():
     problem = Problem(Fault.LOGIN, "nexus: the server says 401.", "Check the password.")
     finding = get_single_finding(
         make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), problem=problem), "place-nexus"
@@ -196,7 +193,7 @@ def test_unreachable_store_is_reported_instead_of_its_pending_uploads() -> None:
     )
 
 
-def test_pending_uploads_become_a_warning_once_they_are_overdue() -> None:
+def test_pending_uploads_become_a_warning_once_they_are_overdue():
     finding = get_single_finding(
         make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), make_verified_copy(LOCAL_MACHINE, 3)),
         "owed-nexus",
@@ -215,7 +212,7 @@ def test_pending_uploads_become_a_warning_once_they_are_overdue() -> None:
     )
 
 
-def test_incomplete_backup_is_reported_unless_it_is_still_being_written() -> None:
+def test_incomplete_backup_is_reported_unless_it_is_still_being_written():
     half = make_copy(NEXUS, stamp=stamp_hours_ago(5), sizes=(SNAPSHOT_BYTES,))
     finding = get_single_finding(make_view_with_copies(half), "half-nexus")
     assert finding.summary == "1 incomplete backup in “nexus”."
@@ -224,7 +221,7 @@ def test_incomplete_backup_is_reported_unless_it_is_still_being_written() -> Non
     assert not find_findings(make_view_with_copies(arriving), "half")
 
 
-def test_several_incomplete_backups_give_a_single_finding() -> None:
+def test_several_incomplete_backups_give_a_single_finding():
     halves = [
         make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(n), sizes=(SNAPSHOT_BYTES,)) for n in range(1, 6)
     ]
@@ -256,19 +253,19 @@ def test_several_incomplete_backups_give_a_single_finding() -> None:
         ),
     ],
 )
-def test_unreadable_mismatched_or_failed_manifest_is_a_warning(copy: BackupCopy, expected: str) -> None:
+def test_unreadable_mismatched_or_failed_manifest_is_a_warning(copy, expected):
     finding = get_single_finding(make_view_with_copies(copy), "manifest-here")
     assert finding.severity is Severity.WARNING and expected in finding.evidence
     assert "verify" in finding.next_step
 
 
-def test_forced_backups_are_reported_as_possibly_inconsistent() -> None:
+def test_forced_backups_are_reported_as_possibly_inconsistent():
     dirty = make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(2), suffix="__POSSIBLY_DIRTY__")
     finding = get_single_finding(make_view_with_copies(dirty, make_verified_copy(LOCAL_MACHINE, 3)), "dirty")
     assert "may be inconsistent" in finding.summary and f"{stamp_hours_ago(2)} (here)" in finding.evidence
 
 
-def test_safety_backup_of_a_restore_is_labelled_and_causes_no_finding() -> None:
+def test_safety_backup_of_a_restore_is_labelled_and_causes_no_finding():
     def view_forced_backup(directory: str) -> ClusterView:
         forced = make_copy(NODE1_LOCATION, stamp=stamp_hours_ago(2), suffix="__POSSIBLY_DIRTY__")
         files = tuple(replace(file, directory=directory) for file in forced.file_set.files)
@@ -285,7 +282,7 @@ def test_safety_backup_of_a_restore_is_labelled_and_causes_no_finding() -> None:
     assert format_backup_status(by_restore.known_backups[0], is_foreign=None)[0] == "– pre-restore"
 
 
-def test_empty_backup_listing_from_a_host_does_not_change_the_findings() -> None:
+def test_empty_backup_listing_from_a_host_does_not_change_the_findings():
     assert "on the cluster only" in get_single_finding(make_healthy_view(), "backup").summary
     only_hosts = make_healthy_view(locations=(LocationView(NODE1_LOCATION, Reading((), NOW)),))
     assert collect_findings(only_hosts, assess_cluster_health(only_hosts)) == collect_findings(
@@ -293,7 +290,7 @@ def test_empty_backup_listing_from_a_host_does_not_change_the_findings() -> None
     )
 
 
-def test_status_json_lists_the_locations_and_the_latest_verified_backup() -> None:
+def test_status_json_lists_the_locations_and_the_latest_verified_backup():
     view = make_view_with_copies(
         make_verified_copy(LOCAL_MACHINE, 2),
         make_verified_copy(NEXUS, 2),
@@ -316,7 +313,7 @@ def test_status_json_lists_the_locations_and_the_latest_verified_backup() -> Non
     assert status_to_json(make_healthy_view(), health, ())["last_proven"] is None
 
 
-def test_good_backups_raise_no_warning() -> None:
+def test_good_backups_raise_no_warning():
     view = make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), make_verified_copy(NEXUS, 2))
     assert not find_findings(view, "place-") and not find_findings(view, "manifest-")
     assert not [

@@ -43,7 +43,7 @@ def with_expired_certificates(view: ClusterView) -> ClusterView:
     return replace(view, hosts=tuple(expired))
 
 
-def test_expired_peer_certificates_are_reported_next_to_the_lost_quorum() -> None:
+def test_expired_peer_certificates_are_reported_next_to_the_lost_quorum():
     """Members without a leader are an effect of the lost quorum, but the certificates are its cause."""
     first, *others = list_findings(
         with_expired_certificates(make_view_with_endpoints(*map(make_leaderless_endpoint, (1, 2, 3))))
@@ -54,7 +54,7 @@ def test_expired_peer_certificates_are_reported_next_to_the_lost_quorum() -> Non
     assert "expired 1 h ago" in critical[0].summary
 
 
-def test_no_finding_is_lost_when_symptoms_are_merged_into_their_cause() -> None:
+def test_no_finding_is_lost_when_symptoms_are_merged_into_their_cause():
     """The cause of a finding may itself be the effect of another."""
     gone_api = Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 30)
     lost = replace(
@@ -78,7 +78,7 @@ def test_no_finding_is_lost_when_symptoms_are_merged_into_their_cause() -> None:
             assert finding.summary in text, finding.key
 
 
-def test_all_errors_of_a_member_appear_in_its_finding() -> None:
+def test_all_errors_of_a_member_appear_in_its_finding():
     odd = make_member_status(2, errors=("first trouble", "second trouble", "alarm:NOSPACE"))
     finding = get_finding(
         make_view_with_endpoints(
@@ -89,7 +89,7 @@ def test_all_errors_of_a_member_appear_in_its_finding() -> None:
     assert finding.summary == "masternode2 reports: first trouble" and finding.evidence == "second trouble"
 
 
-def test_cluster_with_a_critical_finding_is_not_labelled_healthy() -> None:
+def test_cluster_with_a_critical_finding_is_not_labelled_healthy():
     full = int(0.9 * 8 * 1024 * MIB)
     large = Reading(make_member_status(2, db_size=full, db_in_use=full), NOW)
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2, status=large), make_endpoint(3))
@@ -100,7 +100,7 @@ def test_cluster_with_a_critical_finding_is_not_labelled_healthy() -> None:
     )
 
 
-def test_next_step_defers_to_pacemaker_when_it_manages_etcd() -> None:
+def test_next_step_defers_to_pacemaker_when_it_manages_etcd():
     facts = make_api_reading(
         topology="DualReplica", nodes=tuple(NodeFacts(f"masternode{n}", "", True) for n in (1, 2))
     )
@@ -121,7 +121,7 @@ def test_next_step_defers_to_pacemaker_when_it_manages_etcd() -> None:
     assert get_finding(fenced, "voters").next_step == get_finding(lost, "quorum").next_step
 
 
-def test_etcd_of_another_cluster_at_a_member_address_does_not_count_toward_quorum() -> None:
+def test_etcd_of_another_cluster_at_a_member_address_does_not_count_toward_quorum():
     """masternode3 was restored on its own. That explains the lost quorum, and it cannot help to regain it."""
     alone = make_endpoint(3, status=Reading(make_member_status(3, cluster_id=0xBAD, leader_id=0xA3), NOW))
     view = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), alone)

@@ -64,7 +64,7 @@ def open_path(tree: SpaceTree, *names: str) -> TreePosition:
 
 @pytest.mark.parametrize("max_keys", [10_000, 40])
 @with_seeds
-def test_children_add_up_to_their_parent_and_roots_to_the_database(seed: int, max_keys: int) -> None:
+def test_children_add_up_to_their_parent_and_roots_to_the_database(seed, max_keys):
     rng = random.Random(seed)
     revisions, earlier_revisions = make_random_revisions(rng), make_random_revisions(rng)
     inventory, baseline = make_inventory(revisions, max_keys), make_inventory(earlier_revisions, max_keys)
@@ -88,9 +88,7 @@ def test_children_add_up_to_their_parent_and_roots_to_the_database(seed: int, ma
 
 @pytest.mark.parametrize("max_keys", [10_000, 40])
 @with_seeds
-def test_each_listed_object_has_its_true_size_and_growth_or_an_unknown_growth(
-    seed: int, max_keys: int
-) -> None:
+def test_each_listed_object_has_its_true_size_and_growth_or_an_unknown_growth(seed, max_keys):
     rng = random.Random(seed)
     revisions, earlier = make_random_revisions(rng), make_random_revisions(rng)
     tree = build_tree(make_inventory(revisions, max_keys), make_inventory(earlier, max_keys))
@@ -110,7 +108,7 @@ def test_each_listed_object_has_its_true_size_and_growth_or_an_unknown_growth(
 
 
 @with_seeds
-def test_presorted_rows_equal_those_sorted_on_demand(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_presorted_rows_equal_those_sorted_on_demand(seed, monkeypatch):
     inventory = make_inventory(make_random_revisions(random.Random(seed)))
     on_demand = TreePosition.at_root(build_tree(inventory)).with_next_grouping().with_next_grouping()
     monkeypatch.setattr(nodes, "MIN_PRESORTED_NODES", 0)
@@ -125,9 +123,7 @@ def test_presorted_rows_equal_those_sorted_on_demand(seed: int, monkeypatch: pyt
 
 
 @with_seeds
-def test_filtered_rows_are_the_matching_ones_in_the_same_order_and_can_be_found(
-    seed: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_filtered_rows_are_the_matching_ones_in_the_same_order_and_can_be_found(seed, monkeypatch):
     monkeypatch.setattr(nodes, "MAX_TOP_ROWS", 10)
     rng = random.Random(seed)
     objects = build_tree(make_inventory(make_random_revisions(rng), 300)).roots[Grouping.NONE].children
@@ -142,7 +138,7 @@ def test_filtered_rows_are_the_matching_ones_in_the_same_order_and_can_be_found(
     assert [rows.find_row(node) for node in all_rows] == [row_numbers.get(id(node)) for node in all_rows]
 
 
-def test_similar_names_are_folded_and_a_filter_finds_their_members() -> None:
+def test_similar_names_are_folded_and_a_filter_finds_their_members():
     position = open_path(build_tree(make_inventory(make_ci_cluster())), "secrets", "ci-builds")
     families = [(node.name, node.objects) for node in position.list_rows() if node.type is NodeType.FAMILY]
     assert families == [("sh.helm.release.v1.app-*", 400), ("builder-token-*", 600)]
@@ -151,7 +147,7 @@ def test_similar_names_are_folded_and_a_filter_finds_their_members() -> None:
     assert {node.name.rpartition(".v")[2] for node in found} == {"39", *map(str, range(391, 400))} - {"397"}
 
 
-def test_position_moves_up_when_its_node_is_gone_from_a_newer_tree() -> None:
+def test_position_moves_up_when_its_node_is_gone_from_a_newer_tree():
     revisions = make_ci_cluster()
     position = open_path(build_tree(make_inventory(revisions)), "secrets", "ci-builds")
     remaining = {key: sizes for key, sizes in revisions.items() if "/ci-builds/" not in key}
@@ -173,7 +169,7 @@ def test_position_moves_up_when_its_node_is_gone_from_a_newer_tree() -> None:
         ),
     ],
 )
-def test_command_lists_the_objects_of_a_row(path: list[str], command: str) -> None:
+def test_command_lists_the_objects_of_a_row(path, command):
     assert (
         make_inspect_command(open_path(build_tree(make_inventory(make_ci_cluster())), *path).node) == command
     )
@@ -191,6 +187,6 @@ def test_command_lists_the_objects_of_a_row(path: list[str], command: str) -> No
         ("/registry/roles/a/\x1b[2J", []),
     ],
 )
-def test_command_for_an_unusual_key_is_quoted_or_not_offered(key: str, words: list[str]) -> None:
+def test_command_for_an_unusual_key_is_quoted_or_not_offered(key, words):
     (node,) = list_objects(build_tree(make_inventory({key: [10]})).roots[Grouping.KIND])
     assert shlex.split(make_inspect_command(node)) == words

@@ -65,18 +65,13 @@ from tests.support.backups.listed_copies import (
 )
 from tests.support.backups.sample_archive import VALID_ARCHIVE, make_resources_archive
 from tests.support.backups.snapshot_files import OPENSHIFT_SNAPSHOT, SNAPSHOT_OPENSHIFT_ID, damage_randomly
-from tests.support.procedures.fakes import (
-    FakeContext,
-    FakeDecision,
-    make_plan_without_history,
-    run_procedure,
-)
+from tests.support.procedures.fakes import FakeContext, FakeDecision, make_plan_without_history, run_procedure
 from tests.support.records import rebuild_from_record
 from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
 
 
-def test_backup_has_identical_files_and_a_manifest_in_every_location(sandbox: BackupSandbox) -> None:
+def test_backup_has_identical_files_and_a_manifest_in_every_location(sandbox):
     finished, human = sandbox.take_backup()
     assert finished.ending is Ending.DONE
     assert "is verified and stored on masternode2, here and in “share”" in finished.message
@@ -97,7 +92,7 @@ def test_backup_has_identical_files_and_a_manifest_in_every_location(sandbox: Ba
     assert "✓ digest" in human.output
 
 
-def test_corrupt_snapshot_gets_no_manifest_and_is_not_uploaded(sandbox: BackupSandbox) -> None:
+def test_corrupt_snapshot_gets_no_manifest_and_is_not_uploaded(sandbox):
     sandbox.snapshot = damage_randomly(SNAPSHOT, random.Random(7))
     finished, _ = sandbox.take_backup(UserAnswer(UserChoice.STOP))
     assert finished.ending is not Ending.DONE
@@ -105,7 +100,7 @@ def test_corrupt_snapshot_gets_no_manifest_and_is_not_uploaded(sandbox: BackupSa
     assert not list(sandbox.store_directory.rglob("*"))
 
 
-def test_verified_backup_that_becomes_corrupt_loses_its_manifest(backed_up: BackupSandbox) -> None:
+def test_verified_backup_that_becomes_corrupt_loses_its_manifest(backed_up):
     snapshot = backed_up.local_copy / BACKUP_FILE_NAMES[0]
     content = snapshot.read_bytes()
     snapshot.write_bytes(content[:4096] + bytes([content[4096] ^ 1]) + content[4097:])
@@ -127,9 +122,7 @@ def test_verified_backup_that_becomes_corrupt_loses_its_manifest(backed_up: Back
     assert not list(backed_up.local_copy.glob(f"*{MANIFEST_SUFFIX}"))
 
 
-def test_snapshot_of_another_cluster_is_refused(
-    sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_snapshot_of_another_cluster_is_refused(sandbox, monkeypatch):
     monkeypatch.undo()
     finished, _ = sandbox.take_backup(UserAnswer(UserChoice.STOP))
     assert finished.ending is not Ending.DONE
@@ -142,7 +135,7 @@ class UnreachableStore(DirectoryStore):
         raise StoreFault("nexus does not answer: connection refused.", "Check that it is running.")
 
 
-def test_unreachable_store_can_be_skipped_and_is_named_in_the_result(sandbox: BackupSandbox) -> None:
+def test_unreachable_store_can_be_skipped_and_is_named_in_the_result(sandbox):
     sandbox.stores["nexus"] = lambda: UnreachableStore("nexus", sandbox.store_directory)
     finished, human = sandbox.take_backup(UserAnswer(UserChoice.SKIP, "it is down"))
     assert finished.ending is Ending.DONE
@@ -159,7 +152,7 @@ def upload_to_share(ground: BackupSandbox) -> Finished:
     return run_procedure(procedure, Journal(ground.root / "uploads"), context=ground.context)[0]
 
 
-def test_upload_result_lists_only_copies_that_still_exist_in_full(sandbox: BackupSandbox) -> None:
+def test_upload_result_lists_only_copies_that_still_exist_in_full(sandbox):
     sandbox.stores["nexus"] = lambda: DirectoryStore("nexus", sandbox.root / "nexus")
     (sandbox.root / "nexus").mkdir()
     sandbox.take_backup()
@@ -173,9 +166,7 @@ def test_upload_result_lists_only_copies_that_still_exist_in_full(sandbox: Backu
     )  # and no manifest is written back there
 
 
-def test_store_copy_is_not_counted_if_the_store_is_unreachable_or_lacks_the_manifest(
-    backed_up: BackupSandbox,
-) -> None:
+def test_store_copy_is_not_counted_if_the_store_is_unreachable_or_lacks_the_manifest(backed_up):
     def describe_copies() -> str:
         manifest = manifests.load_manifest(backed_up.local_copy)[1]
         return describe_copy_locations(
@@ -201,7 +192,7 @@ def test_store_copy_is_not_counted_if_the_store_is_unreachable_or_lacks_the_mani
     assert "It is NOT in “share”. The upload is offered again at the next start." in describe_copies()
 
 
-def test_upload_succeeds_on_retry_when_the_store_is_back(sandbox: BackupSandbox) -> None:
+def test_upload_succeeds_on_retry_when_the_store_is_back(sandbox):
     opened: list[BackupStore] = []
 
     def open_nexus() -> BackupStore:
@@ -222,9 +213,7 @@ def test_upload_succeeds_on_retry_when_the_store_is_back(sandbox: BackupSandbox)
 
 
 @parametrize_by_tier("step", ["bring", "prove", "store share", "manifest"], quick=[0, 2])
-def test_backup_interrupted_at_any_step_resumes_without_a_second_snapshot(
-    sandbox: BackupSandbox, step: str
-) -> None:
+def test_backup_interrupted_at_any_step_resumes_without_a_second_snapshot(sandbox, step):
     human = react_to_step(step, "running", lambda engine: engine.leave())
     first, _ = sandbox.take_backup(user=human)
     assert first.ending is Ending.STOPPED
@@ -234,14 +223,14 @@ def test_backup_interrupted_at_any_step_resumes_without_a_second_snapshot(
     assert len(sandbox.jobs.started) == 1
 
 
-def test_writing_the_manifest_to_an_unreachable_host_can_be_skipped(sandbox: BackupSandbox) -> None:
+def test_writing_the_manifest_to_an_unreachable_host_can_be_skipped(sandbox):
     class FailingRunner(LocalRunner):
-        def run(self, argv, **more):  # type: ignore[no-untyped-def]
+        def run(self, argv, **more):
             if "place-manifest" in argv:
                 raise Unreachable("masternode2 does not answer.")
             return super().run(argv, **more)
 
-    sandbox.context.runners = {HOST: FailingRunner(HOST)}  # type: ignore[dict-item]
+    sandbox.context.runners = {HOST: FailingRunner(HOST)}
     finished, human = sandbox.take_backup(UserAnswer(UserChoice.SKIP, "it rebooted"))
     assert finished.ending is Ending.DONE
     assert "masternode2 does not answer" in human.questions[0].message
@@ -255,9 +244,7 @@ def test_writing_the_manifest_to_an_unreachable_host_can_be_skipped(sandbox: Bac
         (("--cluster", "prod"), ": etcdtui --cluster prod rehearse last"),
     ],
 )
-def test_backup_names_a_rehearsal_as_the_next_step_if_there_has_been_none(
-    sandbox: BackupSandbox, cluster_options: tuple[str, ...] | None, ending: str
-) -> None:
+def test_backup_names_a_rehearsal_as_the_next_step_if_there_has_been_none(sandbox, cluster_options, ending):
     with use_hint_style(cluster_options):
         finished, _ = sandbox.take_backup()
     (next_step,) = finished.next_steps
@@ -265,7 +252,7 @@ def test_backup_names_a_rehearsal_as_the_next_step_if_there_has_been_none(
     assert (finished.ending, finished.incomplete) == (Ending.DONE, "")
 
 
-def test_download_fails_when_the_backup_was_deleted_from_the_host(sandbox: BackupSandbox) -> None:
+def test_download_fails_when_the_backup_was_deleted_from_the_host(sandbox):
     human = react_to_step(
         "bring",
         "running",
@@ -277,7 +264,7 @@ def test_download_fails_when_the_backup_was_deleted_from_the_host(sandbox: Backu
     assert "no longer in" in finished.message
 
 
-def test_download_fails_while_another_process_writes_the_same_file(sandbox: BackupSandbox) -> None:
+def test_download_fails_while_another_process_writes_the_same_file(sandbox):
     ensure_private_directory(sandbox.local_copy)
     with PartialFile(sandbox.local_copy / BACKUP_FILE_NAMES[0]) as other:
         other.write(b"somebody else's")
@@ -286,7 +273,7 @@ def test_download_fails_while_another_process_writes_the_same_file(sandbox: Back
     assert "Another etcdtui" in human.questions[0].message
 
 
-def test_skipped_upload_can_be_completed_later(sandbox: BackupSandbox) -> None:
+def test_skipped_upload_can_be_completed_later(sandbox):
     sandbox.stores = {"share": lambda: UnreachableStore("share", sandbox.store_directory)}
     sandbox.take_backup(UserAnswer(UserChoice.SKIP, "it is down"))
     assert not list(sandbox.store_directory.rglob("*.db"))
@@ -310,7 +297,7 @@ def test_skipped_upload_can_be_completed_later(sandbox: BackupSandbox) -> None:
     assert hash_backup_files(sandbox.local_copy) == hash_backup_files(sandbox.store_copy)
 
 
-def test_existing_backup_on_a_host_is_downloaded_verified_and_uploaded(sandbox: BackupSandbox) -> None:
+def test_existing_backup_on_a_host_is_downloaded_verified_and_uploaded(sandbox):
     sandbox.write_backup_files()
     plan = plan_download(sandbox)
     rebuilt = rebuild_from_record(plan)
@@ -322,13 +309,13 @@ def test_existing_backup_on_a_host_is_downloaded_verified_and_uploaded(sandbox: 
     assert manifest.openshift_version == manifest.etcd_version == ""
 
 
-def test_download_of_an_incomplete_backup_is_refused(sandbox: BackupSandbox) -> None:
+def test_download_of_an_incomplete_backup_is_refused(sandbox):
     (sandbox.host_directory / BACKUP_FILE_NAMES[0]).write_bytes(SNAPSHOT)
     with pytest.raises(NotAllowed, match="is incomplete"):
         plan_download(sandbox)
 
 
-def test_partial_file_from_an_interrupted_upload_is_replaced(sandbox: BackupSandbox) -> None:
+def test_partial_file_from_an_interrupted_upload_is_replaced(sandbox):
     partial_file = sandbox.store_copy / BACKUP_FILE_NAMES[0]
     partial_file.parent.mkdir(parents=True)
     partial_file.write_bytes(SNAPSHOT[:1000])
@@ -338,7 +325,7 @@ def test_partial_file_from_an_interrupted_upload_is_replaced(sandbox: BackupSand
     assert hash_backup_files(sandbox.local_copy) == hash_backup_files(sandbox.store_copy)
 
 
-def test_store_file_that_has_a_manifest_is_never_overwritten(sandbox: BackupSandbox) -> None:
+def test_store_file_that_has_a_manifest_is_never_overwritten(sandbox):
     sandbox.store_copy.mkdir(parents=True)
     (sandbox.store_copy / BACKUP_FILE_NAMES[0]).write_bytes(b"another one")
     (sandbox.store_copy / f"snapshot_{STAMP}{MANIFEST_SUFFIX}").write_text("{}")
@@ -353,18 +340,18 @@ class SwitchableHost(LocalRunner):
 
     off = False
 
-    def run(self, argv, **more):  # type: ignore[no-untyped-def]
+    def run(self, argv, **more):
         if self.off:
             raise Unreachable("masternode2 does not answer.")
         return super().run(argv, **more)
 
-    def stream(self, argv, **more):  # type: ignore[no-untyped-def]
+    def stream(self, argv, **more):
         if self.off:
             raise Unreachable("masternode2 does not answer.")
         return super().stream(argv, **more)
 
 
-def test_backup_completes_when_the_host_fails_after_the_download(sandbox: BackupSandbox) -> None:
+def test_backup_completes_when_the_host_fails_after_the_download(sandbox):
     host = sandbox.context.runners[HOST] = SwitchableHost(HOST)
     skip = UserAnswer(UserChoice.SKIP, "it died")
     sandbox.context.unreachable_locations = (HOST,)
@@ -376,7 +363,7 @@ def test_backup_completes_when_the_host_fails_after_the_download(sandbox: Backup
     assert sandbox.has_identical_copies(sandbox.store_copy)
 
 
-def test_file_modified_after_the_download_fails_verification(sandbox: BackupSandbox) -> None:
+def test_file_modified_after_the_download_fails_verification(sandbox):
     other = make_resources_archive({"more": b"x"})
     human = react_to_step(
         "bring",
@@ -390,9 +377,7 @@ def test_file_modified_after_the_download_fails_verification(sandbox: BackupSand
     assert not list(sandbox.root.rglob(f"*{MANIFEST_SUFFIX}"))
 
 
-def test_backup_of_unknown_origin_gives_a_warning_and_is_marked_unidentified(
-    sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_backup_of_unknown_origin_gives_a_warning_and_is_marked_unidentified(sandbox, monkeypatch):
     monkeypatch.setattr(
         download, "identify_origin", lambda *_: OriginVerdict(Origin.UNKNOWN, "Origin unknown.")
     )
@@ -404,9 +389,7 @@ def test_backup_of_unknown_origin_gives_a_warning_and_is_marked_unidentified(
     assert manifest.is_good and not manifest.is_identified
 
 
-def test_download_of_a_previous_installations_backup_fails_but_records_its_cluster_id(
-    sandbox: BackupSandbox, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_download_of_a_previous_installations_backup_fails_but_records_its_cluster_id(sandbox, monkeypatch):
     monkeypatch.setattr(download, "identify_origin", origin.identify_origin)
     sandbox.snapshot = OPENSHIFT_SNAPSHOT
     sandbox.write_backup_files()
@@ -425,7 +408,7 @@ def test_download_of_a_previous_installations_backup_fails_but_records_its_clust
     assert (manifest.cluster, manifest.cluster_id) == ("", "")
 
 
-def test_new_backup_belongs_to_this_cluster_despite_a_stale_saved_cluster_id(sandbox: BackupSandbox) -> None:
+def test_new_backup_belongs_to_this_cluster_despite_a_stale_saved_cluster_id(sandbox):
     """The cluster was installed again since it was last seen, and its API is down."""
     sandbox.snapshot = OPENSHIFT_SNAPSHOT
     remembered = ClusterVersion("8c1f")
@@ -438,7 +421,7 @@ def test_new_backup_belongs_to_this_cluster_despite_a_stale_saved_cluster_id(san
     assert (manifest.openshift_id, manifest.cluster) == (SNAPSHOT_OPENSHIFT_ID, "prod")
 
 
-def test_downloading_a_backup_again_keeps_its_manifest_details(backed_up: BackupSandbox) -> None:
+def test_downloading_a_backup_again_keeps_its_manifest_details(backed_up):
     _, before = manifests.load_manifest(backed_up.local_copy)
     stored = hash_backup_files(backed_up.store_copy)
     finished = download_again(backed_up)
@@ -449,7 +432,7 @@ def test_downloading_a_backup_again_keeps_its_manifest_details(backed_up: Backup
     assert hash_backup_files(backed_up.store_copy) == stored
 
 
-def test_old_backup_copied_to_a_host_is_dated_by_its_file_name(sandbox: BackupSandbox) -> None:
+def test_old_backup_copied_to_a_host_is_dated_by_its_file_name(sandbox):
     old = "2023-01-01_020000"
     (sandbox.host_directory / f"snapshot_{old}.db").write_bytes(SNAPSHOT)
     (sandbox.host_directory / f"static_kuberesources_{old}.tar.gz").write_bytes(VALID_ARCHIVE)
@@ -477,8 +460,8 @@ def test_old_backup_copied_to_a_host_is_dated_by_its_file_name(sandbox: BackupSa
     ],
 )
 def test_mtime_is_the_backup_time_only_if_it_matches_the_file_name_in_some_time_zone(
-    zone: float, later: float, is_accurate: bool
-) -> None:
+    zone, later, is_accurate
+):
     """The script ran ``zone`` hours ahead of UTC, and the file was written ``later`` seconds afterwards."""
     stamp = datetime(2026, 11, 24, 2, 0, 0)
     script_time = stamp.replace(tzinfo=UTC).timestamp() - zone * 3600
@@ -493,7 +476,7 @@ def test_mtime_is_the_backup_time_only_if_it_matches_the_file_name_in_some_time_
     )
 
 
-def test_truncated_manifest_does_not_replace_the_manifest_on_the_host(tmp_path: Path) -> None:
+def test_truncated_manifest_does_not_replace_the_manifest_on_the_host(tmp_path):
     path = tmp_path / f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
     path.write_text("the good one")
     with pytest.raises(CommandFailed, match="does not match its checksum"):
@@ -502,7 +485,7 @@ def test_truncated_manifest_does_not_replace_the_manifest_on_the_host(tmp_path: 
     assert [p.name for p in tmp_path.iterdir()] == [path.name]
 
 
-def test_backup_fails_while_another_process_locks_its_directory(sandbox: BackupSandbox) -> None:
+def test_backup_fails_while_another_process_locks_its_directory(sandbox):
     with ExitStack() as locks:
 
         def lock(engine: object) -> None:
@@ -519,7 +502,7 @@ class InterferingStore(DirectoryStore):
 
     on_snapshot_upload: Callable[[], object]
 
-    def put(self, file, name, digest, progress=None, cancelled=None):  # type: ignore[no-untyped-def]
+    def put(self, file, name, digest, progress=None, cancelled=None):
         super().put(file, name, digest, progress, cancelled)
         if name.endswith(".db"):
             self.on_snapshot_upload()
@@ -530,9 +513,7 @@ def invalidate_local_manifest(ground: BackupSandbox) -> None:
 
 
 @pytest.mark.parametrize("invalidate", [invalidate_local_manifest, record_failed_rehearsal])
-def test_backup_invalidated_during_its_upload_stays_invalid(
-    sandbox: BackupSandbox, invalidate: Callable[[BackupSandbox], None]
-) -> None:
+def test_backup_invalidated_during_its_upload_stays_invalid(sandbox, invalidate):
     store = InterferingStore("share", sandbox.store_directory)
     store.on_snapshot_upload = lambda: invalidate(sandbox)
     sandbox.stores = {"share": lambda: store}
@@ -544,9 +525,7 @@ def test_backup_invalidated_during_its_upload_stays_invalid(
     assert not list(sandbox.store_copy.glob(f"*{MANIFEST_SUFFIX}"))
 
 
-def test_failed_rehearsal_is_remembered_when_the_backup_is_verified_again(
-    backed_up: BackupSandbox,
-) -> None:
+def test_failed_rehearsal_is_remembered_when_the_backup_is_verified_again(backed_up):
     record_failed_rehearsal(backed_up)
     finished = download_again(backed_up, UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED and "a rehearsal could not restore it" in finished.message
@@ -558,7 +537,7 @@ def test_failed_rehearsal_is_remembered_when_the_backup_is_verified_again(
     }
 
 
-def test_manifest_update_waits_for_the_manifest_lock(backed_up: BackupSandbox) -> None:
+def test_manifest_update_waits_for_the_manifest_lock(backed_up):
     path, _ = manifests.load_manifest(backed_up.local_copy)
     with manifests.lock_manifest(path):
         other = Thread(target=record_failed_rehearsal, args=(backed_up,))
@@ -569,14 +548,14 @@ def test_manifest_update_waits_for_the_manifest_lock(backed_up: BackupSandbox) -
     assert not manifests.load_manifest(backed_up.local_copy)[1].is_good
 
 
-def test_atomic_write_leaves_the_partial_file_of_another_process_alone(tmp_path: Path) -> None:
+def test_atomic_write_leaves_the_partial_file_of_another_process_alone(tmp_path):
     theirs = tmp_path / f"x{MANIFEST_SUFFIX}.1{PART_SUFFIX}"
     theirs.write_text("half")
     write_file_atomically(tmp_path / f"x{MANIFEST_SUFFIX}", b"whole")
     assert (tmp_path / f"x{MANIFEST_SUFFIX}").read_text() == "whole" and theirs.read_text() == "half"
 
 
-def test_upload_prefers_the_last_clean_backup_over_a_newer_forced_backup() -> None:
+def test_upload_prefers_the_last_clean_backup_over_a_newer_forced_backup():
     context = FakeContext(make_view_with_copies(make_forced_copy(LOCAL_MACHINE, 0), make_local_copy(-1)))
-    context.backup_locations = BackupLocations("prod", Path("/b"), (ConfiguredStore("nexus", lambda: None),))  # type: ignore[arg-type,return-value]
+    context.backup_locations = BackupLocations("prod", Path("/b"), (ConfiguredStore("nexus", lambda: None),))
     assert make_plan_without_history(UploadRequest(), context).decision.stamp == stamp_after_days(-1)

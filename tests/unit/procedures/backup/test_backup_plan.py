@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -69,7 +68,7 @@ def get_refusal(view: ClusterView, name: str | None = None) -> str:
 
 
 class TestHostSelection:
-    def test_healthy_follower_is_chosen_and_the_reasons_are_listed(self) -> None:
+    def test_healthy_follower_is_chosen_and_the_reasons_are_listed(self):
         procedure = make_backup_plan()
         assert procedure.decision.host == "masternode2"
         text = "\n".join(procedure.reasons)
@@ -79,7 +78,7 @@ class TestHostSelection:
         assert "masternode3 would also work, but masternode2 is just as good" in text
         assert "are not rolling out anything" in text
 
-    def test_faster_follower_is_preferred(self) -> None:
+    def test_faster_follower_is_preferred(self):
         def make_slower_endpoint(number: int) -> EndpointView:
             return make_endpoint(number, linearizable=LatencySeries((0.012,) * 10))
 
@@ -89,7 +88,7 @@ class TestHostSelection:
         assert procedure.decision.host == "masternode3"
         assert any("answers more slowly (12.0 ms, masternode3 2.0 ms)" in r for r in procedure.reasons)
 
-    def test_slow_or_lagging_follower_is_avoided(self) -> None:
+    def test_slow_or_lagging_follower_is_avoided(self):
         slow = make_endpoint(2, serializable=LatencySeries((0.5,) * 10))
         behind = make_endpoint(3, status=Reading(make_member_status(3, raft_applied=1000 - 1), NOW - 0.5))
         assert (
@@ -133,13 +132,13 @@ class TestHostSelection:
         ],
     )
     def test_member_that_just_restarted_or_is_cordoned_is_chosen_last(
-        self, endpoint_changes: dict[str, object], facts: dict[str, object], expected: str
-    ) -> None:
+        self, endpoint_changes, facts, expected
+    ):
         quick = {"linearizable": LatencySeries((0.001,) * 10)} | endpoint_changes
         api_reading = make_stable_api()
         view = make_healthy_view(
             endpoints=(make_endpoint(1), make_endpoint(2, **quick), make_endpoint(3)),
-            api=replace(api_reading, value=replace(api_reading.value, **facts)),  # type: ignore[type-var]
+            api=replace(api_reading, value=replace(api_reading.value, **facts)),
         )
         procedure = make_backup_plan(view)
         assert procedure.decision.host == "masternode3"
@@ -150,7 +149,7 @@ class TestHostSelection:
         assert make_backup_plan(replace(view, hosts=view.hosts[:2])).decision.host == "masternode1"
         assert make_backup_plan(replace(view, hosts=view.hosts[1:2])).decision.host == "masternode2"
 
-    def test_follower_that_is_slow_from_time_to_time_is_not_preferred(self) -> None:
+    def test_follower_that_is_slow_from_time_to_time_is_not_preferred(self):
         stalling = make_member_profile(SECOND_ID, log=make_log((20, 50, 80), 2.0))
         view = add_profile(stalling, view=make_healthy_view(api=make_stable_api()))
         procedure = make_backup_plan(view)
@@ -161,7 +160,7 @@ class TestHostSelection:
         alone = make_backup_plan(replace(view, hosts=view.hosts[1:2]))
         assert "masternode2 is chosen: a recently slow or overloaded follower" in alone.reasons[0]
 
-    def test_two_failed_reads_do_not_count_as_a_recent_outage(self) -> None:
+    def test_two_failed_reads_do_not_count_as_a_recent_outage(self):
         flaky = make_endpoint(2, serializable=LatencySeries((0.001,) * 9 + (None, None) + (0.001,) * 9))
         long_running = replace(flaky, metrics=Reading(DiskMetrics(started=int(NOW) - 9000), NOW))
         assert (
@@ -171,7 +170,7 @@ class TestHostSelection:
             == "masternode2"
         )
 
-    def test_failed_quorum_reads_alone_do_not_count_as_a_recent_outage(self) -> None:
+    def test_failed_quorum_reads_alone_do_not_count_as_a_recent_outage(self):
         unconfirmed = LatencySeries((None,) * 30 + (0.002,) * 5)
         stayed, back = (make_endpoint(n, linearizable=unconfirmed) for n in (3, 2))
         back = replace(back, serializable=unconfirmed)
@@ -180,20 +179,20 @@ class TestHostSelection:
             == "masternode3"
         )
 
-    def test_member_that_is_down_is_not_chosen(self) -> None:
+    def test_member_that_is_down_is_not_chosen(self):
         procedure = make_backup_plan(
             make_view_with_endpoints(make_endpoint(1), make_down_endpoint(2), make_endpoint(3))
         )
         assert procedure.decision.host == "masternode3"
         assert any("masternode2 is unhealthy (down" in r for r in procedure.reasons)
 
-    def test_sole_reachable_member_is_chosen_if_its_quorum_reads_succeed(self) -> None:
+    def test_sole_reachable_member_is_chosen_if_its_quorum_reads_succeed(self):
         procedure = make_backup_plan(
             make_view_with_endpoints(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
         )
         assert procedure.decision.host == "masternode1"
 
-    def test_single_node_cluster_backs_up_on_its_only_host(self) -> None:
+    def test_single_node_cluster_backs_up_on_its_only_host(self):
         view = make_healthy_view(
             members=Reading(MemberList(0xC1, (make_member(1),), 0xA1), NOW - 1),
             endpoints=(make_endpoint(1),),
@@ -201,17 +200,17 @@ class TestHostSelection:
         )
         assert make_backup_plan(view).decision.host == "masternode1"
 
-    def test_requested_host_is_used_and_an_unknown_host_is_refused(self) -> None:
+    def test_requested_host_is_used_and_an_unknown_host_is_refused(self):
         assert make_backup_plan(host_name="masternode1").decision.host == "masternode1"
         assert "masternode9 is not a host of prod" in get_refusal(make_healthy_view(), "masternode9")
 
-    def test_host_known_only_by_its_address_can_be_chosen(self) -> None:
+    def test_host_known_only_by_its_address_can_be_chosen(self):
         view = make_healthy_view(
             hosts=(replace(make_host_view(3), name="10.0.0.3", node=""),), api=make_stable_api()
         )
         assert make_backup_plan(view).decision.host == "10.0.0.3"
 
-    def test_plan_runs_the_backup_script_as_a_host_job_without_confirmation(self) -> None:
+    def test_plan_runs_the_backup_script_as_a_host_job_without_confirmation(self):
         layout = Layout(root="/lab/n2", sudo=("sudo", "-n"))
         procedure = make_backup_plan(layout=layout)
         keys = ["check", "take", "verify", "bring", "prove", "manifest", "verdict"]
@@ -230,7 +229,7 @@ class TestHostSelection:
         assert procedure.decision.newest == ""
         assert make_backup_plan().decision.newest == "2026-09-21_020000"
 
-    def test_plan_has_an_upload_step_per_store_and_a_prune_step(self) -> None:
+    def test_plan_has_an_upload_step_per_store_and_a_prune_step(self):
         stores = (
             ConfiguredStore("nexus", fail_if_store_is_opened),
             ConfiguredStore("vault", fail_if_store_is_opened, RetentionRule(count=7)),
@@ -244,10 +243,10 @@ class TestHostSelection:
         with pytest.raises(NotAllowed, match="no store called s3; configured: nexus and vault"):
             make_backup_plan(locations=replace(LOCATIONS, stores=stores), stores=["s3"])
 
-    def test_summary_mentions_that_no_store_is_configured(self) -> None:
+    def test_summary_mentions_that_no_store_is_configured(self):
         assert ("To", "this machine only: no store is configured") in make_backup_plan().summary
 
-    def test_plan_rebuilt_from_the_journal_has_the_same_steps(self) -> None:
+    def test_plan_rebuilt_from_the_journal_has_the_same_steps(self):
         procedure = make_backup_plan()
         rebuilt = rebuild_from_record(procedure)
         assert rebuilt.decision == procedure.decision
@@ -257,7 +256,7 @@ class TestHostSelection:
 
 
 class TestRefusals:
-    def test_backup_is_refused_without_quorum(self) -> None:
+    def test_backup_is_refused_without_quorum(self):
         text = get_refusal(
             make_view_with_endpoints(
                 make_down_endpoint(1), make_down_endpoint(2), make_leaderless_endpoint(3)
@@ -265,19 +264,19 @@ class TestRefusals:
         )
         assert "has no quorum" in text and "/var/lib/etcd/member" in text
 
-    def test_backup_is_refused_while_the_cluster_state_is_unknown(self) -> None:
+    def test_backup_is_refused_while_the_cluster_state_is_unknown(self):
         assert "unknown whether" in get_refusal(ClusterView("prod", NOW))
 
     @pytest.mark.parametrize("name", ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"])
-    def test_backup_is_refused_during_a_control_plane_operator_rollout(self, name: str) -> None:
+    def test_backup_is_refused_during_a_control_plane_operator_rollout(self, name):
         assert f"The operator {name} is rolling out" in get_refusal(
             make_healthy_view(api=make_stable_api(name))
         )
 
-    def test_rollout_of_another_operator_does_not_block_the_backup(self) -> None:
+    def test_rollout_of_another_operator_does_not_block_the_backup(self):
         assert make_backup_plan(make_healthy_view(api=make_stable_api("dns")))
 
-    def test_backup_is_refused_when_no_host_is_reachable_by_ssh(self) -> None:
+    def test_backup_is_refused_when_no_host_is_reachable_by_ssh(self):
         problem = Problem(Fault.UNREACHABLE, "No route to masternode: it is off.")
         text = get_refusal(
             make_view_with_hosts(lambda n: make_host_view(n, link=Reading(None, None, problem, NOW - 9)))
@@ -285,13 +284,13 @@ class TestRefusals:
         for number in (1, 2, 3):
             assert f"masternode{number} cannot be reached by SSH: No route" in text
 
-    def test_backup_is_refused_when_no_host_has_enough_disk_space(self) -> None:
+    def test_backup_is_refused_when_no_host_has_enough_disk_space(self):
         full = DiskSpace("/var", 1000 * MIB, 200 * MIB)
         text = get_refusal(make_view_with_hosts(lambda n: make_host_with_facts(n, backup_disk=full)))
         assert "only 200M free on /var" in text and "284M is needed" in text
         assert "Remove old backups" in text
 
-    def test_host_with_enough_disk_space_is_chosen_when_the_others_are_full(self) -> None:
+    def test_host_with_enough_disk_space_is_chosen_when_the_others_are_full(self):
         full = DiskSpace("/var", 1000 * MIB, 200 * MIB)
         view = make_view_with_hosts(
             lambda n: make_host_with_facts(n, backup_disk=full) if n != 1 else make_host_view(n)
@@ -300,7 +299,7 @@ class TestRefusals:
         assert procedure.decision.host == "masternode1"
         assert any("masternode2 has only 200M" in r for r in procedure.reasons)
 
-    def test_clock_skew_on_one_host_is_reported_and_on_all_hosts_blocks_the_backup(self) -> None:
+    def test_clock_skew_on_one_host_is_reported_and_on_all_hosts_blocks_the_backup(self):
         procedure = make_backup_plan(
             make_view_with_hosts(lambda n: make_host_with_facts(n, clock_offset=-7200.0 if n == 1 else 0.0))
         )
@@ -308,7 +307,7 @@ class TestRefusals:
         text = get_refusal(make_view_with_hosts(lambda n: make_host_with_facts(n, clock_offset=-7200.0)))
         assert text.count("this machine's clock is 2 h ahead") == 1, "the hosts agree"
 
-    def test_member_that_is_down_is_reported_but_does_not_block_the_backup(self) -> None:
+    def test_member_that_is_down_is_reported_but_does_not_block_the_backup(self):
         procedure = make_backup_plan(
             make_view_with_endpoints(make_endpoint(1), make_down_endpoint(2), make_endpoint(3))
         )
@@ -317,7 +316,7 @@ class TestRefusals:
             and ("Failed", "masternode2") in procedure.summary
         )
 
-    def test_arbiter_is_not_chosen_while_another_host_is_available(self) -> None:
+    def test_arbiter_is_not_chosen_while_another_host_is_available(self):
         """cluster-backup.sh needs the resources of an API server, which the arbiter does not run."""
         etcd = ("etcd-pod.yaml",)
         with_apiserver = ("kube-apiserver-pod.yaml", *etcd)
@@ -331,23 +330,23 @@ class TestRefusals:
             reason for reason in procedure.reasons if reason.startswith("masternode3")
         )
 
-    def test_backup_is_refused_when_the_script_is_missing(self) -> None:
+    def test_backup_is_refused_when_the_script_is_missing(self):
         text = get_refusal(make_view_with_hosts(lambda n: make_host_with_facts(n, has_backup_script=False)))
         assert "/usr/local/bin/cluster-backup.sh is not on masternode1" in text
 
-    def test_backup_is_refused_when_sudo_requires_a_password(self) -> None:
+    def test_backup_is_refused_when_sudo_requires_a_password(self):
         problem = Problem(Fault.LOGIN, "sudo wants a password.")
         text = get_refusal(
             make_view_with_hosts(lambda n: make_host_view(n, facts=Reading(None, None, problem, NOW - 9)))
         )
         assert "as root on masternode1: sudo wants a password" in text and "passwordless sudo" in text
 
-    def test_backup_is_refused_when_host_facts_are_stale(self) -> None:
+    def test_backup_is_refused_when_host_facts_are_stale(self):
         assert "no current information" in get_refusal(
             make_view_with_hosts(lambda n: make_host_view(n, facts=Reading(HostFacts("x"), NOW - 300)))
         )
 
-    def test_backup_is_refused_while_another_backup_is_running(self) -> None:
+    def test_backup_is_refused_while_another_backup_is_running(self):
         assert "already running on masternode3" in get_refusal(
             make_healthy_view(backups_in_progress=frozenset({("masternode3", STAMP)}))
         )
@@ -359,7 +358,7 @@ class TestRefusals:
         )
         assert "already running on masternode3 (as the job backup-20260921-take)" in text
 
-    def test_backup_is_planned_with_a_note_when_operators_cannot_be_checked(self) -> None:
+    def test_backup_is_planned_with_a_note_when_operators_cannot_be_checked(self):
         problem = Problem(Fault.REFUSED, "The API refuses the connection.")
         procedure = make_backup_plan(make_healthy_view(api=Reading(None, None, problem, NOW - 9)))
         assert "Could not check whether a rollout is in progress (The API refuses" in procedure.reasons[-1]
@@ -368,7 +367,7 @@ class TestRefusals:
         procedure = make_backup_plan(make_healthy_view())  # this view has only one operator
         assert "of kube-apiserver, kube-controller-manager and kube-scheduler" in procedure.reasons[-1]
 
-    def test_unchecked_cluster_age_and_clock_are_noted_but_do_not_block_the_backup(self) -> None:
+    def test_unchecked_cluster_age_and_clock_are_noted_but_do_not_block_the_backup(self):
         procedure = make_backup_plan(
             replace(make_view_with_hosts(lambda n: make_host_with_facts(n, clock_offset=None)), api=Reading())
         )
@@ -383,7 +382,7 @@ class TestRefusals:
 
 
 class TestTakingABackup:
-    def test_successful_backup_reports_its_files_and_checksum(self, tmp_path: Path) -> None:
+    def test_successful_backup_reports_its_files_and_checksum(self, tmp_path):
         ending, message, human = run_backup_on_host(
             tmp_path, make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES))
         )
@@ -393,7 +392,7 @@ class TestTakingABackup:
         )
         assert "matches its checksum" in message
 
-    def test_new_backup_is_found_even_if_the_script_output_does_not_name_it(self, tmp_path: Path) -> None:
+    def test_new_backup_is_found_even_if_the_script_output_does_not_name_it(self, tmp_path):
         jobs = FakeJobs(out=b"done\n", err=b"")
         ending, message, _ = run_backup_on_host(
             tmp_path, make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES)), jobs=jobs
@@ -424,9 +423,7 @@ class TestTakingABackup:
             ),
         ],
     )
-    def test_missing_or_incomplete_files_fail_the_backup(
-        self, tmp_path: Path, files: tuple[str, ...], expected: str
-    ) -> None:
+    def test_missing_or_incomplete_files_fail_the_backup(self, tmp_path, files, expected):
         ending, message, human = run_backup_on_host(
             tmp_path, make_backup_runner(format_file_listing(*files)), UserAnswer(UserChoice.STOP)
         )
@@ -445,31 +442,31 @@ class TestTakingABackup:
             ),
         ],
     )
-    def test_corrupt_files_fail_the_backup(self, tmp_path: Path, verify_output: str, expected: str) -> None:
+    def test_corrupt_files_fail_the_backup(self, tmp_path, verify_output, expected):
         runner = make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES), verify_output)
         ending, message, _ = run_backup_on_host(tmp_path, runner, UserAnswer(UserChoice.STOP))
         assert ending is Ending.FAILED and expected in message
 
-    def test_result_warns_about_files_that_other_users_can_read(self, tmp_path: Path) -> None:
+    def test_result_warns_about_files_that_other_users_can_read(self, tmp_path):
         readable_files = (NEW_BACKUP_LINES[0].replace("600 root", "644 core"), NEW_BACKUP_LINES[1])
         _, message, _ = run_backup_on_host(tmp_path, make_backup_runner(format_file_listing(*readable_files)))
         assert f"Other users can read snapshot_{STAMP}.db (mode 644)" in message and "(core)" in message
 
-    def test_backup_is_refused_when_sudo_fails_after_planning(self, tmp_path: Path) -> None:
+    def test_backup_is_refused_when_sudo_fails_after_planning(self, tmp_path):
         runner = make_backup_runner("", status=1, err="sudo: a password is required\n")
         ending, message, _ = run_backup_on_host(tmp_path, runner)
         assert ending is Ending.REFUSED and "sudo: a password is required" in message
 
-    def test_backup_is_refused_when_the_script_disappears_after_planning(self, tmp_path: Path) -> None:
+    def test_backup_is_refused_when_the_script_disappears_after_planning(self, tmp_path):
         ending, message, _ = run_backup_on_host(tmp_path, make_backup_runner("", status=1))
         assert ending is Ending.REFUSED and "is missing on masternode2" in message
 
-    def test_backup_is_refused_when_a_rollout_starts_after_planning(self, tmp_path: Path) -> None:
+    def test_backup_is_refused_when_a_rollout_starts_after_planning(self, tmp_path):
         view = make_healthy_view(api=make_stable_api("kube-apiserver"))
         ending, message, _ = run_backup_on_host(tmp_path, make_backup_runner(""), view=view)
         assert ending is Ending.REFUSED and "kube-apiserver" in message
 
-    def test_cancelled_backup_lists_the_files_it_left_behind(self, tmp_path: Path) -> None:
+    def test_cancelled_backup_lists_the_files_it_left_behind(self, tmp_path):
         leftover = f"20480 2 600 root snapshot_{STAMP}.db.part"
         jobs = FakeJobs(endless=True, out=b"", err=b"")
         human = FakeUser(UserAnswer(UserChoice.STOP))
@@ -492,7 +489,7 @@ class TestTakingABackup:
             f"snapshot_{STAMP}.db.part (20K)" in (finished.message)
         )
 
-    def test_resumed_backup_does_not_start_the_job_again(self, tmp_path: Path) -> None:
+    def test_resumed_backup_does_not_start_the_job_again(self, tmp_path):
         runner = make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES))
         context = FakeContext(make_healthy_view(api=make_stable_api()), runner)
         jobs = FakeJobs(out=BACKUP_SCRIPT_OUTPUT.encode(), err=b"", endless=True)
@@ -509,7 +506,7 @@ class TestTakingABackup:
         assert finished.ending is Ending.DONE and STAMP in finished.message
         assert jobs.started == [f"{BACKUP_RUN_ID}-take"]
 
-    def test_verification_is_retried_when_the_connection_drops(self, tmp_path: Path) -> None:
+    def test_verification_is_retried_when_the_connection_drops(self, tmp_path):
         runner = make_backup_runner(format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES))
         errors = [Unreachable("masternode2: the connection was reset.")] * 2
 
@@ -566,14 +563,14 @@ def cancel_unless_prompted(human: FakeUser) -> None:
         ("error finding manifests for the etcd pod. please check if it is running.", "The static pod etcd"),
     ],
 )
-def test_known_script_errors_are_explained(script_output: str, expected: str) -> None:
+def test_known_script_errors_are_explained(script_output, expected):
     explain = make_error_explainer("masternode2", HOST_BACKUP_DIRECTORY, "/usr/local/bin/cluster-backup.sh")
     text = explain(1, f"found latest etcd\n{script_output}\nbye\n")
     assert expected in text
     assert "{" not in text
 
 
-def test_unknown_script_error_gets_no_explanation() -> None:
+def test_unknown_script_error_gets_no_explanation():
     assert make_error_explainer("masternode2", HOST_BACKUP_DIRECTORY, "/x")(1, "{something} new\n") == ""
 
 

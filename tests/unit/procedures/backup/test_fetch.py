@@ -6,7 +6,7 @@ import errno
 import os
 import shutil
 import stat
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -102,7 +102,7 @@ def has_verified_local_copy(ground: BackupSandbox) -> bool:
     )
 
 
-def test_fetched_backup_is_identical_private_and_verified(store_only: BackupSandbox) -> None:
+def test_fetched_backup_is_identical_private_and_verified(store_only):
     before = hash_backup_files(store_only.store_copy)
     finished, human = run_fetch(store_only)
     assert finished.ending is Ending.DONE and "is good" in finished.message
@@ -119,7 +119,7 @@ def test_fetched_backup_is_identical_private_and_verified(store_only: BackupSand
     assert has_verified_local_copy(store_only)
 
 
-def test_fetching_again_does_not_clear_a_failed_rehearsal(store_only: BackupSandbox) -> None:
+def test_fetching_again_does_not_clear_a_failed_rehearsal(store_only):
     run_fetch(store_only)
     record_failed_rehearsal(store_only)
     assert not has_verified_local_copy(store_only)
@@ -130,9 +130,7 @@ def test_fetching_again_does_not_clear_a_failed_rehearsal(store_only: BackupSand
     assert not has_verified_local_copy(store_only)
 
 
-def test_fetch_is_refused_for_a_backup_that_is_local_unknown_or_in_no_store(
-    store_only: BackupSandbox,
-) -> None:
+def test_fetch_is_refused_for_a_backup_that_is_local_unknown_or_in_no_store(store_only):
     run_fetch(store_only)
     with pytest.raises(NotAllowed, match="is already on this machine and verified"):
         run_fetch(store_only)
@@ -149,9 +147,7 @@ def test_fetch_is_refused_for_a_backup_that_is_local_unknown_or_in_no_store(
 
 @pytest.mark.parametrize("number", [0, 1])
 @pytest.mark.parametrize("damage", [lambda b: b[:-1] + bytes([b[-1] ^ 1]), lambda b: bytes(len(b))])
-def test_backup_corrupted_in_the_store_fails_verification(
-    store_only: BackupSandbox, number: int, damage: Callable[[bytes], bytes]
-) -> None:
+def test_backup_corrupted_in_the_store_fails_verification(store_only, number, damage):
     path = store_only.store_copy / BACKUP_FILE_NAMES[number]
     path.write_bytes(damage(path.read_bytes()))
     finished, human = run_fetch(store_only, UserAnswer(UserChoice.STOP))
@@ -175,15 +171,13 @@ def test_backup_corrupted_in_the_store_fails_verification(
         ),
     ],
 )
-def test_incomplete_store_copy_or_invalid_manifest_is_refused(
-    store_only: BackupSandbox, change: Callable[[BackupSandbox], object], expected: str
-) -> None:
+def test_incomplete_store_copy_or_invalid_manifest_is_refused(store_only, change, expected):
     change(store_only)
     with pytest.raises(NotAllowed, match=expected):
         run_fetch(store_only)
 
 
-def test_download_cut_off_by_the_store_resumes_at_the_same_offset(store_only: BackupSandbox) -> None:
+def test_download_cut_off_by_the_store_resumes_at_the_same_offset(store_only):
     class TruncatingStore(DirectoryStore):
         cut = True
 
@@ -220,9 +214,7 @@ def test_download_cut_off_by_the_store_resumes_at_the_same_offset(store_only: Ba
     assert offsets[-1] == (BACKUP_FILE_NAMES[0], 9000)
 
 
-def test_full_local_disk_is_reported_and_the_fetch_can_be_resumed(
-    store_only: BackupSandbox, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_full_local_disk_is_reported_and_the_fetch_can_be_resumed(store_only, monkeypatch):
     real_write = os.write
     free_bytes = [30_000]
 
@@ -251,9 +243,7 @@ def test_full_local_disk_is_reported_and_the_fetch_can_be_resumed(
 
 @pytest.mark.parametrize("how", ["before", "after"])
 @pytest.mark.parametrize("cut", range(2, 9))
-def test_fetch_killed_at_any_journal_write_can_be_completed(
-    store_only: BackupSandbox, cut: int, how: str
-) -> None:
+def test_fetch_killed_at_any_journal_write_can_be_completed(store_only, cut, how):
     try:
         run_fetch(store_only, journal=CrashingJournal(store_only.root / "fetches", cut, how))
     except Killed:
@@ -266,9 +256,7 @@ def test_fetch_killed_at_any_journal_write_can_be_completed(
 
 
 @pytest.mark.parametrize("has_fetched_manifest", [True, False])
-def test_leftover_part_files_hard_linked_to_complete_files_are_removed(
-    store_only: BackupSandbox, has_fetched_manifest: bool
-) -> None:
+def test_leftover_part_files_hard_linked_to_complete_files_are_removed(store_only, has_fetched_manifest):
     run_fetch(store_only)
     for name in BACKUP_FILE_NAMES:
         os.link(store_only.local_copy / name, store_only.local_copy / f"{name}.part")
@@ -280,7 +268,7 @@ def test_leftover_part_files_hard_linked_to_complete_files_are_removed(
     assert not list(store_only.local_copy.glob("*.part"))
 
 
-def test_fetch_stops_while_another_process_is_writing_the_file(store_only: BackupSandbox) -> None:
+def test_fetch_stops_while_another_process_is_writing_the_file(store_only):
     store_only.local_copy.mkdir(mode=0o700)
     with PartialFile(store_only.local_copy / BACKUP_FILE_NAMES[0]) as partial_file:
         partial_file.write(b"half")
@@ -289,7 +277,7 @@ def test_fetch_stops_while_another_process_is_writing_the_file(store_only: Backu
     assert not has_verified_local_copy(store_only)
 
 
-def test_prune_removes_the_leftovers_of_an_abandoned_fetch(store_only: BackupSandbox) -> None:
+def test_prune_removes_the_leftovers_of_an_abandoned_fetch(store_only):
     from etcdtui.procedures.backup.prune_steps import remove_backup_copy
 
     store_only.local_copy.mkdir(mode=0o700)
@@ -305,7 +293,7 @@ def test_prune_removes_the_leftovers_of_an_abandoned_fetch(store_only: BackupSan
         for c in b.copies
         if c.location == LOCAL_MACHINE
     )
-    remove_backup_copy(store_only.context, copy)  # type: ignore[arg-type]
+    remove_backup_copy(store_only.context, copy)
     assert not store_only.local_copy.exists()
 
 
@@ -322,9 +310,7 @@ class TestEncrypted:
         (environment.root / "other").write_text(str(pyrage.x25519.Identity.generate()))
         return environment
 
-    def test_backup_is_decrypted_without_copying_the_private_key_anywhere(
-        self, encrypted_store: BackupSandbox
-    ) -> None:
+    def test_backup_is_decrypted_without_copying_the_private_key_anywhere(self, encrypted_store):
         key = encrypted_store.root / "mine"
         finished, human = run_fetch(encrypted_store, identity=key)
         assert finished.ending is Ending.DONE and has_verified_local_copy(encrypted_store)
@@ -335,8 +321,8 @@ class TestEncrypted:
         for path in encrypted_store.root.rglob("*"):
             assert path == key or not path.is_file() or secret not in path.read_bytes(), path
 
-    def test_configured_decryption_key_is_used_by_default(self, encrypted_store: BackupSandbox) -> None:
-        class WithConfiguredIdentity(type(encrypted_store)):  # type: ignore[misc]
+    def test_configured_decryption_key_is_used_by_default(self, encrypted_store):
+        class WithConfiguredIdentity(type(encrypted_store)):
             @property
             def backup_locations(self) -> BackupLocations:
                 locations = super().backup_locations
@@ -350,9 +336,7 @@ class TestEncrypted:
             encrypted_store
         )
 
-    def test_encrypted_backup_is_not_downloaded_without_a_decryption_key(
-        self, encrypted_store: BackupSandbox
-    ) -> None:
+    def test_encrypted_backup_is_not_downloaded_without_a_decryption_key(self, encrypted_store):
         with pytest.raises(NotAllowed, match="encrypted with age, and no identity is set") as refused:
             run_fetch(encrypted_store)
         assert "age_identity" in refused.value.hint and not encrypted_store.local_copy.exists()
@@ -365,8 +349,8 @@ class TestEncrypted:
         ],
     )
     def test_missing_or_wrong_decryption_key_is_reported_and_the_fetch_can_be_resumed(
-        self, encrypted_store: BackupSandbox, identity: str, expected: str
-    ) -> None:
+        self, encrypted_store, identity, expected
+    ):
         finished, human = run_fetch(
             encrypted_store, UserAnswer(UserChoice.STOP), identity=encrypted_store.root / identity
         )
@@ -383,9 +367,7 @@ class TestEncrypted:
         )
 
     @pytest.mark.parametrize("damage", [lambda b: b[:-9] + bytes(9), lambda b: b[:-1]])
-    def test_corrupt_encrypted_file_leaves_no_decrypted_snapshot(
-        self, encrypted_store: BackupSandbox, damage: Callable[[bytes], bytes]
-    ) -> None:
+    def test_corrupt_encrypted_file_leaves_no_decrypted_snapshot(self, encrypted_store, damage):
         view = make_view_without_hosts(encrypted_store)
         path = encrypted_store.store_copy / f"{BACKUP_FILE_NAMES[0]}.age"
         path.write_bytes(damage(path.read_bytes()))
@@ -407,9 +389,7 @@ class TestEncrypted:
         assert finished.ending is not Ending.DONE and not has_verified_local_copy(encrypted_store)
         assert not (encrypted_store.local_copy / BACKUP_FILE_NAMES[0]).exists()
 
-    def test_encrypted_files_already_downloaded_are_not_fetched_again(
-        self, encrypted_store: BackupSandbox
-    ) -> None:
+    def test_encrypted_files_already_downloaded_are_not_fetched_again(self, encrypted_store):
         encrypted_store.local_copy.mkdir(mode=0o700)
         for name in BACKUP_FILE_NAMES:
             (encrypted_store.local_copy / f".{name}.age").write_bytes(
@@ -423,6 +403,6 @@ class TestEncrypted:
                 with super().open_object_at(name, start) as opened:
                     yield opened
 
-        encrypted_store.open_store = ManifestOnlyStore  # type: ignore[attr-defined]
+        encrypted_store.open_store = ManifestOnlyStore
         assert run_fetch(encrypted_store, identity=encrypted_store.root / "mine")[0].ending is Ending.DONE
         assert has_verified_local_copy(encrypted_store)

@@ -39,20 +39,20 @@ def backup(tmp_path: Path) -> Backup:
     return write_local_backup(tmp_path, "2026-11-23_020000", OLD)
 
 
-def test_summary_counts_the_keys_and_reports_progress(backup: Backup) -> None:
+def test_summary_counts_the_keys_and_reports_progress(backup):
     progress = ReadProgress()
     assert summarise_backup(backup, progress).keys == 74
     assert progress.label == "snapshot_2026-11-23_020000.db" and progress.total > 0
 
 
-def test_only_local_unencrypted_backups_can_be_inspected(tmp_path: Path) -> None:
+def test_only_local_unencrypted_backups_can_be_inspected(tmp_path):
     assert find_local_copy(make_host_only_backup("2026-11-23_020000")) is None
     assert find_local_copy(write_encrypted_backup(tmp_path)) is None
     with pytest.raises(NotAllowed, match="2026-11-23_020000 is not on this machine"):
         summarise_backup(make_host_only_backup("2026-11-23_020000"), ReadProgress())
 
 
-def test_reverification_fails_when_the_snapshot_no_longer_matches_the_manifest(backup: Backup) -> None:
+def test_reverification_fails_when_the_snapshot_no_longer_matches_the_manifest(backup):
     verification = reverify_backup(backup, ReadProgress())
     assert verification.is_good
     assert [check.name for check in verification.checks][-2:] == ["manifest", "manifest"]
@@ -65,7 +65,7 @@ def test_reverification_fails_when_the_snapshot_no_longer_matches_the_manifest(b
     assert "is not the file that was verified earlier" in verification.manifest_checks[0].message
 
 
-def test_reverification_invalidates_the_manifest_of_a_corrupt_backup(backup: Backup) -> None:
+def test_reverification_invalidates_the_manifest_of_a_corrupt_backup(backup):
     copy = find_local_copy(backup)
     assert copy is not None and copy.file_set.snapshot is not None
     directory = Path(copy.file_set.directory)
@@ -78,12 +78,12 @@ def test_reverification_invalidates_the_manifest_of_a_corrupt_backup(backup: Bac
     assert not list(directory.glob("*.manifest.json")) and list(directory.glob("*.refuted"))
 
 
-def test_backup_without_static_resources_fails_reverification(tmp_path: Path) -> None:
+def test_backup_without_static_resources_fails_reverification(tmp_path):
     incomplete = write_local_backup(tmp_path, "2026-11-23_020000", OLD, resources=False, verified=False)
     assert not reverify_backup(incomplete, ReadProgress()).is_good
 
 
-def test_summarising_verifying_and_searching_a_backup_can_be_cancelled(backup: Backup) -> None:
+def test_summarising_verifying_and_searching_a_backup_can_be_cancelled(backup):
     progress = ReadProgress()
     progress.stop()
     for call in (summarise_backup, reverify_backup):
@@ -105,7 +105,7 @@ class RecordingProgress(ReadProgress):
         self.updates.append((label, done, total))
 
 
-def test_identical_backups_and_live_data_compare_as_unchanged(tmp_path: Path, backup: Backup) -> None:
+def test_identical_backups_and_live_data_compare_as_unchanged(tmp_path, backup):
     other = write_local_backup(tmp_path, "2026-11-24_020000", OLD)
     differences = compare_backups(backup, other, ReadProgress())
     assert differences.entries == () and differences.unchanged == 74
@@ -120,7 +120,7 @@ def test_identical_backups_and_live_data_compare_as_unchanged(tmp_path: Path, ba
     assert any(done for _, done, _ in recorder.updates)
 
 
-def test_search_reports_matches_and_errors_for_each_backup(tmp_path: Path, backup: Backup) -> None:
+def test_search_reports_matches_and_errors_for_each_backup(tmp_path, backup):
     results: list[SearchResult] = []
     broken = write_local_backup(tmp_path, "2026-11-22_020000", NEW)
     copy = find_local_copy(broken)
@@ -132,7 +132,7 @@ def test_search_reports_matches_and_errors_for_each_backup(tmp_path: Path, backu
     assert not second.entries and second.error
 
 
-def test_differences_are_counted_by_namespace_and_kind() -> None:
+def test_differences_are_counted_by_namespace_and_kind():
     comparison = SnapshotComparison(
         (
             ChangedKey("/registry/pods/prod/a", None, (9, 0)),

@@ -62,7 +62,7 @@ def list_step_keys(procedure: Procedure) -> list[str]:
 
 
 class TestPlan:
-    def test_backup_without_a_store_plans_a_copy_on_a_second_node(self) -> None:
+    def test_backup_without_a_store_plans_a_copy_on_a_second_node(self):
         procedure = plan_backup_request(BackupRequest())
         assert list_step_keys(procedure) == [
             "check", "take", "verify", "bring", "prove", "second node", "manifest", "verdict",
@@ -82,24 +82,22 @@ class TestPlan:
             (BackupRequest(second_node=False), ()),
         ],
     )
-    def test_no_second_copy_is_planned_with_a_store_or_when_disabled(
-        self, request_: BackupRequest, stores: tuple[str, ...]
-    ) -> None:
+    def test_no_second_copy_is_planned_with_a_store_or_when_disabled(self, request_, stores):
         assert "second node" not in list_step_keys(plan_backup_request(request_, *stores))
 
-    def test_requested_second_copy_is_planned_in_addition_to_a_store(self) -> None:
+    def test_requested_second_copy_is_planned_in_addition_to_a_store(self):
         procedure = plan_backup_request(BackupRequest(second_node=True), "nexus")
         assert list_step_keys(procedure)[5:7] == ["second node", "store nexus"]
         assert ("To", "this machine, masternode3 and “nexus”") in procedure.summary
 
-    def test_leader_gets_the_copy_when_no_other_follower_is_available(self) -> None:
+    def test_leader_gets_the_copy_when_no_other_follower_is_available(self):
         procedure = make_backup_plan(
             make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3)),
             second_node=True,
         )
         assert (procedure.decision.host, procedure.decision.second) == ("masternode2", "masternode1")
 
-    def test_second_copy_is_omitted_with_a_reason_when_other_disks_are_full(self) -> None:
+    def test_second_copy_is_omitted_with_a_reason_when_other_disks_are_full(self):
         view = make_view_with_hosts(
             lambda n: make_host_view(n) if n == 2 else make_host_with_facts(n, backup_disk=FULL_DISK)
         )
@@ -109,7 +107,7 @@ class TestPlan:
         assert to.startswith("this machine only: masternode1 has only 200M free on /var")
         assert "masternode3 has only 200M free" in " ".join(procedure.reasons)
 
-    def test_single_node_cluster_gets_no_second_copy(self) -> None:
+    def test_single_node_cluster_gets_no_second_copy(self):
         alone = make_healthy_view(
             members=Reading(MemberList(0xC1, (make_member(1),), 0xA1), NOW - 1),
             endpoints=(make_endpoint(1),),
@@ -118,7 +116,7 @@ class TestPlan:
         procedure = make_backup_plan(alone, second_node=True)
         assert ("To", "this machine only: no other control plane node of prod is known") in procedure.summary
 
-    def test_each_node_reached_via_the_api_gets_a_debug_pod_step(self) -> None:
+    def test_each_node_reached_via_the_api_gets_a_debug_pod_step(self):
         view = make_view_with_hosts(lambda n: replace(make_host_view(n), access_method=AccessMethod.API))
         procedure = plan_backup_request(BackupRequest(), view=view)
         assert list_step_keys(procedure)[0] == "open masternode2"
@@ -134,7 +132,7 @@ class TestPlan:
         )
         assert procedure.get_step("open masternode3").phase == procedure.get_step("second node").phase
 
-    def test_plan_is_rebuilt_from_current_and_older_journal_records(self, tmp_path: Path) -> None:
+    def test_plan_is_rebuilt_from_current_and_older_journal_records(self, tmp_path):
         procedure = plan_backup_request(
             BackupRequest(),
             view=make_view_with_hosts(lambda n: replace(make_host_view(n), access_method=AccessMethod.API)),
@@ -160,7 +158,7 @@ def get_second_copy_directory(ground: BackupSandbox) -> Path:
     return ground.host_directories[SECOND_HOST] / f"{STAMP}-{HOST}"
 
 
-def test_backup_ends_with_three_identical_verified_copies(two_nodes: BackupSandbox) -> None:
+def test_backup_ends_with_three_identical_verified_copies(two_nodes):
     finished, _ = two_nodes.take_backup()
     assert finished.ending is Ending.DONE
     assert "stored on masternode2, on masternode3 and here: 3 copies." in finished.message
@@ -177,7 +175,7 @@ def test_backup_ends_with_three_identical_verified_copies(two_nodes: BackupSandb
 
 
 @pytest.mark.parametrize(("age", "incomplete"), [(5.0, False), (500.0, True)])
-def test_partial_copy_is_reported_as_incomplete_only_when_it_is_old(age: float, incomplete: bool) -> None:
+def test_partial_copy_is_reported_as_incomplete_only_when_it_is_old(age, incomplete):
     part = ListedFile(
         SECOND_HOST, f"/home/core/backup/{STAMP}-{HOST}", f"{BACKUP_FILE_NAMES[0]}.part", 4096, NOW - age
     )
@@ -195,12 +193,12 @@ def test_partial_copy_is_reported_as_incomplete_only_when_it_is_old(age: float, 
 class UploadRefusingRunner(LocalRunner):
     """A node that fails when the first file is sent."""
 
-    def stream(self, argv, **more):  # type: ignore[no-untyped-def]
+    def stream(self, argv, **more):
         raise Forbidden("masternode3 refused the file.")
 
 
-def test_failed_second_copy_can_be_skipped_and_is_named_in_the_result(two_nodes: BackupSandbox) -> None:
-    two_nodes.context.runners[SECOND_HOST] = UploadRefusingRunner(SECOND_HOST)  # type: ignore[assignment]
+def test_failed_second_copy_can_be_skipped_and_is_named_in_the_result(two_nodes):
+    two_nodes.context.runners[SECOND_HOST] = UploadRefusingRunner(SECOND_HOST)
     finished, human = two_nodes.take_backup(UserAnswer(UserChoice.SKIP, "its disk is old"))
     assert finished.ending is Ending.DONE
     assert human.questions[0].message == "masternode3 refused the file."
@@ -209,9 +207,7 @@ def test_failed_second_copy_can_be_skipped_and_is_named_in_the_result(two_nodes:
     assert hash_backup_files(two_nodes.host_directory) == hash_backup_files(two_nodes.local_copy)
 
 
-def test_nothing_is_copied_to_a_disk_that_filled_up_after_planning(
-    two_nodes: BackupSandbox, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_nothing_is_copied_to_a_disk_that_filled_up_after_planning(two_nodes, monkeypatch):
     procedure = two_nodes.plan_backup()
     full = DiskSpace("/var", 1000 * MIB, 50 * MIB)
     monkeypatch.setattr(
@@ -227,7 +223,7 @@ def test_nothing_is_copied_to_a_disk_that_filled_up_after_planning(
     assert finished.ending is Ending.DONE and not two_nodes.host_directories[SECOND_HOST].exists()
 
 
-def test_interrupted_second_copy_completes_on_resume(two_nodes: BackupSandbox) -> None:
+def test_interrupted_second_copy_completes_on_resume(two_nodes):
     human = react_to_step("second node", "running", lambda engine: engine.leave())
     assert two_nodes.take_backup(user=human)[0].ending is Ending.STOPPED
     finished, _ = two_nodes.resume()
@@ -235,7 +231,7 @@ def test_interrupted_second_copy_completes_on_resume(two_nodes: BackupSandbox) -
     assert hash_backup_files(get_second_copy_directory(two_nodes)) == hash_backup_files(two_nodes.local_copy)
 
 
-def test_existing_backup_with_the_same_timestamp_on_the_second_node_is_kept(two_nodes: BackupSandbox) -> None:
+def test_existing_backup_with_the_same_timestamp_on_the_second_node_is_kept(two_nodes):
     two_nodes.host_directories[SECOND_HOST].mkdir()
     own = two_nodes.host_directories[SECOND_HOST] / BACKUP_FILE_NAMES[0]
     own.write_bytes(b"its own")
@@ -243,13 +239,11 @@ def test_existing_backup_with_the_same_timestamp_on_the_second_node_is_kept(two_
     assert finished.ending is Ending.DONE and own.read_bytes() == b"its own"
 
 
-def test_removing_the_second_copy_deletes_its_directory_and_keeps_the_others(
-    two_nodes: BackupSandbox,
-) -> None:
+def test_removing_the_second_copy_deletes_its_directory_and_keeps_the_others(two_nodes):
     two_nodes.take_backup()
     (backup,) = two_nodes.context.refresh_backup_listings(0.0).known_backups
     copy = next(copy for copy in backup.copies if copy.location.name == SECOND_HOST)
     directory = str(get_second_copy_directory(two_nodes))
-    remove_backup_copy(two_nodes.context, replace(copy, file_set=replace(copy.file_set, directory=directory)))  # type: ignore[arg-type]
+    remove_backup_copy(two_nodes.context, replace(copy, file_set=replace(copy.file_set, directory=directory)))
     assert list(two_nodes.host_directories[SECOND_HOST].iterdir()) == []
     assert backup.find_copy(LOCAL_MACHINE) and two_nodes.has_identical_copies(two_nodes.host_directory)

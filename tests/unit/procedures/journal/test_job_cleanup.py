@@ -22,7 +22,7 @@ def journal(tmp_path: Path) -> Journal:
     return Journal(tmp_path / "journal")
 
 
-def test_job_records_of_all_attempts_are_removed(journal: Journal) -> None:
+def test_job_records_of_all_attempts_are_removed(journal):
     jobs = FakeJobs(status=1)
 
     def succeed_from_now_on() -> None:
@@ -66,7 +66,7 @@ def run_cleanup(journal: Journal, hosts: FakeJobHosts) -> list[tuple[str, str]]:
     return hosts.requests
 
 
-def test_abandoned_runs_are_cleaned_up_once_and_interrupted_runs_are_kept(journal: Journal) -> None:
+def test_abandoned_runs_are_cleaned_up_once_and_interrupted_runs_are_kept(journal):
     record_run_with_jobs(journal, "test-1", "m1", "m2")
     record_run_with_jobs(journal, "test-2", "m3", abandoned=False)
     record_run_with_jobs(journal, "test-9", "m1", abandoned=False)
@@ -78,7 +78,7 @@ def test_abandoned_runs_are_cleaned_up_once_and_interrupted_runs_are_kept(journa
     assert run_cleanup(journal, FakeJobHosts()) == [("m1", "test-9-1")]
 
 
-def test_unreachable_host_is_tried_once_per_cleanup_and_retried_in_the_next(journal: Journal) -> None:
+def test_unreachable_host_is_tried_once_per_cleanup_and_retried_in_the_next(journal):
     record_run_with_jobs(journal, "test-1", "m1", "m1", "m2")
     record_run_with_jobs(journal, "test-9", abandoned=False)
     hosts = FakeJobHosts({"m1": Unreachable("m1 is gone.")})
@@ -88,7 +88,7 @@ def test_unreachable_host_is_tried_once_per_cleanup_and_retried_in_the_next(jour
     assert run_cleanup(journal, hosts) == []
 
 
-def test_running_job_keeps_its_record_until_a_later_cleanup(journal: Journal) -> None:
+def test_running_job_keeps_its_record_until_a_later_cleanup(journal):
     record_run_with_jobs(journal, "test-1", "m1", "m1")
     record_run_with_jobs(journal, "test-9", abandoned=False)
     both = [("m1", "test-1-1"), ("m1", "test-1-2")]
@@ -97,7 +97,7 @@ def test_running_job_keeps_its_record_until_a_later_cleanup(journal: Journal) ->
     assert run_cleanup(journal, FakeJobHosts()) == []
 
 
-def test_entries_with_an_invalid_job_id_or_directory_are_ignored(journal: Journal) -> None:
+def test_entries_with_an_invalid_job_id_or_directory_are_ignored(journal):
     record, _ = journal.open_run(make_procedure(make_job_step(), id_="test-9"), NOW)
     for facts in ({"job": "../x", "directory": "/a"}, {"job": "x", "directory": "/"}, {"job": "x"}):
         record.write(NOW, "command", "long", host="m1", argv=["true"], **facts)

@@ -65,15 +65,13 @@ def test_only_the_first_of_several_concurrent_backups_is_recorded(journal):
 
 
 class TestWriting:
-    def test_journal_is_readable_only_by_its_owner(self, journal: Journal) -> None:
+    def test_journal_is_readable_only_by_its_owner(self, journal):
         write_started_run(journal)
         path = journal.directory / "test-1.jsonl"
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
         assert stat.S_IMODE(journal.directory.stat().st_mode) == 0o700
 
-    def test_each_line_is_synced_before_write_returns(
-        self, journal: Journal, monkeypatch: pytest.MonkeyPatch
-    ) -> None:
+    def test_each_line_is_synced_before_write_returns(self, journal, monkeypatch):
         synced: list[int] = []
         sync = os.fsync
 
@@ -88,9 +86,7 @@ class TestWriting:
         assert len(synced) == before + 1
         record.close()
 
-    def test_run_is_refused_when_the_disk_is_full(
-        self, journal: Journal, monkeypatch: pytest.MonkeyPatch
-    ) -> None:
+    def test_run_is_refused_when_the_disk_is_full(self, journal, monkeypatch):
         def full(fd: int, data: bytes) -> int:
             raise OSError(errno.ENOSPC, "No space left on device")
 
@@ -101,9 +97,7 @@ class TestWriting:
         assert "disk is full" in finished.message and "Nothing runs" in finished.message
         assert context.runners["masternode2"].commands == []
 
-    def test_run_stops_before_the_next_command_when_the_disk_fills_up(
-        self, journal: Journal, monkeypatch: pytest.MonkeyPatch
-    ) -> None:
+    def test_run_stops_before_the_next_command_when_the_disk_fills_up(self, journal, monkeypatch):
         write, free_bytes = os.write, [600]
 
         def filling(fd: int, data: bytes) -> int:
@@ -120,16 +114,16 @@ class TestWriting:
         monkeypatch.undo()
         assert journal.list_runs()[0].is_unfinished or journal.list_runs() == []
 
-    def test_run_is_refused_if_the_journal_directory_cannot_be_created(self, tmp_path: Path) -> None:
+    def test_run_is_refused_if_the_journal_directory_cannot_be_created(self, tmp_path):
         (tmp_path / "file").write_text("")
         finished, _ = run_procedure(PLAN, Journal(tmp_path / "file" / "journal"))
         assert finished.ending is Ending.REFUSED and "cannot be written" in finished.message
 
-    def test_run_id_with_a_path_traversal_is_rejected(self, journal: Journal) -> None:
+    def test_run_id_with_a_path_traversal_is_rejected(self, journal):
         with pytest.raises(JournalError):
             journal.open_run(make_procedure(make_check_step(), id_="../../etc/passwd"), NOW)
 
-    def test_secrets_are_not_written(self, journal: Journal) -> None:
+    def test_secrets_are_not_written(self, journal):
         record, _ = journal.open_run(PLAN, NOW)
         pem = "-----BEGIN RSA PRIVATE KEY-----\nMIIEabc\n-----END RSA PRIVATE KEY-----"
         record.write(NOW, "ended", "short", stdout=f"password=hunter2\n{pem}\nAuthorization: Bearer abc.def")
@@ -142,14 +136,14 @@ class TestWriting:
             assert secret not in text
         assert "nexus:8081/x" in text
 
-    def test_ports_and_secret_names_are_not_redacted(self, journal: Journal) -> None:
+    def test_ports_and_secret_names_are_not_redacted(self, journal):
         record, _ = journal.open_run(PLAN, NOW)
         argv = ["oc", "delete", "secret", "etcd-peer-masternode3", "https://192.168.50.10:2379"]
         record.write(NOW, "command", "short", argv=argv)
         record.close()
         assert journal.read_run("test-1").entries[-1].facts["argv"] == argv
 
-    def test_run_cannot_be_opened_twice_at_the_same_time(self, journal: Journal) -> None:
+    def test_run_cannot_be_opened_twice_at_the_same_time(self, journal):
         record, _ = journal.open_run(PLAN, NOW)
         with pytest.raises(NotAllowed, match="another etcdtui"):
             journal.open_run(PLAN, NOW)
@@ -158,7 +152,7 @@ class TestWriting:
 
 
 class TestReading:
-    def test_run_is_read_back_as_it_was_written(self, journal: Journal) -> None:
+    def test_run_is_read_back_as_it_was_written(self, journal):
         write_started_run(journal)
         run_record = journal.read_run("test-1")
         assert (run_record.kind, run_record.cluster, run_record.title) == ("test", "prod", "A test")
@@ -182,9 +176,7 @@ class TestReading:
             b'{"at": 1e300, "kind": "x"}\n',
         ],
     )
-    def test_incomplete_last_line_is_skipped_and_the_run_can_be_appended_to(
-        self, journal: Journal, torn: bytes
-    ) -> None:
+    def test_incomplete_last_line_is_skipped_and_the_run_can_be_appended_to(self, journal, torn):
         write_started_run(journal)
         path = journal.directory / "test-1.jsonl"
         with path.open("ab") as file:
@@ -196,7 +188,7 @@ class TestReading:
         assert journal.read_run("test-1").step_states["short"] is StepState.DONE
         assert journal.read_run("test-1").unreadable_lines == (1 if torn else 0)
 
-    def test_file_truncated_at_any_byte_does_not_break_the_listing(self, journal: Journal) -> None:
+    def test_file_truncated_at_any_byte_does_not_break_the_listing(self, journal):
         write_started_run(journal)
         path = journal.directory / "test-1.jsonl"
         whole = path.read_bytes()
@@ -205,7 +197,7 @@ class TestReading:
             runs = journal.list_runs()
             assert [r.id for r in runs] in ([], ["test-1"])
 
-    def test_unrelated_and_damaged_files_are_not_listed(self, journal: Journal) -> None:
+    def test_unrelated_and_damaged_files_are_not_listed(self, journal):
         write_started_run(journal)
         (journal.directory / "other.jsonl").write_text('{"at": 1, "kind": "header"}\n')
         whole = (journal.directory / "test-1.jsonl").read_text()
@@ -218,7 +210,7 @@ class TestReading:
         with pytest.raises(JournalError, match="is not a valid journal file"):
             journal.read_run("other")
 
-    def test_runs_are_listed_newest_first_and_filtered_by_cluster(self, journal: Journal) -> None:
+    def test_runs_are_listed_newest_first_and_filtered_by_cluster(self, journal):
         for number, id_ in enumerate(("test-1", "test-2")):
             record, _ = journal.open_run(make_procedure(make_check_step(), id_=id_), NOW + number)
             record.close()
@@ -226,12 +218,12 @@ class TestReading:
         assert journal.list_runs("other") == []
         assert [e.run for e in journal.iter_entries("prod")] == ["test-1", "test-2"]
 
-    def test_empty_journal_lists_no_runs_and_rejects_an_unknown_id(self, journal: Journal) -> None:
+    def test_empty_journal_lists_no_runs_and_rejects_an_unknown_id(self, journal):
         assert journal.list_runs() == []
         with pytest.raises(JournalError, match="There is no record"):
             journal.read_run("test-9")
 
-    def test_abandoned_run_keeps_its_reason_and_cannot_be_resumed(self, journal: Journal) -> None:
+    def test_abandoned_run_keeps_its_reason_and_cannot_be_resumed(self, journal):
         write_started_run(journal)
         assert journal.read_run("test-1").is_resumable
         journal.abandon("test-1", "The host was rebuilt.", NOW + 9)
@@ -249,25 +241,25 @@ def open_run_and_die(directory: str) -> None:
 
 
 class TestAlive:
-    def test_run_counts_as_alive_while_its_journal_file_is_open(self, journal: Journal) -> None:
+    def test_run_counts_as_alive_while_its_journal_file_is_open(self, journal):
         record, run_record = journal.open_run(PLAN, NOW)
         assert run_record.is_alive and not run_record.is_resumable
         record.close()
 
-    def test_run_of_a_killed_process_is_resumable(self, journal: Journal) -> None:
+    def test_run_of_a_killed_process_is_resumable(self, journal):
         code = f"import runpy; runpy.run_path({__file__!r})['open_run_and_die']({str(journal.directory)!r})"
         subprocess.run([sys.executable, "-c", code], check=False, timeout=WAIT_TIMEOUT)
         run_record = journal.read_run("test-1")
         assert run_record.is_unfinished and not run_record.is_alive and run_record.is_resumable
 
-    def test_process_with_a_reused_pid_is_not_considered_alive(self) -> None:
+    def test_process_with_a_reused_pid_is_not_considered_alive(self):
         me = get_current_process()
         assert me.is_alive is True
         assert OperatorProcess(me.user, me.host, me.pid, "another boot/1").is_alive is False
         assert OperatorProcess(me.user, "elsewhere", me.pid, me.started).is_alive is None
         assert OperatorProcess(me.user, me.host, 0, "").is_alive is False, "0 stands for a group of processes"
 
-    def test_exited_process_is_not_alive(self) -> None:
+    def test_exited_process_is_not_alive(self):
         gone = subprocess.Popen([sys.executable, "-c", ""])
         gone.wait()
         assert read_process_start_time(gone.pid) == ""
@@ -282,7 +274,7 @@ class TestListing:
         )
         return line
 
-    def test_listing_shows_the_state_of_each_run(self, journal: Journal) -> None:
+    def test_listing_shows_the_state_of_each_run(self, journal):
         assert "is empty" in self.format_last_line(journal)
         record, _ = journal.open_run(PLAN, NOW)
         assert "  running  " in self.format_last_line(journal) and "A test" in self.format_last_line(journal)
@@ -294,7 +286,7 @@ class TestListing:
         assert "  done  " in self.format_last_line(journal)
 
     @pytest.mark.parametrize("stopped_before", [False, True])
-    def test_abandoned_run_is_listed_with_its_reason(self, journal: Journal, stopped_before: bool) -> None:
+    def test_abandoned_run_is_listed_with_its_reason(self, journal, stopped_before):
         write_started_run(journal)
         if stopped_before:
             record, _ = journal.open_run(PLAN, NOW)
@@ -306,13 +298,13 @@ class TestListing:
         full = format_run_details(journal.read_run("test-1"))
         assert any(text.startswith("  abandoned: The host") for text in full)
 
-    def test_json_output_contains_every_line_of_the_journal(self, journal: Journal) -> None:
+    def test_json_output_contains_every_line_of_the_journal(self, journal):
         write_started_run(journal)
         lines = [json.loads(line) for line in format_journal(journal, None, as_json=True)]
         assert [(line["run"], line["kind"]) for line in lines] == [("test-1", "header"), ("test-1", "state")]
 
 
-def test_run_details_show_commands_and_results_without_escape_codes(journal: Journal) -> None:
+def test_run_details_show_commands_and_results_without_escape_codes(journal):
     record, _ = journal.open_run(PLAN, NOW)
     record.write(NOW + 1, "command", "short", host="masternode2", argv=["sudo", "x y"])
     record.write(NOW + 2, "ended", "short", status=1, stdout="", stderr="bad \x1b[2J thing\n")
@@ -328,7 +320,7 @@ def test_run_details_show_commands_and_results_without_escape_codes(journal: Jou
         json.loads(line)
 
 
-def test_long_final_message_is_not_truncated_in_run_details(journal: Journal) -> None:
+def test_long_final_message_is_not_truncated_in_run_details(journal):
     record, _ = journal.open_run(PLAN, NOW)
     long = "Restart every controller that watches the API. " * 24 + "The report is /reports/one.md."
     record.write(NOW + 3, "finished", ending="done", sentence=long)

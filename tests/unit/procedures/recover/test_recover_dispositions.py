@@ -9,10 +9,7 @@ from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.procedures.recover.decision import Caution, Disposition, DispositionReason
 from etcdtui.procedures.recover.dispositions import decide_dispositions
 from etcdtui.procedures.recover.live_objects import CachedLiveObjects
-from etcdtui.procedures.recover.object_bodies import (
-    TOKEN_SECRET_TYPE,
-    prepare_create_body,
-)
+from etcdtui.procedures.recover.object_bodies import TOKEN_SECRET_TYPE, prepare_create_body
 from etcdtui.procedures.recover.object_traits import UID_RANGE_ANNOTATION
 from etcdtui.procedures.recover.scope import RecoveryScope
 from etcdtui.procedures.recover.service_addresses import iter_create_attempts

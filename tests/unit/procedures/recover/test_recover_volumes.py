@@ -90,11 +90,7 @@ def test_volume_is_not_created_if_its_disk_is_in_use_under_another_name(cluster)
 
 
 def test_local_disk_that_was_wiped_and_offered_again_is_not_the_old_volume(cluster):
-    finished = recover(
-        cluster,
-        [WEB, CLAIM, make_volume("Delete")],
-        [WIPED_DISK],
-    )
+    finished = recover(cluster, [WEB, CLAIM, make_volume("Delete")], [WIPED_DISK])
     assert list_names(finished, "failed", "volume-missing") == ["PersistentVolumeClaim data"]
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import stat
 import time
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -65,14 +64,14 @@ def make_incident(
     )
 
 
-def test_report_states_the_times_that_each_log_covers() -> None:
+def test_report_states_the_times_that_each_log_covers():
     logs = LogSnapshot(hosts=("a", "b"), total_count=2, time_ranges={"a": (60.0, 120.0)})
     lines = format_markdown(make_incident(), [], logs=logs).splitlines()
     assert "- a: 1970-01-01 00:01:00 +0000 to 1970-01-01 00:02:00 +0000" in lines
     assert "- b: no lines" in lines
 
 
-def test_timeline_records_when_findings_appear_and_disappear() -> None:
+def test_timeline_records_when_findings_appear_and_disappear():
     timeline = Timeline()
     record_findings(timeline, NOW - 30, [DOWN])
     record_findings(timeline, NOW - 20, [replace(DOWN, evidence="other words"), SLOW])
@@ -82,7 +81,7 @@ def test_timeline_records_when_findings_appear_and_disappear() -> None:
     assert timeline.since == NOW - 30
 
 
-def test_finding_that_is_listed_under_its_cause_has_neither_ended_nor_begun_again() -> None:
+def test_finding_that_is_listed_under_its_cause_has_neither_ended_nor_begun_again():
     timeline = Timeline()
     record_findings(timeline, NOW, [SLOW])
     record_findings(timeline, NOW + 1, [replace(DOWN, effect_keys=("slow",))])
@@ -92,7 +91,7 @@ def test_finding_that_is_listed_under_its_cause_has_neither_ended_nor_begun_agai
     assert events == [(0, True, "slow"), (1, True, "down"), (2, False, "down"), (3, False, "slow")]
 
 
-def test_report_does_not_call_a_fault_cleared_when_the_cluster_drops_out_of_sight() -> None:
+def test_report_does_not_call_a_fault_cleared_when_the_cluster_drops_out_of_sight():
     timeline = Timeline()
     record_findings(timeline, NOW - 9, [DOWN])
     record_findings(
@@ -104,7 +103,7 @@ def test_report_does_not_call_a_fault_cleared_when_the_cluster_drops_out_of_sigh
 
 @pytest.mark.parametrize("code", [FindingCode.ALERT_FIRING, FindingCode.OPERATOR_DEGRADED])
 @pytest.mark.parametrize(("age", "is_solved"), [(1, True), (600, False)])
-def test_fault_is_solved_only_if_its_source_has_responded_recently(code, age, is_solved) -> None:
+def test_fault_is_solved_only_if_its_source_has_responded_recently(code, age, is_solved):
     timeline = Timeline()
     record_findings(timeline, NOW - 900, [Finding(code, "fault", Severity.WARNING, "A fault.")])
     view = make_healthy_view(
@@ -116,14 +115,14 @@ def test_fault_is_solved_only_if_its_source_has_responded_recently(code, age, is
     assert (timeline.events[-1].appeared, timeline.events[-1].is_solved) == (False, is_solved)
 
 
-def test_finding_is_recorded_again_when_its_severity_increases() -> None:
+def test_finding_is_recorded_again_when_its_severity_increases():
     timeline = Timeline()
     record_findings(timeline, NOW, [SLOW])
     record_findings(timeline, NOW, [replace(SLOW, severity=Severity.CRITICAL)])
     assert [event.finding.severity for event in timeline.events] == [Severity.WARNING, Severity.CRITICAL]
 
 
-def test_timeline_is_bounded_and_the_report_counts_dropped_events() -> None:
+def test_timeline_is_bounded_and_the_report_counts_dropped_events():
     timeline = Timeline(max_events=4)
     for n in range(6):
         record_findings(timeline, NOW + n, [DOWN] if n % 2 == 0 else [])
@@ -132,7 +131,7 @@ def test_timeline_is_bounded_and_the_report_counts_dropped_events() -> None:
     assert "2 older lines dropped" in format_markdown(make_incident(None, timeline), ())
 
 
-def test_report_includes_members_findings_procedures_and_commands(tmp_path: Path) -> None:
+def test_report_includes_members_findings_procedures_and_commands(tmp_path):
     journal = Journal(tmp_path)
     step = Step("look", "Look at it", "To know.")
     procedure = Procedure(
@@ -155,7 +154,7 @@ def test_report_includes_members_findings_procedures_and_commands(tmp_path: Path
     assert "masternode1 $ sudo -n etcdctl member list  [exit 1 after 0.5 s, 3 times: refused]" in text
 
 
-def test_report_omits_old_procedures(tmp_path: Path) -> None:
+def test_report_omits_old_procedures(tmp_path):
     journal = Journal(tmp_path)
     procedure = Procedure("x", "x-1", "prod", "Long ago", FakeDecision(), (Step("a", "A", "B"),))
     run_procedure(procedure, journal, context=FakeContext(make_healthy_view()))
@@ -163,7 +162,7 @@ def test_report_omits_old_procedures(tmp_path: Path) -> None:
     assert "Long ago" not in format_markdown(make_incident(later), journal.list_runs())
 
 
-def test_untrusted_text_cannot_inject_markup_or_escape_codes() -> None:
+def test_untrusted_text_cannot_inject_markup_or_escape_codes():
     nasty = "[x](http://evil) <script> `a` | **b** \x1b[2J # \u202egnp"
     view = make_healthy_view()
     member_list = view.members.value
@@ -182,7 +181,7 @@ def test_untrusted_text_cannot_inject_markup_or_escape_codes() -> None:
     assert not [line for line in text.splitlines() if line.startswith("# heading")]
 
 
-def test_report_redacts_secrets() -> None:
+def test_report_redacts_secrets():
     command = CommandRecord(
         1,
         NOW,
@@ -199,7 +198,7 @@ def test_report_redacts_secrets() -> None:
     assert not [word for word in ("abc123", "pw1", "pw2", "t0k", "s3cr3t") if word in text]
 
 
-def test_saved_reports_are_private_and_never_overwritten(tmp_path: Path) -> None:
+def test_saved_reports_are_private_and_never_overwritten(tmp_path):
     directory = tmp_path / "state" / "incidents"
     first = save_report(directory, "prod/../[red]", "one\n", NOW)
     second = save_report(directory, "prod/../[red]", "two\n", NOW)
@@ -210,13 +209,13 @@ def test_saved_reports_are_private_and_never_overwritten(tmp_path: Path) -> None
     assert stat.S_IMODE(directory.stat().st_mode) == 0o700
 
 
-def test_saving_to_an_unwritable_directory_raises_an_error(tmp_path: Path) -> None:
+def test_saving_to_an_unwritable_directory_raises_an_error(tmp_path):
     (tmp_path / "file").write_text("")
     with pytest.raises(EtcdTuiError, match="cannot be written"):
         save_report(tmp_path / "file" / "incidents", "prod", "x", NOW)
 
 
-def test_chart_draws_a_bar_for_the_duration_of_each_finding() -> None:
+def test_chart_draws_a_bar_for_the_duration_of_each_finding():
     timeline = Timeline()
     record_findings(timeline, NOW - 600, [])
     record_findings(timeline, NOW - 300, [DOWN])
@@ -231,13 +230,13 @@ def test_chart_draws_a_bar_for_the_duration_of_each_finding() -> None:
     assert down.count("━") == slow.count("━")
 
 
-def test_chart_is_empty_when_there_is_only_advice() -> None:
+def test_chart_is_empty_when_there_is_only_advice():
     timeline = Timeline()
     record_findings(timeline, NOW, [replace(SLOW, severity=Severity.ADVICE)])
     assert draw_chart(timeline.events, (), NOW, NOW) == []
 
 
-def test_chart_bar_ends_when_a_finding_is_downgraded_to_advice() -> None:
+def test_chart_bar_ends_when_a_finding_is_downgraded_to_advice():
     timeline = Timeline()
     record_findings(timeline, NOW - 600, [SLOW])
     record_findings(timeline, NOW - 300, [replace(SLOW, severity=Severity.ADVICE)])
@@ -246,7 +245,7 @@ def test_chart_bar_ends_when_a_finding_is_downgraded_to_advice() -> None:
     assert 16 <= slow.count("━") <= 19, "half of the time"
 
 
-def test_report_includes_metric_peaks_and_elections() -> None:
+def test_report_includes_metric_peaks_and_elections():
     start, history = NOW // 10 * 10 - 20, MetricHistory()
     for after, name, value in (
         (0, "a|b", 0.002),

@@ -35,13 +35,7 @@ from etcdtui.errors import (
 from etcdtui.remote.kubernetes import api_client
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
-from tests.support.http_servers import (
-    QuietHandler,
-    find_closed_address,
-    load_client,
-    serve,
-    write_kubeconfig,
-)
+from tests.support.http_servers import QuietHandler, find_closed_address, load_client, serve, write_kubeconfig
 from tests.support.proc import has_exited
 from tests.support.waiting import WAIT_TIMEOUT, assert_does_not_hang, poll_until
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
-from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
@@ -15,7 +14,6 @@ from etcdtui.errors import (
     Conflict,
     ConnectionRefused,
     DatabaseFull,
-    EtcdTuiError,
     Forbidden,
     InvalidObject,
     NotAllowed,
@@ -26,13 +24,7 @@ from etcdtui.errors import (
 )
 from etcdtui.monitoring.command_log import CommandLog
 from etcdtui.openshift import oc_command
-from etcdtui.remote.kubernetes.api_client import ApiClient
-from tests.support.http_servers import (
-    QuietHandler,
-    find_closed_address,
-    load_client,
-    serve,
-)
+from tests.support.http_servers import QuietHandler, find_closed_address, load_client, serve
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 ETCD_PATH = "/apis/operator.openshift.io/v1/etcds/cluster"
@@ -84,13 +76,13 @@ def api(server, tmp_path: Path, log: CommandLog):
     api_client.close()
 
 
-def test_patch_is_sent_as_a_merge_patch_with_its_null_values(api: ApiClient, server) -> None:
+def test_patch_is_sent_as_a_merge_patch_with_its_null_values(api, server):
     server.answer = 200, b'{"spec": {"x": 1}}'
     assert api.patch(ETCD_PATH, DISABLE_GUARD_PATCH) == {"spec": {"x": 1}}
     assert server.requests == [("PATCH", ETCD_PATH, "application/merge-patch+json", DISABLE_GUARD_PATCH)]
 
 
-def test_create_and_put_send_the_object_as_json(api: ApiClient, server) -> None:
+def test_create_and_put_send_the_object_as_json(api, server):
     body = {"kind": "Machine", "metadata": {"name": "prod-master-3"}, "spec": {}}
     server.answer = 201, json.dumps(body).encode()
     assert api.create(MACHINES_PATH, body) == body
@@ -102,7 +94,7 @@ def test_create_and_put_send_the_object_as_json(api: ApiClient, server) -> None:
     assert {media for _, _, media, _ in server.requests} == {"application/json"}
 
 
-def test_delete_sends_options_only_when_preconditions_are_given(api: ApiClient, server) -> None:
+def test_delete_sends_options_only_when_preconditions_are_given(api, server):
     api.delete(SECRET_PATH)
     api.delete(SECRET_PATH, {"preconditions": {"uid": "u-1"}})
     assert server.requests[0][::3] == ("DELETE", None)
@@ -113,14 +105,12 @@ def test_delete_sends_options_only_when_preconditions_are_given(api: ApiClient, 
     }
 
 
-def test_dry_run_delete_with_options_sets_dry_run_in_the_body(api: ApiClient, server) -> None:
+def test_dry_run_delete_with_options_sets_dry_run_in_the_body(api, server):
     api.delete(SECRET_PATH, {"preconditions": {"uid": "u-1"}}, dry_run=True)
     assert server.requests[0][3]["dryRun"] == ["All"]
 
 
-def test_dry_run_patch_is_marked_in_the_query_and_the_command_log(
-    api: ApiClient, server, log: CommandLog
-) -> None:
+def test_dry_run_patch_is_marked_in_the_query_and_the_command_log(api, server, log):
     api.patch(ETCD_PATH, DISABLE_GUARD_PATCH, dry_run=True)
     assert urlsplit(server.requests[0][1]).query == "dryRun=All"
     assert log.records()[0].command.endswith("--dry-run=server")
@@ -159,13 +149,8 @@ def test_dry_run_patch_is_marked_in_the_query_and_the_command_log(
     ],
 )
 def test_failed_write_reports_whether_it_was_applied_and_is_not_retried(
-    api: ApiClient,
-    server,
-    log: CommandLog,
-    answer: tuple[int, bytes],
-    error: type[EtcdTuiError],
-    expected: str,
-) -> None:
+    api, server, log, answer, error, expected
+):
     server.answer = answer
     with pytest.raises(error, match=expected) as caught:
         api.patch(ETCD_PATH, DISABLE_GUARD_PATCH)
@@ -173,14 +158,14 @@ def test_failed_write_reports_whether_it_was_applied_and_is_not_retried(
     assert log.records()[0].error == caught.value.message
 
 
-def test_throttled_write_is_not_reported_as_unconfirmed(api: ApiClient, server) -> None:
+def test_throttled_write_is_not_reported_as_unconfirmed(api, server):
     server.answer = make_status_response(429, "slow down")
     with pytest.raises(Unreachable) as caught:
         api.delete(SECRET_PATH)
     assert not isinstance(caught.value, WriteUnconfirmed)
 
 
-def test_forbidden_write_names_the_missing_permission(api: ApiClient, server) -> None:
+def test_forbidden_write_names_the_missing_permission(api, server):
     message = (
         'secrets "etcd-peer-masternode3" is forbidden: User "jane" cannot delete resource "secrets" in API '
         'group "" in the namespace "openshift-etcd"'
@@ -201,7 +186,7 @@ def test_forbidden_write_names_the_missing_permission(api: ApiClient, server) ->
 
 
 @pytest.mark.parametrize("behavior", ["break", "cut", "hang"])
-def test_write_is_unconfirmed_when_the_response_is_lost(api: ApiClient, server, behavior: str) -> None:
+def test_write_is_unconfirmed_when_the_response_is_lost(api, server, behavior):
     server.behavior = behavior
     with pytest.raises(
         WriteUnconfirmed, match=r"was asked to patch etcd/cluster.*unknown whether this took effect"
@@ -214,14 +199,14 @@ def test_write_is_unconfirmed_when_the_response_is_lost(api: ApiClient, server, 
     assert len(poll_until(lambda: server.requests)) == 1
 
 
-def test_refused_connection_reports_that_nothing_was_written(tmp_path: Path, log: CommandLog) -> None:
+def test_refused_connection_reports_that_nothing_was_written(tmp_path, log):
     api = load_client(tmp_path, f"http://{find_closed_address()}", log=log)
     with pytest.raises(ConnectionRefused, match="Nothing was written"):
         api.patch(ETCD_PATH, DISABLE_GUARD_PATCH)
     api.close()
 
 
-def test_read_only_client_sends_no_writes(tmp_path: Path, server, log: CommandLog) -> None:
+def test_read_only_client_sends_no_writes(tmp_path, server, log):
     api = load_client(tmp_path, f"http://{server.address}", log=log, read_only=True)
     for write in (
         lambda: api.patch(ETCD_PATH, DISABLE_GUARD_PATCH),
@@ -235,18 +220,14 @@ def test_read_only_client_sends_no_writes(tmp_path: Path, server, log: CommandLo
     api.close()
 
 
-def test_every_write_is_logged_as_the_equivalent_oc_command(api: ApiClient, server, log: CommandLog) -> None:
+def test_every_write_is_logged_as_the_equivalent_oc_command(api, server, log):
     api.patch(ETCD_PATH, {"spec": {"a": None}})
     api.delete(SECRET_PATH)
     api.create(MACHINES_PATH, {"metadata": {"name": "m-3"}})
     api.put(APPROVAL_PATH, {"status": {"conditions": [{"type": "Approved"}]}})
     assert [(r.host, r.status, r.command) for r in log.records()] == [
         (server.address, 0, """oc patch etcd/cluster --type=merge -p '{"spec": {"a": null}}'"""),
-        (
-            server.address,
-            0,
-            "oc delete secret -n openshift-etcd etcd-peer-masternode3 --wait=false",
-        ),
+        (server.address, 0, "oc delete secret -n openshift-etcd etcd-peer-masternode3 --wait=false"),
         (server.address, 0, "oc create -n openshift-machine-api -f m-3.yaml"),
         (server.address, 0, "oc adm certificate approve csr-x"),
     ]
@@ -261,9 +242,7 @@ def test_every_write_is_logged_as_the_equivalent_oc_command(api: ApiClient, serv
         ("replace", APPROVAL_PATH, {"status": {"conditions": [{"type": "Denied"}]}}, "deny csr-x"),
     ],
 )
-def test_requests_are_formatted_as_oc_commands_without_secret_data(
-    verb: Any, path: str, body: Any, command: str
-) -> None:
+def test_requests_are_formatted_as_oc_commands_without_secret_data(verb, path, body, command):
     line = " ".join(oc_command.build_oc_command(verb, path, body))
     assert command in line
     assert "hush" not in line

@@ -46,9 +46,9 @@ class PendingApi:
         return body
 
 
-def test_close_interrupts_the_wait_for_a_pending_pod() -> None:
+def test_close_interrupts_the_wait_for_a_pending_pod():
     api = PendingApi()
-    pod = DebugPod("master1", "node1", "/jobs", lambda: api)  # type: ignore[arg-type, return-value]
+    pod = DebugPod("master1", "node1", "/jobs", lambda: api)
     errors: list[EtcdTuiError] = []
 
     def start() -> None:
@@ -83,10 +83,10 @@ class RunningApi(PendingApi):
         pass
 
 
-def test_command_in_progress_does_not_recreate_a_removed_debug_pod(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_command_in_progress_does_not_recreate_a_removed_debug_pod(monkeypatch):
     """A new pod would keep full privileges on the host until etcdtui exits."""
     api = RunningApi()
-    node = NodeRunner("m1", lambda: "node1", "/jobs", lambda: api)  # type: ignore[arg-type, return-value]
+    node = NodeRunner("m1", lambda: "node1", "/jobs", lambda: api)
 
     def remove_pod_and_fail(*_: object, **__: object) -> None:
         node.remove_debug_pod()
@@ -169,9 +169,9 @@ class LossyApi(RunningApi):
         return super().get(path)
 
 
-def test_pod_starts_despite_lost_api_responses() -> None:
+def test_pod_starts_despite_lost_api_responses():
     api = LossyApi()
-    pod = DebugPod("master1", "node1", "/jobs", lambda: api)  # type: ignore[arg-type, return-value]
+    pod = DebugPod("master1", "node1", "/jobs", lambda: api)
     assert pod.ensure_runner().container.pod.startswith("node1-debug-")
     assert api.created_count == 1 and api.has_lost_poll
     pod.close()

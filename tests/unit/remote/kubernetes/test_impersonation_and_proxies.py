@@ -12,12 +12,7 @@ import pytest
 from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.remote.kubernetes import websocket
 from etcdtui.remote.kubernetes.api_client import ApiClient
-from tests.support.http_servers import (
-    HeaderRecorder,
-    find_closed_address,
-    load_client,
-    serve,
-)
+from tests.support.http_servers import HeaderRecorder, find_closed_address, load_client, serve
 from tests.support.waiting import WAIT_TIMEOUT
 
 

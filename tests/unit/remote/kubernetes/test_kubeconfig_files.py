@@ -14,12 +14,7 @@ from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.remote.kubernetes import kubeconfig_loader, websocket
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from tests.data.record import CertificateAuthority
-from tests.support.http_servers import (
-    HeaderRecorder,
-    QuietHandler,
-    serve,
-    write_kubeconfig,
-)
+from tests.support.http_servers import HeaderRecorder, QuietHandler, serve, write_kubeconfig
 from tests.support.waiting import WAIT_TIMEOUT
 
 

@@ -48,7 +48,7 @@ CURRENT_PROCESS = get_current_process()
     # The values contain a PID, and every xdist worker must collect the same test IDs.
     ids=["running", "PID reused", "ended", "other host", "other user", "no owner", "no PID"],
 )
-def test_debug_pod_is_deleted_only_if_its_owner_process_has_exited(owner: str, is_stale: bool) -> None:
+def test_debug_pod_is_deleted_only_if_its_owner_process_has_exited(owner, is_stale):
     api = FakePodApi(owner)
-    assert delete_stale_pods(api) == (["node1"] if is_stale else [])  # type: ignore[arg-type]
+    assert delete_stale_pods(api) == (["node1"] if is_stale else [])
     assert len(api.deleted) == is_stale

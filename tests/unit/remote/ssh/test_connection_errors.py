@@ -6,7 +6,6 @@ import errno
 import socket
 import threading
 import time
-from collections.abc import Sequence
 from typing import Any, cast
 
 import paramiko
@@ -42,11 +41,11 @@ SCRIPT = "\nset -e\necho one\n"
         (("x" * 200,), "x" * 79 + "…"),
     ],
 )
-def test_command_is_abbreviated_to_a_short_single_line(argv: Sequence[str], expected: str) -> None:
+def test_command_is_abbreviated_to_a_short_single_line(argv, expected):
     assert format_short_command(argv) == expected
 
 
-def test_timeout_error_refers_to_a_script_by_its_name() -> None:
+def test_timeout_error_refers_to_a_script_by_its_name():
     local = LocalRunner("m1")
     with pytest.raises(TimedOut) as caught:
         local.run(("sh", "-c", "# a script\nsleep 20", "etcdtui-look", "/var"), timeout=0.2)
@@ -81,7 +80,7 @@ def get_disconnect_message(ssh_connection: SshConnection) -> str:
     return command.make_disconnect_error().message
 
 
-def test_commands_on_a_timed_out_connection_report_the_timeout() -> None:
+def test_commands_on_a_timed_out_connection_report_the_timeout():
     ssh_connection = make_connection()
     with ssh_connection.close_on_timeout(0.05):
         poll_until(lambda: not ssh_connection.transport.is_active())
@@ -93,7 +92,7 @@ def test_commands_on_a_timed_out_connection_report_the_timeout() -> None:
     assert "did not answer" in get_disconnect_message(ssh_connection)
 
 
-def test_commands_on_a_closed_pool_report_that_etcdtui_disconnected() -> None:
+def test_commands_on_a_closed_pool_report_that_etcdtui_disconnected():
     ssh_connection = make_connection()
     pool = ConnectionPool("m1", lambda phase: ssh_connection)
     assert pool.acquire(time.monotonic() + WAIT_TIMEOUT) is ssh_connection
@@ -115,7 +114,7 @@ def test_commands_on_a_closed_pool_report_that_etcdtui_disconnected() -> None:
     ],
     ids=lambda error: type(error).__name__,
 )
-def test_failed_connect_logs_a_traceback_only_for_unexpected_errors(error: Exception) -> None:
+def test_failed_connect_logs_a_traceback_only_for_unexpected_errors(error):
     def connect(phase: Any) -> SshConnection:
         raise error
 
@@ -125,7 +124,7 @@ def test_failed_connect_logs_a_traceback_only_for_unexpected_errors(error: Excep
     pool.close()
 
 
-def test_connect_timeout_names_the_phase_that_was_waiting() -> None:
+def test_connect_timeout_names_the_phase_that_was_waiting():
     done = threading.Event()
 
     def connect(phase: Any) -> SshConnection:
@@ -143,7 +142,7 @@ def test_connect_timeout_names_the_phase_that_was_waiting() -> None:
     pool.close()
 
 
-def test_exhausted_pool_reports_the_host_as_busy_instead_of_unresponsive() -> None:
+def test_exhausted_pool_reports_the_host_as_busy_instead_of_unresponsive():
     pool = ConnectionPool("m1", lambda phase: make_connection(), max_connections=1)
     for _ in range(SshConnection.capacity):
         pool.acquire(time.monotonic() + WAIT_TIMEOUT)
@@ -155,7 +154,7 @@ def test_exhausted_pool_reports_the_host_as_busy_instead_of_unresponsive() -> No
     pool.close()
 
 
-def test_pool_recovers_after_a_thread_could_not_be_started(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pool_recovers_after_a_thread_could_not_be_started(monkeypatch):
     def fail_to_start(_: object) -> None:
         raise RuntimeError("can't start new thread")
 
@@ -168,7 +167,7 @@ def test_pool_recovers_after_a_thread_could_not_be_started(monkeypatch: pytest.M
     pool.close()
 
 
-def test_bulk_transfer_gets_its_own_connection_when_possible() -> None:
+def test_bulk_transfer_gets_its_own_connection_when_possible():
     """On a slow link it would delay other commands, and their hosts and members would appear to be down."""
     is_host_down, deadline = False, time.monotonic() + WAIT_TIMEOUT
 
@@ -189,14 +188,14 @@ def test_bulk_transfer_gets_its_own_connection_when_possible() -> None:
     pool.close()
 
 
-def test_eof_error_is_reported_as_closed_by_the_remote_side() -> None:
+def test_eof_error_is_reported_as_closed_by_the_remote_side():
     assert (
         convert_connection_error(EOFError(), "m1").message
         == "The SSH connection to m1 broke: the other side closed it."
     )
 
 
-def test_closed_stream_and_runner_report_that_etcdtui_closed_them() -> None:
+def test_closed_stream_and_runner_report_that_etcdtui_closed_them():
     local = LocalRunner("m1")
     echo = Ping(local)
     assert echo.ping(WAIT_TIMEOUT) > 0
@@ -217,9 +216,7 @@ def test_closed_stream_and_runner_report_that_etcdtui_closed_them() -> None:
         ([OSError(errno.EAFNOSUPPORT, "Address family not supported by protocol")], "not supported"),
     ],
 )
-def test_error_of_the_routable_address_is_reported_when_all_addresses_fail(
-    monkeypatch: pytest.MonkeyPatch, errors: list[OSError], expected: str
-) -> None:
+def test_error_of_the_routable_address_is_reported_when_all_addresses_fail(monkeypatch, errors, expected):
     """The host also has an IPv6 address, to which this machine has no route."""
     remaining = list(errors)
 
@@ -235,7 +232,7 @@ def test_error_of_the_routable_address_is_reported_when_all_addresses_fail(
     assert not remaining
 
 
-def test_agent_key_gets_a_longer_timeout_for_touching_a_security_key() -> None:
+def test_agent_key_gets_a_longer_timeout_for_touching_a_security_key():
     """An agent prompts for the hosts one at a time."""
     timeouts: list[float] = []
 

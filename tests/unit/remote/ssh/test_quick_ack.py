@@ -12,7 +12,7 @@ from tests.support.waiting import WAIT_TIMEOUT
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has TCP_QUICKACK")
-def test_reading_returns_the_data_and_turns_delayed_acknowledgements_off() -> None:
+def test_reading_returns_the_data_and_turns_delayed_acknowledgements_off():
     with socket.create_server(("127.0.0.1", 0)) as listener, QuickAckSocket() as client:
         client.settimeout(WAIT_TIMEOUT)
         client.connect(listener.getsockname())

@@ -40,11 +40,7 @@ def test_ssh_config_supplies_settings_that_are_not_configured():
     assert target.identities == (f"{home}/.ssh/id_a", "/keys/10.0.0.1-anna-2222")
     assert target.identities_only
     assert target.host_key_alias == "alias1"
-    assert target.known_hosts == (
-        f"{home}/.ssh/known_hosts",
-        "/with space/known",
-        "/etc/ssh/ssh_known_hosts",
-    )
+    assert target.known_hosts == (f"{home}/.ssh/known_hosts", "/with space/known", "/etc/ssh/ssh_known_hosts")
     assert (target.agent, target.jumps, target.proxy_command) == ("", (), "")
 
 

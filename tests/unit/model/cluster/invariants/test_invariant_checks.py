@@ -84,7 +84,7 @@ def get_state(view: ClusterView, invariant: Invariant) -> InvariantState:
     )
 
 
-def test_every_invariant_holds_in_a_healthy_cluster() -> None:
+def test_every_invariant_holds_in_a_healthy_cluster():
     health = assess_cluster_health(make_healthy_view())
     assert [(check.invariant, check.state) for check in health.invariants] == [
         (invariant, InvariantState.HOLDS) for invariant in Invariant
@@ -92,7 +92,7 @@ def test_every_invariant_holds_in_a_healthy_cluster() -> None:
 
 
 @pytest.mark.parametrize("name", VIOLATIONS)
-def test_violation_degrades_the_verdict_leads_the_findings_and_blocks_maintenance(name: str) -> None:
+def test_violation_degrades_the_verdict_leads_the_findings_and_blocks_maintenance(name):
     view, number, code, cause = VIOLATIONS[name]
     health = assess_cluster_health(view)
     (violation,) = health.violations
@@ -113,20 +113,20 @@ def test_violation_degrades_the_verdict_leads_the_findings_and_blocks_maintenanc
         (STALLED_VIEW, "nothing commits"),
     ],
 )
-def test_status_says_first_that_no_write_is_accepted(view: ClusterView, reason: str) -> None:
+def test_status_says_first_that_no_write_is_accepted(view, reason):
     health = assess_cluster_health(view)
     assert next(format_status(view, health, ())) == f"prod: NO WRITES, {reason}, 3/3 voting"
 
 
 class TestAlarms:
-    def test_alarm_of_a_removed_member_leads_to_disarming_and_not_to_a_replacement(self) -> None:
+    def test_alarm_of_a_removed_member_leads_to_disarming_and_not_to_a_replacement(self):
         report = diagnose_member(make_view_with_alarm(REMOVED_MEMBER_ALARM), 0xA2, EMPTY_PROBE)
         assert (report.advice, report.command) == (RecommendedAction.REPAIR, "etcdctl alarm disarm")
 
     @pytest.mark.parametrize(
         "error", ["memberID:163 alarm:CORRUPT ", "memberID:0 alarm:CORRUPT ", "alarm:CORRUPT"]
     )
-    def test_disarming_is_not_advised_if_the_alarm_may_concern_a_listed_member(self, error: str) -> None:
+    def test_disarming_is_not_advised_if_the_alarm_may_concern_a_listed_member(self, error):
         view = make_view_with_alarm(error)
         finding = collect_findings(view, assess_cluster_health(view))[0]
         assert finding.cause is Cause.DIVERGED and "disarm" not in finding.next_step
@@ -143,25 +143,23 @@ class TestCommits:
             ([(9.0, 1, 0), (0.0, 0, 1)], InvariantState.VIOLATED),  # the client is between two attempts
         ],
     )
-    def test_idle_cluster_is_stalled_only_if_a_write_keeps_waiting_or_fails(
-        self, scrapes: list[tuple[float, int, int]], state: InvariantState
-    ) -> None:
+    def test_idle_cluster_is_stalled_only_if_a_write_keeps_waiting_or_fails(self, scrapes, state):
         view = make_view_with_scrapes(*scrapes)
         assert get_state(view, Invariant.WRITES_COMMIT) is state
         assert are_invariants_checked(view) is (state is not InvariantState.PENDING)
 
-    def test_writes_that_wait_on_a_lagging_member_are_no_stall_of_the_cluster(self) -> None:
+    def test_writes_that_wait_on_a_lagging_member_are_no_stall_of_the_cluster(self):
         ahead = make_member_status(1, raft_index=1200, raft_applied=1200)
         leader = replace(STALLED_VIEW.endpoints[0], status=Reading(ahead, NOW))
         view = make_view_with_endpoints(leader, *STALLED_VIEW.endpoints[1:])
         assert get_state(view, Invariant.WRITES_COMMIT) is not InvariantState.VIOLATED
 
-    def test_next_commit_ends_the_wait(self) -> None:
+    def test_next_commit_ends_the_wait(self):
         progress = STALLED_VIEW.endpoints[1].progress
         progress = progress.with_status(make_member_status(2), make_member_status(2, raft_index=1001), NOW)
         assert progress.commit_wait is None and progress.has_committed
 
-    def test_commits_count_as_not_checked_in_an_idle_cluster_without_counters(self) -> None:
+    def test_commits_count_as_not_checked_in_an_idle_cluster_without_counters(self):
         endpoints = [make_idle_endpoint(number) for number in (1, 2, 3)]
         view = make_view_with_endpoints(
             *(
@@ -176,7 +174,7 @@ class TestCommits:
 
 
 class TestDifferentData:
-    def test_only_the_minority_gets_the_state_and_it_still_counts_toward_quorum(self) -> None:
+    def test_only_the_minority_gets_the_state_and_it_still_counts_toward_quorum(self):
         health = assess_cluster_health(make_view_with_revisions(900, 880, 900))
         assert [row.state for row in health.members] == [
             MemberState.HEALTHY,
@@ -185,7 +183,7 @@ class TestDifferentData:
         ]
         assert health.quorum.healthy == 3
 
-    def test_no_replacement_is_advised_without_a_majority(self) -> None:
+    def test_no_replacement_is_advised_without_a_majority(self):
         view = make_view_with_revisions(900, 890, 880)
         assert {diagnose_member(view, 0xA0 + n, EMPTY_PROBE).advice for n in (1, 2, 3)} == {
             RecommendedAction.LEAVE
@@ -194,17 +192,17 @@ class TestDifferentData:
     @pytest.mark.parametrize(
         "view", [make_view_with_revisions(900, 900, 880), make_view_with_alarm("memberID:163 alarm:CORRUPT ")]
     )
-    def test_member_with_different_data_cannot_take_a_backup(self, view: ClusterView) -> None:
+    def test_member_with_different_data_cannot_take_a_backup(self, view):
         first, _, third = (host_selection.assess_host(view, host, Layout(), 1) for host in view.hosts)
         assert isinstance(first, host_selection.BackupCandidate)
         assert isinstance(third, host_selection.UnsuitableHost)
         assert third.obstacle is host_selection.HostObstacle.DIFFERENT_DATA
 
-    def test_only_member_that_has_some_writes_is_not_to_be_replaced(self) -> None:
+    def test_only_member_that_has_some_writes_is_not_to_be_replaced(self):
         report = diagnose_member(make_view_with_revisions(900, 880, 880), 0xA1, EMPTY_PROBE)
         assert (report.cause, report.advice) == (Cause.DIVERGED, RecommendedAction.LEAVE)
 
-    def test_alarm_that_names_a_member_of_the_majority_does_not_condemn_it(self) -> None:
+    def test_alarm_that_names_a_member_of_the_majority_does_not_condemn_it(self):
         endpoints = []
         for endpoint in make_view_with_revisions(880, 900, 900).endpoints:
             status = replace(endpoint.status.value, errors=("memberID:163 alarm:CORRUPT ",))
@@ -218,7 +216,7 @@ class TestDifferentData:
             host_selection.assess_host(view, view.hosts[2], Layout(), 1), host_selection.BackupCandidate
         )
 
-    def test_backup_without_a_majority_carries_a_warning(self) -> None:
+    def test_backup_without_a_majority_carries_a_warning(self):
         assert host_selection.list_data_warnings(make_view_with_revisions(900, 890, 880)) == [
             "The members hold different data, and no majority agrees."
         ]
@@ -234,28 +232,24 @@ class TestPeerPorts:
             ([(1, 2), (2, 1)], {1, 2}),
         ],
     )
-    def test_blame_falls_on_the_member_that_all_blocked_links_share(
-        self, links: list[tuple[int, int]], numbers: set[int]
-    ) -> None:
+    def test_blame_falls_on_the_member_that_all_blocked_links_share(self, links, numbers):
         (violation,) = assess_cluster_health(
             make_healthy_view(network=make_blocked_network(*links))
         ).violations
         assert violation.member_ids == {0xA0 + number for number in numbers}
 
     @pytest.mark.parametrize("blocked_before_at", [None, NOW - 90], ids=["one attempt", "before a restart"])
-    def test_blocked_port_needs_two_attempts_while_its_etcd_runs(
-        self, blocked_before_at: float | None
-    ) -> None:
+    def test_blocked_port_needs_two_attempts_while_its_etcd_runs(self, blocked_before_at):
         view = make_healthy_view(network=make_blocked_network((1, 3), blocked_before_at=blocked_before_at))
         assert get_state(view, Invariant.PEERS_REACHABLE) is InvariantState.PENDING
 
-    def test_port_of_a_member_that_is_down_is_not_reported_as_closed(self) -> None:
+    def test_port_of_a_member_that_is_down_is_not_reported_as_closed(self):
         view = replace(
             CLOSED_PORT_VIEW, endpoints=(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
         )
         assert not assess_cluster_health(view).violations
 
-    def test_healthy_finding_names_the_check_that_could_not_be_made(self) -> None:
+    def test_healthy_finding_names_the_check_that_could_not_be_made(self):
         checks = tuple(
             replace(check, state=PortState.NOT_CHECKED) if check.source_id == 0xA2 else check
             for check in make_open_network().peer_ports
@@ -265,7 +259,7 @@ class TestPeerPorts:
         assert "The peer ports were not checked from masternode2." in findings[FindingCode.HEALTHY].evidence
         assert describe_missing_checks(assess_cluster_health(view)) == "1 check not made"
 
-    def test_member_that_is_cut_off_although_all_ports_are_open_is_not_told_to_open_them(self) -> None:
+    def test_member_that_is_cut_off_although_all_ports_are_open_is_not_told_to_open_them(self):
         checks = tuple(replace(check, started_at=NOW - 1) for check in make_open_network().peer_ports)
         endpoints = (make_endpoint(1), make_endpoint(2), make_leaderless_endpoint(3))
         report = diagnose_member(
@@ -275,7 +269,7 @@ class TestPeerPorts:
 
 
 class TestSecondCluster:
-    def test_waiting_for_the_operator_is_not_advised_while_the_other_hosts_run_a_cluster(self) -> None:
+    def test_waiting_for_the_operator_is_not_advised_while_the_other_hosts_run_a_cluster(self):
         view = make_lone_member_view(cluster_id=0xC2)
         codes = [finding.code for finding in collect_findings(view, assess_cluster_health(view))]
         assert FindingCode.MEMBERS_MISSING not in codes
@@ -285,20 +279,20 @@ class TestSecondCluster:
         [make_lone_member_view(leader_id=0xA1), make_lone_member_view(has_quorum=False, leader_id=0)],
         ids=["joining", "left behind without quorum"],
     )
-    def test_unlisted_member_of_the_same_cluster_is_no_second_cluster(self, view: ClusterView) -> None:
+    def test_unlisted_member_of_the_same_cluster_is_no_second_cluster(self, view):
         assert get_state(view, Invariant.ONE_CLUSTER) is InvariantState.HOLDS
 
-    def test_unlisted_address_that_could_not_be_queried_counts_as_not_checked(self) -> None:
+    def test_unlisted_address_that_could_not_be_queried_counts_as_not_checked(self):
         view = make_lone_member_view()
         failed = replace(view.network.unlisted[0], status=None, members=None, query_failed=True)
         view = replace(view, network=replace(view.network, unlisted=(failed,)))
         assert get_state(view, Invariant.ONE_CLUSTER) is InvariantState.NOT_CHECKED
 
-    def test_verdict_waits_until_the_unlisted_addresses_were_queried(self) -> None:
+    def test_verdict_waits_until_the_unlisted_addresses_were_queried(self):
         view = make_lone_member_view()
         assert not are_invariants_checked(replace(view, network=replace(view.network, unlisted=())))
 
-    def test_only_another_cluster_that_lists_more_of_the_same_addresses_is_the_larger_one(self) -> None:
+    def test_only_another_cluster_that_lists_more_of_the_same_addresses_is_the_larger_one(self):
         lone = MemberList(0xC2, (make_member(3),))
         three = tuple(make_member(number) for number in (1, 2, 3))
         assert MemberList(0xC1, three).is_larger_cluster_than(lone)
