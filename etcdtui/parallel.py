@@ -7,15 +7,13 @@ A call that misses its deadline is abandoned, not stopped.
 from __future__ import annotations
 
 import logging
-import threading
-import time
 from collections.abc import Callable, Hashable, Iterable
-from concurrent.futures import Future
 from dataclasses import dataclass
 from functools import partial
 from typing import Generic, TypeAlias, TypeVar
 
 from etcdtui.errors import EtcdTuiError, InternalError, TimedOut
+from etcdtui.runtime import THREADED_RUNTIME, Runtime
 
 log = logging.getLogger(__name__)
 
@@ -61,39 +59,47 @@ class BackgroundCall(Generic[T]):
         function: Callable[[], T],
         timeout: float | None = None,
         on_finished: Callable[[Finished[T]], None] | None = None,
+        runtime: Runtime = THREADED_RUNTIME,
     ) -> None:
-        self._deadline = None if timeout is None else time.monotonic() + timeout
-        self._future: Future[Finished[T]] = Future()
+        self._runtime = runtime
+        self._deadline = None if timeout is None else runtime.monotonic() + timeout
+        self._outcome: Outcome[T] = Timeout()
+        self._finished = runtime.make_flag()
 
         def run() -> None:
             outcome = _call_and_catch(activity, function)
             if on_finished is not None:
                 _call_and_catch(activity, partial(on_finished, outcome))
-            self._future.set_result(outcome)
+            self._outcome = outcome
+            self._finished.set()
 
-        threading.Thread(target=run, name=activity, daemon=True).start()
+        runtime.start_thread(activity, run)
 
     @property
     def is_running(self) -> bool:
-        return not self._future.done()
+        return not self._finished.is_set()
 
     def wait(self) -> Outcome[T]:
         """Block until the call has finished or its deadline has passed, and return its outcome."""
-        seconds_left = None if self._deadline is None else max(0.0, self._deadline - time.monotonic())
-        try:
-            return self._future.result(seconds_left)
-        except TimeoutError:
-            return Timeout()
+        if self._deadline is None:
+            self._finished.wait()
+        else:
+            self._finished.wait(max(0.0, self._deadline - self._runtime.monotonic()))
+        return self._outcome
 
 
 def call_for_each(
-    activity: str, function: Callable[[K], T], keys: Iterable[K], timeout: float | None = None
+    activity: str,
+    function: Callable[[K], T],
+    keys: Iterable[K],
+    timeout: float | None = None,
+    runtime: Runtime = THREADED_RUNTIME,
 ) -> dict[K, Outcome[T]]:
     """Call ``function`` with every key in parallel, and return the outcomes in the order of the keys.
 
     This blocks for at most ``timeout`` seconds in total.
     """
-    calls = {key: BackgroundCall(activity, partial(function, key), timeout) for key in keys}
+    calls = {key: BackgroundCall(activity, partial(function, key), timeout, runtime=runtime) for key in keys}
     return {key: call.wait() for key, call in calls.items()}
 
 

@@ -26,6 +26,7 @@ from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.monitoring.watchers.prometheus_watcher import PrometheusWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.paths import Layout
+from etcdtui.runtime import THREADED_RUNTIME
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.factory import open_backup_locations
 
@@ -51,6 +52,8 @@ class Cluster:
 
     ``explain_lock`` adds what is known about the run that holds a host's lock. It may read files.
     """
+
+    runtime = THREADED_RUNTIME
 
     def __init__(
         self,

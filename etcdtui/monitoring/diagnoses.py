@@ -18,6 +18,7 @@ from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import are_hosts_inspected
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.parallel import BackgroundCall, Failure, Value, call_for_each
+from etcdtui.runtime import Runtime
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.probe import MemberProbeResult
@@ -33,6 +34,9 @@ FRESH_DELAY_SECONDS = 2.5
 
 
 class ProbeProvider(Protocol):
+    @property
+    def runtime(self) -> Runtime: ...
+
     def view(self) -> ClusterView: ...
     def probe_member(
         self, member_id: int, on_progress: Callable[[MemberProbeResult], None], /
@@ -55,7 +59,9 @@ def diagnose_members(
 
     member_ids = {*_find_unhealthy_members(cluster.view()), *extra_ids}
     probes: dict[int, MemberProbeResult] = {}
-    for member_id, outcome in call_for_each("probing a member", run_probe, member_ids, timeout).items():
+    for member_id, outcome in call_for_each(
+        "probing a member", run_probe, member_ids, timeout, cluster.runtime
+    ).items():
         if isinstance(outcome, Value):
             probes[member_id] = outcome.value
         elif isinstance(outcome, Failure):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
@@ -240,9 +239,7 @@ class Interruptions:
                 )
         self._journal.abandon(interruption.id, reason.strip(), self._cluster.now())
         run = self._journal.read_run(interruption.id)
-        threading.Thread(
-            target=release_leftover_locks, args=(run, self._cluster), name="unlock", daemon=True
-        ).start()
+        self._cluster.runtime.start_thread("unlock", lambda: release_leftover_locks(run, self._cluster))
 
     def _describe_run(self, run: RunRecord, *, query_hosts: bool = True) -> Interruption:
         """Describe when and where a run was interrupted. With ``query_hosts``, add its current state."""

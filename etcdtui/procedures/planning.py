@@ -28,7 +28,7 @@ class PlanContext:
 
     def make_run_id(self, kind: str) -> str:
         """Return a unique ID for a procedure of this kind."""
-        return make_run_id(kind, self.now)
+        return make_run_id(kind, self.now, self.cluster.runtime)
 
     def list_runs(self) -> Sequence[RunRecord]:
         """List the earlier runs on this cluster, newest first. Raises JournalError."""

@@ -5,7 +5,6 @@ The modules that do this are imported on demand, so that the dashboard starts qu
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -20,6 +19,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.engine.events import Event, StepChanged
     from etcdtui.procedures.engine.handle import RunHandle
     from etcdtui.procedures.engine.procedure import Procedure
+    from etcdtui.procedures.engine.session import Intervals
     from etcdtui.procedures.interruptions import Interruption, Interruptions, UnclearRun
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest
@@ -33,8 +33,9 @@ FIRST_POLL_TIMEOUT = 10.0  # seconds after startup during which a plan waits for
 class Operations(RestoreOperations):
     """The operations on one cluster. ``state_directory`` holds the journal and exported incident reports."""
 
-    def __init__(self, cluster: Cluster, state_directory: Path) -> None:
+    def __init__(self, cluster: Cluster, state_directory: Path, intervals: Intervals | None = None) -> None:
         self._cluster = cluster
+        self._intervals = intervals
         self._state = state_directory
         self._handles: list[RunHandle] = []
 
@@ -88,7 +89,8 @@ class Operations(RestoreOperations):
         from etcdtui.procedures.engine.engine import Engine
         from etcdtui.procedures.engine.handle import RunHandle
 
-        handle = RunHandle(Engine(procedure, self._cluster, self._journal, emit), self._cluster)
+        engine = Engine(procedure, self._cluster, self._journal, emit, intervals=self._intervals)
+        handle = RunHandle(engine, self._cluster)
         self._handles.append(handle)
         return handle
 
@@ -149,6 +151,6 @@ class Operations(RestoreOperations):
         """Stop following all procedures. Commands on hosts keep running, and the next start reports them."""
         for handle in self._handles:
             handle.leave()
-        deadline = time.monotonic() + CLOSE_TIMEOUT
+        deadline = self._cluster.runtime.monotonic() + CLOSE_TIMEOUT
         for handle in self._handles:
-            handle.wait(max(0.0, deadline - time.monotonic()))
+            handle.wait(max(0.0, deadline - self._cluster.runtime.monotonic()))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import re
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -93,6 +93,7 @@ def download_from_host(
     progress: TransferCallback | None = None,
     cancelled: CancelEvent | None = None,
     retry_timeout: float = RETRY_TIMEOUT,
+    clock: Callable[[], float] = time.monotonic,
 ) -> tuple[FetchedHostFile, ...]:
     """Download a set of files into ``directory`` (mode 0700, files 0600), either all of them or none.
 
@@ -107,7 +108,11 @@ def download_from_host(
     require_free_space(directory, sum(_count_missing_bytes(source, directory) for source in sources))
     downloads = [
         Download(
-            _HostFileSource(runner, sudo, source, retry_timeout), directory / source.name, progress, cancelled
+            _HostFileSource(runner, sudo, source, retry_timeout, clock),
+            directory / source.name,
+            progress,
+            cancelled,
+            clock,
         )
         for source in sources
     ]
@@ -141,9 +146,15 @@ class _HostFileSource:
     resume_alignment = BLOCK_BYTES  # dd skips whole blocks
 
     def __init__(
-        self, runner: Runner, sudo: Sequence[str], source: HostFileSpec, retry_timeout: float
+        self,
+        runner: Runner,
+        sudo: Sequence[str],
+        source: HostFileSpec,
+        retry_timeout: float,
+        clock: Callable[[], float],
     ) -> None:
         self._runner, self._sudo, self._path, self._retry_timeout = runner, sudo, source.path, retry_timeout
+        self._clock = clock
         self.location = runner.host
         self.name = source.name
         self.size = source.size
@@ -164,7 +175,7 @@ class _HostFileSource:
         stream = self._runner.stream(
             (*self._sudo, "sh", "-c", _SEND_SCRIPT, *args), timeout=_COMMAND_TIMEOUT, bulk=True
         )
-        offset, last_received_at = start, time.monotonic()
+        offset, last_received_at = start, self._clock()
         with contextlib.closing(stream):
             yield offset, b""
             while True:
@@ -174,7 +185,7 @@ class _HostFileSource:
                     # Short waits, to notice a cancellation; only a long silence counts as a timeout.
                     is_computing_digest = digest_mode == "sum" and offset == self.size
                     limit = _DIGEST_TIMEOUT if is_computing_digest else _STALL_TIMEOUT
-                    if time.monotonic() - last_received_at >= limit:
+                    if self._clock() - last_received_at >= limit:
                         raise TimedOut(f"{self.location} sent nothing for {limit:g} s.", exc.hint) from exc
                     yield offset, b""
                     continue
@@ -184,7 +195,7 @@ class _HostFileSource:
                     self._check_unchanged()
                 yield offset, block
                 offset += len(block)
-                last_received_at = time.monotonic()
+                last_received_at = self._clock()
             stderr = stream.stderr()
         self._check_unchanged()
         if offset < self.size and _find_error_line(stderr):

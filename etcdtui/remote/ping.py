@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
+from collections.abc import Callable
 
 from etcdtui.errors import TimedOut, Unreachable
 from etcdtui.remote.runner import Runner, Stream
@@ -21,8 +22,10 @@ class Ping:
     ``prefix`` is put before the command, and selects where it runs.
     """
 
-    def __init__(self, runner: Runner, prefix: tuple[str, ...] = ()) -> None:
-        self._runner = runner
+    def __init__(
+        self, runner: Runner, prefix: tuple[str, ...] = (), clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._runner, self._clock = runner, clock
         self._command = (*prefix, "cat")
         self._lock = threading.Lock()
         self._stream: Stream | None = None
@@ -40,7 +43,7 @@ class Ping:
                 return self._measure(max(timeout, RESTART_TIMEOUT))
 
     def _measure(self, timeout: float) -> float:
-        deadline = time.monotonic() + timeout
+        deadline = self._clock() + timeout
         if self._stream is None:
             self._stream = self._runner.stream(self._command, timeout=timeout)
             # Discard the first round trip, which includes the time for cat to start.
@@ -64,11 +67,11 @@ class Ping:
         self._sequence += 1
         line = b"%d\n" % self._sequence
         echo = b""
-        started = time.monotonic()
+        started = self._clock()
         try:
             self._send_line(stream, line, max(0.0, deadline - started))
             while len(echo) < len(line):
-                block = stream.receive(max(0.0, deadline - time.monotonic()))
+                block = stream.receive(max(0.0, deadline - self._clock()))
                 if not block:
                     raise self._make_exit_error(stream)
                 echo += block
@@ -87,7 +90,7 @@ class Ping:
                 f"{self._runner.host} echoed something other than what was sent.",
                 "The login shell of this account may be printing something. Check its .bashrc and .profile.",
             )
-        return time.monotonic() - started
+        return self._clock() - started
 
     def _send_line(self, stream: Stream, line: bytes, timeout: float) -> None:
         try:

@@ -67,6 +67,7 @@ class Download:
     target: Path
     progress: TransferCallback | None
     cancelled: CancelEvent | None
+    clock: Callable[[], float] = time.monotonic
     _partial_file: PartialFile | None = None
 
     def run(self, stack: ExitStack) -> ManifestFile:
@@ -168,9 +169,9 @@ class Download:
             except EtcdTuiError as error:
                 if not failures or self._downloaded_bytes > furthest_bytes:
                     failures = 0
-                    stalled_since = time.monotonic()
+                    stalled_since = self.clock()
                     furthest_bytes = max(furthest_bytes, self._downloaded_bytes)
-                delay = self.source.choose_retry_delay(error, failures, time.monotonic() - stalled_since)
+                delay = self.source.choose_retry_delay(error, failures, self.clock() - stalled_since)
                 failures += 1
                 meter.update(
                     self._downloaded_bytes, f"{sanitize(error.message, 160)} Trying again in {delay:g} s."

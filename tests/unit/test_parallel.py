@@ -19,6 +19,7 @@ from etcdtui.procedures.engine import locks
 from etcdtui.procedures.restore import survey, survey_data
 from etcdtui.remote.ssh import connection
 from etcdtui.remote.ssh.config import SshTarget
+from etcdtui.runtime import THREADED_RUNTIME
 from tests.support.clusters.views import make_healthy_view
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -34,7 +35,13 @@ def release():
 def make_defective_cluster():
     """Return a healthy cluster on which every request to a host raises KeyError."""
     defect = Mock(side_effect=KeyError("defect"))
-    return SimpleNamespace(view=make_healthy_view, runner=defect, get_layout=defect, probe_member=defect)
+    return SimpleNamespace(
+        runtime=THREADED_RUNTIME,
+        view=make_healthy_view,
+        runner=defect,
+        get_layout=defect,
+        probe_member=defect,
+    )
 
 
 def test_calls_run_at_the_same_time_and_return_in_key_order():

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from etcdtui.lab.members import LabMember
-from etcdtui.lab.metadata import Document, build_condition, format_now
+from etcdtui.lab.metadata import Document, build_condition, format_now, format_timestamp
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.rollout import RolloutStatus
 
@@ -21,10 +21,13 @@ class ConditionReport:
     message: str
 
 
-def merge_reports(conditions: Sequence[Document], reports: Iterable[ConditionReport]) -> list[Document]:
+def merge_reports(
+    conditions: Sequence[Document], reports: Iterable[ConditionReport], now: float | None = None
+) -> list[Document]:
     """Return the conditions updated with these reports, sorted by type.
 
-    A condition's transition time changes only when its status does.
+    A condition's transition time changes only when its status does. It then becomes ``now`` (epoch seconds),
+    or the present time.
     """
     by_type = {existing["type"]: existing for existing in conditions}
     for report in reports:
@@ -32,7 +35,7 @@ def merge_reports(conditions: Sequence[Document], reports: Iterable[ConditionRep
         if previous and previous["status"] == str(report.status):
             since = previous["lastTransitionTime"]
         else:
-            since = format_now()
+            since = format_now() if now is None else format_timestamp(now)
         by_type[report.type] = build_condition(
             report.type, report.status, report.reason, report.message, since
         )

@@ -52,6 +52,7 @@ class EtcdOperator:
         release: LabRelease,
         pace: LabDelays,
         clock: Clock = time.monotonic,
+        wall_clock: Clock = time.time,
     ) -> None:
         self._objects = objects
         self._etcd = etcd
@@ -60,7 +61,10 @@ class EtcdOperator:
         self._release = release
         self._pace = pace
         self._clock = clock
-        self._election = LeaderElection(objects, pace, clock, uses_lease="lease" in release.features)
+        self._wall_clock = wall_clock
+        self._election = LeaderElection(
+            objects, pace, clock, wall_clock, uses_lease="lease" in release.features
+        )
         self._rollout = SimulatedRollout(pods, pace, clock)
         self._signer = CertificateSigner(certificate_secrets, pace, clock)
         self._scaling = MemberScaler(etcd, clock)
@@ -168,16 +172,21 @@ class EtcdOperator:
         self, status: RolloutStatus, reports: Sequence[ConditionReport], resource: Document | None = None
     ) -> None:
         before = resource["status"] if resource else {}
-        after = build_operator_status(status, before.get("conditions", []), reports)
+        after = build_operator_status(status, before.get("conditions", []), reports, self._wall_clock())
         if after != before:
             self._objects.update(ETCDS, "cluster", lambda document: {**document, "status": after})
 
 
 def build_operator_status(
-    status: RolloutStatus, existing_conditions: Sequence[Document], reports: Sequence[ConditionReport] = ()
+    status: RolloutStatus,
+    existing_conditions: Sequence[Document],
+    reports: Sequence[ConditionReport] = (),
+    now: float | None = None,
 ) -> Document:
     """Build the whole status of an operator's resource."""
-    merged = conditions.merge_reports(existing_conditions, [*reports, *conditions.report_rollout(status)])
+    merged = conditions.merge_reports(
+        existing_conditions, [*reports, *conditions.report_rollout(status)], now
+    )
     return {**status.to_fields(), "conditions": merged}
 
 

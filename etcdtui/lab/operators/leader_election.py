@@ -17,11 +17,18 @@ class LeaderElection:
     """Decides whether the operator is active. Before 4.10 its lock was not a Lease (``uses_lease`` False)."""
 
     def __init__(
-        self, objects: ObjectStore, pace: LabDelays, clock: Clock, *, uses_lease: bool = True
+        self,
+        objects: ObjectStore,
+        pace: LabDelays,
+        clock: Clock,
+        wall_clock: Clock,
+        *,
+        uses_lease: bool = True,
     ) -> None:
         self._objects = objects
         self._pace = pace
         self._clock = clock
+        self._wall_clock = wall_clock
         self._uses_lease = uses_lease
         self._outage_started: float | None = None
         self._lease_lost = False
@@ -59,9 +66,10 @@ class LeaderElection:
         return True
 
     def _build_lease_spec(self) -> dict[str, object]:
+        renewed_at = datetime.datetime.fromtimestamp(self._wall_clock(), datetime.UTC)
         return {
             "holderIdentity": f"etcd-operator-{self._transitions}",
             "leaseDurationSeconds": 137,
             "leaseTransitions": self._transitions,
-            "renewTime": datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ"),
+            "renewTime": renewed_at.strftime("%Y-%m-%dT%H:%M:%S.%fZ"),
         }

@@ -5,8 +5,6 @@ them.
 from __future__ import annotations
 
 import logging
-import threading
-import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Protocol
@@ -27,6 +25,7 @@ from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.ping import RESTART_TIMEOUT, Ping
 from etcdtui.remote.runner import CommandResult, Runner, Stream
+from etcdtui.runtime import THREADED_RUNTIME, Flag, Runtime
 
 SSH_HEAD_START_SECONDS = 0.8  # after this, the API is tried too
 SSH_RETRY_INTERVAL = 30.0  # seconds, while the API is in use
@@ -52,26 +51,32 @@ class HostTransport:
     """
 
     def __init__(
-        self, layout: Layout, get_pod_name: Callable[[], str], ssh: Runner | None, api: ApiHostRunner | None
+        self,
+        layout: Layout,
+        get_pod_name: Callable[[], str],
+        ssh: Runner | None,
+        api: ApiHostRunner | None,
+        runtime: Runtime = THREADED_RUNTIME,
     ) -> None:
         """Set up the transport. ``get_pod_name`` returns the name of the etcd pod on the host."""
         any_runner = ssh or api
         assert any_runner is not None
         self.host = any_runner.host
+        self._runtime = runtime
         self._active_method = AccessMethod.API if ssh is None else AccessMethod.SSH
         self._has_debug_pod = False
         self._etcd_pod_missing = False
         self._etcd_pod_recheck_at = 0.0  # monotonic
         self.layout, self._get_pod_name = layout, get_pod_name
         self._ssh, self._api = ssh, api
-        self._attempt_finished = threading.Event()
+        self._attempt_finished = runtime.make_flag()
         self._attempts: dict[AccessMethod, _ConnectAttempt] = {}
         self._pinger: Ping | None = None
         self._ssh_has_worked = False
         self._reconnect_requested = False
         self._needs_new_pinger = False
         # Set once it is known which access method commands should use.
-        self.method_selected = threading.Event()
+        self.method_selected = runtime.make_flag()
         if ssh is None or api is None:
             self.method_selected.set()
 
@@ -174,7 +179,7 @@ class HostTransport:
         if self._active_method is AccessMethod.SSH:
             self._pinger = self._pinger or self._make_pinger(AccessMethod.SSH)
             return self._pinger.ping(timeout)
-        if self._etcd_pod_missing and time.monotonic() > self._etcd_pod_recheck_at:
+        if self._etcd_pod_missing and self._runtime.monotonic() > self._etcd_pod_recheck_at:
             self._etcd_pod_missing = False
             self._needs_new_pinger = True
         if self._needs_new_pinger:
@@ -197,7 +202,7 @@ class HostTransport:
                 raise
         # The etcd pod is missing, perhaps because of a replacement, but the debug pod still works.
         self._etcd_pod_missing = True
-        self._etcd_pod_recheck_at = time.monotonic() + SSH_RETRY_INTERVAL
+        self._etcd_pod_recheck_at = self._runtime.monotonic() + SSH_RETRY_INTERVAL
         return self._set_pinger(self._make_pinger(AccessMethod.API)).ping(max(timeout, RESTART_TIMEOUT))
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
@@ -237,12 +242,12 @@ class HostTransport:
 
         If neither works, raise one of their errors.
         """
-        started_at = time.monotonic()
+        started_at = self._runtime.monotonic()
         ssh_attempt = self._get_or_start_attempt(AccessMethod.SSH)
         api_attempt: _ConnectAttempt | None = None
         while True:
             self._attempt_finished.clear()
-            elapsed = time.monotonic() - started_at
+            elapsed = self._runtime.monotonic() - started_at
             if ssh_attempt.succeeded:
                 return AccessMethod.SSH
             if api_attempt is None and (ssh_attempt.is_finished or elapsed >= SSH_HEAD_START_SECONDS):
@@ -288,13 +293,13 @@ class HostTransport:
         if (
             attempt is not None
             and attempt.is_finished
-            and time.monotonic() - attempt.finished_at > retry_interval
+            and self._runtime.monotonic() - attempt.finished_at > retry_interval
         ):
             attempt.pinger.close()
             attempt = None
         if attempt is None:
             attempt = self._attempts[method] = _ConnectAttempt(
-                self._make_pinger(method), self._attempt_finished
+                self._make_pinger(method), self._attempt_finished, self._runtime
             )
         return attempt
 
@@ -332,18 +337,19 @@ class HostTransport:
         runner = self._ssh if method is AccessMethod.SSH else self._api
         assert runner is not None
         in_etcd_pod = method is AccessMethod.API and not self._etcd_pod_missing
-        return Ping(runner, etcd_pod.build_exec_prefix(self._get_pod_name()) if in_etcd_pod else ())
+        prefix = etcd_pod.build_exec_prefix(self._get_pod_name()) if in_etcd_pod else ()
+        return Ping(runner, prefix, self._runtime.monotonic)
 
 
 class _ConnectAttempt:
     """One attempt to reach a host by one access method. It sets ``finished_event`` when it is done."""
 
-    def __init__(self, pinger: Ping, finished_event: threading.Event) -> None:
-        self.pinger, self._finished_event = pinger, finished_event
+    def __init__(self, pinger: Ping, finished_event: Flag, runtime: Runtime) -> None:
+        self.pinger, self._finished_event, self._runtime = pinger, finished_event, runtime
         self.error: EtcdTuiError | None = None
         self.is_finished = False
         self.finished_at = 0.0
-        threading.Thread(target=self._connect, name="way to a host", daemon=True).start()
+        runtime.start_thread("connecting to a host", self._connect)
 
     @property
     def succeeded(self) -> bool:
@@ -355,5 +361,5 @@ class _ConnectAttempt:
         except EtcdTuiError as exc:
             self.error = exc
         finally:
-            self.finished_at, self.is_finished = time.monotonic(), True
+            self.finished_at, self.is_finished = self._runtime.monotonic(), True
             self._finished_event.set()

@@ -99,6 +99,7 @@ def download_backup_files(context: StepContext, report: Reporter, decision: Back
         sudo=decision.layout.sudo,
         progress=report.report_progress,
         cancelled=report.cancelled,
+        clock=context.runtime.monotonic,
     )
     for file in downloaded_files:
         report.log(f"{file.path.name}  {format_size(file.size)}  sha256 {file.sha256}")

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import threading
-import time
 from collections import deque
 
 from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.runtime import Flag, Runtime
 
 
 class Mailbox:
     """Holds the user's answers, and the requests to cancel or to leave, which may come at any time."""
 
-    def __init__(self) -> None:
-        self._changed = threading.Condition()
+    def __init__(self, runtime: Runtime) -> None:
+        self._runtime = runtime
+        self._changed = runtime.make_condition()
         self._answers: deque[UserAnswer] = deque()
         self._cancel_requested = False
         self._leave_requested = False
@@ -64,12 +64,12 @@ class Mailbox:
                 self._changed.wait(timeout)
             return self._answers.popleft() if self._answers else None
 
-    def wait_for(self, done: threading.Event, timeout: float) -> None:
+    def wait_for(self, done: Flag, timeout: float) -> None:
         """Wait for ``done``, a request to leave, or ``timeout``. Whoever sets ``done`` must call ``wake``."""
-        deadline = time.monotonic() + timeout
+        deadline = self._runtime.monotonic() + timeout
         with self._changed:
             while not done.is_set() and not self._leave_requested:
-                remaining = deadline - time.monotonic()
+                remaining = deadline - self._runtime.monotonic()
                 if remaining <= 0:
                     return
                 self._changed.wait(remaining)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
@@ -66,7 +65,7 @@ class Checker:
         if step.already_done is None:
             return None
         self.refresh_view(step)
-        self._last_refresh = (step.key, Stopwatch())
+        self._last_refresh = (step.key, Stopwatch(self._session.runtime))
         result = self.run_check(step, step.already_done, "Checking if this is already done")
         self._record_result(step, "done", result)
         return result if result.allowed else None
@@ -100,7 +99,7 @@ class Checker:
 
         As long as a refusal is of the kind that clears by itself, all prechecks are repeated.
         """
-        session, waited = self._session, Stopwatch()
+        session, waited = self._session, Stopwatch(self._session.runtime)
         refusal = self._run_prechecks(step)
         while refusal and refusal.facts.get(TEMPORARY_REFUSAL_FACT):
             if waited.seconds >= session.intervals.rollout_timeout:
@@ -224,7 +223,7 @@ class _GoalWaiter:
         self._choices: tuple[UserChoice, ...] = ()
         self._state = StepState.VERIFYING
         self._last_reason = ""
-        self._wait_started = time.monotonic()
+        self._wait_started = self._session.runtime.monotonic()
 
     def wait(self) -> CheckResult:
         """Poll until the goal is reached, and record each result that differs from the previous one."""
@@ -247,7 +246,7 @@ class _GoalWaiter:
     def _start_waiting(self) -> None:
         """Restart the timeout, and show that the step is waiting for the user or for its goal."""
         step = self._step
-        self._wait_started = time.monotonic()
+        self._wait_started = self._session.runtime.monotonic()
         if self._is_manual:
             self._state, self._choices = StepState.WAITING, build_choices(step)
             message = f"{step.title}. etcdtui is waiting for you to do that."
@@ -258,12 +257,12 @@ class _GoalWaiter:
 
     def _prompt_if_overdue(self) -> None:
         """Once the goal's timeout has passed, ask the user what to do. Polling continues in the meantime."""
-        waited = time.monotonic() - self._wait_started
+        waited = self._session.runtime.monotonic() - self._wait_started
         if waited < self._goal.timeout:
             return
         step, session = self._step, self._session
         if self._is_manual:
-            self._wait_started = time.monotonic()
+            self._wait_started = self._session.runtime.monotonic()
             message = f"{step.title}. Still waiting: {self._last_reason}{self._describe_options()}"
             session.show_prompt(step, self._state, message, self._choices)
             return
@@ -300,8 +299,8 @@ class _GoalWaiter:
         Raises a StepOutcome if the user retries, skips or stops, and LeftRunning or CancelRequested.
         """
         session, step = self._session, self._step
-        deadline = time.monotonic() + session.intervals.goal_poll_interval
-        while (remaining := deadline - time.monotonic()) > 0:
+        deadline = session.runtime.monotonic() + session.intervals.goal_poll_interval
+        while (remaining := deadline - session.runtime.monotonic()) > 0:
             session.report_progress(step, self._describe_progress())
             answer = session.wait_for_answer(step, min(remaining, session.intervals.progress_interval))
             if session.mailbox.is_cancel_requested:

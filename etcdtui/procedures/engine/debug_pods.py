@@ -5,7 +5,6 @@ They run before the other steps of a procedure. The pods are deleted when the pr
 
 from __future__ import annotations
 
-import time
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
@@ -81,8 +80,8 @@ def make_debug_pod_step(host: str, node: str) -> Step:
 def _open_debug_pod(context: StepContext, report: Reporter, host: str) -> CheckResult:
     """Open access to the host, and wait briefly until its state has been read that way."""
     access_method = context.open_host(host)
-    deadline = time.monotonic() + HOST_FACTS_TIMEOUT
-    while not _has_complete_facts(context.view().hosts, host) and time.monotonic() < deadline:
+    deadline = context.runtime.monotonic() + HOST_FACTS_TIMEOUT
+    while not _has_complete_facts(context.view().hosts, host) and context.runtime.monotonic() < deadline:
         context.refresh_view(POLL_TIMEOUT)
     transport = "a debug pod" if access_method is AccessMethod.DEBUG_POD else "SSH"
     return CheckResult(

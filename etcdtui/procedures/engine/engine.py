@@ -79,7 +79,7 @@ class Engine:
         self._procedure, self._cluster, self._journal, self._emit = procedure, cluster, journal, emit
         self._jobs = jobs if jobs is not None else _load_default_jobs()
         self._intervals = intervals or Intervals()
-        self._mailbox = Mailbox()
+        self._mailbox = Mailbox(cluster.runtime)
 
     def answer(self, answer: UserAnswer) -> None:
         """Pass on the user's answer. An unexpected answer is dropped."""
@@ -108,7 +108,13 @@ class Engine:
             return self._report_finished(Finished(Ending.REFUSED, str(exc), code=code))
         try:
             session = RunSession(
-                writer, build_history(previous.entries), self._mailbox, self._emit, now, self._intervals
+                writer,
+                build_history(previous.entries),
+                self._mailbox,
+                self._emit,
+                now,
+                self._cluster.runtime,
+                self._intervals,
             )
             finished = _StepSequence(procedure, self._cluster, session, self._jobs, self._journal).run()
             with suppress(JournalError):
@@ -366,7 +372,7 @@ class _StepSequence:
 
     def _wait_for_confirmation(self, step: Step) -> float:
         """Wait for the user's confirmation, and return how many seconds that took."""
-        waited = Stopwatch()
+        waited = Stopwatch(self._session.runtime)
         try:
             gate = self._checker.resolve_gate(step)
         except EtcdTuiError as exc:  # the current state could not be read

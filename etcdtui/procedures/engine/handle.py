@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from contextlib import suppress
 
 from etcdtui.errors import EtcdTuiError
@@ -16,18 +15,21 @@ class RunHandle:
 
     def __init__(self, engine: Engine, cluster: ClusterAccess) -> None:
         self._engine, self._cluster = engine, cluster
-        self._thread = threading.Thread(target=self._run, name="procedure", daemon=True)
-        self._thread.start()
+        self._finished = cluster.runtime.make_flag()
+        cluster.runtime.start_thread("procedure", self._run)
 
     def _run(self) -> None:
-        self._engine.run()
-        # If this fails, the remaining debug pods exit by themselves, and the next start deletes them.
-        with suppress(EtcdTuiError):
-            self._cluster.delete_debug_pods()
+        try:
+            self._engine.run()
+            # If this fails, the remaining debug pods exit by themselves, and the next start deletes them.
+            with suppress(EtcdTuiError):
+                self._cluster.delete_debug_pods()
+        finally:
+            self._finished.set()
 
     @property
     def is_running(self) -> bool:
-        return self._thread.is_alive()
+        return not self._finished.is_set()
 
     def answer(self, answer: UserAnswer) -> None:
         self._engine.answer(answer)
@@ -41,4 +43,4 @@ class RunHandle:
 
     def wait(self, timeout: float) -> None:
         """Wait at most ``timeout`` seconds for the run to end and its debug pods to be deleted."""
-        self._thread.join(timeout)
+        self._finished.wait(timeout)

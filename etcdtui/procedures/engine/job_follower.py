@@ -5,7 +5,6 @@ from __future__ import annotations
 import codecs
 import hashlib
 import re
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -118,14 +117,14 @@ class _JobWatcher:
 
     def __init__(self, session: RunSession, step: Step, watch: JobWatch, context: StepContext) -> None:
         self._session, self._step, self._watch, self._context = session, step, watch, context
-        self._last_output, self._last_output_at = "", time.monotonic()
+        self._last_output, self._last_output_at = "", session.runtime.monotonic()
         self._next_poll_at = 0.0
         self._alarm_key: str | None = None
         self.status_message = ""
 
     def poll(self, output: str) -> None:
         """Update the status if a poll is due. ``output`` is the end of the job's output so far."""
-        now = time.monotonic()
+        now = self._session.runtime.monotonic()
         if output != self._last_output:
             self._last_output, self._last_output_at = output, now
         if now < self._next_poll_at:
@@ -191,7 +190,7 @@ class JobFollower:
         command did not start, and EtcdTuiError.
         """
         step, session = self._step, self._session
-        waited = Stopwatch()
+        waited = Stopwatch(session.runtime)
         baseline = self._measure_baseline() if self._progress_files else 0
         if waited.seconds > session.intervals.max_precheck_age:
             repeat_prechecks()

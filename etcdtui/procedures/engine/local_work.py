@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import threading
-
 from etcdtui.errors import Cancelled
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.local_files import TransferProgress
 from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.procedure import Step, Work
 from etcdtui.procedures.engine.session import CancelRequested, LeftRunning, RunSession
+from etcdtui.runtime import Flag
 
 CANCEL_GRACE_SECONDS = 5.0  # for cancelled work to close its files
 
@@ -23,13 +22,13 @@ class Worker:
 
     def __init__(self, session: RunSession, context: RunContext, step: Step) -> None:
         self._session, self._context, self._step = session, context, step
-        self._stop = threading.Event()
+        self._stop = session.runtime.make_flag()
         self._transfer_progress: TransferProgress | None = None
         self._last_line = ""
         self._checks_outdated = False
 
     @property
-    def cancelled(self) -> threading.Event:
+    def cancelled(self) -> Flag:
         return self._stop
 
     def report_progress(self, progress: TransferProgress) -> None:
@@ -60,7 +59,7 @@ class Worker:
         Raises the work's errors and ChecksOutdated. Raises LeftRunning or CancelRequested after stopping the
         work.
         """
-        finished = threading.Event()
+        finished = self._session.runtime.make_flag()
 
         def call() -> CheckResult:
             try:

@@ -8,8 +8,6 @@ the repair of the others.
 
 from __future__ import annotations
 
-import threading
-import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -73,9 +71,9 @@ class RunLocks:
         self._held_hosts: set[str] = set()
         self._reported_failures: dict[str, str] = {}
         self._is_displaced = False  # whether another run has locked a host
-        self._request_lock = threading.Lock()  # serialises requests to the hosts
-        self._run_finished = threading.Event()
-        self._refresh_thread: threading.Thread | None = None
+        self._request_lock = session.runtime.make_lock()  # serialises requests to the hosts
+        self._run_finished = session.runtime.make_flag()
+        self._is_refreshing = False
         if session.history.has_side_effects:  # a resumed run must show others that it is active
             self._start_refreshing()
 
@@ -112,9 +110,9 @@ class RunLocks:
 
     def _start_refreshing(self) -> None:
         """Refresh the locks from now until the end of the run."""
-        if self._refresh_thread is None and self._procedure.needs_locks:
-            self._refresh_thread = threading.Thread(target=self._refresh_lock_loop, name="lock", daemon=True)
-            self._refresh_thread.start()
+        if not self._is_refreshing and self._procedure.needs_locks:
+            self._is_refreshing = True
+            self._session.runtime.start_thread("lock", self._refresh_lock_loop)
 
     def stop_refreshing(self) -> None:
         """Neither take nor refresh a lock from now on. Locks that stay on the hosts become stale."""
@@ -137,11 +135,11 @@ class RunLocks:
             lock_note = "Its lock stays on the hosts until it is resumed or abandoned."
             return replace(finished, message=f"{finished.message} {lock_note}")
         failures = self._release_hosts(hosts)
-        timeout = self._session.intervals.lock_release_timeout
+        runtime, timeout = self._session.runtime, self._session.intervals.lock_release_timeout
         retry_interval = min(1.0, timeout / 4)
-        deadline = time.monotonic() + timeout
-        while failures and time.monotonic() < deadline:
-            time.sleep(retry_interval)
+        deadline = runtime.monotonic() + timeout
+        while failures and runtime.monotonic() < deadline:
+            runtime.sleep(retry_interval)
             failures = self._release_hosts(sorted(failures))
         with suppress(JournalError):
             self._session.write_entry("unlock", left=failures)
@@ -336,7 +334,7 @@ def _release_in_parallel(cluster: ClusterAccess, run_id: str, host_names: Sequen
     def release_host(host_name: str) -> None:
         lock.release_lock(cluster.runner(host_name), cluster.get_layout(host_name), run_id, RELEASE_TIMEOUT)
 
-    outcomes = call_for_each("releasing the lock", release_host, host_names)
+    outcomes = call_for_each("releasing the lock", release_host, host_names, runtime=cluster.runtime)
     return {
         host_name: outcome.error.message
         for host_name, outcome in outcomes.items()

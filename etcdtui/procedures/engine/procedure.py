@@ -23,6 +23,7 @@ from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunHe
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.runner import Runner
+from etcdtui.runtime import Runtime
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import format_count
 
@@ -51,6 +52,10 @@ class KubernetesApi(Protocol):
 
 class ClusterAccess(Protocol):
     """The cluster as steps see and change it, implemented by ``monitoring.Cluster``."""
+
+    @property
+    def runtime(self) -> Runtime:
+        """The source of time, waiting and threads for everything that a procedure does."""
 
     def view(self) -> ClusterView:
         """Return the newest view. Never blocks."""

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import secrets
 import time
 
+from etcdtui.runtime import Runtime
 
-def make_run_id(kind: str, now: float) -> str:
+
+def make_run_id(kind: str, now: float, runtime: Runtime) -> str:
     """Make an ID from the kind, the time and a few random characters."""
-    return f"{kind}-{format_name_timestamp(now)}-{secrets.token_hex(2)}"
+    return f"{kind}-{format_name_timestamp(now)}-{runtime.make_token(2)}"
 
 
 def format_name_timestamp(now: float) -> str:

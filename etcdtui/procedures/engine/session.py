@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import logging
-import threading
-import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from types import MappingProxyType
@@ -18,6 +16,7 @@ from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, WARNING_FACT, Gate, Step
 from etcdtui.procedures.journal.writer import RecordWriter
 from etcdtui.procedures.states import StepState, UserChoice
+from etcdtui.runtime import Runtime
 
 T = TypeVar("T")
 MAX_OUTPUT_CHARS = 1024 * 1024  # of one command; the rest is not passed on
@@ -50,12 +49,14 @@ class Stopwatch:
     It also reads the wall clock, because the monotonic clock stops while this machine sleeps.
     """
 
-    def __init__(self) -> None:
-        self._monotonic_start, self._wall_clock_start = time.monotonic(), time.time()
+    def __init__(self, runtime: Runtime) -> None:
+        self._runtime = runtime
+        self._monotonic_start, self._wall_clock_start = runtime.monotonic(), runtime.now()
 
     @property
     def seconds(self) -> float:
-        return max(time.monotonic() - self._monotonic_start, time.time() - self._wall_clock_start)
+        runtime = self._runtime
+        return max(runtime.monotonic() - self._monotonic_start, runtime.now() - self._wall_clock_start)
 
 
 class LeftRunning(Exception):
@@ -76,15 +77,17 @@ class RunSession:
         mailbox: Mailbox,
         emit: Callable[[Event], None],
         now: Callable[[], float],
+        runtime: Runtime,
         intervals: Intervals,
     ) -> None:
         self.writer = writer
         self.history = history
         self.mailbox = mailbox
+        self.runtime = runtime
         self.intervals = intervals
         self._emit, self._now = emit, now
         self._output_chars = 0
-        self._step_started = time.monotonic()
+        self._step_started = self.runtime.monotonic()
 
     # -- Recording and reporting
 
@@ -135,12 +138,12 @@ class RunSession:
 
     def start_step_clock(self, elapsed: float = 0.0) -> None:
         """Start the clock of a step, as if ``elapsed`` seconds had already passed."""
-        self._step_started = time.monotonic() - elapsed
+        self._step_started = self.runtime.monotonic() - elapsed
         self._output_chars = 0
 
     @property
     def elapsed(self) -> float:
-        return time.monotonic() - self._step_started
+        return self.runtime.monotonic() - self._step_started
 
     def report_progress(self, step: Step, awaiting: str, measured: int | None = None) -> None:
         self.send_event(Progress(step.key, self.elapsed, measured, awaiting))
@@ -188,7 +191,7 @@ class RunSession:
         LeftRunning if the user leaves, and CancelRequested if ``interruptible`` and the user cancels. In both
         cases the call is abandoned.
         """
-        done = threading.Event()
+        done = self.runtime.make_flag()
         results: list[T] = []
         errors: list[BaseException] = []
 
@@ -201,7 +204,7 @@ class RunSession:
                 done.set()
                 self.mailbox.wake()
 
-        threading.Thread(target=work, name=f"etcdtui-{step.key}", daemon=True).start()
+        self.runtime.start_thread(f"etcdtui-{step.key}", work)
         while not done.is_set():
             self.mailbox.wait_for(done, self.intervals.progress_interval)
             if done.is_set():
@@ -230,14 +233,14 @@ class RunSession:
 
     def wait_for_answer(self, step: Step, seconds: float) -> UserAnswer | None:
         """Wait at most ``seconds`` for an answer to this step, or for a cancel. Raises LeftRunning."""
-        deadline = time.monotonic() + seconds
+        deadline = self.runtime.monotonic() + seconds
         while True:
-            answer = self.mailbox.take_answer(max(0.0, deadline - time.monotonic()))
+            answer = self.mailbox.take_answer(max(0.0, deadline - self.runtime.monotonic()))
             if self.mailbox.is_leave_requested:
                 raise LeftRunning
             if answer is not None and answer.step in {"", step.key}:
                 return answer
-            if self.mailbox.is_cancel_requested or time.monotonic() >= deadline:
+            if self.mailbox.is_cancel_requested or self.runtime.monotonic() >= deadline:
                 return None
 
     def prompt(

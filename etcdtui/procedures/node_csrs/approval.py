@@ -5,7 +5,6 @@ Only requests that were shown are approved. Later ones are shown in the next rou
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
@@ -194,7 +193,7 @@ class CsrApprover:
         self, state: _ApprovalState, until: WaitCondition | None, context: StepContext, report: Reporter
     ) -> CheckResult:
         """Wait for a new request that has not been shown, or for the condition."""
-        deadline = time.monotonic() + (until.timeout if until else 0.0)
+        deadline = context.runtime.monotonic() + (until.timeout if until else 0.0)
         last_reason = ""
         while True:
             state.has_more = bool(
@@ -208,7 +207,7 @@ class CsrApprover:
             if result.reason != last_reason:
                 last_reason = result.reason
                 report.log(last_reason)
-            if time.monotonic() > deadline:
+            if context.runtime.monotonic() > deadline:
                 return CheckResult(
                     False, f"{last_reason} Waited for {format_duration(until.timeout)}. {until.alternatives}"
                 )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from functools import partial
@@ -115,12 +114,12 @@ def _wait_for_objects(
     while awaited_keys:
         recreated_count = len(awaited_keys & check_presence(controlled_items))
         if recreated_count > best_count:
-            best_count, deadline = recreated_count, time.monotonic() + CONTROLLER_IDLE_TIMEOUT
+            best_count, deadline = recreated_count, context.runtime.monotonic() + CONTROLLER_IDLE_TIMEOUT
             report.log(
                 f"Controllers have recreated {format_number(recreated_count)} of "
                 f"{format_large_count(len(awaited_keys), 'object')}."
             )
-        if recreated_count == len(awaited_keys) or time.monotonic() >= deadline:
+        if recreated_count == len(awaited_keys) or context.runtime.monotonic() >= deadline:
             break
         if report.cancelled.wait(CONTROLLER_POLL_INTERVAL):
             raise Cancelled("Stopped while waiting for controllers.")

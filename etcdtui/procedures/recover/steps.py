@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -39,6 +38,7 @@ from etcdtui.procedures.recover.object_bodies import ObjectBody, ObjectRef, is_b
 from etcdtui.procedures.recover.presence import CHECKED_DISPOSITIONS
 from etcdtui.procedures.recover.result_text import format_counts
 from etcdtui.procedures.states import GateKind
+from etcdtui.runtime import Runtime
 from etcdtui.text import format_large_count, format_number, sanitize
 
 CRD_ESTABLISHED_TIMEOUT = 30.0  # seconds to wait for the API to serve a new CRD's kind
@@ -195,10 +195,10 @@ def _create_objects(
     counts = dict.fromkeys(("created", *_LABEL_BY_DISPOSITION.values()), 0)
     # The API needs a moment before it serves the CRDs that this run created.
     may_have_new_crds = context.get_fact(f"create {RecoveryStage.NAMESPACES}", "back")
-    deadline = time.monotonic() + (CRD_ESTABLISHED_TIMEOUT if may_have_new_crds else 0)
+    deadline = context.runtime.monotonic() + (CRD_ESTABLISHED_TIMEOUT if may_have_new_crds else 0)
     for number, item in enumerate(items, 1):
         ref = make_object_ref(bodies[item.key])
-        _wait_until_served(report, live_objects, ref, deadline)
+        _wait_until_served(context.runtime, report, live_objects, ref, deadline)
         claims = [bodies[key] for key in item.claims]
         create = partial(create_object, live_objects, item, bodies[item.key], required_claims=claims)
         result = retry_while_unreachable(report, partial(create, before_change=report.check_before_change))
@@ -227,10 +227,12 @@ def _create_objects(
     return CheckResult(True, message, facts)
 
 
-def _wait_until_served(report: Reporter, live_objects: LiveObjects, ref: ObjectRef, deadline: float) -> None:
+def _wait_until_served(
+    runtime: Runtime, report: Reporter, live_objects: LiveObjects, ref: ObjectRef, deadline: float
+) -> None:
     """Wait until the API serves the object's kind, or until the monotonic ``deadline``."""
     find_version = partial(live_objects.find_served_version, ref)
-    while not retry_while_unreachable(report, find_version) and time.monotonic() < deadline:
+    while not retry_while_unreachable(report, find_version) and runtime.monotonic() < deadline:
         if report.cancelled.wait(CRD_POLL_INTERVAL):
             raise Cancelled("Stopped while waiting for a CRD.")
         live_objects.clear_discovery_cache()

@@ -139,7 +139,7 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
         decision = replace(decision, backup=_plan_backup(view, cluster, procedure_id, now).decision)
     except NotAllowed as exc:
         reasons += [f"No backup can be taken first: {exc.message}", _describe_last_backup(view)]
-    prediction = predict_gain(cluster, view)
+    prediction = predict_gain(cluster, view, cluster.runtime.monotonic)
     decision = replace(decision, gain=prediction.gain, measures=prediction.postponed)
     if prediction.error:
         reasons.append(prediction.error)

@@ -80,7 +80,11 @@ def survey_hosts(cluster: ClusterAccess, on_progress: SurveyProgressCallback = i
 
     calls = [
         BackgroundCall(
-            f"surveying {host.name}", partial(query_host, host), SURVEY_TIMEOUT, partial(report_outcome, host)
+            f"surveying {host.name}",
+            partial(query_host, host),
+            SURVEY_TIMEOUT,
+            partial(report_outcome, host),
+            cluster.runtime,
         )
         for host in view.hosts
     ]

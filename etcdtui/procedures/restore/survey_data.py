@@ -70,6 +70,7 @@ def find_survivors(
             partial(_read_database, cluster, host.name, on_progress),
             timeout,
             partial(_report_host_data, host, on_progress),
+            cluster.runtime,
         )
         for host in hosts
     ]

@@ -25,6 +25,8 @@ def make_run_starter(
 ) -> Callable[[Procedure, Callable[[Event], None]], RunHandle]:
     def start_run(plan: Procedure, emit: Callable[[Event], None]) -> RunHandle:
         engine = Engine(plan, FakeContext(), Journal(path), emit, jobs=FakeJobs(), intervals=FAST_INTERVALS)
-        return RunHandle(engine, SimpleNamespace(delete_debug_pods=delete_debug_pods))
+        return RunHandle(
+            engine, SimpleNamespace(runtime=FakeContext.runtime, delete_debug_pods=delete_debug_pods)
+        )
 
     return start_run

@@ -34,6 +34,7 @@ from etcdtui.procedures.planning import PlanContext, PlanRequest, make_plan
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.remote.background_jobs import Job, JobState
 from etcdtui.remote.runner import CommandResult, Runner, Stream
+from etcdtui.runtime import THREADED_RUNTIME
 from etcdtui.stores.backup_locations import BackupLocations
 from tests.support.clusters.views import NOW, make_healthy_view
 
@@ -105,6 +106,8 @@ class FakeRunner:
 
 
 class FakeContext:
+    runtime = THREADED_RUNTIME
+
     def __init__(self, view: ClusterView | None = None, *runners: FakeRunner) -> None:
         self.name = "prod"
         self.current_view = view or make_healthy_view()

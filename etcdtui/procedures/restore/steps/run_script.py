@@ -238,6 +238,7 @@ def _verify_backup_again(context: StepContext, report: Reporter, decision: Resto
             sudo=context.get_layout(backup.host).sudo,
             progress=report.report_progress,
             cancelled=report.cancelled,
+            clock=context.runtime.monotonic,
         )
     snapshot_result = verify_snapshot(
         directory / backup.snapshot.name,
