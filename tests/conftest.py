@@ -22,6 +22,7 @@ pytest_plugins = [
     "tests.support.logged_exceptions",
     "tests.support.lab_settings",
     "tests.support.second_run",
+    "tests.sim.fixtures",
 ]
 
 # Hundreds of tests start the program, so cache its bytecode whatever the environment asks for.

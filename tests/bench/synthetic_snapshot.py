@@ -15,23 +15,22 @@ from typing import BinaryIO
 from etcdtui.etcd.snapshot.bbolt import (
     BRANCH,
     HEADER_BYTES,
-    LEAF,
-    MAGIC,
-    META,
-    META_FORMAT,
-    NO_FREELIST,
     PAGE_FORMAT,
-    VERSION,
-    fnv64a,
 )
 from etcdtui.etcd.snapshot.verify import DIGEST_BYTES
+from tests.support.bbolt_pages import (
+    PAGE_BYTES,
+    Entry,
+    encode_key_value,
+    pack_inline_bucket,
+    pack_leaf,
+    pack_meta_page,
+)
 
-PAGE_BYTES = 4096
 MAX_BRANCH_CHILDREN = (PAGE_BYTES - HEADER_BYTES) // (HEADER_BYTES + 17)
 """Children of a branch page: an element and a revision of 17 bytes for each."""
 
 _MEMBER_ID = 0x8E9E05C52164694D
-Entry = tuple[bytes, bytes, int]  # name, beginning of the value, its whole size; the rest is zeros
 
 
 def write_snapshot(path: Path, keys: int, size: int) -> int:
@@ -64,10 +63,8 @@ def _write_pages(path: Path, pages: Iterator[list[Entry]]) -> int:
         root = number
         number = _write_leaf(file, root, _make_buckets(level[0][1]), bucket=True)
         for meta in (0, 1):
-            fields = (MAGIC, VERSION, PAGE_BYTES, 0, root, 0, NO_FREELIST, number, 9 - meta)
-            body = META_FORMAT.pack(*fields, 0)[:-8]
             file.seek(meta * PAGE_BYTES)
-            file.write(PAGE_FORMAT.pack(meta, META, 0, 0) + body + struct.pack("<Q", fnv64a(body)))
+            file.write(pack_meta_page(meta, root, number))
         file.truncate(number * PAGE_BYTES + DIGEST_BYTES)
     return number
 
@@ -91,22 +88,8 @@ def _make_entry(number: int, size: int, key: bytes = b"", value: bytes = b"") ->
     """A revision, and the KeyValue of a key that was written once."""
     key = key or b"/kubernetes.io/configmaps/namespace-%02d/name-%07d" % (number % 97, number)
     revision = number + 2
-    encoded = b"\x0a%c%s\x10%s\x18%s\x20\x01\x2a%s" % (
-        len(key),
-        key,
-        _encode_varint(revision),
-        _encode_varint(revision),
-        _encode_varint(size),
-    )
+    encoded = encode_key_value(key, revision, size)
     return revision.to_bytes(8, "big") + b"_" + bytes(8), encoded + value, len(encoded) + size
-
-
-def _encode_varint(value: int) -> bytes:
-    out = bytearray()
-    while value > 0x7F:
-        out.append(value & 0x7F | 0x80)
-        value >>= 7
-    return bytes([*out, value])
 
 
 def _make_buckets(root: int) -> list[Entry]:
@@ -117,8 +100,8 @@ def _make_buckets(root: int) -> list[Entry]:
     meta = [(name, (7).to_bytes(8, "big"), 8) for name in (b"consistent_index", b"term")]
     values = {
         b"key": struct.pack("<QQ", root, 0),
-        b"members": struct.pack("<QQ", 0, 0) + _pack_leaf(0, members, 0),
-        b"meta": struct.pack("<QQ", 0, 0) + _pack_leaf(0, meta, 0),
+        b"members": pack_inline_bucket(members),
+        b"meta": pack_inline_bucket(meta),
     }
     return [(name, value, len(value)) for name, value in values.items()]
 
@@ -128,18 +111,8 @@ def _write_leaf(file: BinaryIO, number: int, page: Sequence[Entry], *, bucket: b
     length = HEADER_BYTES + sum(HEADER_BYTES + len(name) + size for name, _, size in page)
     pages = -(-length // PAGE_BYTES)
     file.seek(number * PAGE_BYTES)
-    file.write(_pack_leaf(number, page, pages - 1, bucket=bucket))
+    file.write(pack_leaf(number, page, pages - 1, bucket=bucket))
     return number + pages
-
-
-def _pack_leaf(number: int, page: Sequence[Entry], overflow: int, *, bucket: bool = False) -> bytes:
-    head, data, offset = PAGE_FORMAT.pack(number, LEAF, len(page), overflow), b"", HEADER_BYTES * len(page)
-    for index, (name, value, size) in enumerate(page):
-        head += struct.pack("<IIII", bucket, offset - HEADER_BYTES * index, len(name), size)
-        is_only_entry = len(page) == 1  # what follows is a hole
-        data += name + (value if is_only_entry else value.ljust(size, b"\0"))
-        offset += len(name) + size
-    return head + data
 
 
 def _write_branch(file: BinaryIO, number: int, children: Sequence[tuple[bytes, int]]) -> int:

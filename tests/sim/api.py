@@ -1,0 +1,264 @@
+"""The Kubernetes API: its objects in etcd, the API servers' caches, and the client that etcdtui gets."""
+
+from __future__ import annotations
+
+import re
+
+import msgspec
+
+from etcdtui import errors
+from etcdtui.lab import object_store
+from etcdtui.lab.api.writes import apply_merge_patch
+from etcdtui.lab.metadata import format_timestamp
+from etcdtui.lab.object_store import CSRS, MACHINES, PODS, LabApiError, make_already_exists_error
+from etcdtui.lab.operators.machines import FINALIZER
+from tests.sim.etcd import EtcdError
+
+OVN_PODS = "pods of OVN-Kubernetes"
+CLUSTER_VERSIONS, INFRASTRUCTURES, NETWORKS = "clusterversions", "infrastructures", "networks"
+START_SECONDS = 20.0  # until a new API server answers
+REQUEST_SECONDS, REQUEST_TIMEOUT = 0.01, 10.0
+_OPERATORS = ("etcds", "kubeapiservers", "kubecontrollermanagers", "kubeschedulers")
+_STORED = [value for name, value in vars(object_store).items() if name.isupper() and " " not in str(value)]
+_RESOURCES = {
+    resource.partition(".")[0]: resource
+    for resource in (
+        *_STORED,
+        *map(object_store.qualify_operator_resource, _OPERATORS),
+        *(CLUSTER_VERSIONS, INFRASTRUCTURES, NETWORKS, "clusteroperators"),
+    )
+}
+_PATH_PATTERN = re.compile(
+    r"/apis?/(?:[\w.]+/)?(v\w+)/(?:namespaces/([\w-]+)/)?(\w+)(?:/([^/]+))?(?:/approval)?"
+)
+_NO_OBJECTS = {}
+
+
+class ObjectStore:
+    """The API's objects, which etcd holds. Nobody may modify a document: they are shared, not copied."""
+
+    def __init__(self, scheduler, etcd):
+        self._scheduler, self._etcd = scheduler, etcd
+
+    def get_all(self, resource):
+        """Return the objects by name. Without quorum, raise EtcdError like every method here."""
+        if not self._etcd.quorums:
+            raise EtcdError("etcdserver: request timed out")
+        return self._etcd.quorums[0].state.objects.get(resource, _NO_OBJECTS)
+
+    def list(self, resource):
+        return list(self.get_all(resource).values())
+
+    def list_names(self, resource):
+        return tuple(self.get_all(resource))
+
+    def find(self, resource, name):
+        return self.get_all(resource).get(name)
+
+    def create(self, resource, document):
+        name = document["metadata"]["name"]
+        if name in self.get_all(resource):
+            raise make_already_exists_error(resource, name)
+        created_at, uid = format_timestamp(self._scheduler.now()), self._scheduler.random.randbytes(8).hex()
+        metadata = {"creationTimestamp": created_at, **document["metadata"], "uid": uid}
+        return self._write(resource, name, {**document, "metadata": metadata})
+
+    def update(self, resource, name, transform):
+        before = self.find(resource, name)
+        if before is None:
+            raise object_store.make_not_found_error(resource, name)
+        after = transform(before)
+        return before if after == before else self._write(resource, name, after)
+
+    def patch(self, resource, name, patch):
+        return self.update(resource, name, lambda document: apply_merge_patch(document, patch))
+
+    def delete(self, resource, name):
+        if name in self.get_all(resource):
+            self._commit(
+                resource, {key: value for key, value in self.get_all(resource).items() if key != name}
+            )
+
+    def _write(self, resource, name, document):
+        self._etcd.quorum.require_space()
+        version = str(self._etcd.quorum.state.revision + 1)
+        document = {**document, "metadata": {**document["metadata"], "resourceVersion": version}}
+        self._commit(resource, {**self.get_all(resource), name: document})
+        return document
+
+    def _commit(self, resource, objects):
+        quorum = self._etcd.quorum
+        quorum.commit(writes=1, objects={**quorum.state.objects, resource: objects})
+
+
+class ApiServers:
+    """The API servers behind their load balancer. A test may assign to the faults at any time."""
+
+    def __init__(self, scheduler, hosts, etcd, release):
+        self._scheduler, self._hosts, self._etcd = scheduler, hosts, etcd
+        self._lists_from_cache = "only" in release.features  # Kubernetes 1.31 and later
+        self._caches = {}  # by pod: the last state of etcd that it followed
+        # Faults
+        self.is_unreachable = False  # for etcdtui only
+        self.is_down = False
+        self.lost_requests = self.lost_responses = 0  # counts of etcdtui's next requests and writes
+        self.errors = {}  # by (verb, plural): what such a request of etcdtui raises
+
+    def list_pods(self):
+        started_before = self._scheduler.now() - START_SECONDS
+        pods = (host.pods.get("kube-apiserver") for host in self._hosts.values() if not host.is_partitioned)
+        return [pod for pod in pods if pod and pod.stops_at is None and pod.started_at <= started_before]
+
+    @property
+    def is_up(self):
+        return not self.is_down and bool(self._etcd.quorums) and bool(self.list_pods())
+
+    def find_error(self):
+        """Return the error of any request that etcdtui makes now, or None."""
+        if self.is_unreachable or self.is_down or not self.list_pods():
+            return errors.ConnectionRefused("The API api.prod:6443 refuses the connection.")
+        if not self._etcd.quorums:
+            return errors.RequestTimedOut(
+                f"The API api.prod:6443 did not respond within {REQUEST_TIMEOUT:g} s."
+            )
+        return None
+
+    def update_caches(self):
+        """A watch from a future revision waits silently, so a cache does not notice that etcd went back."""
+        if quorum := self._etcd.quorum:
+            state, previous = quorum.state, self._caches
+            self._caches = {pod: previous.get(pod, state) for pod in self.list_pods()}
+            for pod, cached in self._caches.items():
+                if cached.origin == state.origin or state.revision > cached.revision:
+                    self._caches[pod] = state
+
+    def read_list(self, resource):
+        self.update_caches()
+        state = next(iter(self._caches.values())) if self._lists_from_cache else self._etcd.quorum.state
+        return list(state.objects.get(resource, _NO_OBJECTS).values())
+
+    @property
+    def stale_cache_count(self):
+        self.update_caches()
+        return sum(cached.origin != self._etcd.quorum.state.origin for cached in self._caches.values())
+
+
+class ApiReader:
+    """Answers reads at once, as far as the API can."""
+
+    def __init__(self, cluster):
+        self._cluster, self._store = cluster, cluster.store
+
+    def get(self, path):
+        resource, name = self._resolve("get", path)
+        document = self._store.find(resource, name)
+        if document is None:
+            raise errors.NotFound(f"The API has no {path}.")
+        return document
+
+    def get_list(self, path, query=()):
+        resource, _ = self._resolve("list", path)
+        if resource == "clusteroperators":
+            return self._cluster.operators.describe_cluster_operators()
+        return self._cluster.api.read_list(resource)
+
+    def _resolve(self, verb, path):
+        """Return the resource and name of a path. Raises the error that the request gets."""
+        cluster = self._cluster
+        match = _PATH_PATTERN.fullmatch(path)
+        if match is None or match[3] not in _RESOURCES:
+            cluster.scheduler.fail_test(AssertionError(f"The simulation does not know this path: {path}"))
+        version, namespace, plural, name = match.groups()
+        if error := cluster.api.find_error() or cluster.api.errors.get((verb, plural)):
+            raise error
+        resource = _RESOURCES[plural]
+        if resource == CSRS and (version == "v1") != ("csr-v1" in cluster.release.features):
+            raise errors.NotFound(f"The API has no {path}.")
+        return OVN_PODS if resource == PODS and namespace == "openshift-ovn-kubernetes" else resource, name
+
+
+class ApiClient(ApiReader):
+    """etcdtui's client. Requests take time, and documents travel as JSON."""
+
+    def get(self, path):
+        self._send()
+        return _copy(super().get(path))
+
+    def get_list(self, path, query=()):
+        self._send()
+        return _copy(super().get_list(path))
+
+    def watch(self, path, since, seconds):
+        self._send()
+        self._resolve("watch", path)
+        if since < self._cluster.etcd.quorum.state.compacted:
+            return [{"type": "ERROR", "object": {"code": 410, "message": "too old resource version"}}]
+        self._cluster.scheduler.wait(seconds)
+        return []
+
+    def create(self, path, body, *, dry_run=False):
+        self._send()
+        resource, _ = self._resolve("create", path)
+        document = _copy({key: value for key, value in body.items() if key != "status"})
+        if resource == MACHINES:
+            document["metadata"]["finalizers"] = [FINALIZER]
+        if dry_run:
+            return document
+        return self._write("create", path, document, lambda: self._store.create(resource, document))
+
+    def patch(self, path, body):
+        resource, name, current = self._read_for_change("patch", path)
+        return self._write("patch", path, current, lambda: self._store.patch(resource, name, _copy(body)))
+
+    def put(self, path, body):
+        resource, name, current = self._read_for_change("update", path)
+        if body["metadata"].get("resourceVersion") != current["metadata"]["resourceVersion"]:
+            raise errors.Conflict(f"{name} has been modified.")
+        return self._write(
+            "put", path, current, lambda: self._store.update(resource, name, lambda _: _copy(body))
+        )
+
+    def delete(self, path, body=None, *, dry_run=False):
+        resource, name, current = self._read_for_change("delete", path)
+        uid = current["metadata"]["uid"]
+        if (body or {}).get("preconditions", {}).get("uid", uid) != uid:
+            raise errors.Conflict(f"Precondition failed: {name} has another UID.")
+        if dry_run:
+            return {}
+        return self._write("delete", path, current, lambda: self._cluster.delete_object(resource, name) or {})
+
+    def _send(self):
+        cluster, api = self._cluster, self._cluster.api
+        cluster.scheduler.wait(REQUEST_SECONDS)
+        cluster.etcd.settle()
+        if isinstance(error := api.find_error(), errors.RequestTimedOut):
+            cluster.scheduler.wait(REQUEST_TIMEOUT)
+            raise error
+        if api.lost_requests:
+            api.lost_requests -= 1
+            raise errors.Unreachable("The API api.prod:6443 cannot be reached.")
+
+    def _read_for_change(self, verb, path):
+        self._send()
+        resource, name = self._resolve(verb, path)
+        current = self._store.find(resource, name)
+        if current is None:
+            raise errors.NotFound(f"The API has no {path}.")
+        return resource, name, current
+
+    def _write(self, verb, path, document, write):
+        try:
+            result = write()
+        except EtcdError as error:
+            raise errors.DatabaseFull(f"The API cannot write {path}: {error}.") from error
+        except LabApiError as error:
+            raise errors.AlreadyExists(error.message) from error
+        self._cluster.record_change("API", verb, document["metadata"]["name"])
+        if self._cluster.api.lost_responses:
+            self._cluster.api.lost_responses -= 1
+            raise errors.WriteUnconfirmed(f"The API did not confirm the change of {path}.")
+        return _copy(result)
+
+
+def _copy(document):
+    return msgspec.json.decode(msgspec.json.encode(document))

@@ -1,0 +1,314 @@
+"""The whole simulated cluster: its hosts, etcd, the API and the controllers, on one clock."""
+
+from __future__ import annotations
+
+import copy
+import itertools
+import json
+from contextlib import suppress
+from dataclasses import replace
+
+from etcdtui.etcd.cluster_version import CLUSTER_VERSION_KEY
+from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.lab.metadata import format_timestamp
+from etcdtui.lab.object_store import ETCDS, MACHINES, NODES, PODS
+from etcdtui.lab.operators import machine_set, quorum_guard
+from etcdtui.lab.releases import LAB_RELEASES
+from etcdtui.model.membership.members import EndpointStatus, Member
+from etcdtui.openshift import ovn
+from tests.sim.api import CLUSTER_VERSIONS, INFRASTRUCTURES, NETWORKS, ApiServers, ObjectStore
+from tests.sim.data import INSTALLATION, EtcdState, MemberData
+from tests.sim.etcd import Etcd, EtcdError
+from tests.sim.files import DATA, STATIC_PODS
+from tests.sim.hosts import Host
+from tests.sim.machines import Machines
+from tests.sim.nodes import SIGNERS, Nodes
+from tests.sim.operators import DAY, FIRST_REVISION, REAL_DELAYS, Operators
+from tests.sim.scheduler import Scheduler
+
+STEP_SECONDS = 4.0  # on average, between two rounds of the kubelets and controllers
+WRITES_PER_STEP = 8
+OPENSHIFT_ID = "11111111-2222-3333-4444-555555555555"
+NODE_1, NODE_2, NODE_3 = "masternode1", "masternode2", "masternode3"
+CERTIFICATE_EXPIRED, CERTIFICATE_UNTRUSTED = 10, 20  # openssl's verify codes
+
+
+class SimulatedCluster:
+    """A healthy cluster named prod. masternode1 leads, and the members have the IDs 0xA1, 0xA2 and so on.
+
+    ``machines`` is "api", "set" (an active control plane machine set) or "none". Without ``has_operator`` it
+    is plain Kubernetes. ``changes`` lists what etcdtui changed, as (host or "API", verb, arguments...).
+    """
+
+    def __init__(
+        self, *, release="4.16", seed=0, size=3, machines="api", has_operator=True, delays=REAL_DELAYS
+    ):
+        self.scheduler = Scheduler(seed)
+        self.process = self.scheduler.start_process()
+        self.release, self.has_operator = LAB_RELEASES[release], has_operator
+        self.hosts = {}
+        self.etcd = Etcd(self.scheduler, self.hosts, self.release)
+        self.store = ObjectStore(self.scheduler, self.etcd)
+        self.api = ApiServers(self.scheduler, self.hosts, self.etcd, self.release)
+        self.nodes, self.machines = Nodes(self), Machines(self)
+        self.operators = Operators(self, delays)
+        self.changes, self.started_jobs = [], []
+        self.observers = []  # called after every change by etcdtui, and after every round
+        # Faults. A command with the word fails with the error; one of OpenShift's scripts fails with the
+        # message, or hangs while that is "hang", when it is about to print the text.
+        self.command_failures, self.script_failures = {}, {}
+        self._install(size, machines)
+        self.process.start_thread("cluster", self._run)
+
+    def clone(self):
+        """Return an independent copy, which is much cheaper than getting a new cluster into this state."""
+        jobs = [job for host in self.hosts.values() for job in host.jobs.values()]
+        assert all(job.state != "running" for job in jobs), "a running job cannot be copied"
+        unchanging = (self.release, *(host.node for host in self.hosts.values()))
+        clone = copy.deepcopy(self, {id(item): item for item in unchanging} | {id(self.observers): []})
+        clone.process.start_thread("cluster", clone._run)
+        return clone
+
+    # -- Time
+
+    @property
+    def now(self):
+        return self.scheduler.now()
+
+    def advance(self, seconds):
+        deadline = self.scheduler.elapsed + seconds
+        while self.scheduler.elapsed < deadline:
+            self.scheduler.wait(deadline - self.scheduler.elapsed)
+        self.etcd.settle()
+
+    def advance_until(self, condition, limit=3600):
+        """Return how many seconds it took."""
+        started_at = self.now
+        while not condition():
+            assert self.now - started_at < limit, f"not within {limit} s: {self.operators.events}"
+            self.advance(STEP_SECONDS / 2)
+        return self.now - started_at
+
+    def _run(self):
+        while True:
+            self.process.sleep(STEP_SECONDS * self.scheduler.random.uniform(0.75, 1.25))
+            self._step()
+
+    def _step(self):
+        for host in self.hosts.values():
+            host.run_kubelet()
+        self.etcd.step()
+        self.api.update_caches()
+        can_write = self.api.is_up and not self.etcd.quorum.state.alarms
+        if can_write:
+            self.etcd.quorum.commit(writes=WRITES_PER_STEP)
+            self.nodes.step()
+            self.machines.step()
+        else:
+            self.nodes.note_outage()
+        if self.has_operator:
+            self.operators.step(api_is_up=can_write)
+        for observe in self.observers:
+            observe()
+
+    # -- The installation
+
+    def _install(self, size, machines):
+        hosts = [self.build_host(number) for number in range(1, size + 1)]
+        members = tuple(Member(0xA0 + h.number, h.name, (h.peer_url,), (h.client_url,)) for h in hosts)
+        version = {
+            "spec": {"clusterID": OPENSHIFT_ID},
+            "status": {"desired": {"version": self.release.openshift_version}},
+        }
+        network = {"status": {"networkType": ovn.OVN_NETWORK_TYPE}}
+        keys = {CLUSTER_VERSION_KEY.decode(): json.dumps(version), ovn.NETWORK_KEY: json.dumps(network)}
+        log = tuple(
+            (revision, key, value) for revision, (key, value) in zip(itertools.count(2), keys.items())
+        )
+        state = EtcdState(INSTALLATION, 0xC1, members, log=log)
+        for host, member in zip(hosts, members, strict=True):
+            host.booted_at -= 9 * DAY
+            host.kubelet_certificates = set(SIGNERS)
+            for pod in STATIC_PODS:
+                host.install(pod, FIRST_REVISION)
+                host.start_pod(pod, host.booted_at)
+            host.etcd.data = host.files[DATA] = MemberData(member.id, state, modified=self.now)
+        self.etcd.settle()
+        self.nodes.step()
+        self.operators.issue_certificates()
+        if self.has_operator:
+            self.store.create(CLUSTER_VERSIONS, {"metadata": {"name": "version"}, **version})
+            self.store.create(NETWORKS, {"metadata": {"name": "cluster"}, **network})
+            topology = "SingleReplica" if size == 1 else "HighlyAvailable"
+            self.store.create(
+                INFRASTRUCTURES,
+                {"metadata": {"name": "cluster"}, "status": {"controlPlaneTopology": topology}},
+            )
+            self.operators.write_initial_status()
+            if machines != "none":
+                self.machines.create_initial_machines()
+            if machines == "set":
+                machine_set.create_machine_set(self.store, "openshift-machine-api", size)
+        self._step()
+
+    # -- What people do
+
+    def build_host(self, number):
+        """Boot a host with empty disks. It takes the place of a former host with its name."""
+        host = Host(self.scheduler, number)
+        if former := self.hosts.get(host.name):
+            former.power_off(PowerState.DESTROYED)
+        self.hosts[host.name] = host
+        return host
+
+    def delete_object(self, resource, name):
+        if self.store.find(resource, name) is None:
+            return
+        if resource == MACHINES:
+            deleted_at = self.store.find(resource, name)["metadata"].get("deletionTimestamp")
+            self.store.patch(
+                resource, name, {"metadata": {"deletionTimestamp": deleted_at or format_timestamp(self.now)}}
+            )
+            return
+        self.store.delete(resource, name)
+        if resource == NODES:
+            self.store.delete(PODS, f"etcd-{name}")
+
+    def put(self, key, value="value"):
+        self.etcd.settle()
+        self.etcd.quorum.put(key, value)
+
+    def remove_member(self, name):
+        self.etcd.settle()
+        self.etcd.quorum.remove_member(self.get_member_id(name))
+        self.etcd.settle()
+
+    def set_quorum_guard(self, *, off):
+        overrides = {quorum_guard.OVERRIDE_KEY: True} if off else None
+        self.store.patch(ETCDS, "cluster", {"spec": {"unsupportedConfigOverrides": overrides}})
+
+    def raise_alarm(self, kind, name=NODE_1):
+        quorum = self.etcd.quorum
+        quorum.commit(alarms=(*quorum.state.alarms, (self.get_member_id(name), kind)))
+
+    def set_database_size(self, *, live, history=0, free=0):
+        """Set the bytes of current data, of old revisions, and of free pages on every member."""
+        self.etcd.quorum.commit(live_bytes=live, history_bytes=history)
+        for host in self.etcd.quorum.hosts:
+            host.data.file_bytes = live + history + free
+
+    # -- What is true of it
+
+    @property
+    def state(self):
+        """The state of etcd's quorum, or None."""
+        self.etcd.settle()
+        return self.etcd.quorum.state if self.etcd.quorum else None
+
+    def get_member_id(self, name):
+        states = (
+            [self.state] if self.state else [host.data.state for host in self.hosts.values() if host.data]
+        )
+        return next(member.id for state in states for member in state.members if member.name == name)
+
+    @property
+    def voting_hosts(self):
+        state = self.state
+        voter_ids = {member.id for member in state.voters} if state else ()
+        return (
+            sorted(host.name for host in self.etcd.quorum.hosts if host.data.member_id in voter_ids)
+            if state
+            else []
+        )
+
+    @property
+    def running_origins(self):
+        """The origin of the data of each host on which etcd is running."""
+        return {
+            name: host.etcd.data.state.origin for name, host in self.hosts.items() if host.is_etcd_listening
+        }
+
+    @property
+    def lock_holders(self):
+        return {name: host.lock.run for name, host in self.hosts.items() if host.lock and host.is_on}
+
+    @property
+    def live_machines(self):
+        return [
+            m["metadata"]["name"]
+            for m in self.store.list(MACHINES)
+            if "deletionTimestamp" not in m["metadata"]
+        ]
+
+    @property
+    def is_guard_off(self):
+        return quorum_guard.is_overridden(self.store.find(ETCDS, "cluster")["spec"])
+
+    def list_changes(self, *words):
+        return [change for change in self.changes if set(words) <= set(change)]
+
+    def stays_stable(self, seconds=300):
+        """Return whether the operator changes nothing more, and every node votes at the latest revision."""
+        before = (self.operators.rollout, len(self.operators.events))
+        self.advance(seconds)
+        with suppress(EtcdError):
+            rollout = self.operators.rollout
+            is_unchanged = before == (rollout, len(self.operators.events))
+            return is_unchanged and rollout.is_done and self.voting_hosts == sorted(rollout.current)
+        return False
+
+    # -- For the other parts of the simulation
+
+    def record_change(self, *change):
+        self.changes.append(change)
+        for observe in self.observers:
+            observe()
+
+    def check_serving_certificate(self, host):
+        """Return openssl's verify code."""
+        certificate = host.certificates.get("serving")
+        if certificate is None:
+            return 0
+        if certificate.not_after < self.now:
+            return CERTIFICATE_EXPIRED
+        return 0 if certificate.is_trusted else CERTIFICATE_UNTRUSTED
+
+    def list_etcd_containers(self, host):
+        return ("etcd", "etcd-readyz") if host.pods["etcd"].manifest.restore else self.release.containers
+
+    def list_containers(self, host):
+        """Return the name, namespace and pod of each running container."""
+        containers = list(host.foreign_containers)
+        for pod in host.pods:
+            names = self.list_etcd_containers(host) if pod == "etcd" else (pod,)
+            running = (name for name in names if name != "etcd" or host.is_etcd_running)
+            containers += [(name, f"openshift-{pod}", f"{pod}-{host.name}") for name in running]
+        return containers
+
+    def find_etcdctl_container(self, host):
+        """Return the ID of a running container that has etcdctl, or ""."""
+        pod = host.pods.get("etcd")
+        if pod is None or (pod.manifest.restore and not host.is_etcd_running):
+            return ""
+        return f"{round(pod.started_at):064x}"
+
+    def read_status(self, host):
+        data, quorum = host.etcd.data, self.etcd.find_quorum(host)
+        state = data.state
+        errors = [f"memberID:{member_id} alarm:{kind} " for member_id, kind in state.alarms]
+        used_bytes = state.live_bytes + state.history_bytes
+        status = EndpointStatus(
+            cluster_id=state.cluster_id,
+            member_id=data.member_id,
+            version=self.etcd.version,
+            db_size=max(data.file_bytes, used_bytes),
+            db_in_use=used_bytes,
+            leader_id=quorum.leader_id if quorum else 0,
+            raft_term=state.term,
+            raft_index=state.index,
+            raft_applied=state.index,
+            revision=state.revision,
+            learner=state.find_member(data.member_id).learner,
+            errors=tuple(errors),
+        )
+        return status if quorum else replace(status, errors=("etcdserver: no leader", *errors))

@@ -1,0 +1,127 @@
+"""etcd's data: the replicated state, a member's copy of it, and its form as a database file."""
+
+from __future__ import annotations
+
+import json
+import struct
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+
+from etcdtui.model.membership.members import Member
+from tests.support.bbolt_pages import (
+    PAGE_BYTES,
+    encode_key_value,
+    pack_inline_bucket,
+    pack_leaf,
+    pack_meta_page,
+)
+
+INSTALLATION = "installation"
+HEARTBEAT_KEY = "/kubernetes.io/leases/kube-node-lease/heartbeat"  # stands for the cluster's constant writes
+FILE_PAGES = 16
+
+
+@dataclass(frozen=True)
+class EtcdState:
+    """What the members of a cluster agree on.
+
+    ``origin`` names the event that founded the cluster: the installation or a restore. Members with data of
+    different origins never form one cluster. ``log`` holds (revision, key, value), with None for a deletion.
+    ``objects`` are those of the Kubernetes API, so that a restore rolls them back.
+    """
+
+    origin: str
+    cluster_id: int
+    members: tuple[Member, ...]
+    revision: int = 900
+    index: int = 1000
+    term: int = 7
+    compacted: int = 0
+    log: tuple[tuple[int, str, str | None], ...] = ()
+    objects: Mapping[str, Mapping[str, dict]] = field(default_factory=dict)
+    alarms: tuple[tuple[int, str], ...] = ()  # member ID and kind
+    live_bytes: int = 48 << 10
+    history_bytes: int = 0  # what a compaction frees
+
+    def __deepcopy__(self, memo):
+        return self
+
+    @property
+    def voters(self):
+        return tuple(member for member in self.members if not member.learner)
+
+    @property
+    def keys(self):
+        return {key: value for key, (_, value) in self.read_keys(self.revision).items()}
+
+    def read_keys(self, revision):
+        """Return the revision and value of each key as they were at ``revision``."""
+        latest = {key: (written_at, value) for written_at, key, value in self.log if written_at <= revision}
+        return {key: entry for key, entry in latest.items() if entry[1] is not None}
+
+    def find_member(self, member_id):
+        return next((member for member in self.members if member.id == member_id), None)
+
+    def with_heartbeat(self):
+        """Return the state with a key at its last revision, from which a database file takes its revision."""
+        if self.log[-1][0] == self.revision:
+            return self
+        return replace(self, log=(*self.log, (self.revision, HEARTBEAT_KEY, "alive")))
+
+
+@dataclass(eq=False)
+class MemberData:
+    """A ``member`` directory. Like an open file, it stays with a running etcd when it is moved or deleted."""
+
+    member_id: int
+    state: EtcdState
+    file_bytes: int = FILE_PAGES * PAGE_BYTES
+    damage: str = ""  # the line with which etcd exits when it opens this data
+    is_diverged: bool = False  # its keys differ from those of the other members
+    modified: float = 0.0
+
+
+def encode_database(state):
+    """Return a bbolt file with the state's keys, members and position."""
+    entries = sorted(
+        (revision, key, value) for key, (revision, value) in state.read_keys(state.revision).items()
+    )
+    keys = [
+        (_encode_revision(revision), encode_key_value(key.encode(), revision, len(value)) + value.encode())
+        for revision, key, value in entries
+    ]
+    members = sorted(
+        (b"%x" % member.id, json.dumps(encode_member(member, "id")).encode()) for member in state.members
+    )
+    meta = [(b"consistent_index", state.index.to_bytes(8, "big"))]
+    if state.compacted:
+        meta += [
+            (name, _encode_revision(state.compacted))
+            for name in (b"finishedCompactRev", b"scheduledCompactRev")
+        ]
+    meta.append((b"term", state.term.to_bytes(8, "big")))
+    buckets = [
+        (b"key", struct.pack("<QQ", 3, 0)),
+        (b"members", pack_inline_bucket(_add_sizes(members))),
+        (b"meta", pack_inline_bucket(_add_sizes(meta))),
+    ]
+    pages = [
+        *(pack_meta_page(number, root=2, page_count=FILE_PAGES) for number in (0, 1)),
+        pack_leaf(2, _add_sizes(buckets), bucket=True),
+        pack_leaf(3, _add_sizes(keys)),
+    ]
+    assert all(len(page) <= PAGE_BYTES for page in pages), "the simulated keys must fit into one page"
+    return b"".join(page.ljust(PAGE_BYTES, b"\0") for page in pages).ljust(FILE_PAGES * PAGE_BYTES, b"\0")
+
+
+def encode_member(member, id_field="ID"):
+    fields = {"name": member.name, "peerURLs": member.peer_urls, "clientURLs": member.client_urls}
+    return {id_field: member.id, **fields, "isLearner": member.learner}
+
+
+def _encode_revision(revision):
+    return revision.to_bytes(8, "big") + b"_" + bytes(8)
+
+
+def _add_sizes(entries):
+    return [(name, value, len(value)) for name, value in entries]

@@ -1,0 +1,120 @@
+"""The faults of a member and its host, each with the cause that etcdtui should name."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.model.diagnosis.causes import Cause
+from tests.sim.files import DATA, MANIFESTS
+from tests.sim.operators import DAY
+
+SETTLE_SECONDS = 120  # until the API and the operator have noticed a fault
+
+
+@dataclass(frozen=True)
+class MemberFault:
+    """``recoverable`` is whether the member can vote again with its data, or None if nobody can know."""
+
+    cause: Cause
+    apply: Callable  # gets the cluster and the host
+    recoverable: bool | None = True
+
+
+def _set(**attributes):
+    return lambda cluster, host: vars(host).update(attributes)
+
+
+def _stall(kind):
+    return lambda cluster, host: setattr(host.etcd, "stall", kind)
+
+
+def _damage(line):
+    return lambda cluster, host: setattr(host.data, "damage", line)
+
+
+def _change_certificate(**changes):
+    return lambda cluster, host: vars(host.certificates["serving"]).update(changes)
+
+
+def _expire_certificate(days_left):
+    return lambda cluster, host: setattr(
+        host.certificates["serving"], "not_after", cluster.now + days_left * DAY
+    )
+
+
+def _stop(cluster, host):
+    host.kubelet = "inactive"
+    host.end_etcd(0)
+
+
+def _move_manifest(cluster, host):
+    host.files.move(MANIFESTS["etcd"], "/root/etcd-pod.yaml")
+
+
+def _fill_disk(cluster, host):
+    host.disk = replace(host.disk, free=0)
+
+
+def _skew_clock(cluster, host):
+    host.clock_offset, host.time_source = 90.0, replace(host.time_source, offset=90.0)
+
+
+def _wipe(cluster, host):
+    host.files.remove(DATA)
+    host.end_etcd(137)
+
+
+def _unmount(cluster, host):
+    host.is_data_mount_missing = True
+    _wipe(cluster, host)
+
+
+MEMBER_FAULTS = {
+    "none": MemberFault(Cause.HEALTHY, _set()),
+    "stopped": MemberFault(Cause.PROCESS_EXITED, _stop),
+    "manifest": MemberFault(Cause.MANIFEST_MISSING, _move_manifest),
+    "frozen": MemberFault(Cause.FROZEN, _stall("frozen")),
+    "hung": MemberFault(Cause.HUNG, _stall("hung")),
+    "defragmenting": MemberFault(Cause.DEFRAGMENTING, _stall("defragmenting")),
+    "disk full": MemberFault(Cause.DISK_FULL, _fill_disk),
+    "expiring": MemberFault(Cause.CERTIFICATE_EXPIRING, _expire_certificate(3)),
+    "expired": MemberFault(Cause.CERTIFICATE_EXPIRED, _expire_certificate(-1)),
+    "untrusted": MemberFault(Cause.CERTIFICATE_UNTRUSTED, _change_certificate(is_trusted=False)),
+    "kubelet": MemberFault(Cause.KUBELET_STOPPED, _set(kubelet="inactive")),
+    "clock": MemberFault(Cause.CLOCK_SKEW, _skew_clock),
+    "port": MemberFault(
+        Cause.PORT_TAKEN, _set(crash_line="listen tcp 0.0.0.0:2380: bind: address already in use")
+    ),
+    "memory": MemberFault(Cause.OUT_OF_MEMORY, _set(crash_line="fatal error: runtime: out of memory")),
+    "file system": MemberFault(
+        Cause.FILESYSTEM_ERROR, _set(crash_line="read member/snap/db: input/output error"), None
+    ),
+    "panic": MemberFault(
+        Cause.CRASH_LOOP, _damage("panic: runtime error: invalid memory address or nil pointer"), None
+    ),
+    "wal": MemberFault(Cause.DATA_DAMAGED, _damage("walpb: crc mismatch"), False),
+    "wal missing": MemberFault(Cause.DATA_DAMAGED, _damage("wal: file not found"), False),
+    "snap": MemberFault(Cause.DATA_DAMAGED, _damage("failed to recover v3 backend from snapshot"), False),
+    "db": MemberFault(
+        Cause.DATA_DAMAGED, _damage("panic: freepages: failed to get all reachable pages"), False
+    ),
+    "wiped": MemberFault(Cause.DATA_WIPED, _wipe, False),
+    "diverged": MemberFault(Cause.DIVERGED, _damage("found data inconsistency with peers"), False),
+    "removed": MemberFault(
+        Cause.REMOVED, _damage("the member has been permanently removed from the cluster"), False
+    ),
+    "off": MemberFault(Cause.NODE_DOWN, lambda cluster, host: host.power_off(), None),
+    "machine gone": MemberFault(
+        Cause.MACHINE_GONE, lambda cluster, host: host.power_off(PowerState.DESTROYED), False
+    ),
+    "not mounted": MemberFault(Cause.NOT_MOUNTED, _unmount, None),
+}
+
+
+def inject(cluster, fault, *names, settle_seconds=SETTLE_SECONDS):
+    """Give these hosts a fault of ``MEMBER_FAULTS``, and let it take effect."""
+    for name in names:
+        MEMBER_FAULTS[fault].apply(cluster, cluster.hosts[name])
+    cluster.advance(settle_seconds)

@@ -1,0 +1,81 @@
+"""The files of a host. A directory exists if it was made, or if anything is in it."""
+
+from __future__ import annotations
+
+import copy
+from dataclasses import dataclass
+
+from etcdtui.model.cluster.restore_pod import RestorePod
+from etcdtui.openshift.paths import Layout
+from tests.sim.data import MemberData
+
+LAYOUT = Layout()
+DATA = f"{LAYOUT.data}/member"
+OLD_DATA_DIRECTORY = "/var/lib/etcd-backup"
+STOPPED_MANIFESTS = "/home/core/assets/manifests-stopped"
+STATIC_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+MANIFESTS = {pod: f"{LAYOUT.manifests}/{pod}-pod.yaml" for pod in STATIC_PODS}
+DIRECTORY = "directory"
+
+
+@dataclass(frozen=True)
+class File:
+    content: bytes = b""
+    modified: float = 0.0
+    mode: int = 0o600
+
+
+@dataclass(frozen=True)
+class Manifest:
+    revision: int
+    restore: RestorePod | None = None
+    bumps_revision: bool = False
+
+
+class HostFiles(dict):
+    """Maps each path to a File, a Manifest, a MemberData or DIRECTORY."""
+
+    def __deepcopy__(self, memo):
+        """Only a member's data is ever changed in place."""
+        copies = {
+            path: copy.deepcopy(entry, memo) for path, entry in self.items() if isinstance(entry, MemberData)
+        }
+        return HostFiles(self | copies)
+
+    def list_tree(self, path):
+        prefix = f"{path}/"
+        return [name for name in self if name == path or name.startswith(prefix)]
+
+    def exists(self, path):
+        return bool(path) and (path in self or bool(self.list_tree(path)))
+
+    def list_directory(self, directory):
+        below = (
+            name.removeprefix(f"{directory}/") for name in self.list_tree(directory) if name != directory
+        )
+        return sorted({name.partition("/")[0] for name in below})
+
+    def make_directory(self, path):
+        self.setdefault(path, DIRECTORY)
+
+    def remove(self, path):
+        for name in self.list_tree(path):
+            del self[name]
+
+    def copy_tree(self, source, target):
+        for name in self.list_tree(source):
+            entry = self[name]
+            self[target + name.removeprefix(source)] = copy.copy(entry)
+
+    def move(self, source, target):
+        """Like ``mv -n -T``. Return whether anything was moved."""
+        if self.exists(target):
+            return False
+        moved = {target + name.removeprefix(source): self.pop(name) for name in self.list_tree(source)}
+        self.update(moved)
+        return bool(moved)
+
+    def replace(self, source, target):
+        """Like ``mv -f -T``."""
+        self.remove(target)
+        self.move(source, target)

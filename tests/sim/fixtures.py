@@ -1,0 +1,67 @@
+"""Gives a test its simulated clusters, and ends their threads afterwards."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+from tempfile import mkdtemp
+
+import pytest
+
+from tests.sim.cluster import SimulatedCluster
+from tests.sim.program import Etcdtui
+
+CLUSTER_OPTIONS = ("release", "seed", "size", "machines", "has_operator", "delays")
+
+
+class Simulations:
+    """Makes a cluster and starts etcdtui on it, with the options of ``SimulatedCluster`` and ``Etcdtui``.
+
+    ``prepare(cluster, etcdtui)`` brings both into the state that a test starts from. It runs once for all
+    tests, each of which gets a copy of the cluster, journal and backups, and a newly started etcdtui. What
+    it returned is in ``etcdtui.prepared``.
+    """
+
+    def __init__(self, directory, prepared_states, monkeypatch):
+        self._monkeypatch = monkeypatch
+        self._directory, self._prepared_states = directory, prepared_states
+        self._clusters = []
+
+    def __call__(self, prepare=None, **options):
+        cluster_options = {name: options.pop(name) for name in CLUSTER_OPTIONS if name in options}
+        if prepare is None:
+            return self.start_on(SimulatedCluster(**cluster_options), **options)
+        key = (prepare, repr(cluster_options), repr(options))
+        if key not in self._prepared_states:
+            cluster, etcdtui = self.start_on(SimulatedCluster(**cluster_options), **options)
+            result = prepare(cluster, etcdtui)
+            self._prepared_states[key] = (cluster.clone(), etcdtui.directory, result)
+        template, files, result = self._prepared_states[key]
+        cluster, etcdtui = self.start_on(template.clone(), files, **options)
+        etcdtui.prepared = result
+        return cluster, etcdtui
+
+    def start_on(self, cluster, files=None, **options):
+        """Start one more etcdtui on a cluster, with a copy of the directory ``files`` or an empty one."""
+        self._clusters.append(cluster)
+        directory = Path(mkdtemp(dir=self._directory))
+        self._monkeypatch.setenv("XDG_STATE_HOME", str(directory))  # a restore saves its report there
+        if files is not None:
+            shutil.copytree(files, directory, dirs_exist_ok=True)
+        return cluster, Etcdtui(cluster, directory, **options)
+
+    def close(self):
+        for cluster in self._clusters:
+            cluster.scheduler.close()
+
+
+@pytest.fixture(scope="session")
+def simulation_storage(tmp_path_factory):
+    return tmp_path_factory.mktemp("simulations"), {}
+
+
+@pytest.fixture
+def simulate(simulation_storage, monkeypatch):
+    simulations = Simulations(*simulation_storage, monkeypatch)
+    yield simulations
+    simulations.close()

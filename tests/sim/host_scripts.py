@@ -1,0 +1,393 @@
+"""The effects and output of etcdtui's scripts, as in ``etcdtui/shell``."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import posixpath
+import tarfile
+
+from etcdtui.procedures import move_aside
+from etcdtui.procedures.restore.steps import move_back, run_script
+from etcdtui.remote import host_download, upload
+from etcdtui.shell import load_script
+from tests.sim import openshift_scripts
+from tests.sim.data import MemberData, encode_database
+from tests.sim.etcd import read_raft_index
+from tests.sim.files import LAYOUT, OLD_DATA_DIRECTORY, File, Manifest
+
+COPY_SECONDS = 3.0  # for a member's data
+SCRIPTS = {}
+
+
+def imitates(script):
+    """Register a function for a script, which is given by its name in ``shell`` or by its text."""
+
+    def register(function):
+        SCRIPTS[script if " " in script else load_script(script)] = function
+        return function
+
+    return register
+
+
+def _print_state(shell, lines):
+    shell.print("state", *lines, "end")
+
+
+def _name_existing(shell, **paths):
+    return [keyword.replace("_", "-") for keyword, path in paths.items() if shell.files.exists(path)]
+
+
+def _check_filesystems(shell, target):
+    is_inside = target.startswith(f"{LAYOUT.data}/")
+    return ["apart"] if shell.host.data_is_mount_point and not is_inside else []
+
+
+def _list_containers(shell):
+    return [f"container {' '.join(container)}" for container in shell.cluster.list_containers(shell.host)]
+
+
+def _read(shell, path):
+    """Return the content of a file, or None. A member's database is encoded when it is read."""
+    data = shell.files.get(path.removesuffix("/snap/db"))
+    if isinstance(data, MemberData):
+        return encode_database(data.state.with_heartbeat())
+    file = shell.files.get(path)
+    return file.content if isinstance(file, File) else None
+
+
+def _fail_to_read(shell, path):
+    return shell.fail(f"{path}: No such file or directory")
+
+
+# -- Probes and repairs
+
+
+@imitates("probe/hostname")
+def print_hostname(shell):
+    _print_state(shell, [shell.host.hostname])
+
+
+@imitates("probe/access")
+def print_access(shell, env, certificates, *paths):
+    host = shell.host
+    endpoints = ",".join(other.client_url for other in shell.cluster.hosts.values())
+    shell.print("etcdtui access", f"hostname {host.hostname}", f'env export ETCDCTL_ENDPOINTS="{endpoints}"')
+    peer = f"{certificates}/secrets/etcd-all-certs/etcd-peer-{host.name}"
+    shell.print(f"ca {certificates}/ca-bundle.crt", f"cert {peer}.crt", f"key {peer}.key", "openssl openssl")
+    if shell.files.exists(openshift_scripts.ETCDCTL):
+        shell.print(f"etcdctl {openshift_scripts.ETCDCTL}")
+    if container := shell.cluster.find_etcdctl_container(host):
+        shell.print(f"container {container}")
+    shell.print("end")
+
+
+@imitates("repair/host_state")
+def print_static_pod_state(shell, manifests, resources, *directories):
+    host = shell.host
+    lines = [*_name_existing(shell, manifest=f"{manifests}/etcd-pod.yaml"), f"kubelet {host.kubelet}"]
+    if host.is_etcd_running and host.is_runtime_up:
+        lines.append(f"container {host.etcd.id}")
+    for path, file in sorted(shell.files.items()):
+        directory, name = posixpath.split(path)
+        if isinstance(file, Manifest) and name.startswith("etcd-pod"):
+            if directory.startswith(f"{resources}/etcd-pod-"):
+                lines.append(f"revision {file.revision} {path}")
+            elif directory in directories:
+                lines.append(f"moved {file.revision} {path}")
+    _print_state(shell, lines)
+
+
+@imitates("repair/restore_manifest")
+def copy_manifest(shell, source, target):
+    if shell.files.exists(target):
+        return shell.fail(f"{target} already exists")
+    if not shell.files.exists(source):
+        return _fail_to_read(shell, source)
+    shell.files.copy_tree(source, target)
+    return shell.record("cp", source, target)
+
+
+@imitates("repair/disk_usage")
+def print_disk_usage(shell, data, directory):
+    old_data = [path for path in shell.files if path.startswith(f"{data}-replaced-")]
+    used = shell.host.disk.total - shell.host.disk.free
+    _print_state(shell, [*(f"old 64\t{path}" for path in old_data), f"folder {used >> 10}\t{directory}/log"])
+
+
+# -- Replacement
+
+
+@imitates("replace/etcd_state")
+def print_etcd_state(shell, manifest, moved_manifest, data, moved_data):
+    host = shell.host
+    lines = _name_existing(
+        shell, manifest=manifest, manifest_kept=moved_manifest, data=data, data_kept=moved_data
+    )
+    lines += _check_filesystems(shell, moved_data)
+    if not host.is_runtime_up:
+        lines.append("no-runtime")
+    elif host.is_etcd_running:
+        lines.append("running")
+    _print_state(shell, lines)
+
+
+@imitates(move_aside._MOVE_SCRIPT)
+def move_if_present(shell, source, target):
+    shell.move(source, target)
+
+
+# -- Restore
+
+
+@imitates("restore/report")
+def print_restore_report(shell, script, tools, data, backups, certificates, node, address, corosync):
+    host, release = shell.host, shell.cluster.release
+    shell.print("etcdtui restore", f"hostname {host.hostname}")
+    shell.stdout += openshift_scripts.format_installed_scripts(release)
+    for name in ("data", "parent", "folder", "kept"):
+        device = "/dev/sdb1" if name == "data" and host.data_is_mount_point else "/dev/sda4"
+        shell.print(f"disk {name} {host.disk.free >> 10} {device}")
+    for keyword, directory in (("size", data), ("kept-size", OLD_DATA_DIRECTORY)):
+        if member := shell.files.get(f"{directory}/member"):
+            shell.print(f"{keyword} {member.file_bytes >> 10}")
+    for directory in (data, OLD_DATA_DIRECTORY):
+        if (raft_index := read_raft_index(host, directory)) is not None:
+            shell.print(f"raft-index {raft_index}")
+            break
+    shell.print(*(f"entry {name}" for name in shell.files.list_directory(data)))
+    for kind in ("peer", "serving"):
+        if kind in host.certificates and node == host.name:
+            has_ended = host.certificates[kind].not_after < shell.cluster.now
+            shell.print(f"certificate {kind} {'ended' if has_ended else 'valid'}")
+    shell.print("crictl", *_list_containers(shell), "end")
+
+
+@imitates("restore/host_state")
+def print_restore_state(shell, data, moved_data, safety_copy, old_data, *rest):
+    paths, names = rest[: rest.index("--")], rest[rest.index("--") + 1 :]
+    members = {"data": f"{data}/member", "safe": f"{safety_copy}/member", "kept": f"{old_data}/member"}
+    lines = [*_name_existing(shell, data_aside=moved_data, **members), *_check_filesystems(shell, moved_data)]
+    lines += [f"stray {name}" for name in shell.files.list_directory(data) if name != "member"]
+    for keyword, candidates in (("manifest", paths[::2]), ("aside", paths[1::2])):
+        lines += [f"{keyword} {path}" for path in candidates if path in shell.files]
+    if not shell.host.is_runtime_up:
+        return _print_state(shell, [*lines, "no-runtime"])
+    containers = shell.cluster.list_containers(shell.host)
+    running = {name for name, namespace, _ in containers if namespace.startswith("openshift-")}
+    lines += [f"running {name}" for name in names if name in running]
+    lines += ["installer"] * shell.host.is_installer_running
+    return _print_state(shell, [*lines, *_list_containers(shell)])
+
+
+@imitates("restore/data")
+def stat_database(shell, directory):
+    shell.print("etcdtui database")
+    if member := shell.files.get(f"{directory}/member"):
+        shell.print(f"db {len(_read(shell, f'{directory}/member/snap/db'))} {member.modified:.0f}")
+    shell.print("end")
+
+
+@imitates("restore/page")
+def print_sectors(shell, path, first, count):
+    content = _read(shell, path)
+    if content is None:
+        return 1
+    shell.stdout += content[int(first) * 512 :][: int(count) * 512]
+    return 0
+
+
+@imitates("restore/copy")
+def copy_into_directory(shell, source, directory):
+    target = f"{directory}/{posixpath.basename(source)}"
+    if not shell.files.exists(source):
+        return _fail_to_read(shell, source)
+    if not shell.files.exists(target):
+        shell.files.copy_tree(source, target)
+    return 0
+
+
+@imitates(run_script._LIST_DIRECTORY_SCRIPT)
+def list_directory(shell, directory):
+    if not shell.files.exists(directory):
+        return _fail_to_read(shell, directory)
+    return shell.print(*shell.files.list_directory(directory))
+
+
+@imitates("restore/take_backup")
+def take_forced_backup(shell, script, directory):
+    force = ("--force",) if "checked" in shell.cluster.release.features else ()
+    return shell.run((script, *force, directory))
+
+
+@imitates("restore/safety_copy")
+def make_safety_copy(shell, data, safety_copy, old_data, remaining_file):
+    files = shell.files
+    files.make_directory(safety_copy)
+    if files.exists(f"{data}/member") and not files.exists(f"{safety_copy}/member"):
+        shell.print(f"copying {data}/member to {safety_copy}")
+        files.copy_tree(f"{data}/member", f"{safety_copy}/member.part")
+        shell.sleep(COPY_SECONDS)
+        files.move(f"{safety_copy}/member.part", f"{safety_copy}/member")
+        shell.record("cp", f"{data}/member", f"{safety_copy}/member")
+    for name in files.list_directory(data):
+        if name == remaining_file:
+            files.copy_tree(f"{data}/{name}", f"{safety_copy}/{name}")
+        elif name != "member":
+            shell.print(f"moving {data}/{name} to {safety_copy}")
+            shell.move(f"{data}/{name}", f"{safety_copy}/{name}")
+    if files.exists(f"{old_data}/member"):
+        shell.print(f"moving {old_data}/member to {safety_copy}/member-of-an-earlier-restore")
+        shell.move(f"{old_data}/member", f"{safety_copy}/member-of-an-earlier-restore")
+    shell.print(f"64\t{safety_copy}")
+
+
+@imitates("restore/start_pods")
+def copy_missing_manifests(shell, source, target, *names):
+    for name in names:
+        if shell.files.exists(f"{source}/{name}") and not shell.files.exists(f"{target}/{name}"):
+            shell.print(f"copying {name} to {target}")
+            copy_manifest(shell, f"{source}/{name}", f"{target}/{name}")
+
+
+@imitates("restore/api_ready")
+def check_api_server(shell, kubeconfig):
+    is_ready = shell.cluster.api.is_up and "kube-apiserver" in shell.host.pods
+    shell.print("ok" if is_ready else "The connection to the server localhost:6443 was refused")
+    return int(not is_ready)
+
+
+@imitates(move_back._PATH_STATE_SCRIPT)
+def print_path_state(shell, path, partial_copy):
+    shell.print(next(iter(_name_existing(shell, part=partial_copy, whole=path)), "none"))
+
+
+@imitates("restore/move_back")
+def move_first_source_back(shell, target, *sources):
+    if shell.files.exists(target):
+        return 0
+    source = next(filter(shell.files.exists, sources), None)
+    if source is None:
+        return shell.fail(f"nothing to move back to {target}: none of these exists: {' '.join(sources)}")
+    shell.print(f"moving {source} to {target}")
+    shell.move(source, target)
+    return 0
+
+
+@imitates("restore/return_file")
+def return_file(shell, target, newer, *sources):
+    source = next(filter(shell.files.exists, sources), None)
+    if source is not None:
+        shell.move(target, newer)
+        if not shell.move(source, target):
+            return shell.fail(f"{source} was not moved: {target} exists and cannot be moved to {newer}")
+    return 0
+
+
+@imitates("restore/leftovers")
+def print_leftovers(shell, data, *paths):
+    _print_state(
+        shell, [*_check_filesystems(shell, f"{data}-"), *("left" for p in paths if shell.files.exists(p))]
+    )
+
+
+@imitates("restore/move")
+def move_pairs(shell, *paths):
+    for source, target in zip(paths[::2], paths[1::2], strict=True):
+        if shell.files.exists(source) and not shell.move(source, target):
+            return shell.fail(f"{source} was not moved: {target} already exists or cannot be written")
+    return 0
+
+
+# -- Backups and transfers
+
+
+@imitates("backup/list")
+def list_backups(shell, directory):
+    if not shell.files.exists(directory):
+        return shell.fail(f"cd: can't cd to {directory}")
+    for name in shell.files.list_directory(directory):
+        file = shell.files.get(f"{directory}/{name}")
+        if isinstance(file, File) and name.startswith(("snapshot_", "static_kuberesources_")):
+            shell.print(f"file {len(file.content)} {file.modified:.0f} {file.mode:o} root {name}")
+    return 0
+
+
+@imitates("backup/verify")
+def verify_backup(shell, snapshot_path, archive_path):
+    snapshot = _read(shell, snapshot_path) or b""
+    shell.print(f"sum {hashlib.sha256(snapshot[:-32]).hexdigest()} {snapshot[-32:].hex()}")
+    try:
+        with tarfile.open(fileobj=io.BytesIO(_read(shell, archive_path) or b"")) as archive:
+            shell.print(f"tar {len(archive.getnames())}")
+    except (tarfile.TarError, EOFError):
+        shell.print("broken tar: Error is not recoverable: exiting now")
+
+
+@imitates("backup/manifests")
+def print_manifests(shell, limit, *paths):
+    for content in (_read(shell, path) for path in paths):
+        lines = (
+            ["gone"] if content is None else ["file", *(f"|{line}" for line in content.decode().split("\n"))]
+        )
+        shell.print(*lines)
+    shell.print("end")
+
+
+@imitates("backup/write_manifest")
+def write_manifest(shell, path, sha256):
+    if hashlib.sha256(shell.stdin).hexdigest() != sha256:
+        return shell.fail("the received file does not match its checksum", 65)
+    shell.files[path] = File(shell.stdin, shell.cluster.now)
+    return 0
+
+
+@imitates("backup/remove_orphan_manifest")
+def remove_orphan_manifest(shell, manifest, *paths):
+    return 3 if any(map(shell.files.exists, paths)) else shell.files.remove(manifest)
+
+
+@imitates(host_download._STAT_SCRIPT)
+def stat_file(shell, path):
+    file = shell.files.get(path)
+    return shell.print(f"{len(file.content)} {file.modified}/1") if file else _fail_to_read(shell, path)
+
+
+@imitates(host_download._SHA256_SCRIPT)
+def print_digest(shell, path):
+    content = _read(shell, path)
+    return _fail_to_read(shell, path) if content is None else shell.print(hashlib.sha256(content).hexdigest())
+
+
+@imitates("backup/send")
+def send_file(shell, path, mebibytes, digest_mode):
+    content = _read(shell, path)
+    if content is None:
+        return shell.fail(f"{path}: cannot be read", 66)
+    shell.stdout += content[int(mebibytes) << 20 :]
+    if digest_mode == "sum":
+        shell.stderr += f"etcdtui-sha256 {hashlib.sha256(content).hexdigest()}\n".encode()
+    return 0
+
+
+@imitates("backup/upload_state")
+def print_upload_state(shell, path):
+    if shell.files.exists(path):
+        return shell.print("whole")
+    return shell.print(len(shell.files.setdefault(f"{path}.part", File()).content))
+
+
+@imitates(upload._APPEND_SCRIPT)
+def append_to_upload(shell, path, length):
+    content = _read(shell, f"{path}.part") + shell.stdin[: int(length)]
+    shell.files[f"{path}.part"] = File(content, shell.cluster.now)
+
+
+@imitates(upload._DISCARD_SCRIPT)
+def discard_upload(shell, path):
+    shell.files.remove(f"{path}.part")
+
+
+@imitates(upload._COMMIT_SCRIPT)
+def commit_upload(shell, path):
+    return int(not shell.files.move(f"{path}.part", path))

@@ -1,0 +1,162 @@
+"""A control plane host: its power, its faults, and the kubelet that runs its static pods."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.lab.paths import LabNode
+from etcdtui.model.cluster.platform import DiskSpace, TimeSource
+from tests.sim.data import MemberData
+from tests.sim.files import DATA, LAYOUT, MANIFESTS, HostFiles, Manifest
+
+ETCD_STOP_SECONDS = 30.0  # etcd closes its client port at once, but uses its whole grace period
+POD_STOP_SECONDS = 5.0
+FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS = 10.0, 300.0
+KEPT_REVISIONS = 5
+GIB = 1 << 30
+
+
+@dataclass(eq=False)
+class EtcdContainer:
+    id: str
+    started_at: float
+    attempt: int = 0
+    data: MemberData | None = None  # set once etcd itself has started
+    stall: str = ""  # "frozen", "hung" or "defragmenting"
+    awaits_member: bool = False
+    finished_at: float | None = None
+    exit_code: int | None = None
+    last_line: str = ""
+
+    @property
+    def is_running(self):
+        return self.finished_at is None
+
+
+@dataclass(eq=False)
+class Pod:
+    manifest: Manifest
+    started_at: float
+    stops_at: float | None = None
+
+
+class Host:
+    """A test may assign to the faults at any time."""
+
+    def __init__(self, scheduler, number):
+        self._scheduler, self.number = scheduler, number
+        self.name = self.hostname = f"masternode{number}"
+        self.address = f"192.168.50.{number + 9}"
+        self.node = LabNode(self.name, Path("/nowhere"), 2379, 2380, 9978, 22, address=self.address)
+        self.client_url, self.peer_url = self.node.client_url, self.node.peer_url
+        self.power, self.booted_at = PowerState.ON, scheduler.now()
+        self.process = scheduler.start_process()  # its commands and jobs
+        self.files = HostFiles()
+        self.files.make_directory(LAYOUT.data)
+        self.pods, self.etcd = {}, None  # ``etcd`` is its latest container
+        self.certificates = {}  # by kind
+        self.jobs, self.lock = {}, None
+        self.debug_pods = set()
+        self.is_installer_running = False
+        self.must_register = True  # a kubelet creates its Node only when it starts
+        self.kubelet_certificates = set()  # their signers
+        # Faults
+        self.kubelet = "active"
+        self.is_runtime_up = True
+        self.is_partitioned = False  # from its peers and the API servers, but not from etcdtui
+        self.is_slow = False
+        self.crash_line = ""  # etcd exits with this line at every start
+        self.disk = DiskSpace("/var", 100 * GIB, 50 * GIB)
+        self.data_is_mount_point = self.is_data_mount_missing = False
+        self.clock_offset, self.time_source = 0.0, TimeSource("ntp1", 0.0, 60.0)
+        self.foreign_containers = []  # (name, namespace, pod) of running containers that are not OpenShift's
+        self.ssh_fault = ""  # a key of ``connections.SSH_ERRORS``
+        self.lost_requests = self.lost_responses = 0  # counts of its next commands whose connection drops
+
+    @property
+    def is_on(self):
+        return self.power is PowerState.ON
+
+    @property
+    def can_start_pods(self):
+        return self.is_on and self.kubelet == "active" and self.is_runtime_up
+
+    @property
+    def data(self):
+        return self.files.get(DATA)
+
+    @property
+    def is_etcd_running(self):
+        return self.etcd is not None and self.etcd.is_running
+
+    @property
+    def is_etcd_listening(self):
+        return self.is_etcd_running and self.etcd.data is not None and self.pods["etcd"].stops_at is None
+
+    @property
+    def is_etcd_working(self):
+        return self.is_etcd_listening and not self.etcd.stall
+
+    def power_off(self, power=PowerState.OFF):
+        self.power, self.is_installer_running = power, False
+        self.end_etcd(255)
+        self.pods.clear()
+        self.debug_pods.clear()
+        self.process.kill()
+
+    def power_on(self):
+        assert self.power is PowerState.OFF
+        self.power, self.booted_at = PowerState.ON, self._scheduler.now()
+        self.process = self._scheduler.start_process()
+        self.start_kubelet()
+
+    def start_kubelet(self):
+        self.kubelet, self.must_register = "active", True
+
+    def end_etcd(self, exit_code, last_line=""):
+        if self.is_etcd_running:
+            etcd = self.etcd
+            etcd.finished_at, etcd.exit_code, etcd.last_line = self._scheduler.now(), exit_code, last_line
+
+    def install(self, pod, revision):
+        """Write a revision's files, and its manifest over whatever is there. Old revisions are pruned."""
+        self.files[f"{LAYOUT.resources}/{pod}-pod-{revision}/{pod}-pod.yaml"] = Manifest(revision)
+        self.files[MANIFESTS[pod]] = Manifest(revision)
+        self.files.remove(f"{LAYOUT.resources}/{pod}-pod-{revision - KEPT_REVISIONS}")
+
+    def run_kubelet(self):
+        now, can_start_pods = self._scheduler.now(), self.can_start_pods
+        for name, path in MANIFESTS.items():
+            pod, manifest = self.pods.get(name), self.files.get(path)
+            if pod is None:
+                if manifest is not None and can_start_pods:
+                    self.start_pod(name, now)
+            elif pod.stops_at is not None:
+                if now >= pod.stops_at:
+                    self._remove_pod(name)
+            elif pod.manifest is not manifest and pod.manifest != manifest and can_start_pods:
+                is_slow_to_stop = name == "etcd" and self.is_etcd_listening
+                pod.stops_at = now + (ETCD_STOP_SECONDS if is_slow_to_stop else POD_STOP_SECONDS)
+        if can_start_pods and "etcd" in self.pods and self.pods["etcd"].stops_at is None:
+            self._restart_etcd_after_backoff(now)
+
+    def start_pod(self, name, now):
+        self.pods[name] = Pod(self.files[MANIFESTS[name]], now)
+        if name == "etcd":
+            self._start_etcd(now, attempt=0)
+
+    def _remove_pod(self, name):
+        if name == "etcd":
+            self.end_etcd(0)
+        del self.pods[name]
+
+    def _restart_etcd_after_backoff(self, now):
+        etcd = self.etcd
+        backoff = min(FIRST_BACKOFF_SECONDS * 2**etcd.attempt, MAX_BACKOFF_SECONDS)
+        if not etcd.is_running and now >= etcd.finished_at + backoff:
+            self._start_etcd(now, etcd.attempt + 1)
+
+    def _start_etcd(self, now, attempt):
+        self.etcd = EtcdContainer(self._scheduler.random.randbytes(32).hex(), now, attempt)

@@ -1,0 +1,143 @@
+"""The scripts for a host's background jobs and its lock."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+
+from etcdtui.shell import load_script
+from tests.sim.files import File
+from tests.sim.scheduler import Process
+
+
+@dataclass
+class Job:
+    argv: tuple[str, ...]
+    shell: object
+    host_process: Process  # a restart of the host ends the job without an exit code
+    started_at: int
+    status: int | None = None
+    ended_at: int | None = None
+
+    @property
+    def state(self):
+        if self.status is not None:
+            return "ended"
+        return "vanished" if self.host_process.is_killed else "running"
+
+
+@dataclass
+class HostLock:
+    run: str
+    since: int
+    refreshed_at: int
+    fields: str = '"who": "ann@desk", "procedure": "A restore", "cluster": "prod"}'  # the end of its JSON
+
+
+def _read_clock(shell):
+    return int(shell.cluster.now + shell.host.clock_offset)
+
+
+def start_job(shell, directory, job_id, owner, *argv):
+    host = shell.host
+    if job_id in host.jobs:
+        return shell.print("already")
+    for other_id, other in host.jobs.items():
+        if other.argv == argv and other.state == "running":
+            return shell.fail(f"the same command is already running as {other_id}; wait for it to finish")
+    job = host.jobs[job_id] = Job(argv, type(shell)(shell.cluster, host), host.process, _read_clock(shell))
+
+    def run():
+        status = job.shell.run(argv)
+        job.status, job.ended_at = status, _read_clock(shell)
+
+    shell.cluster.started_jobs.append(job_id)
+    job.shell.start(run)
+    return shell.print("started")
+
+
+def poll_job(shell, directory, job_id, stdout_offset, stderr_offset, limit, prefix):
+    job, measured = shell.host.jobs.get(job_id), "-"
+    if prefix:
+        files = (file for path, file in shell.files.items() if path.startswith(prefix))
+        measured = sum(len(file.content) for file in files if isinstance(file, File))
+    if job is None:
+        return shell.print(f"etcdtui-job 1 absent - - {_read_clock(shell)} - 0 0 0 {measured}")
+    stdout, stderr = job.shell.stdout[int(stdout_offset) :], job.shell.stderr[int(stderr_offset) :]
+    status, ended_at = ("-", "-") if job.status is None else (job.status, job.ended_at)
+    times = f"{job.started_at} {_read_clock(shell)} {ended_at}"
+    shell.print(f"etcdtui-job 1 {job.state} {status} {times} {len(stdout)} {len(stderr)} 0 {measured}")
+    shell.stdout += stdout + stderr
+    return 0
+
+
+def cancel_job(shell, directory, job_id, grace_seconds):
+    job = shell.host.jobs.get(job_id)
+    if job and job.state == "running":
+        job.shell.terminate()
+        job.status, job.ended_at = 143, _read_clock(shell)
+    shell.print(f"etcdtui-job 1 {job.state if job else 'absent'}")
+
+
+def remove_job(shell, directory, job_id):
+    job = shell.host.jobs.get(job_id)
+    if job and job.state == "running":
+        return shell.print("etcdtui-job 1 running")
+    shell.host.jobs.pop(job_id, None)
+    return shell.print("etcdtui-job 1 gone")
+
+
+def take_lock(shell, directory, run, fields):
+    if shell.host.lock is not None:
+        return refresh_lock(shell, directory, run)
+    now = _read_clock(shell)
+    shell.host.lock = HostLock(run, now, now, fields)
+    return _print_lock(shell, "taken")
+
+
+def refresh_lock(shell, directory, run):
+    lock = shell.host.lock
+    if lock is None or lock.run != run:
+        return _print_lock(shell, "held" if lock else "gone")
+    lock.refreshed_at = _read_clock(shell)
+    return _print_lock(shell, "mine")
+
+
+def release_lock(shell, directory, run):
+    if shell.host.lock and shell.host.lock.run == run:
+        shell.host.lock = None
+    return _print_lock(shell, "held" if shell.host.lock else "gone")
+
+
+def break_lock(shell, directory, run, fields, other_run, stale_seconds):
+    if lock := shell.host.lock:
+        is_active = stale_seconds and _read_clock(shell) - lock.refreshed_at <= int(stale_seconds)
+        if lock.run != other_run or is_active:
+            return _print_lock(shell, "held")
+    shell.host.lock = None
+    return take_lock(shell, directory, run, fields)
+
+
+def format_lock(host, now):
+    """Return the host's lock as its scripts print it, or ""."""
+    lock = host.lock
+    if lock is None:
+        return ""
+    content = f'{{"run": {json.dumps(lock.run)}, "since": {lock.since}, {lock.fields}'
+    return f"{int(now + host.clock_offset)} {lock.refreshed_at} {content}"
+
+
+def _print_lock(shell, result):
+    shell.print(f"etcdtui-lock 1 {result} {format_lock(shell.host, shell.cluster.now)}")
+
+
+SCRIPTS = {
+    load_script("jobs/start"): start_job,
+    load_script("jobs/poll"): poll_job,
+    load_script("jobs/cancel"): cancel_job,
+    load_script("jobs/remove"): remove_job,
+    load_script("locks/take"): take_lock,
+    load_script("locks/refresh"): refresh_lock,
+    load_script("locks/release"): release_lock,
+    load_script("locks/break"): break_lock,
+}

@@ -1,0 +1,352 @@
+"""Stands in for ``monitoring.Cluster``: the view of a simulated cluster, and access to it.
+
+The view is kept by the real ``ClusterState``, the hosts are reached through the real ``HostTransport``, and
+backups are listed by the real watchers. The other sources are read when the view is asked for and they are
+due, so a value is as old as it may be in the real program.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from itertools import permutations
+
+from etcdtui.errors import ConfigError, EtcdTuiError, Unreachable
+from etcdtui.etcd.commands import ClientAccess
+from etcdtui.lab.object_store import NODES
+from etcdtui.model.cluster.database_usage import KeyGroup, SpaceUsage
+from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PeerPortCheck, UnlistedEndpoint
+from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.view import EndpointTransport
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import DiskMetrics, MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
+from etcdtui.monitoring.hosts.host_transport import HostTransport
+from etcdtui.monitoring.problems import make_problem
+from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL
+from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
+from etcdtui.openshift import api_objects, csrs, etcd_pod
+from tests.sim import observations
+from tests.sim.api import ApiClient, ApiReader
+from tests.sim.cluster import OPENSHIFT_ID
+from tests.sim.connections import CONNECT_TIMEOUT, ApiConnection, SshConnection
+from tests.sim.files import LAYOUT
+
+ENDPOINT_INTERVAL, LINK_INTERVAL, HOST_INTERVAL = 1.0, 3.0, 15.0  # seconds
+REFRESH_SECONDS, PROBE_SECONDS = 0.2, 0.5
+FAST_READS, SLOW_READS = LatencySeries((0.002,) * 10), LatencySeries((0.3,) * 10)
+NOT_QUERIED = Problem(Fault.NOT_QUERIED, "No host can be used to query etcd.")
+
+
+class Monitor:
+    def __init__(self, cluster, runtime, config, locations, *, uses_ssh):
+        self._cluster, self.runtime, self.config, self._uses_ssh = cluster, runtime, config, uses_ssh
+        self.name, self.read_only, self.backup_locations = config.name, config.read_only, locations
+        self._has_api = config.kubeconfig is not None
+        settings = ClusterSettings(self.name, self.read_only, self._has_api, locations.max_age)
+        self._state = ClusterState(settings, self.now)
+        self._backups = BackupWatchers(self._state, locations, self.runner, self.get_layout)
+        self._transports, self._link_problems, self._ping_requests = {}, {}, {}
+        self._due_at = {}  # by the method that reads a source
+        self._api_source = self._api_facts = self._view = None
+        self._start_from_saved_inventory()
+
+    def _start_from_saved_inventory(self):
+        cluster = self._cluster
+        state = cluster.state or next(host.data.state for host in cluster.hosts.values() if host.data)
+        self._state.set_provisional_members(MemberList(0, state.members))
+        self._state.set_endpoints(url for member in state.members for url in member.client_urls)
+        if cluster.has_operator:
+            self._state.set_stored_openshift(ClusterVersion(OPENSHIFT_ID, cluster.release.openshift_version))
+        names = {*state.objects[NODES], *(member.name for member in state.members)}
+        for name in sorted(names & cluster.hosts.keys()):
+            self._add_host(name)
+
+    # -- Views
+
+    def now(self):
+        return self.runtime.now()
+
+    def view(self):
+        now = self.now()
+        if self._view is not None and self._view.now == now:
+            return self._view
+        self._cluster.etcd.settle()
+        for read, interval in (
+            (self._read_api, FACTS_INTERVAL),
+            (self._read_hosts, HOST_INTERVAL),
+            (self._read_endpoints, ENDPOINT_INTERVAL),
+        ):
+            if now >= self._due_at.get(read, now):
+                self._due_at[read] = now + interval
+                read()
+        self._view = self._state.view()
+        return self._view
+
+    def refresh_view(self, timeout):
+        deadline = self.now() + timeout
+        for name, transport in self._transports.items():
+            transport.reconnect()
+            self._ping_requests[name].set()
+        self.runtime.sleep(min(REFRESH_SECONDS, timeout))
+        # A host that has just fallen silent is waited for, but not one that is known to be unreachable.
+        while self.now() < deadline and any(
+            request.is_set() and not self._link_problems.get(name)
+            for name, request in self._ping_requests.items()
+        ):
+            self.runtime.sleep(1.0)
+        self._due_at.clear()
+        return self.view()
+
+    def refresh_backup_listings(self, timeout=0.0):
+        self.refresh_view(timeout or CONNECT_TIMEOUT)
+        for watcher in (*self._backups.fast_watchers, *self._backups.store_watchers):
+            watcher.poll_was_requested = True
+            try:
+                watcher.poll()
+            except EtcdTuiError as error:
+                watcher.record_error(error)
+        self._view = None
+        return self.view()
+
+    def wait(self, condition, timeout):
+        deadline = self.now() + timeout
+        while not condition(self.view()) and self.now() < deadline:
+            self.runtime.sleep(ENDPOINT_INTERVAL)
+        return self.view()
+
+    # -- Hosts
+
+    def _add_host(self, name):
+        cluster = self._cluster
+        ssh = SshConnection(cluster, name) if self._uses_ssh else None
+        api = ApiConnection(cluster, name) if self._has_api else None
+        self._transports[name] = HostTransport(
+            LAYOUT, partial(etcd_pod.format_pod_name, name), ssh, api, self.runtime
+        )
+        self._ping_requests[name] = self.runtime.make_flag()
+        self._ping_requests[name].set()
+        self._state.add_host(name, cluster.hosts[name].address)
+        self._state.update_host(name, lambda host: replace(host, node=name))
+        self.runtime.start_thread("link", partial(self._watch_link, name))
+
+    def _watch_link(self, name):
+        transport, request = self._transports[name], self._ping_requests[name]
+        while True:
+            problem = None
+            try:
+                transport.ping(CONNECT_TIMEOUT + 1)
+            except EtcdTuiError as error:
+                problem = make_problem(error)
+                self._state.record_host_failure(name, problem)
+            if self._link_problems.get(name, NOT_QUERIED) != problem:
+                self._link_problems[name] = problem
+                self._due_at.pop(self._read_hosts, None)
+            request.clear()
+            request.wait(HOST_INTERVAL if problem else LINK_INTERVAL)
+
+    def _list_usable_hosts(self):
+        hosts = (
+            self._cluster.hosts[name]
+            for name in self._transports
+            if self._link_problems.get(name, True) is None
+        )
+        return [host for host in hosts if host.is_on]
+
+    def _read_hosts(self):
+        for host in self._list_usable_hosts():
+            has_host_access = self._transports[host.name].access_method.has_host_access
+            facts = observations.read_host_facts(self._cluster, host, has_host_access=has_host_access)
+            self._state.update_host(host.name, partial(replace, facts=Reading(facts, self.now())))
+
+    def _read_links(self):
+        for name, transport in self._transports.items():
+            changes = {"access_method": transport.access_method}
+            if self._link_problems.get(name, True) is None:
+                changes["link"] = Reading(0.001, self.now())
+            self._state.update_host(name, partial(replace, **changes))
+
+    # -- The API
+
+    def _read_api(self):
+        cluster = self._cluster
+        if not self._has_api:
+            return
+        if error := cluster.api.find_error():
+            self._state.record_api_failure(make_problem(error))
+            return
+        # Parsing takes most of a simulation's time, so it is skipped if nothing has changed.
+        source = (
+            cluster.etcd.quorum.state.objects,
+            {**cluster.api.errors},
+            {**cluster.operators.other_conditions},
+        )
+        if source != self._api_source:
+            reader = ApiReader(cluster)
+            facts = api_objects.collect_api_facts(reader.get_list, reader.get)
+            pending_count = csrs.count_pending_csrs(reader.get_list, facts, self.now())
+            self._api_source, self._api_facts = source, replace(facts, pending_csrs=pending_count)
+        self._state.set_api_facts(self._api_facts)
+        for node in self._api_facts.nodes:
+            if node.name not in self._transports:
+                self._add_host(node.name)
+
+    # -- Members
+
+    def _find_host(self, url):
+        return next(
+            (host for host in self._cluster.hosts.values() if url in (host.client_url, host.peer_url)), None
+        )
+
+    def _read_endpoints(self):
+        self._read_links()
+        cluster, sources = self._cluster, self._list_usable_hosts()
+        # Like the real program, it asks via another host if the first one cannot reach a member.
+        problems = {
+            host: _find_least_problem(cluster, host, sources)
+            for host in cluster.hosts.values()
+            if sources and host.is_on
+        }
+        responding = [host for host, problem in problems.items() if problem is None]
+        self._state.set_query_host(sources[0].name if sources else "", len(sources))
+        if responding:
+            best = max(responding, key=lambda host: cluster.etcd.find_quorum(host) is not None)
+            data = best.etcd.data
+            self._state.set_members(MemberList(data.state.cluster_id, data.state.members, data.member_id))
+            self._state.set_endpoints(url for member in data.state.members for url in member.client_urls)
+        view = self._state.view()
+        for endpoint in view.endpoints:
+            host = self._find_host(endpoint.url)
+            problem = problems.get(host, Problem(Fault.SILENT, "No answer.")) if sources else NOT_QUERIED
+            self._state.update_endpoint(
+                endpoint.url, partial(self._update_endpoint, host, problem, view.query_host)
+            )
+        self._state.update_network(lambda _: self._survey_network(view, sources, responding))
+
+    def _update_endpoint(self, host, problem, query_host, endpoint):
+        now = self.now()
+        if problem is not None:
+            status, reads = (
+                endpoint.status.with_problem(problem, now),
+                endpoint.reads.with_problem(problem, now),
+            )
+            return replace(endpoint, status=status, reads=reads, query_host=query_host)
+        status = self._cluster.read_status(host)
+        reads = Reading(ReadTimes(0.002, 0.001, 0.001), now)
+        latency = SLOW_READS if host.is_slow else FAST_READS
+        return replace(
+            endpoint,
+            member_id=status.member_id,
+            status=Reading(status, now),
+            reads=reads if status.leader_id else endpoint.reads.with_problem(observations.NO_LEADER, now),
+            linearizable=latency,
+            serializable=latency,
+            diskless=latency,
+            metrics=Reading(DiskMetrics(0.004, 0.008, 0.002, 1, self._cluster.etcd.quota, 10.0), now),
+            transport=EndpointTransport.PIPE,
+            query_host=query_host,
+            progress=endpoint.progress.with_status(endpoint.status.value, status, now),
+        )
+
+    def _survey_network(self, view, sources, responding):
+        now, members = self.now(), view.members.value.members
+        hosts = {member.id: self._find_host(member.peer_urls[0]) for member in members}
+        checks = tuple(
+            PeerPortCheck(
+                source_id, target_id, observations.check_peer_port(hosts[target_id], hosts[source_id]), now
+            )
+            for source_id, target_id in permutations(hosts, 2)
+            if hosts[source_id] in sources
+        )
+        unlisted = tuple(self._describe_unlisted(host) for host in responding if host not in hosts.values())
+        return NetworkSurvey(checks, tuple(endpoint.url for endpoint in unlisted), unlisted)
+
+    def _describe_unlisted(self, host):
+        status, data = self._cluster.read_status(host), host.etcd.data
+        members = MemberList(data.state.cluster_id, data.state.members, data.member_id)
+        return UnlistedEndpoint(host.client_url, self.now(), status, members, bool(status.leader_id))
+
+    def probe_member(self, member_id, on_progress):
+        cluster, started_at = self._cluster, self.now()
+        view = self.refresh_view(CONNECT_TIMEOUT)
+        member = next((member for member in view.members.value.members if member.id == member_id), None)
+        if member is None:
+            return MemberProbeResult(started_at, duration=PROBE_SECONDS)
+        host, sources = self._find_host(member.peer_urls[0]), self._list_usable_hosts()
+        attempts = tuple(
+            observations.attempt_connection(cluster, host, source, member.host_address) for source in sources
+        )
+        result = MemberProbeResult(started_at, attempts)
+        own_host = view.find_member_host(member)
+        if own_host and cluster.hosts[own_host.name] in sources:
+            host, has_host_access = cluster.hosts[own_host.name], own_host.access_method.has_host_access
+            inspection = observations.inspect_host(cluster, host, has_host_access=has_host_access)
+            result = replace(
+                result, own_host=inspection, host_evidence=observations.collect_host_evidence(cluster, host)
+            )
+        elif own_host:
+            result = replace(result, own_host_problem=own_host.link.problem)
+        if self._has_api and cluster.api.find_error() is None:
+            result = replace(result, machine=observations.describe_machine(cluster, member.name))
+        is_silent = any(attempt.problem and attempt.problem.fault is Fault.SILENT for attempt in attempts)
+        self.runtime.sleep(CONNECT_TIMEOUT if is_silent else PROBE_SECONDS)
+        return replace(result, duration=self.now() - started_at)
+
+    def measure_space(self, progress, cancelled):
+        self.runtime.sleep(PROBE_SECONDS)
+        endpoint = self.view().choose_best_endpoint()
+        if endpoint is None:
+            raise Unreachable("No member sends a snapshot.")
+        status, state = endpoint.status.value, self._find_host(endpoint.url).etcd.data.state
+        group = KeyGroup("configmaps", "shop", len(state.keys), state.live_bytes, state.history_bytes)
+        return SpaceUsage(status.db_size, status.db_in_use, (group,))
+
+    # -- Access
+
+    def get_layout(self, host):
+        return LAYOUT
+
+    def runner(self, host):
+        if host not in self._transports:
+            raise ConfigError(f"Cluster {self.name} has no host named {host!r}.")
+        return self._transports[host]
+
+    def open_host(self, host):
+        transport = self.runner(host)
+        transport.open_host_access()
+        self._due_at.clear()
+        return transport.access_method
+
+    def delete_debug_pods(self):
+        for transport in self._transports.values():
+            with suppress(EtcdTuiError):
+                transport.delete_debug_pod()
+
+    def find_etcdctl(self, avoid=""):
+        cluster = self._cluster
+        hosts = [
+            host
+            for host in self._list_usable_hosts()
+            if host.name != avoid and cluster.find_etcdctl_container(host)
+        ]
+        if not hosts:
+            raise Unreachable("No control plane host with etcdctl can be reached.")
+        host = max(hosts, key=lambda host: cluster.etcd.find_quorum(host) is not None)
+        sudo = self._transports[host.name].etcd_query_layout.sudo
+        if etcd_pod.has_exec_prefix(sudo):
+            return host.name, ClientAccess(sudo=sudo)
+        return host.name, ClientAccess(container=cluster.find_etcdctl_container(host)).with_container_lookup
+
+    def get_api_client(self):
+        if not self._has_api:
+            raise ConfigError("No API is configured.")
+        return ApiClient(self._cluster)
+
+
+def _find_least_problem(cluster, host, sources):
+    problem = observations.find_client_problem(cluster, host, sources[0])
+    return observations.find_client_problem(cluster, host, host) if problem and host in sources else problem

@@ -1,0 +1,175 @@
+"""How kubelets join the cluster and report their Nodes and pods, and what happens when they fall silent."""
+
+from __future__ import annotations
+
+import base64
+import functools
+import ipaddress
+
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ed25519
+from cryptography.x509.oid import NameOID
+
+from etcdtui.lab.metadata import format_timestamp
+from etcdtui.lab.object_store import CSRS, NODES, PODS
+from etcdtui.lab.operators import csrs
+from etcdtui.lab.operators.node_joining import build_node_object
+from etcdtui.openshift import ovn
+from etcdtui.openshift.csrs import BOOTSTRAPPER
+from tests.sim.api import OVN_PODS
+
+NOT_READY_SECONDS = 40.0  # of silence, until a Node is no longer Ready
+BOOT_SECONDS = 60.0  # until the kubelet of a new host requests its first certificate
+SIGNERS = (csrs.CLIENT_SIGNER, csrs.SERVING_SIGNER)
+
+
+def find_not_ready_time(node):
+    """Return since when the Node is not Ready, or ""."""
+    ready = node["status"]["conditions"][0]
+    return "" if ready["status"] == "True" else ready["lastTransitionTime"]
+
+
+class Nodes:
+    """Every method needs the API, and raises EtcdError while etcd refuses writes."""
+
+    def __init__(self, cluster):
+        self._cluster, self._store = cluster, cluster.store
+        self._heard_at = {}  # by node name
+        self._requests = {}  # by host: the name of its pending certificate request
+        self._owners = {}  # by the UID of a Node: the host that registered it
+        self._ovn_versions = None
+
+    def note_outage(self):
+        """Nodes get their whole grace period again after the API returns."""
+        self._heard_at.clear()
+
+    def step(self):
+        now = self._cluster.now
+        for host in self._cluster.hosts.values():
+            if host.can_start_pods and not host.is_partitioned:
+                self._run_kubelet(host)
+        for name, node in self._store.get_all(NODES).items():
+            if now - self._heard_at.setdefault(name, now) > NOT_READY_SECONDS and not find_not_ready_time(
+                node
+            ):
+                self._set_ready(name, "Unknown")
+        self._run_ovn_pods()
+
+    def _run_kubelet(self, host):
+        if len(host.kubelet_certificates) < len(SIGNERS):
+            self._request_certificate(host)
+        if not host.kubelet_certificates:
+            return
+        node = self._store.find(NODES, host.name)
+        if node is None and host.must_register:
+            status = {"addresses": [{"type": "InternalIP", "address": host.address}]}
+            document = self._store.create(NODES, {**build_node_object(host.name, {}), "status": status})
+            self._owners[document["metadata"]["uid"]] = host
+            node = self._set_ready(host.name, "False")
+        host.must_register = False
+        # OVN-Kubernetes refuses a new host that finds the Node of a former one.
+        if node is None or self._owners[node["metadata"]["uid"]] is not host:
+            return
+        self._heard_at[host.name] = self._cluster.now
+        if len(host.kubelet_certificates) == len(SIGNERS) and find_not_ready_time(node):
+            self._set_ready(host.name, "True")
+        self._report_etcd_pod(host)
+
+    def _set_ready(self, name, status):
+        reason = {"True": "KubeletReady", "False": "KubeletNotReady", "Unknown": "NodeStatusUnknown"}[status]
+        since = format_timestamp(self._cluster.now)
+        ready = {"type": "Ready", "status": status, "reason": reason, "lastTransitionTime": since}
+        return self._store.patch(NODES, name, {"status": {"conditions": [ready]}})
+
+    def _request_certificate(self, host):
+        if self._cluster.now - host.booted_at < BOOT_SECONDS:
+            return
+        signer = SIGNERS[len(host.kubelet_certificates)]
+        name = self._requests.get(host, "")
+        state = csrs.get_csr_state(self._store, name)
+        if state == "Approved":
+            csrs.attach_certificate(self._store, name, b"certificate")
+            host.kubelet_certificates.add(signer)
+            del self._requests[host]
+        elif state != "Pending":
+            name = self._requests[host] = f"csr-{host.process.make_token(3)}"
+            self._store.create(CSRS, build_certificate_request(name, host, signer))
+
+    def _report_etcd_pod(self, host):
+        name, pod = f"etcd-{host.name}", host.pods.get("etcd")
+        if pod is None:
+            self._store.delete(PODS, name)
+            return
+        quorum, etcd = self._cluster.etcd.find_quorum(host), host.etcd
+        is_ready = quorum is not None and not quorum.state.find_member(etcd.data.member_id).learner
+        waiting = "" if etcd.is_running else "CrashLoopBackOff"
+        report = (
+            pod.manifest.revision,
+            pod.manifest.restore,
+            is_ready,
+            etcd.is_running and etcd.awaits_member,
+            waiting,
+        )
+        stored = self._store.find(PODS, name)
+        if stored is None or stored["report"] != report:
+            document = self._describe_etcd_pod(host, is_ready, waiting) | {"report": report}
+            self._store.delete(PODS, name)
+            self._store.create(PODS, document)
+
+    def _describe_etcd_pod(self, host, is_ready, waiting):
+        restore = host.pods["etcd"].manifest.restore
+        names = self._cluster.list_etcd_containers(host)
+        statuses = [{"name": name, "ready": True} for name in names if name != "etcd"]
+        state = {"waiting": {"reason": waiting}} if waiting else {}
+        statuses.append(
+            {"name": "etcd", "ready": is_ready, "state": state, "restartCount": host.etcd.attempt}
+        )
+        containers = [{"name": name, "command": [restore.value if restore else name]} for name in names]
+        return {
+            "metadata": {"name": f"etcd-{host.name}"},
+            "spec": {"nodeName": host.name, "containers": containers},
+            "status": {"phase": "Running", "containerStatuses": statuses},
+        }
+
+    def _run_ovn_pods(self):
+        nodes, pods = self._store.get_all(NODES), self._store.get_all(OVN_PODS)
+        versions = [item["metadata"]["resourceVersion"] for item in (*nodes.values(), *pods.values())]
+        if self._ovn_versions == versions:
+            return
+        self._ovn_versions = versions
+        ready_names = [name for name, node in nodes.items() if not find_not_ready_time(node)]
+        existing = {(pod["metadata"]["labels"]["app"], pod["spec"]["nodeName"]) for pod in pods.values()}
+        for app, names in ((ovn.NODE_APP, ready_names), (ovn.CONTROL_PLANE_APP, ready_names[:2])):
+            for name in (name for name in names if (app, name) not in existing):
+                metadata = {"name": f"{app}-{self._cluster.process.make_token(3)}", "labels": {"app": app}}
+                status = {"conditions": [{"type": "Ready", "status": "True"}]}
+                self._store.create(
+                    OVN_PODS, {"metadata": metadata, "spec": {"nodeName": name}, "status": status}
+                )
+
+
+def build_certificate_request(name, host, signer):
+    is_serving = signer == csrs.SERVING_SIGNER
+    spec = {
+        "request": _encode_request(host.name, host.address if is_serving else ""),
+        "signerName": signer,
+        "usages": ["digital signature", "server auth" if is_serving else "client auth"],
+        "username": f"system:node:{host.name}" if is_serving else BOOTSTRAPPER,
+        "groups": ["system:nodes" if is_serving else "system:serviceaccounts", "system:authenticated"],
+    }
+    return {"metadata": {"name": name}, "spec": spec, "status": {}}
+
+
+@functools.cache
+def _encode_request(node, address):
+    subject = [
+        x509.NameAttribute(NameOID.ORGANIZATION_NAME, "system:nodes"),
+        x509.NameAttribute(NameOID.COMMON_NAME, f"system:node:{node}"),
+    ]
+    request = x509.CertificateSigningRequestBuilder().subject_name(x509.Name(subject))
+    if address:
+        names = [x509.DNSName(node), x509.IPAddress(ipaddress.ip_address(address))]
+        request = request.add_extension(x509.SubjectAlternativeName(names), critical=False)
+    signed = request.sign(ed25519.Ed25519PrivateKey.from_private_bytes(bytes(32)), None)
+    return base64.b64encode(signed.public_bytes(serialization.Encoding.PEM)).decode()

@@ -1,0 +1,177 @@
+"""What etcdtui's probes would find out about the hosts and members, derived from the cluster's state."""
+
+from __future__ import annotations
+
+import posixpath
+from dataclasses import replace
+
+from etcdtui.etcd.log_signatures import find_signatures
+from etcdtui.lab.object_store import MACHINES
+from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.cluster.host_evidence import DataMounts
+from etcdtui.model.cluster.invariants.observations import PortState
+from etcdtui.model.cluster.platform import Certificate, HostFacts
+from etcdtui.model.cluster.probe import (
+    ConnectionAttempt,
+    ContainerInfo,
+    DataDirectoryInfo,
+    HealthResponse,
+    HostInspection,
+    MachineInfo,
+    Port,
+    ServerCertificate,
+)
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.openshift import etcd_pod, machine_api
+from etcdtui.openshift.host.lock_state import parse_lock
+from tests.sim.files import LAYOUT, MANIFESTS, File
+from tests.sim.jobs import format_lock
+from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
+
+NO_LEADER = Problem(Fault.NO_LEADER, "No leader: no read can be confirmed.")
+
+
+def find_client_problem(cluster, host, source):
+    """Return why a client on ``source`` gets no answer from the host's etcd, or None."""
+    if host is None or not host.is_on or _is_cut_off(host, source):
+        return Problem(Fault.SILENT, "No answer.")
+    if not host.is_etcd_listening:
+        return Problem(Fault.REFUSED, f"{host.client_url}: connection refused.")
+    if host.etcd.stall:
+        return Problem(Fault.SILENT, "No answer.")
+    if cluster.check_serving_certificate(host):
+        return Problem(Fault.TLS, f"{host.client_url}: its certificate is not valid.")
+    return None
+
+
+def _is_cut_off(host, source):
+    return host is not source and (host.is_partitioned or source.is_partitioned)
+
+
+def check_peer_port(host, source):
+    if host is None or not host.is_on or _is_cut_off(host, source):
+        return PortState.TIMED_OUT
+    return PortState.OPEN if host.is_etcd_listening else PortState.REFUSED
+
+
+def attempt_connection(cluster, host, source, address):
+    problem = find_client_problem(cluster, host, source)
+    is_connected = check_peer_port(host, source) is PortState.OPEN
+    attempt = ConnectionAttempt(source.name, Port.CLIENT, f"{address}:2379", is_connected, problem=problem)
+    if problem is None:
+        return replace(attempt, health=HealthResponse(200 if cluster.etcd.find_quorum(host) else 503))
+    if problem.fault is not Fault.TLS:
+        return attempt
+    not_after = host.certificates["serving"].not_after
+    certificate = ServerCertificate(
+        f"CN = {host.name}", "CN = signer", host.booted_at, not_after, (host.name,)
+    )
+    return replace(attempt, certificate=certificate, verify_code=cluster.check_serving_certificate(host))
+
+
+def read_host_facts(cluster, host, *, has_host_access):
+    manifest = host.files.get(MANIFESTS["etcd"])
+    certificate_directory = f"{LAYOUT.host_certificates}/secrets/etcd-all-certs"
+    facts = HostFacts(
+        hostname=host.hostname,
+        clock_offset=host.clock_offset,
+        utc_offset=0,
+        data_disk=host.disk,
+        data_directory=LAYOUT.data,
+        data_is_mount_point=host.data_is_mount_point or not has_host_access,  # the pod always mounts it
+        leftover_files=tuple(
+            n for n in host.files.list_directory(LAYOUT.data) if n not in ("member", "revision.json")
+        ),
+        certificates=tuple(
+            Certificate(f"{certificate_directory}/etcd-{kind}-{host.name}.crt", certificate.not_after)
+            for kind, certificate in host.certificates.items()
+        ),
+        etcdctl="container" if cluster.find_etcdctl_container(host) else "",
+        openssl=True,
+    )
+    if not has_host_access:
+        return etcd_pod.drop_host_only_facts(facts)
+    return replace(
+        facts,
+        backup_disk=host.disk,
+        manifests=tuple(posixpath.basename(path) for path in MANIFESTS.values() if path in host.files),
+        backup_directory=LAYOUT.backups,
+        searched_directories=LAYOUT.backup_search_paths,
+        backups=tuple(_list_backup_files(host)),
+        has_backup_script=True,
+        running_jobs=tuple(job_id for job_id, job in host.jobs.items() if job.state == "running"),
+        lock=parse_lock(format_lock(host, cluster.now)),
+        time_source=host.time_source,
+        restore_pod=manifest and manifest.restore,
+    )
+
+
+def _list_backup_files(host):
+    for path, file in host.files.items():
+        if path.startswith(LAYOUT.backup_search_paths) and isinstance(file, File):
+            directory, name = posixpath.split(path)
+            if {directory, posixpath.dirname(directory)} & set(LAYOUT.backup_search_paths):
+                yield ListedFile(
+                    host.name, directory, name, len(file.content), round(file.modified), file.mode
+                )
+
+
+def inspect_host(cluster, host, *, has_host_access):
+    data, now = host.data, cluster.now
+    directory = DataDirectoryInfo(LAYOUT.data, data is not None)
+    if data is not None:
+        directory = replace(
+            directory, database_size=data.file_bytes, wal_files=1, database_written_at=data.modified
+        )
+    if host.is_etcd_running and host.etcd.stall == "defragmenting":
+        directory = replace(directory, defrag_written_at=now - 2, defrag_started_at=now - 10)
+    return HostInspection(
+        name=host.name,
+        hostname=host.hostname,
+        clock_offset=host.clock_offset,
+        has_manifest=MANIFESTS["etcd"] in host.files,
+        manifest_path=MANIFESTS["etcd"],
+        runtime_responded=host.is_runtime_up,
+        containers=(_describe_container(host.etcd),) if host.etcd and host.is_runtime_up else (),
+        kubelet=host.kubelet,
+        data=directory,
+        disk=host.disk,
+        time_source=host.time_source,
+        has_host_access=has_host_access,
+    )
+
+
+def _describe_container(etcd):
+    container = ContainerInfo(etcd.id, "running", etcd.attempt, started=etcd.started_at)
+    if etcd.is_running:
+        return replace(container, process_state="T" if etcd.stall == "frozen" else "S")
+    lines = (etcd.last_line,) if etcd.last_line else ()
+    return replace(
+        container,
+        state="exited",
+        exit_code=etcd.exit_code,
+        finished=etcd.finished_at,
+        last_lines=lines,
+        signatures=find_signatures(lines, running=False),
+    )
+
+
+def collect_host_evidence(cluster, host):
+    evidence = replace(SOUND_HOST_EVIDENCE, addresses=(host.address,), uptime=cluster.now - host.booted_at)
+    if host.is_data_mount_missing:
+        evidence = replace(evidence, mounts=DataMounts("/", missing_path=LAYOUT.data))
+    return evidence if host.is_runtime_up else replace(evidence, runtime_state="inactive")
+
+
+def describe_machine(cluster, node):
+    """Return None if the cluster has no Machines."""
+    machines = cluster.store.list(MACHINES)
+    document = machine_api.find_machine_of_node(machines, node)
+    if document is None:
+        return MachineInfo() if machines else None
+    machine = machine_api.parse_machine(document)
+    kind, is_bare_metal = (
+        document["spec"]["providerSpec"]["value"]["kind"],
+        machine_api.is_bare_metal(document),
+    )
+    return MachineInfo(machine.name, machine.phase.value, machine.instance_state, "", is_bare_metal, kind)

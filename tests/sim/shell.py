@@ -1,0 +1,149 @@
+"""Runs a command line on a host. A command that is not known here fails the test.
+
+etcdtui's own scripts are imitated, not run: ``host_scripts`` has their effects, and tests with a real shell
+check the scripts themselves.
+"""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import replace
+
+from etcdtui.etcd import commands
+from etcdtui.openshift import ovn
+from tests.sim import host_scripts, jobs, openshift_scripts
+from tests.sim.etcdctl import run_etcdctl
+from tests.sim.files import LAYOUT
+from tests.sim.scheduler import Killed
+
+SCRIPTS = host_scripts.SCRIPTS | jobs.SCRIPTS
+_OVN_RESET = ovn.build_reset_command(LAYOUT)[-1]
+
+
+class Shell:
+    """One command with its input and output."""
+
+    def __init__(self, cluster, host, stdin=b""):
+        self.cluster, self.host, self.files = cluster, host, host.files
+        self.stdin, self.stdout, self.stderr = stdin, b"", b""
+        self.environment = {}
+        self._is_terminated = False
+
+    def start(self, function):
+        """Call ``function`` on the host, where it survives etcdtui but not a loss of power."""
+        self.host.process.start_thread("command", function)
+
+    def terminate(self):
+        self._is_terminated = True
+
+    def print(self, *lines):
+        self.stdout += "".join(f"{line}\n" for line in lines).encode()
+
+    def fail(self, message, status=1):
+        self.stderr += f"{message}\n".encode()
+        return status
+
+    def sleep(self, seconds):
+        self.cluster.scheduler.wait(seconds)
+        if self._is_terminated:
+            raise Killed
+        self.cluster.etcd.settle()
+
+    def record(self, *words):
+        self.cluster.record_change(self.host.name, *words)
+
+    def move(self, source, target):
+        """Like ``mv -n -T``. Return whether anything was moved."""
+        if moved := self.files.move(source, target):
+            self.record("mv", source, target)
+        return moved
+
+    def reject(self, argv):
+        error = AssertionError(
+            f"The simulation does not know this command on {self.host.name}: {shlex.join(argv)}"
+        )
+        self.cluster.scheduler.fail_test(error)
+
+    def run_as_user(self, argv):
+        """Run a command as the SSH user, and return its exit code."""
+        if argv[:2] == LAYOUT.sudo:
+            return self.run(argv[2:])
+        if argv == ("true",) or argv[-1] == "etcdtui-hostname":
+            return self.run(argv)
+        return self.fail(f"{argv[0]}: Permission denied")
+
+    def run(self, argv):
+        """Run a command as root, and return its exit code."""
+        self.cluster.etcd.settle()
+        for word, error in self.cluster.command_failures.items():
+            if word in argv:
+                return self.fail(error)
+        return self._dispatch(tuple(argv)) or 0
+
+    def _dispatch(self, argv):
+        match argv:
+            case ("sh", "-c", script, _, *args) if script in SCRIPTS:
+                return SCRIPTS[script](self, *args)
+            case ("sh", "-c", commands._EXEC_IN_CONTAINER_SCRIPT, "crictl", *command):
+                if "etcd" not in self.host.pods:
+                    return self.fail("no container of etcd runs here")
+                return self.run(command)
+            case ("crictl", "exec", container, *command):
+                if container != self.cluster.find_etcdctl_container(self.host):
+                    return self.fail(f'could not find container "{container}"')
+                return self.run(command)
+            case ("sh", "-c", commands._ENV_TO_FLAGS_SCRIPT, *command) | ("env", "-u", _, *command):
+                return self.run(command if argv[0] == "sh" else ("env", *command))
+            case ("env", assignment, *command) if "=" in assignment:
+                self.environment.update([assignment.split("=", 1)])
+                return self.run(("env", *command))
+            case ("env", *command) | ("timeout", "-k", _, _, *command):
+                return self.run(command)
+            case (program, *args) if program.rpartition("/")[2] == "etcdctl":
+                return run_etcdctl(self, *args)
+            case (program, *args) if program.removeprefix("/usr/local/bin/") in self.cluster.release.scripts:
+                return openshift_scripts.run_script(self, program.rpartition("/")[2], *args)
+        return self._run_utility(argv)
+
+    def _run_utility(self, argv):
+        host = self.host
+        match argv:
+            case ("true",):
+                pass
+            case ("test", "-x", path):
+                return int(path.removeprefix("/usr/local/bin/") not in self.cluster.release.scripts)
+            case ("mv", "-n", "-T", "--", source, target):
+                if not self.files.exists(source):
+                    return self.fail(f"mv: cannot stat '{source}': No such file or directory")
+                self.move(source, target)
+            case ("rm", "-f" | "-rf", "--", *paths):
+                for path in filter(self.files.exists, paths):
+                    self.files.remove(path)
+                    self.record("rm", path)
+            case ("rmdir", "--", path):
+                if self.files.list_directory(path):
+                    return self.fail(f"rmdir: failed to remove '{path}': Directory not empty")
+                self.files.remove(path)
+            case ("systemctl", "is-active", "kubelet.service"):
+                self.print(host.kubelet)
+                return 0 if host.kubelet == "active" else 3
+            case ("systemctl", "start" | "restart", "kubelet.service"):
+                self.record(*argv)
+                host.start_kubelet()
+            case ("crictl", "stop", timeout, container):
+                if not host.is_etcd_running or not host.etcd.id.startswith(container):
+                    return self.fail(f'could not find container "{container}"')
+                self.record("crictl", "stop")
+                self.sleep(float(timeout.removeprefix("--timeout=")))
+                host.end_etcd(137)
+            case ("chronyc", "-n", "tracking"):
+                self.print(f"Reference ID    : C0A83201 ({host.time_source.server})")
+                self.print(f"System time     : {host.clock_offset} seconds fast of NTP time")
+            case ("chronyc", "makestep") | ("systemctl", "restart", "chronyd.service"):
+                self.record(*argv)
+                host.clock_offset, host.time_source = 0.0, replace(host.time_source, offset=0.0)
+            case ("sh", "-c", script) if script == _OVN_RESET:
+                self.record("reset OVN")
+            case _:
+                return self.reject(argv)
+        return 0
