@@ -67,6 +67,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self._probe_finished_at: float | None = None  # None while a probe is running
         self._was_responding = self._is_responding(state)  # when the probe started
         self._error: EtcdTuiError | None = None
+        self._was_covered = False  # by another screen
         self.side_view = TextView(id="side", classes="text")
         self.side_view.display = False
 
@@ -81,19 +82,25 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self.set_interval(1.0, self._refresh_diagnosis)
         self._start_probe()
 
+    def on_screen_suspend(self) -> None:
+        self._was_covered = True
+
     def on_screen_resume(self) -> None:
         """Discard an outdated diagnosis on return from another screen, or close if the member is gone.
 
         A repair on that screen may have fixed the cause or replaced the member.
         """
-        if self._probe_finished_at is None:
-            return  # a probe is running
+        if not self._was_covered:
+            return  # the page has just opened
         state = self.app.state
         members = state.health.members if state is not None else ()
         if members and all(row.member.id != self.member_id for row in members):
             if self.is_active:
                 self.app.pop_screen()
-        elif self.app.clock() - self._probe_finished_at >= STALE_DIAGNOSIS_SECONDS:
+        elif (
+            self._probe_finished_at is not None
+            and self.app.clock() - self._probe_finished_at >= STALE_DIAGNOSIS_SECONDS
+        ):
             self._probe = None
             self._start_probe()
 
