@@ -23,14 +23,14 @@ from etcdtui.procedures.backup.fetch_plan import FetchRequest
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.ui.commands import describe_unknown_command, parse_command_line
 from tests.support.ui import fake_backups, fakes
-from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.fake_backups import NEW_STAMP, OLD_STAMP, FakeClusterWithKeys, FakeLiveKeys
 from tests.support.ui.frames import assert_frame
 from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.tier("ci")
 
-SIZES = [(80, 24), (120, 36)]
+SIZES = [in_tier("quick", (80, 24)), (120, 36)]
 WEB_KEY = "/kubernetes.io/deployments/prod/web"
 
 
@@ -68,6 +68,12 @@ async def select_backup(driver: AppDriver, stamp: str) -> None:
     raise AssertionError(f"{stamp} is not in the list")
 
 
+async def compare_with_cluster(driver: AppDriver, expected: str = "unchanged") -> None:
+    await select_backup(driver, NEW_STAMP)
+    await driver.press("c", "enter")
+    await driver.wait_for_text(expected)
+
+
 async def open_backup(driver: AppDriver, stamp: str) -> None:
     await select_backup(driver, stamp)
     await driver.press("enter")
@@ -83,18 +89,26 @@ def get_body_text(driver: AppDriver) -> str:
 
 
 @pytest.mark.parametrize("size", SIZES)
-async def test_pane_lists_backups_from_all_locations(view: ClusterView, size: tuple[int, int]) -> None:
+async def test_pane_lists_filters_and_sorts_backups_from_all_locations(view: ClusterView, size: Size) -> None:
     async with drive_app(view, size) as driver:
         await driver.press("3", "f")
         assert_frame(driver.app, f"backups-everywhere-{size[0]}x{size[1]}")
+        await driver.press("slash", *"other cluster", "enter")
+        assert driver.app.dashboard.backups.row_counts == (1, 8) and "11-20 02:00:00" in driver.text
+        await driver.press("escape", "escape", *"sssssss", "S")
+        assert driver.app.dashboard.backups.row_counts == (8, 8)
 
 
-async def test_narrow_backups_pane_does_not_truncate_times_safe_locations_or_warnings(
+async def test_narrow_pane_cuts_no_time_safe_location_or_warning_and_flags_an_old_backup(
     view: ClusterView,
 ) -> None:
     async with drive_app(view, (120, 50)) as driver:
         for text in ("11-23 02:00:00", "local, nexus, ", "✗ no resources", "▲ other cluster"):
             assert text in driver.text
+        await driver.press("3", "f")
+        assert ", old" not in driver.text
+        await driver.show_view(replace(view, max_backup_age=1800.0))
+        assert "1 h, old" in driver.text and driver.text.count(", old") == 1
 
 
 async def test_backup_with_another_openshift_id_is_flagged_as_another_cluster(view: ClusterView) -> None:
@@ -138,24 +152,9 @@ async def test_unavailable_store_gets_a_row_that_opens_its_error(view: ClusterVi
         assert "unavailable since" not in driver.text and "cannot be listed" not in driver.text
 
 
-async def test_backups_from_several_locations_can_be_filtered_and_sorted(view: ClusterView) -> None:
-    async with drive_app(view) as driver:
-        await driver.press("3", "f", "slash", *"other cluster", "enter")
-        assert driver.app.dashboard.backups.row_counts == (1, 8)
-        assert "11-20 02:00:00" in driver.text
-        await driver.press("escape", "escape", *"sssssss", "S")
-        assert driver.app.dashboard.backups.row_counts == (8, 8)
-
-
-async def test_newest_backup_is_flagged_as_old_when_the_maximum_age_drops(view: ClusterView) -> None:
-    async with drive_app(view, (160, 50)) as driver:
-        await driver.press("3", "f")
-        assert ", old" not in driver.text
-        await driver.show_view(replace(view, max_backup_age=1800.0))
-        assert "1 h, old" in driver.text and driver.text.count(", old") == 1
-
-
-async def test_only_visible_rows_are_rendered_with_thousands_of_backups(tmp_path: Path) -> None:
+async def test_table_of_thousands_of_backups_renders_only_visible_rows_and_can_be_filtered(
+    tmp_path: Path,
+) -> None:
     view = fakes.make_healthy_view()
 
     def make_copy(stamp: str) -> BackupCopy:
@@ -175,31 +174,38 @@ async def test_only_visible_rows_are_rendered_with_thousands_of_backups(tmp_path
         assert len(table._cells) < 500, "only rows that are shown or measured are made"
         await driver.press("G", "k")
         assert len(table._cells) < 500
+        await driver.press("g", "pagedown", "s", "slash", *"2015-07", "enter")
+        assert table.row_counts[0] == 25
 
 
 # the details of a backup
 
 
 @pytest.mark.parametrize("size", SIZES)
-async def test_backup_details_match_their_frames(view: ClusterView, size: tuple[int, int]) -> None:
+async def test_backup_details_match_their_frames_and_stay_when_the_backup_disappears(
+    view: ClusterView, size: Size
+) -> None:
     async with drive_app(view, size) as driver:
         await open_backup(driver, NEW_STAMP)
         dimensions = f"{size[0]}x{size[1]}"
         assert_frame(driver.app, f"backup-{dimensions}")
         await driver.press("G")
         assert_frame(driver.app, f"backup-contents-{dimensions}")
+        assert "nexus" in get_body_text(driver)
+        await driver.show_view(replace(view, locations=view.locations[:1]))
+        assert "nexus" not in get_body_text(driver), "the copy there is gone"
+        await driver.show_view(replace(view, locations=(), hosts=()))
+        assert "backups/" in get_body_text(driver), "the last known details stay"
+        assert "no longer listed" in driver.text.splitlines()[0]
 
 
-@pytest.mark.parametrize("size", SIZES)
-async def test_screen_after_verifying_an_intact_backup_again_matches_its_frame(
-    view: ClusterView, size: tuple[int, int]
-) -> None:
+@pytest.mark.parametrize("size", [(80, 24), (120, 36)])
+async def test_intact_backup_that_is_verified_again_matches_its_frame(view: ClusterView, size: Size) -> None:
     async with drive_app(fake_backups.with_snapshot_members(view, NEW_STAMP), size) as driver:
         await open_backup(driver, NEW_STAMP)
-        dimensions = f"{size[0]}x{size[1]}"
         await driver.press("v")
         await driver.wait_for_text("every byte of the copy")
-        assert_frame(driver.app, f"backup-proven-again-{dimensions}")
+        assert_frame(driver.app, f"backup-proven-again-{size[0]}x{size[1]}")
 
 
 async def test_backup_details_warn_about_each_kind_of_problem(view: ClusterView) -> None:
@@ -217,10 +223,15 @@ async def test_backup_details_warn_about_each_kind_of_problem(view: ClusterView)
             await driver.press("escape")
 
 
-async def test_backup_without_a_local_copy_cannot_be_verified_or_compared(view: ClusterView) -> None:
+async def test_backup_without_a_local_copy_cannot_be_rehearsed_verified_or_compared(
+    view: ClusterView,
+) -> None:
     async with drive_app(view) as driver:
         await open_backup(driver, "2026-11-21_020000")
         assert "No readable copy is on this machine." in get_body_text(driver)
+        assert "h Rehearse" not in driver.text and "? Help" in driver.text
+        await driver.press("h")
+        assert "Rehearsal" not in get_body_text(driver)
         await driver.press("v")
         assert driver.screen_name == "ErrorScreen" and "not on this machine" in driver.text
         await driver.press("escape", "c")
@@ -300,14 +311,7 @@ async def test_rehearsal_runs_in_the_background_and_shows_its_result(
         assert "64 objects from everywhere" in get_body_text(driver) and "A hint." in get_body_text(driver)
 
 
-async def test_backup_without_a_local_copy_cannot_be_rehearsed(view: ClusterView) -> None:
-    async with drive_app(view) as driver:
-        await open_backup(driver, "2026-11-21_020000")
-        assert "h Rehearse" not in driver.text and "? Help" in driver.text
-        await driver.press("h")
-        assert "Rehearsal" not in get_body_text(driver)
-
-
+@pytest.mark.tier("quick")
 async def test_verification_warns_when_the_snapshot_has_changed(view: ClusterView) -> None:
     path = get_snapshot_path(NEW_STAMP)
     path.write_bytes(path.read_bytes()[:-32] + bytes(32))
@@ -326,17 +330,6 @@ async def test_verification_warns_when_the_manifest_lists_other_members(view: Cl
         await driver.wait_for_text("every byte of the copy")
         assert "Do not restore from this copy" in driver.text
         assert "The manifest says members masternode1 (a" in get_body_text(driver)
-
-
-async def test_backup_details_update_live_and_stay_when_the_backup_disappears(view: ClusterView) -> None:
-    async with drive_app(view) as driver:
-        await open_backup(driver, NEW_STAMP)
-        assert "nexus" in get_body_text(driver)
-        await driver.show_view(replace(view, locations=view.locations[:1]))
-        assert "nexus" not in get_body_text(driver), "the copy there is gone"
-        await driver.show_view(replace(view, locations=(), hosts=()))
-        assert "backups/" in get_body_text(driver), "the last known details stay"
-        assert "no longer listed" in driver.text.splitlines()[0]
 
 
 @pytest.fixture
@@ -389,9 +382,7 @@ async def test_leaving_the_details_stops_reading_the_backup(
 
 
 @pytest.mark.parametrize("size", SIZES)
-async def test_comparison_with_the_live_cluster_matches_its_frames(
-    view: ClusterView, size: tuple[int, int]
-) -> None:
+async def test_comparison_with_the_live_cluster_matches_its_frames(view: ClusterView, size: Size) -> None:
     dimensions = f"{size[0]}x{size[1]}"
     async with drive_app(view, size, cluster=make_changed_cluster()) as driver:
         await select_backup(driver, NEW_STAMP)
@@ -407,9 +398,7 @@ async def test_comparison_with_the_live_cluster_matches_its_frames(
 
 async def test_comparison_supports_filter_copy_search_and_going_back(view: ClusterView) -> None:
     async with drive_app(view, cluster=make_changed_cluster()) as driver:
-        await select_backup(driver, NEW_STAMP)
-        await driver.press("c", "enter")
-        await driver.wait_for_text("unchanged")
+        await compare_with_cluster(driver)
         assert "+ 1 added · ~ 1 changed · − 1 removed · 72 unchanged" in driver.text
         screen = driver.app.screen
         await driver.press("slash", *"DEPLOY", "enter")
@@ -456,9 +445,7 @@ async def test_comparison_shows_the_error_when_live_keys_cannot_be_read(
     view: ClusterView, error: Exception, message: str
 ) -> None:
     async with drive_app(view, cluster=make_changed_cluster(error=error)) as driver:
-        await select_backup(driver, NEW_STAMP)
-        await driver.press("c", "enter")
-        await driver.wait_for_text("✗")
+        await compare_with_cluster(driver, "✗")
         assert message in driver.words
         await driver.press("escape")
         assert driver.screen_name == "DashboardScreen"
@@ -466,9 +453,7 @@ async def test_comparison_shows_the_error_when_live_keys_cannot_be_read(
 
 async def test_running_comparison_can_be_stopped(view: ClusterView, blocked_reading: threading.Event) -> None:
     async with drive_app(view, cluster=make_changed_cluster()) as driver:
-        await select_backup(driver, NEW_STAMP)
-        await driver.press("c", "enter")
-        await driver.wait_for_text("43 %")
+        await compare_with_cluster(driver, "43 %")
         await driver.press("x")
         await driver.wait_for_text("Stopped before it finished.")
 
@@ -477,9 +462,7 @@ async def test_running_comparison_can_be_stopped(view: ClusterView, blocked_read
 
 
 @pytest.mark.parametrize("size", SIZES)
-async def test_search_for_an_object_across_backups_matches_its_frame(
-    view: ClusterView, size: tuple[int, int]
-) -> None:
+async def test_search_for_an_object_across_backups_matches_its_frame(view: ClusterView, size: Size) -> None:
     async with drive_app(view, size) as driver:
         await driver.run_command("find deployment prod/web")
         assert driver.screen_name == "SearchScreen"
@@ -511,6 +494,7 @@ async def test_search_continues_past_an_unreadable_backup(view: ClusterView) -> 
         assert "✗" in driver.text
 
 
+@pytest.mark.tier("quick")
 def test_command_line_accepts_an_argument_only_for_commands_that_take_it() -> None:
     command = parse_command_line(":find  deployment prod/web ")
     assert command is not None and (command[0].name, command[1]) == ("find", "deployment prod/web")
@@ -545,8 +529,8 @@ def make_hostile_backups_view() -> ClusterView:
     return replace(view, locations=tuple(locations))
 
 
-@pytest.mark.parametrize("size", [(80, 24), (160, 50)])
-async def test_hostile_backup_names_are_shown_as_plain_text(size: tuple[int, int]) -> None:
+@pytest.mark.parametrize("size", [(80, 24), in_tier("all", (160, 50))])
+async def test_hostile_backup_names_are_shown_as_plain_text(size: Size) -> None:
     async with drive_app(make_hostile_backups_view(), size) as driver:
         await driver.press("3", "f")
         for _ in range(len(driver.app.dashboard.backups.keys)):
@@ -567,41 +551,26 @@ async def test_hostile_keys_in_a_comparison_are_shown_as_plain_text(view: Cluste
         for n, hostile in enumerate(fakes.HOSTILE_TEXTS)
     ]
     async with drive_app(view, cluster=cluster) as driver:
-        await select_backup(driver, NEW_STAMP)
-        await driver.press("c", "enter")
-        await driver.wait_for_text("unchanged")
+        await compare_with_cluster(driver)
         for _ in range(12):
             await driver.press("enter")
             assert "\x1b" not in driver.text and "\u202e" not in driver.text
             await driver.press("escape", "j")
-            if driver.screen_name != "CompareScreen":
-                raise AssertionError("escape went too far")
+            assert driver.screen_name == "CompareScreen", "escape went too far"
 
 
 async def test_hostile_manifest_is_shown_as_plain_text(tmp_path: Path) -> None:
     hostile = "[/red]\x1b[2J\u202egnp"
     copy = fake_backups.write_local_copy(tmp_path, "2026-11-10_020000", "3.5.1")
-    assert copy.manifest is not None
-    hostile_manifest = replace(
-        copy.manifest,
-        cluster=hostile,
-        openshift_id=hostile,
-        openshift_version=hostile,
-        etcd_version=hostile,
-        member=hostile,
-        host=hostile,
-        resource_revisions=((hostile, 1),),
-        checks=tuple(
-            replace(c, name=hostile, message=hostile, details=(hostile,)) for c in copy.manifest.checks
-        ),
+    texts = dict.fromkeys(
+        ("cluster", "openshift_id", "openshift_version", "etcd_version", "member", "host"), hostile
     )
-    view = replace(
-        fakes.make_healthy_view(),
-        locations=(
-            LocationView(LOCAL_MACHINE, Reading((replace(copy, manifest=hostile_manifest),), fakes.NOW)),
-        ),
+    checks = tuple(
+        replace(c, name=hostile, message=hostile, details=(hostile,)) for c in copy.manifest.checks
     )
-    async with drive_app(view, (120, 60)) as driver:
+    manifest = replace(copy.manifest, **texts, resource_revisions=((hostile, 1),), checks=checks)
+    location = LocationView(LOCAL_MACHINE, Reading((replace(copy, manifest=manifest),), fakes.NOW))
+    async with drive_app(replace(fakes.make_healthy_view(), locations=(location,)), (120, 60)) as driver:
         await open_backup(driver, "2026-11-10_020000")
         for key in ("g", "G"):
             await driver.press(key)
@@ -624,12 +593,10 @@ async def test_wide_backup_page_shows_the_contents_beside_the_details_and_copies
 
 @pytest.mark.parametrize("size", [(120, 36), (200, 55)])
 async def test_objects_follow_the_selected_group_and_a_click_moves_between_the_tables(
-    view: ClusterView, size: tuple[int, int]
+    view: ClusterView, size: Size
 ) -> None:
     async with drive_app(view, size, cluster=make_changed_cluster()) as driver:
-        await select_backup(driver, NEW_STAMP)
-        await driver.press("c", "enter")
-        await driver.wait_for_text("unchanged")
+        await compare_with_cluster(driver)
         await driver.press("G")
         assert "web-1" in driver.text
         await driver.press("k")

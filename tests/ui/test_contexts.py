@@ -21,7 +21,8 @@ class FakeContexts:
             raise ConfigError("There is no such cluster.")
 
 
-async def test_context_list_opens_on_the_current_cluster_and_enter_switches_to_the_selected_one(
+@pytest.mark.tier("ci")
+async def test_unknown_cluster_is_refused_and_the_list_switches_from_the_current_to_the_selected_one(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async with drive_app() as driver:
@@ -29,20 +30,15 @@ async def test_context_list_opens_on_the_current_cluster_and_enter_switches_to_t
         # Pilot may wait in vain for an app that a thread ends meanwhile.
         monkeypatch.setattr(driver.app, "exit", lambda: exits.append(driver.app.next_context))
         driver.app.contexts = FakeContexts()
+        await driver.run_command("ctx other")
+        assert driver.screen_name == "ErrorScreen" and driver.app.next_context is None and not exits
+        await driver.press("escape")
         await driver.run_command("ctx")
         await driver.wait_until(
             lambda: "▸ ● prod" in driver.text and "[b]file" in driver.text and "It is broken." in driver.text
         )
         await driver.press("k", "enter")
         await driver.wait_until(lambda: exits == ["test"])
-
-
-async def test_switching_to_an_unknown_cluster_shows_an_error_and_keeps_the_current_cluster() -> None:
-    async with drive_app() as driver:
-        driver.app.contexts = FakeContexts()
-        await driver.run_command("ctx other")
-        await driver.wait_for_screen("ErrorScreen")
-        assert driver.app.next_context is None and driver.app.return_code is None
 
 
 async def test_switch_is_refused_while_a_procedure_runs() -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import socket
 import sys
 
+import pytest
+
 from tests.bench.launch import make_environment
 from tests.bench.terminal import TerminalProgram
 from tests.support.waiting import WAIT_TIMEOUT
@@ -23,6 +25,7 @@ sys.exit(main(sys.argv[1:]))
 """
 
 
+@pytest.mark.tier("ci")
 def test_crash_is_reported_without_a_traceback_or_local_variables(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         config = tmp_path / "clusters.toml"

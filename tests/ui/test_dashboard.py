@@ -30,7 +30,7 @@ from etcdtui.ui.graphs.plot import get_member_style
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.screen_state import ScreenState
 from tests.support.ui import dashboard_views, fake_backups, fake_probes, fakes
-from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.frames import assert_frame
 
 MEDIUM, LARGE = (120, 36), (200, 55)
@@ -48,18 +48,19 @@ async def turn_wheel(driver: AppDriver, pane: Widget) -> None:
     await driver.settle()
 
 
-@pytest.mark.parametrize("size", [(80, 24), MEDIUM, LARGE])
+@pytest.mark.parametrize("size", [(80, 24), in_tier("ci", MEDIUM), LARGE])
 @pytest.mark.parametrize(
     ("name", "make_view"),
     [("incident", dashboard_views.make_wiped_member_view), ("crowded", dashboard_views.make_crowded_view)],
 )
 async def test_dashboard_matches_its_frame(
-    name: str, make_view: Callable[[], ClusterView], size: tuple[int, int]
+    name: str, make_view: Callable[[], ClusterView], size: Size
 ) -> None:
     async with drive_app(make_view(), size) as driver:
         assert_frame(driver.app, f"{name}-{size[0]}x{size[1]}")
 
 
+@pytest.mark.tier("ci")
 @pytest.mark.parametrize(
     "make_view", [dashboard_views.make_wiped_member_view, dashboard_views.make_crowded_view]
 )
@@ -82,6 +83,7 @@ async def test_detail_follows_the_cursor_without_probing(tmp_path: Path) -> None
     backups = fake_backups.make_view_with_backups(tmp_path)
     view = replace(dashboard_views.make_wiped_member_view(), hosts=backups.hosts, locations=backups.locations)
     async with drive_app(view, LARGE) as driver:
+        assert "local, nexus, masternode1" in driver.text, "copies that survive the cluster come first"
         for keys, expected in (
             ((), "✗ TCP ports closed"),
             (("k",), "● Healthy follower"),
@@ -97,6 +99,7 @@ async def test_detail_follows_the_cursor_without_probing(tmp_path: Path) -> None
         assert not [call for call in driver.cluster.calls if call.startswith("probe")]
 
 
+@pytest.mark.tier("ci")
 async def test_events_include_a_failure_that_came_and_went_behind_another_page() -> None:
     async with drive_app(size=LARGE) as driver:
         await driver.press("question_mark")
@@ -107,7 +110,7 @@ async def test_events_include_a_failure_that_came_and_went_behind_another_page()
         assert detail.index("07:00:09 ✓ Cleared: masternode3") < detail.index("07:00:01 ✗ masternode3")
 
 
-@pytest.mark.parametrize("pane", ["1", "4"])
+@pytest.mark.parametrize("pane", [in_tier("ci", "1"), "4"])
 @pytest.mark.parametrize(
     ("make_view", "first_key", "expected_request"),
     [
@@ -125,13 +128,6 @@ async def test_footer_starts_with_the_key_that_the_finding_names(
         await driver.press(first_key[0])
         await driver.wait_until(lambda: driver.procedures.requests)
         assert driver.procedures.requests == [expected_request]
-
-
-async def test_footer_offers_neither_repair_nor_replacement_for_a_healthy_member() -> None:
-    async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
-        await driver.press("g")
-        footer = driver.footer
-        assert "m Maintenance" in footer and "Repair" not in footer and "Replace" not in footer
 
 
 async def test_replace_key_leaves_no_mark_and_prefers_a_marked_member() -> None:
@@ -157,20 +153,27 @@ async def test_read_only_footer_recommends_the_diagnosis() -> None:
         assert "read-only" in driver.text and not driver.procedures.requests
 
 
-async def test_hidden_pane_opens_with_a_click_on_its_tab() -> None:
+async def test_clicks_sort_by_a_column_select_a_member_by_its_latency_and_open_a_hidden_pane() -> None:
     async with drive_app() as driver:
+        for expected in ("ROLE↑", "ROLE↓", "ROLE "):
+            await driver.click_text("ROLE")
+            assert expected in driver.text
+        await driver.pilot.click("#latency", offset=(4, 3))
+        await driver.wait_for_text("▸ masternode2")
         await driver.click_text("3 Backups")
         assert driver.app.focused is driver.app.dashboard.backups and "[3 Backups]" in driver.text
         await driver.click_text("5 Graphs")
         assert driver.app.focused is driver.app.dashboard.graphs
 
 
+@pytest.mark.tier("ci")
 async def test_click_on_a_key_below_the_detail_presses_it() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
         await driver.click_text("X Replace")
         await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))])
 
 
+@pytest.mark.tier("ci")
 async def test_first_click_selects_a_row_of_another_pane_and_the_second_opens_it() -> None:
     async with drive_app(size=MEDIUM) as driver:
         await driver.click_text("11-23 02:00:00")
@@ -179,31 +182,15 @@ async def test_first_click_selects_a_row_of_another_pane_and_the_second_opens_it
         assert driver.screen_name == "BackupScreen"
 
 
-async def test_clicks_on_a_column_title_sort_reverse_and_restore_the_order() -> None:
-    async with drive_app() as driver:
-        for expected in ("ROLE↑", "ROLE↓", "ROLE "):
-            await driver.click_text("ROLE")
-            assert expected in driver.text
-
-
-async def test_click_on_a_latency_row_selects_its_member() -> None:
-    async with drive_app() as driver:
-        await driver.pilot.click("#latency", offset=(4, 3))
-        await driver.settle()
-        assert "▸ masternode2" in driver.text
-
-
-async def test_footer_keeps_the_restore_key_in_a_narrow_terminal_without_quorum() -> None:
+@pytest.mark.tier("ci")
+async def test_lost_quorum_keeps_the_restore_key_in_a_narrow_footer_and_its_banner_can_be_clicked() -> None:
     async with drive_app(fakes.make_no_quorum_view(), (60, 24)) as driver:
-        await driver.wait_for_text("R Restore…")
-
-
-async def test_click_on_the_banner_opens_its_finding() -> None:
-    async with drive_app(fakes.make_no_quorum_view()) as driver:
+        assert "R Restore…" in driver.text
         await driver.click_text("Quorum lost")
         assert driver.screen_name == "MemberScreen"
 
 
+@pytest.mark.tier("ci")
 async def test_wheel_moves_the_cursor_of_a_short_table_and_scrolls_a_long_one() -> None:
     async with drive_app(dashboard_views.make_crowded_view(), MEDIUM) as driver:
         members, backups = driver.app.dashboard.members, driver.app.dashboard.backups
@@ -213,6 +200,7 @@ async def test_wheel_moves_the_cursor_of_a_short_table_and_scrolls_a_long_one() 
         assert backups.scroll_offset.y > 0
 
 
+@pytest.mark.tier("ci")
 async def test_backup_cursor_stays_on_the_newest_until_it_is_moved() -> None:
     def make_view(count: int) -> ClusterView:
         view = fakes.make_healthy_view(now=fakes.NOW + 10 * count)
@@ -226,30 +214,15 @@ async def test_backup_cursor_stays_on_the_newest_until_it_is_moved() -> None:
         assert "▸ 11-23 07:00:00" in driver.text
 
 
-async def test_backups_show_their_year_once_they_are_half_a_year_old() -> None:
-    view = dashboard_views.with_regular_backups(fakes.make_healthy_view(), 2, step_seconds=100 * fakes.DAY)
-    async with drive_app(view, MEDIUM) as driver:
+async def test_backups_show_seconds_while_they_are_new_and_their_year_after_half_a_year() -> None:
+    healthy = fakes.make_healthy_view()
+    async with drive_app(dashboard_views.with_regular_backups(healthy, 1, step_seconds=6), MEDIUM) as driver:
+        assert " 6 s " in read_pane(driver, driver.app.dashboard.backups) and "0 min" not in driver.text
+        await driver.show_view(dashboard_views.with_regular_backups(healthy, 2, step_seconds=100 * fakes.DAY))
         assert " 08-15 07:00:00" in driver.text and " 2026-05-07 07:00" in driver.text
 
 
-async def test_locations_start_with_the_copies_that_survive_the_cluster(tmp_path: Path) -> None:
-    async with drive_app(fake_backups.make_view_with_backups(tmp_path), LARGE) as driver:
-        assert "local, nexus, masternode1" in driver.text
-
-
-async def test_pods_are_unknown_for_a_member_whose_host_is_unreachable() -> None:
-    view = fakes.with_unresponsive_member(fakes.make_healthy_view(), 2)
-    link = Reading(0.012, view.now - 12, Problem(Fault.SILENT, "No answer."), view.now - 12)
-    view = replace(view, hosts=(*view.hosts[:2], replace(view.hosts[2], link=link)))
-    async with drive_app(view) as driver:
-        assert read_pane(driver, driver.app.dashboard.members).count("4/4") == 2
-
-
-async def test_host_columns_are_empty_for_a_host_whose_facts_are_outdated() -> None:
-    async with drive_app(fakes.make_stale_view(), LARGE) as driver:
-        assert read_pane(driver, driver.app.dashboard.members).count("80G of 120G 900 d left") == 2
-
-
+@pytest.mark.tier("ci")
 async def test_good_news_is_left_out_unless_it_is_about_the_last_backup() -> None:
     codes = (FindingCode.HEALTHY, FindingCode.DISK_LATENCY, FindingCode.BACKUP_GOOD)
     findings = tuple(Finding(code, code, Severity.GOOD, f"About {code}.") for code in codes)
@@ -282,19 +255,17 @@ def test_late_readings_mean_connecting_unless_a_source_has_failed(
     assert is_connecting(view, assess_cluster_health(view)) is expected
 
 
-@pytest.mark.parametrize(
-    "pattern",
-    [
-        "master-{}-openshift-production",
-        "prod-x7k2p-master-{0}.us-central{0}.c.acme.internal",
-        "ocp-cp{0}.dc{0}.prod.example.com",
-    ],
-)
-async def test_long_names_keep_the_part_in_which_they_differ(pattern: str) -> None:
-    async with drive_app(fakes.make_healthy_view([pattern.format(n) for n in (7, 8, 9)])) as driver:
-        for pane in (driver.app.dashboard.members, driver.app.dashboard.latency):
-            labels = [word for word in read_pane(driver, pane).split() if "…" in word]
-            assert all(number in label for number, label in zip("789", labels, strict=True))
+async def test_long_names_keep_the_part_in_which_they_differ() -> None:
+    async with drive_app() as driver:
+        for pattern in (
+            "master-{}-openshift-production",
+            "prod-x7k2p-master-{0}.us-central{0}.c.acme.internal",
+            "ocp-cp{0}.dc{0}.prod.example.com",
+        ):
+            await driver.show_view(fakes.make_healthy_view([pattern.format(n) for n in (7, 8, 9)]))
+            for pane in (driver.app.dashboard.members, driver.app.dashboard.latency):
+                labels = [word for word in read_pane(driver, pane).split() if "…" in word]
+                assert all(number in label for number, label in zip("789", labels, strict=True))
 
 
 @pytest.mark.parametrize(
@@ -353,7 +324,10 @@ async def test_warning_that_moves_under_its_cause_is_cleared_only_when_it_ends()
 
 async def test_replace_key_is_refused_on_a_failed_member_while_another_is_marked() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
-        await driver.press("g", "x", "G")
+        await driver.press("g")
+        assert "m Maintenance" in driver.footer, "for a healthy member"
+        assert "Repair" not in driver.footer and "Replace" not in driver.footer
+        await driver.press("x", "G")
         assert "Replace" not in driver.footer
         await driver.press("X")
         assert driver.screen_name == "ErrorScreen" and not driver.procedures.requests
@@ -362,6 +336,7 @@ async def test_replace_key_is_refused_on_a_failed_member_while_another_is_marked
         await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))])
 
 
+@pytest.mark.tier("ci")
 async def test_replace_key_on_a_member_page_leaves_no_mark() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view()) as driver:
         await driver.press("g", "enter", "X")
@@ -379,6 +354,7 @@ async def test_focused_finding_keeps_the_cursor_when_another_member_fails() -> N
         await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA4, (0xA4,))])
 
 
+@pytest.mark.tier("ci")
 async def test_member_keys_are_refused_on_a_finding_without_a_member() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
         await driver.press("4", "G")
@@ -397,7 +373,7 @@ async def test_keys_act_on_the_member_that_the_wheel_selects() -> None:
         await driver.wait_until(lambda: driver.procedures.requests == [RepairRequest(0xA2)])
 
 
-async def test_outdated_disk_data_is_unknown_and_shows_its_age() -> None:
+async def test_outdated_data_about_disks_hosts_and_pods_is_unknown_or_shows_its_age() -> None:
     view = fakes.make_healthy_view()
     view = fakes.with_endpoint(view, 0, metrics=replace(view.endpoints[0].metrics, read_at=view.now - 3000))
     async with drive_app(view, LARGE) as driver:
@@ -407,6 +383,11 @@ async def test_outdated_disk_data_is_unknown_and_shows_its_age() -> None:
         assert "– –" in read_pane(driver, dashboard.latency) and "last read 50 min ago" in driver.text
         await driver.show_view(fakes.make_stale_view())
         assert "✓ Disk" not in driver.text and "free (4 min ago)" in read_pane(driver, dashboard.detail)
+        assert read_pane(driver, dashboard.members).count("80G of 120G 900 d left") == 2
+        view = fakes.with_unresponsive_member(fakes.make_healthy_view(), 2)
+        link = Reading(0.012, view.now - 12, Problem(Fault.SILENT, "No answer."), view.now - 12)
+        await driver.show_view(replace(view, hosts=(*view.hosts[:2], replace(view.hosts[2], link=link))))
+        assert read_pane(driver, dashboard.members).count("4/4") == 2, "its host is unreachable"
 
 
 async def test_footer_does_not_recommend_a_conditional_replacement_of_a_marked_member() -> None:
@@ -429,26 +410,22 @@ async def test_footer_does_not_recommend_a_conditional_replacement_of_a_marked_m
         assert driver.footer.startswith(" ⏎ Diagnose") and "X Replace" in driver.footer
 
 
-async def test_footer_recommends_the_repair_of_a_disk_and_of_a_clock() -> None:
-    view = fakes.make_healthy_view()
+async def test_footer_recommends_the_repair_of_an_alarm_of_a_disk_and_of_a_clock() -> None:
+    view = full = fakes.make_healthy_view()
+    for index in range(3):
+        status = replace(fakes.make_status(0xA1 + index), errors=("memberID:163 alarm:NOSPACE ",))
+        full = fakes.with_endpoint(full, index, status=Reading(status, view.now - 0.4))
     first, host, last = view.hosts
     facts = host.facts.value
-    assert facts is not None and facts.data_disk is not None
     facts = replace(facts, data_disk=replace(facts.data_disk, free=1 << 30), clock_offset=90.0)
-    hosts = (first, replace(host, facts=Reading(facts, view.now - 1)), last)
-    async with drive_app(replace(view, hosts=hosts), MEDIUM) as driver:
+    async with drive_app(full, MEDIUM) as driver:
+        assert driver.footer.startswith(" F Repair") and "Replace" not in driver.footer
+        await driver.show_view(
+            replace(view, hosts=(first, replace(host, facts=Reading(facts, view.now)), last))
+        )
         for key in "4j":
             await driver.press(key)
             assert driver.footer.startswith(" F Repair")
-
-
-async def test_footer_offers_a_repair_and_no_replacement_during_a_nospace_alarm() -> None:
-    view = fakes.make_healthy_view()
-    for index in range(3):
-        status = replace(fakes.make_status(0xA1 + index), errors=("memberID:163 alarm:NOSPACE ",))
-        view = fakes.with_endpoint(view, index, status=Reading(status, view.now - 0.4))
-    async with drive_app(view, MEDIUM) as driver:
-        assert driver.footer.startswith(" F Repair") and "Replace" not in driver.footer
 
 
 def test_backup_summary_warns_of_another_release_and_of_an_unlisted_copy(tmp_path: Path) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from etcdtui.drill.fault_menu import plan_faults
 from etcdtui.errors import CommandFailed
 from etcdtui.model.findings.all_rules import collect_findings
@@ -34,6 +36,7 @@ async def test_menu_shows_every_node_and_hint_at_80_columns_and_applies_the_chos
     assert applied == ["Stop etcd on masternode3"]
 
 
+@pytest.mark.tier("ci")
 async def test_menu_opens_again_after_the_lab_did_not_answer() -> None:
     errors = [CommandFailed("The lab does not answer.")]
 

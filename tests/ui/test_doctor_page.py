@@ -79,6 +79,7 @@ async def test_results_appear_as_they_arrive_and_can_be_copied_and_refreshed(che
         assert "All 3 hosts: The login works." in driver.app.clipboard and checks.run_count == 2
 
 
+@pytest.mark.tier("ci")
 async def test_stopped_checks_keep_their_results_and_give_no_verdict(checks: FakeChecks) -> None:
     async with drive_app() as driver:
         await driver.press("colon", *"doctor", "enter", "x")
@@ -88,6 +89,7 @@ async def test_stopped_checks_keep_their_results_and_give_no_verdict(checks: Fak
         assert "✓" not in driver.text.splitlines()[0]
 
 
+@pytest.mark.tier("ci")
 async def test_read_only_mode_runs_the_checks_but_offers_no_backup(checks: FakeChecks) -> None:
     checks.may_finish.set()
     async with drive_app(read_only=True) as driver:

@@ -9,7 +9,7 @@ import pytest
 from etcdtui.errors import HostKeyUnknown
 from etcdtui.monitoring.command_log import CommandRecord
 from tests.support.ui import fakes
-from tests.support.ui.driver import drive_app
+from tests.support.ui.driver import Size, drive_app, in_tier
 from tests.support.ui.frames import assert_frame
 
 SITUATIONS = {
@@ -22,6 +22,7 @@ SITUATIONS = {
     "old-news": fakes.make_stale_view,
     "by-etcdctl": fakes.make_etcdctl_view,
     "nasty": fakes.make_hostile_view,
+    "nine-members": lambda: fakes.make_healthy_view([f"master-{n}.ocp4.example.com" for n in range(9)]),
 }
 
 
@@ -32,25 +33,26 @@ async def test_dashboard_matches_its_frame_at_80x24(situation: str) -> None:
 
 
 @pytest.mark.parametrize("situation", ["healthy", "slow", "nasty", "by-etcdctl"])
-@pytest.mark.parametrize("size", [(120, 36), (160, 50)])
-async def test_dashboard_matches_its_frame_on_larger_screens(situation: str, size: tuple[int, int]) -> None:
+@pytest.mark.parametrize("size", [(120, 36), in_tier("ci", (160, 50))])
+async def test_dashboard_matches_its_frame_on_larger_screens(situation: str, size: Size) -> None:
     async with drive_app(SITUATIONS[situation](), size) as driver:
         assert_frame(driver.app, f"{situation}-{size[0]}x{size[1]}")
 
 
-async def test_backups_pane_matches_its_frame_at_80x24() -> None:
+async def test_backups_pane_backup_details_and_etcdctl_health_match_their_frames() -> None:
     async with drive_app() as driver:
         await driver.press("3")
         assert_frame(driver.app, "healthy-backups-80x24")
+        await driver.press("enter")
+        assert_frame(driver.app, "backup-details-80x24")
+        await driver.press("escape", "H")
+        await driver.wait_for_text("exit 1")
+        assert_frame(driver.app, "health-80x24")
 
 
-async def test_dashboard_with_nine_members_matches_its_frame() -> None:
-    names = [f"master-{n}.ocp4.example.com" for n in range(9)]
-    async with drive_app(fakes.make_healthy_view(names)) as driver:
-        assert_frame(driver.app, "nine-members-80x24")
-
-
-@pytest.mark.parametrize("situation", ["healthy", "one-down", "nasty", "by-etcdctl"])
+@pytest.mark.parametrize(
+    "situation", [in_tier("ci", "healthy"), "one-down", "nasty", in_tier("ci", "by-etcdctl")]
+)
 async def test_member_details_match_their_frame(situation: str) -> None:
     async with drive_app(SITUATIONS[situation](), (80, 84)) as driver:
         await driver.press("1", "G", "d")
@@ -59,15 +61,10 @@ async def test_member_details_match_their_frame(situation: str) -> None:
         assert_frame(driver.app, f"member-{situation}-80x84")
 
 
-async def test_backup_details_match_their_frame() -> None:
-    async with drive_app() as driver:
-        await driver.press("3", "enter")
-        assert_frame(driver.app, "backup-details-80x24")
-
-
 async def test_finding_details_match_their_frame() -> None:
     async with drive_app(fakes.make_member_down_view()) as driver:
         await driver.press("4", "enter")
+        assert driver.screen_name == "MemberScreen"
         assert_frame(driver.app, "finding-details-80x24")
 
 
@@ -85,45 +82,17 @@ async def test_help_screen_matches_its_frame() -> None:
         assert_frame(driver.app, "help-80x60")
 
 
-async def test_etcdctl_health_screen_matches_its_frame() -> None:
-    async with drive_app() as driver:
-        await driver.press("H")
-        await driver.wait_for_text("exit 1")
-        assert_frame(driver.app, "health-80x24")
-
-
-SCRIPT = "umask 077\nprintf 'etcdtui look [/red]\\n'\ndate +%s\n"
+SCRIPT = shlex.quote("umask 077\nprintf 'etcdtui look [/red]\\n'\ndate +%s\n")
+PATHS = "/var/lib/etcd /home/core/assets/backup"
+LIST, CAT = "sudo -n etcdctl member list -w json", "sudo -n cat '/etc/[/red] \x1b[2J'"
+PROBE = (f"sudo -n sh [script etcdtui-look] {PATHS}", f"sudo -n sh -c {SCRIPT} etcdtui-look {PATHS}")
+BROKEN = "The SSH connection to masternode3 broke while a command was running (EOF)."
+MISSING = "cat: '/etc/[/red] \x1b[2J': No such file or directory"
 LOG = [
     CommandRecord(1, fakes.NOW - 60, "masternode1", "cat", "cat"),
-    CommandRecord(
-        2,
-        fakes.NOW - 50,
-        "masternode1",
-        *["sudo -n etcdctl member list -w json"] * 2,
-        status=0,
-        seconds=0.034,
-        is_read_only=True,
-    ),
-    CommandRecord(
-        3,
-        fakes.NOW - 40,
-        "masternode3",
-        "sudo -n sh [script etcdtui-look] /var/lib/etcd /home/core/assets/backup",
-        f"sudo -n sh -c {shlex.quote(SCRIPT)} etcdtui-look /var/lib/etcd /home/core/assets/backup",
-        status=None,
-        seconds=10.0,
-        error="The SSH connection to masternode3 broke while a command was running (EOF).",
-        repeat_count=12,
-    ),
-    CommandRecord(
-        4,
-        fakes.NOW - 30,
-        "masternode2",
-        *["sudo -n cat '/etc/[/red] \x1b[2J'"] * 2,
-        status=1,
-        seconds=1.5,
-        error="cat: '/etc/[/red] \x1b[2J': No such file or directory",
-    ),
+    CommandRecord(2, fakes.NOW - 50, "masternode1", LIST, LIST, status=0, seconds=0.034, is_read_only=True),
+    CommandRecord(3, fakes.NOW - 40, "masternode3", *PROBE, seconds=10.0, error=BROKEN, repeat_count=12),
+    CommandRecord(4, fakes.NOW - 30, "masternode2", CAT, CAT, status=1, seconds=1.5, error=MISSING),
 ]
 
 
@@ -142,8 +111,8 @@ async def test_command_log_hides_reads_by_default_and_matches_its_frames() -> No
         assert "✗" not in driver.text.splitlines()[-2], "the last command did not fail"
 
 
-@pytest.mark.parametrize("size", [(80, 24), (120, 36)])
-async def test_procedure_screen_matches_its_frame_in_every_state(size: tuple[int, int]) -> None:
+@pytest.mark.parametrize("size", [(80, 24), in_tier("ci", (120, 36))])
+async def test_procedure_screen_matches_its_frame_in_every_state(size: Size) -> None:
     """The states are: planned, waiting at a gate, running, failed and done."""
     dimensions = f"{size[0]}x{size[1]}"
     procedures = fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))

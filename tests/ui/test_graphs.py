@@ -31,7 +31,7 @@ from etcdtui.ui.rendering.ascii import to_ascii
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.screen_state import ScreenState
 from tests.support.ui import fakes
-from tests.support.ui.driver import drive_app
+from tests.support.ui.driver import Size, drive_app
 from tests.support.ui.frames import assert_frame
 
 TYPICAL_VALUES = dict(zip(GraphMetric, (0.002, 0.004, 0.007, 0.003, 40.0, 2.0**30), strict=True))
@@ -80,7 +80,7 @@ def draw_graphs(view: ClusterView, options: GraphOptions, width: int = 76, heigh
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])
-async def test_graphs_match_their_frames(size: tuple[int, int]) -> None:
+async def test_graphs_match_their_frames(size: Size) -> None:
     async with drive_app(make_view(), size) as driver:
         if size == (160, 50):
             assert_frame(driver.app, "graphs-first-screen-160x50")
@@ -88,6 +88,7 @@ async def test_graphs_match_their_frames(size: tuple[int, int]) -> None:
         assert_frame(driver.app, f"graphs-{size[0]}x{size[1]}")
 
 
+@pytest.mark.tier("ci")
 async def test_graph_lines_are_drawn_with_digits_when_colour_is_off(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NO_COLOR", "1")
     async with drive_app(make_view()) as driver:
@@ -111,7 +112,8 @@ async def test_arrow_keys_cycle_through_metrics_and_t_through_time_spans() -> No
             assert f"last {span} " in driver.text
 
 
-async def test_clicks_choose_a_graph_by_its_tab_and_the_time_span_by_the_title() -> None:
+@pytest.mark.tier("ci")
+async def test_clicks_choose_a_graph_and_its_time_span_and_the_wheel_stops_at_the_first_page() -> None:
     async with drive_app(make_view()) as driver:
         await driver.press("5")
         for metric, label in reversed(TAB_LABELS.items()):
@@ -119,11 +121,6 @@ async def test_clicks_choose_a_graph_by_its_tab_and_the_time_span_by_the_title()
             assert METRIC_TITLES[metric] in driver.text
         await driver.click_text("last 2 min")
         assert "last 10 min" in driver.text
-
-
-async def test_mouse_wheel_turns_the_pages_and_stops_at_the_first() -> None:
-    async with drive_app(make_view()) as driver:
-        await driver.press("5")
         pane = driver.app.dashboard.graphs
         for wheel_event, metric in (
             (events.MouseScrollUp, GraphMetric.READ),
@@ -147,16 +144,22 @@ def test_every_pane_height_is_filled_with_graphs_that_name_all_members(width: in
         assert graph_count >= len(list_page_metrics(GraphMetric.READ, width - 30, height))
 
 
-@pytest.mark.parametrize(
-    ("keys", "pane"), [("5 escape", "members"), ("5 3", "backups"), ("2 f f", "latency")]
-)
-async def test_leaving_the_graphs_brings_the_panes_back(keys: str, pane: str) -> None:
-    async with drive_app(make_view()) as driver:
-        await driver.press(*keys.split())
-        assert driver.app.focused.id == pane and driver.app.dashboard.members.display
-        assert not driver.app.dashboard.graphs.display
+async def test_leaving_the_graphs_brings_the_panes_back_and_stops_querying_prometheus() -> None:
+    async with drive_app() as driver:
+        assert "history 3600" not in driver.cluster.calls
+        for opening, leaving, pane in (
+            ("5", "escape", "members"),
+            ("5", "3", "backups"),
+            ("2f", "f", "latency"),
+        ):
+            await driver.press(*opening)
+            assert driver.cluster.calls[-1] == "history 3600"
+            await driver.press(leaving)
+            assert driver.app.focused.id == pane and driver.app.dashboard.members.display
+            assert not driver.app.dashboard.graphs.display and driver.cluster.calls[-1] == "history 0"
 
 
+@pytest.mark.tier("ci")
 async def test_started_procedure_is_added_to_the_timeline() -> None:
     async with drive_app(make_view()) as driver:
         await driver.open_plan()
@@ -195,7 +198,7 @@ def test_outdated_value_is_not_shown_as_the_current_value() -> None:
 
 @pytest.mark.parametrize("size", [(1, 1), (20, 5), (36, 9), (76, 19), (116, 30), (300, 90)])
 @pytest.mark.parametrize("value", [0.0, 1e-9, 1e12, FAILED_READ])
-def test_graphs_fit_any_size_with_any_value(size: tuple[int, int], value: float) -> None:
+def test_graphs_fit_any_size_with_any_value(size: Size, value: float) -> None:
     view, history = fakes.make_hostile_view(), MetricHistory()
     for metric in GraphMetric:
         sample = 1.0 if value == FAILED_READ and metric is not GraphMetric.READ else value
@@ -236,7 +239,7 @@ def test_prometheus_error_is_shown_on_a_single_line_and_earlier_alerts_are_hidde
 
 @pytest.mark.parametrize("size", [(36, 9), (36, 11), (76, 19), (156, 46)])
 @pytest.mark.parametrize("span", [120, *STEP_SECONDS_BY_SPAN])
-def test_graphs_with_only_prometheus_data_fit_any_size(size: tuple[int, int], span: float) -> None:
+def test_graphs_with_only_prometheus_data_fit_any_size(size: Size, span: float) -> None:
     view = add_prometheus_history(fakes.make_healthy_view(), *STEP_SECONDS_BY_SPAN, name="etcd\x1b[31m" * 50)
     lines = draw_graphs(view, GraphOptions(GraphMetric.FSYNC, span, colour=False), *size)
     assert len(lines) <= size[1] and max(map(len, lines)) <= size[0]
@@ -252,12 +255,3 @@ async def test_dashboard_graphs_span_an_hour_only_while_an_alert_fires() -> None
         assert "last 2 min " in driver.text
         await driver.press("5")
         assert "last 1 h " in driver.text
-
-
-async def test_prometheus_is_queried_only_while_the_graphs_are_shown() -> None:
-    async with drive_app() as driver:
-        assert "history 3600" not in driver.cluster.calls
-        await driver.press("5")
-        await driver.wait_until(lambda: driver.cluster.calls[-1] == "history 3600")
-        await driver.press("escape")
-        await driver.wait_until(lambda: driver.cluster.calls[-1] == "history 0")

@@ -9,21 +9,20 @@ import pytest
 
 from etcdtui.errors import HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.locations import LocationView
-from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
-from etcdtui.ui.app import EtcdTui
+from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.ui.commands import describe_unknown_command, find_command_by_name
 from etcdtui.ui.keys import DASHBOARD, format_keys
 from etcdtui.ui.widgets.footer import KeyFooter
 from tests.support.ui import fake_backups, fakes
-from tests.support.ui.driver import drive, drive_app, send_key_burst
+from tests.support.ui.driver import AppDriver, drive_app, in_tier, send_key_burst
 
 
-async def test_digit_keys_focus_panes_and_the_members_stay_visible() -> None:
+async def test_digit_keys_focus_panes_and_only_maximising_hides_the_members() -> None:
     async with drive_app() as driver:
         for key, pane in (("2", "latency"), ("3", "backups"), ("4", "findings"), ("1", "members")):
             await driver.press(key)
@@ -31,15 +30,13 @@ async def test_digit_keys_focus_panes_and_the_members_stay_visible() -> None:
             assert driver.app.focused.id == pane
             assert driver.app.dashboard.members.display, "the members are always there"
             assert "HEALTHY" in driver.text
+        await driver.press("3", "f")
+        assert not driver.app.dashboard.members.display and "HEALTHY" in driver.text
+        await driver.press("escape")
+        assert driver.app.dashboard.members.display and driver.app.focused is driver.app.dashboard.backups
 
 
-async def test_worst_finding_stays_visible_while_the_backups_pane_is_open() -> None:
-    async with drive_app(fakes.make_member_down_view()) as driver:
-        await driver.press("3")
-        assert not driver.app.dashboard.findings.display
-        assert "etcd is not running (connection refused)" in driver.text
-
-
+@pytest.mark.tier("ci")
 async def test_tab_cycles_through_the_panes() -> None:
     async with drive_app(size=(120, 36)) as driver:
         focused = []
@@ -51,21 +48,17 @@ async def test_tab_cycles_through_the_panes() -> None:
         assert driver.app.focused.id == "graphs"  # type: ignore[union-attr]
 
 
-async def test_navigation_keys_move_the_table_cursor() -> None:
+async def test_keys_move_the_cursor_sort_the_table_and_refresh_the_cluster() -> None:
     async with drive_app() as driver:
-        table = driver.app.dashboard.members
-        for key, row in (
-            ("j", 1),
-            ("down", 2),
-            ("k", 1),
-            ("up", 0),
-            ("G", 2),
-            ("g", 0),
-            ("end", 2),
-            ("home", 0),
-        ):
+        for key, row in {"j": 1, "down": 2, "k": 1, "up": 0, "G": 2, "g": 0, "end": 2, "home": 0}.items():
             await driver.press(key)
-            assert table.cursor == row, key
+            assert driver.app.dashboard.members.cursor == row, key
+        for key, title in (("s", "NAME↑"), ("S", "NAME↓"), ("greater_than_sign", "ID↑")):
+            await driver.press(key)
+            assert title in driver.text
+        await driver.press("less_than_sign", "less_than_sign", "r")
+        assert not {"↑", "↓"} & set(driver.text), "back to the original order"
+        assert "refresh" in driver.cluster.calls
 
 
 async def test_cursor_follows_its_member_when_rows_are_added_or_sorted() -> None:
@@ -81,18 +74,6 @@ async def test_cursor_follows_its_member_when_rows_are_added_or_sorted() -> None
         await driver.press("greater_than_sign", "S")
         assert table.keys[0].endswith("a4"), "sorted by name, reversed"
         assert table.cursor_key == before
-
-
-async def test_sorted_column_shows_an_arrow() -> None:
-    async with drive_app() as driver:
-        await driver.press("s")
-        assert "NAME↑" in driver.text
-        await driver.press("S")
-        assert "NAME↓" in driver.text
-        await driver.press("greater_than_sign")
-        assert "ID↑" in driver.text
-        await driver.press("less_than_sign", "less_than_sign")
-        assert not {"↑", "↓"} & set(driver.text), "back to the original order"
 
 
 async def test_filter_narrows_the_rows_and_escape_clears_it() -> None:
@@ -111,16 +92,6 @@ async def test_filter_narrows_the_rows_and_escape_clears_it() -> None:
         assert driver.app.dashboard.members.row_counts == (3, 3)
 
 
-async def test_f_maximises_a_pane_and_escape_restores_the_layout() -> None:
-    async with drive_app() as driver:
-        await driver.press("3", "f")
-        assert not driver.app.dashboard.members.display
-        assert "HEALTHY" in driver.text
-        await driver.press("escape")
-        assert driver.app.dashboard.members.display
-        assert driver.app.focused is driver.app.dashboard.backups
-
-
 async def test_pause_freezes_the_dashboard_and_shows_for_how_long() -> None:
     async with drive_app() as driver:
         await driver.press("p")
@@ -136,28 +107,21 @@ async def test_pause_freezes_the_dashboard_and_shows_for_how_long() -> None:
         assert "DEGRADED" in driver.text
 
 
-async def test_r_refreshes_the_cluster() -> None:
+@pytest.mark.tier("ci")
+async def test_y_copies_the_selection_of_each_pane() -> None:
     async with drive_app() as driver:
-        await driver.press("r")
-        assert "refresh" in driver.cluster.calls
+        for pane, expected in {
+            "1": "masternode1",
+            "3": "2026-11-23 02:00",
+            "4": "etcd 3.5.14: ",
+            "2": "FSYNC",
+        }.items():
+            await driver.press(pane, "y")
+            assert expected in driver.app.clipboard and "Copied" in driver.text
+            await driver.pilot.click("Toast")
 
 
-@pytest.mark.parametrize(
-    ("keys", "expected"),
-    [
-        (("y",), "masternode1"),
-        (("3", "y"), "2026-11-23 02:00"),
-        (("4", "y"), "etcd 3.5.14: "),
-        (("2", "y"), "FSYNC"),
-    ],
-)
-async def test_y_copies_the_selection_of_each_pane(keys: tuple[str, ...], expected: str) -> None:
-    async with drive_app() as driver:
-        await driver.press(*keys)
-        assert expected in driver.app.clipboard
-        assert "Copied" in driver.text
-
-
+@pytest.mark.tier("ci")
 async def test_pressing_a_key_twice_opens_its_screen_once_and_escape_goes_back() -> None:
     async with drive_app() as driver:
         for key, name in (("H", "HealthScreen"), ("at", "CommandLogScreen"), ("question_mark", "HelpScreen")):
@@ -170,22 +134,18 @@ async def test_pressing_a_key_twice_opens_its_screen_once_and_escape_goes_back()
         assert driver.app.is_running, "escape never ends anything"
 
 
-async def test_footer_key_has_a_tooltip_and_can_be_clicked() -> None:
+@pytest.mark.tier("ci")
+async def test_footer_key_has_a_tooltip_and_can_be_clicked_and_a_closed_footer_can_be_updated() -> None:
     async with drive_app() as driver:
         position = (driver.footer.index("Help"), 23)
         await driver.pilot.hover(offset=position)
         assert driver.app.screen.query_one(KeyFooter).tooltip == "Show all keys, or a page of the manual"
         await driver.pilot.click(offset=position)
         await driver.wait_for_screen("HelpScreen")
-
-
-async def test_updating_the_footer_of_a_closed_screen_does_not_raise() -> None:
-    async with drive_app() as driver:
-        await driver.press("3", "enter")
         line = driver.app.screen.query_one(KeyFooter)
         await driver.press("escape")
-        await driver.wait_until(lambda: not line.is_attached)
-        line.update_keys()
+        assert not line.is_attached
+        line.update_keys()  # a late update must not raise
 
 
 async def test_command_line_runs_completes_and_suggests_commands() -> None:
@@ -202,38 +162,19 @@ async def test_command_line_runs_completes_and_suggests_commands() -> None:
         assert driver.app.focused is driver.app.dashboard.members
         await driver.press("colon", *"[/red]", "enter")
         assert "There is no command '[/red]'" in driver.text
-
-
-async def test_colon_q_quits() -> None:
-    async with drive_app() as driver:
-        await driver.press("colon", "q", "enter")
-        await driver.wait_until(lambda: driver.app.return_code is not None or not driver.app.is_running)
+        await driver.press("escape", "colon", "q", "enter")
+        assert driver.app.return_code == 0
 
 
 def test_command_is_found_by_name_alias_or_prefix() -> None:
-    assert find_command_by_name("q").name == "quit"  # type: ignore[union-attr]
-    assert find_command_by_name(":mem").name == "members"  # type: ignore[union-attr]
-    assert find_command_by_name("backup").name == "backup"  # type: ignore[union-attr]
-    assert find_command_by_name("") is None
+    aliases = {"q": "quit", "snapshot": "backup", "requests": "csr", "describe": "diagnose"}
+    for typed, expected in (aliases | {":mem": "members", "backup": "backup", "logs": "logs"}).items():
+        assert find_command_by_name(typed).name == expected
+    assert find_command_by_name("") is None and find_command_by_name("@") is None
     assert "There is no command" in describe_unknown_command("zzzz")
 
 
-async def test_palette_finds_and_runs_a_command() -> None:
-    async with drive_app() as driver:
-        await driver.press("ctrl+p")
-        await driver.press(*"command that ran")
-        await driver.wait_for_text("Show the commands that ran on the hosts")
-        await driver.press("enter")
-        await driver.wait_for_screen("CommandLogScreen")
-
-
-async def test_dashboard_collects_real_findings_by_default() -> None:
-    app = EtcdTui(fakes.FakeCluster(fakes.make_member_down_view()), fakes.FakeProcedures())
-    async with drive(app, (120, 36)) as driver:
-        await driver.wait_until(lambda: len(app.dashboard.findings.items) > 1)
-        assert "masternode3" in str(app.dashboard.findings.items[0])
-
-
+@pytest.mark.tier("ci")
 async def test_themes_can_be_switched() -> None:
     async with drive_app() as driver:
         for theme in ("textual-light", "ansi-dark", "etcdtui"):
@@ -242,17 +183,7 @@ async def test_themes_can_be_switched() -> None:
             assert "masternode1" in driver.text
 
 
-async def test_backup_is_unavailable_in_read_only_mode() -> None:
-    async with drive_app(read_only=True) as driver:
-        assert "READ-ONLY" in driver.text
-        assert "b Backup" not in driver.text
-        await driver.press("b")
-        assert driver.screen_name == "DashboardScreen"
-        await driver.press("colon", *"backup", "enter")
-        assert "read-only" in driver.text
-        assert driver.procedures.handle is None
-
-
+@pytest.mark.tier("ci")
 async def test_long_refusal_is_shown_in_full() -> None:
     message = "A backup now would be taken from a member without a leader [/red]. " * 6
     procedures = fakes.FakeProcedures(refusal=NotAllowed(message, "Wait for a leader."))
@@ -265,41 +196,28 @@ async def test_long_refusal_is_shown_in_full() -> None:
         assert driver.screen_name == "DashboardScreen"
 
 
-async def test_dismissing_a_host_key_prompt_does_not_trust_the_key_or_prompt_again() -> None:
-    key = HostKeyUnknown("masternode1[/red]", 22, "ssh-ed25519", "SHA256:abc", "line")
-    cluster = fakes.FakeCluster(fakes.make_healthy_view(), keys=[key])
-    async with drive_app(cluster=cluster) as driver:
-        await driver.wait_for_screen("HostKeyScreen")
-        assert "SHA256:abc" in driver.text
-        assert driver.app.focused.id == "word"  # type: ignore[union-attr]
-        await driver.press("escape")
-        await driver.show_view(fakes.make_healthy_view())
-        assert driver.screen_name == "DashboardScreen", "asked once, not again and again"
-        assert not [call for call in cluster.calls if call.startswith("trust")]
-
-
 def _make_cluster_with_unknown_key() -> tuple[fakes.FakeCluster, HostKeyUnknown]:
     key = HostKeyUnknown("masternode1", 22, "ssh-ed25519", "SHA256:abc", "line")
     return fakes.FakeCluster(fakes.make_unknown_key_view(key), keys=[key]), key
 
 
-async def test_trust_command_reopens_dismissed_host_key_prompts() -> None:
+@pytest.mark.tier("ci")
+async def test_dismissed_host_key_prompts_trust_nothing_and_return_only_by_command() -> None:
     cluster, key = _make_cluster_with_unknown_key()
-    cluster.keys.append(HostKeyUnknown("masternode2", 22, "ssh-ed25519", "SHA256:def", "line 2"))
+    cluster.keys.append(HostKeyUnknown("masternode2[/red]", 22, "ssh-ed25519", "SHA256:def", "line 2"))
     async with drive_app(cluster=cluster) as driver:
-        await driver.press("escape")
-        await driver.show_view(cluster.current_view)
-        await driver.press("escape", "colon", *"trust", "enter")
-        await driver.wait_for_screen("HostKeyScreen")
-        assert key.fingerprint in driver.text
-        await driver.press("escape")
-        await driver.show_view(cluster.current_view)
-        assert "SHA256:def" in driver.text, "the next one follows"
-        await driver.press("escape")
-        await driver.show_view(cluster.current_view)
-        assert driver.screen_name == "DashboardScreen"
+        for _ in range(2):
+            for fingerprint in (key.fingerprint, "SHA256:def"):
+                assert driver.screen_name == "HostKeyScreen" and fingerprint in driver.text
+                assert driver.app.focused.id == "word"
+                await driver.press("escape")
+                await driver.show_view(cluster.current_view)
+            assert driver.screen_name == "DashboardScreen", "asked once, not again and again"
+            await driver.run_command("trust")
+        assert not [call for call in cluster.calls if call.startswith("trust")]
 
 
+@pytest.mark.tier("ci")
 async def test_command_palette_reopens_a_dismissed_host_key_prompt() -> None:
     cluster, key = _make_cluster_with_unknown_key()
     async with drive_app(cluster=cluster) as driver:
@@ -310,32 +228,19 @@ async def test_command_palette_reopens_a_dismissed_host_key_prompt() -> None:
         assert key.fingerprint in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_enter_on_the_unknown_host_key_finding_reopens_the_dismissed_prompt() -> None:
     cluster, key = _make_cluster_with_unknown_key()
-    now = [1000.0]
-    app = EtcdTui(cluster, fakes.FakeProcedures(), clock=lambda: now[0])
-    async with drive(app, (80, 40)) as driver:
-        await driver.wait_for_text(key.fingerprint)
-        now[0] += 1  # the user reads the prompt
+    async with drive_app(cluster=cluster, size=(80, 40)) as driver:
         await driver.press("escape", "4")
-        position = next(
-            n for n, item in enumerate(app.dashboard.findings.items) if ":trust" in str(item.paragraphs)
-        )
+        items = driver.app.dashboard.findings.items
+        position = next(n for n, item in enumerate(items) if ":trust" in str(item.paragraphs))
         await driver.press("g", *"j" * position, "enter")
-        await driver.wait_for_text(key.fingerprint)
-        assert type(app.screen).__name__ == "HostKeyScreen"
-        now[0] += 1
+        assert driver.screen_name == "HostKeyScreen" and key.fingerprint in driver.text
         await driver.press("escape")
         cluster.keys.clear()
         await driver.press("enter")
-        # Once the key is no longer unknown, this is an ordinary finding.
-        await driver.wait_until(lambda: type(app.screen).__name__ == "DocumentScreen")
-
-
-async def test_trust_command_reports_that_no_host_key_is_pending() -> None:
-    async with drive_app() as driver:
-        await driver.press("colon", *"trust", "enter")
-        assert "There are no unknown SSH host keys" in driver.text
+        assert driver.screen_name == "DocumentScreen", "the key is no longer unknown"
 
 
 async def test_host_key_is_trusted_only_after_typing_trust() -> None:
@@ -348,6 +253,8 @@ async def test_host_key_is_trusted_only_after_typing_trust() -> None:
         assert driver.app.screen.query_one("#trust").disabled
         await driver.press("t", "enter", "enter")
         await driver.wait_until(lambda: "trust SHA256:abc" in cluster.calls)
+        await driver.run_command("trust")
+        assert "There are no unknown SSH host keys" in driver.text
 
 
 def test_dashboard_keys_are_unique_and_have_tooltips() -> None:
@@ -357,23 +264,21 @@ def test_dashboard_keys_are_unique_and_have_tooltips() -> None:
     assert sum(1 for binding in DASHBOARD if binding.show) <= 6
 
 
-async def test_burst_of_keys_is_handled_in_order() -> None:
+async def test_filter_and_keys_in_a_burst_are_handled_in_order_and_trigger_no_shortcuts() -> None:
     async with drive_app() as driver:
+        members = driver.app.dashboard.members
+        for keys, count in (("/b1n3b\r", 0), ("/node3\r", 1)):
+            send_key_burst(driver.app, keys)
+            await driver.settle()
+            assert members.row_counts == (count, 3) and driver.app.focused is members
+            assert driver.screen_name == "DashboardScreen", "no letter of it acted as a key"
+            await driver.press("escape")
         send_key_burst(driver.app, "2\r")
         await driver.wait_for_screen("MemberScreen")
         assert "Member ID" in driver.text, "Enter reached the latency pane, which opens the details"
 
 
-@pytest.mark.parametrize(("keys", "count"), [("/b1n3b\r", 0), ("/node3\r", 1)])
-async def test_filter_typed_in_a_burst_triggers_no_shortcuts(keys: str, count: int) -> None:
-    async with drive_app() as driver:
-        send_key_burst(driver.app, keys)
-        await driver.wait_until(lambda: driver.app.dashboard.members.row_counts == (count, 3))
-        await driver.wait_until(lambda: driver.app.focused is driver.app.dashboard.members)
-        assert driver.screen_name == "DashboardScreen", "no letter of it acted as a key"
-
-
-@pytest.mark.parametrize("read_only", [False, True])
+@pytest.mark.parametrize("read_only", [False, in_tier("ci", True)])
 async def test_command_typed_in_a_burst_triggers_no_shortcuts(read_only: bool) -> None:
     async with drive_app(read_only=read_only) as driver:
         send_key_burst(driver.app, ":backups\r")
@@ -393,12 +298,14 @@ async def test_cursor_follows_the_worst_finding_until_the_user_moves_it() -> Non
         assert findings.cursor_key == chosen, "the cursor stays on the user's selection"
 
 
-async def test_findings_pane_is_updated_while_it_is_hidden() -> None:
+@pytest.mark.tier("ci")
+async def test_hidden_findings_pane_leaves_the_worst_finding_visible_and_is_still_updated() -> None:
     async with drive_app() as driver:
         findings = driver.app.dashboard.findings
-        await driver.show_view(fakes.make_slow_disk_view())
+        await driver.show_view(fakes.make_member_down_view())
         await driver.press("3")
         assert not findings.size, "at 80x24 the backups replace the findings"
+        assert not findings.display and "etcd is not running (connection refused)" in driver.text
         samples = [
             Finding(FindingCode.LEARNER, f"{n}", Severity.ADVICE, f"finding {n}", "seen", "look")
             for n in range(9)
@@ -411,74 +318,87 @@ async def test_findings_pane_is_updated_while_it_is_hidden() -> None:
         assert findings.cursor == 0
 
 
-@pytest.mark.parametrize(
-    ("line", "request_type"),
-    [
-        ("upload", "UploadRequest"),
-        ("prune", "PruneRequest"),
-        ("requests", "CsrRequest"),
-        ("defrag", "DefragmentRequest"),
-        ("leftovers", "LeftoversRequest"),
-        ("fix", "RepairRequest"),
-        ("lead", "LeadershipRequest"),
-    ],
-)
-async def test_write_command_opens_the_plan_of_its_procedure_except_in_read_only_mode(
-    line: str, request_type: str
-) -> None:
-    for read_only, expected in ((False, [request_type]), (True, [])):
-        async with drive_app(read_only=read_only) as driver:
-            await driver.press("colon", *line, "enter")
-            await driver.wait_until(lambda: driver.screen_name in ("ProcedureScreen", "ErrorScreen"))
-            assert [type(request).__name__ for request in driver.procedures.requests] == expected
+PLANNING_COMMANDS = {
+    "upload": "UploadRequest",
+    "prune": "PruneRequest",
+    "requests": "CsrRequest",
+    "defrag": "DefragmentRequest",
+    "leftovers": "LeftoversRequest",
+    "fix": "RepairRequest",
+    "lead": "LeadershipRequest",
+}
 
 
-async def test_m_plans_maintenance_for_the_selected_member() -> None:
+@pytest.mark.tier("ci")
+async def test_write_commands_open_the_plans_of_their_procedures() -> None:
     async with drive_app() as driver:
-        await driver.press("1", "down", "m")
-        await driver.wait_for_screen("ProcedureScreen")
-        (request,) = driver.procedures.requests
-        assert request == MaintenanceRequest(fakes.make_healthy_view().members.value.members[1].id)
+        for line in PLANNING_COMMANDS:
+            await driver.run_command(line)
+            assert driver.screen_name == "ProcedureScreen"
+            await driver.press("escape")
+        assert [type(request).__name__ for request in driver.procedures.requests] == [
+            *PLANNING_COMMANDS.values()
+        ]
+        assert CsrRequest() in driver.procedures.requests
 
 
-async def test_read_only_mode_allows_the_maintenance_check_but_not_pruning() -> None:
-    async with drive_app(read_only=True) as driver:
-        await driver.press("colon", *"prune", "enter")
-        assert "read-only" in driver.text
-        await driver.press("escape", "m")
-        await driver.wait_for_screen("ProcedureScreen")
-        assert [type(request) for request in driver.procedures.requests] == [MaintenanceRequest]
+def assert_refused_as_read_only(driver: AppDriver, reason: str) -> None:
+    text = driver.text
+    assert all(part in text for part in ("prod is open read-only.", "Disabled:", *reason.split())), text
+
+
+async def test_read_only_mode_refuses_write_commands() -> None:
+    reasons = dict.fromkeys([*PLANNING_COMMANDS, "backup", "restore", "putback"], "") | {
+        "mark masternode3": "mark a member for replacement",
+        "replace": "replace the marked member",
+        "lead masternode2": "make this member the leader",
+        "requests": "review and approve the nodes' certificate requests",
+        "resume": "resume or abandon an interrupted run",
+    }
+    async with drive_app(fakes.make_member_down_view(), read_only=True) as driver:
+        for line, reason in reasons.items():
+            await driver.run_command(line)
+            assert driver.screen_name == "ErrorScreen", line
+            assert_refused_as_read_only(driver, reason)
+            driver.app.pop_screen()
+        assert driver.procedures.requests == []
+
+
+async def test_read_only_mode_hides_and_refuses_write_keys_but_allows_the_maintenance_check() -> None:
+    async with drive_app(fakes.make_member_down_view(), read_only=True) as driver:
+        assert "READ-ONLY" in driver.text and "Restore" not in driver.footer
+        assert "x Mark" not in driver.text and "b Backup" not in driver.text
+        for key, reason in (
+            ("x", "mark a member for replacement"),
+            ("space", "mark a member for replacement"),
+            ("X", "replace the marked member"),
+            ("L", "make this member the leader"),
+            ("b", "back up the cluster"),
+            ("R", "check whether a restore is needed"),
+        ):
+            await driver.press(key)
+            assert_refused_as_read_only(driver, reason)
+            assert driver.screen_name == "DashboardScreen" and "Press X" not in driver.text
+            await driver.pilot.click("Toast")
+        await driver.show_view(fakes.make_healthy_view())
+        await driver.press("g", "down", "m")
+        assert driver.screen_name == "ProcedureScreen"
+        assert driver.procedures.requests == [MaintenanceRequest(0xA2)]
 
 
 async def test_footer_shows_the_upload_key_only_when_a_store_lacks_a_backup(tmp_path: Path) -> None:
     view = fake_backups.make_view_with_backups(tmp_path)
-    empty = [
-        LocationView(location.location, Reading((), location.copies.read_at))
-        if location.location == fake_backups.NEXUS
-        else location
-        for location in view.locations
-    ]
+    local, nexus, minio = view.locations
+    empty = LocationView(nexus.location, Reading((), nexus.copies.read_at))
     async with drive_app() as driver:
         assert "u Upload" not in driver.text
-        await driver.press("u")
-        await driver.wait_until(
-            lambda: driver.procedures.requests == [UploadRequest()]
-        )  # the key works even when hidden
-        await driver.wait_for_screen("ProcedureScreen")
+        await driver.press("u")  # the key works even when hidden
+        assert driver.procedures.requests == [UploadRequest()] and driver.screen_name == "ProcedureScreen"
         await driver.press("escape")
-        await driver.show_view(replace(view, locations=tuple(empty)))
-        await driver.wait_for_text("u Upload")
+        await driver.show_view(replace(view, locations=(local, empty, minio)))
+        assert "u Upload" in driver.text
         await driver.show_view(fakes.make_healthy_view())
-        await driver.wait_until(lambda: "u Upload" not in driver.text)
-
-
-@pytest.mark.parametrize(
-    ("typed", "expected"),
-    [("snapshot", "backup"), ("requests", "csr"), ("logs", "logs"), ("describe", "diagnose"), ("@", None)],
-)
-def test_command_aliases_resolve_to_their_command(typed: str, expected: str | None) -> None:
-    command = find_command_by_name(typed)
-    assert (command.name if command else None) == expected
+        assert "u Upload" not in driver.text
 
 
 RELEASED_COMMANDS = (
@@ -500,24 +420,16 @@ def test_command_names_and_prefixes_from_earlier_releases_still_find_the_same_co
             assert command is not None and expected[0][0] in (command.name, *command.aliases), word
 
 
-@pytest.mark.parametrize(
-    ("typed", "expected"),
-    [
-        ("compact", None),
-        ("resolve", None),
-        ("bakcups", "backups"),
-        ("memebrs", "members"),
-        ("helth", "health"),
-        ("replcae", "replace"),
-    ],
-)
-def test_only_close_misspellings_get_a_suggestion(typed: str, expected: str | None) -> None:
-    """A harmless word never leads to a command that changes the cluster."""
-    assert (
-        (f"Did you mean :{expected}?" in describe_unknown_command(typed))
-        if expected
-        else ("Did you mean" not in describe_unknown_command(typed))
-    )
+def test_only_close_misspellings_get_a_suggestion() -> None:
+    for typed, expected in {
+        "bakcups": "backups",
+        "memebrs": "members",
+        "helth": "health",
+        "replcae": "replace",
+    }.items():
+        assert f"Did you mean :{expected}?" in describe_unknown_command(typed)
+    for typed in ("compact", "resolve"):  # a harmless word never leads to a command that changes the cluster
+        assert "Did you mean" not in describe_unknown_command(typed)
 
 
 async def test_cursor_jumps_to_a_failed_member_until_the_user_moves_it() -> None:
@@ -526,15 +438,11 @@ async def test_cursor_jumps_to_a_failed_member_until_the_user_moves_it() -> None
         assert members.current is not None and members.current.member.name == "masternode1"
         await driver.show_view(fakes.make_member_down_view())
         assert members.current.member.name == "masternode3"
+        await driver.show_view(fakes.make_healthy_view())
+        assert "▸ masternode3" in driver.text, "it stays when the member recovers"
         await driver.press("k")
         await driver.show_view(fakes.make_member_down_view())
         assert members.current.member.name == "masternode2"
-
-
-async def test_enter_on_the_finding_of_a_failed_member_opens_its_diagnosis() -> None:
-    async with drive_app(fakes.make_member_down_view()) as driver:
-        await driver.press("4", "enter")
-        assert driver.screen_name == "MemberScreen"
 
 
 async def test_header_shows_connecting_until_the_members_have_responded() -> None:
@@ -560,35 +468,22 @@ async def test_empty_table_is_repainted_when_its_placeholder_changes() -> None:
         await driver.wait_for_text("No differences.")
 
 
-@pytest.mark.parametrize(
-    ("view", "keys", "decision", "step"),
-    [
-        (
-            fakes.make_no_quorum_view(),
-            "Gm",
-            "masternode3 is already down. Quorum is lost, so do not take another",
-            "Press F on",
-        ),
-        (fakes.make_no_quorum_view(), "gm", "Do not take masternode1 down: quorum is lost.", "Press F on"),
-        (
-            fakes.make_member_down_view(),
-            "Gm",
-            "masternode3 is already down. Do not take another node down until",
-            "Press Enter on",
-        ),
-    ],
-)
-async def test_clearly_unsafe_maintenance_is_refused_without_planning(
-    view: ClusterView, keys: str, decision: str, step: str
-) -> None:
-    async with drive_app(view) as driver:
-        await driver.press(*keys)
-        assert driver.screen_name == "ErrorScreen"
-        text = driver.words
-        assert decision in text and step in text[text.index(decision) :]
-        assert driver.procedures.requests == []
+async def test_clearly_unsafe_maintenance_is_refused_without_planning() -> None:
+    no_quorum, one_down = fakes.make_no_quorum_view(), fakes.make_member_down_view()
+    async with drive_app(no_quorum) as driver:
+        for view, key, decision, step in (
+            (no_quorum, "G", "masternode3 is already down. Quorum is lost, so do not take another", "F"),
+            (no_quorum, "g", "Do not take masternode1 down: quorum is lost.", "F"),
+            (one_down, "G", "masternode3 is already down. Do not take another node down until", "Enter"),
+        ):
+            await driver.show_view(view)
+            await driver.press(key, "m")
+            assert driver.screen_name == "ErrorScreen" and not driver.procedures.requests
+            assert f"Press {step} on" in driver.words.partition(decision)[2]
+            await driver.press("escape")
 
 
+@pytest.mark.tier("ci")
 async def test_narrow_footer_keeps_the_most_important_keys() -> None:
     async with drive_app(size=(60, 20)) as driver:
         assert driver.footer == " ⏎ Diagnose  x Mark  l Logs  b Backup  R Restore…  ? Help"

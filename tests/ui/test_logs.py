@@ -14,7 +14,7 @@ from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.logs.viewer_app import LogViewerApp
 from tests.support.logs.fake_reader import FakeLogReader
 from tests.support.logs.sample_lines import MEMBER_IDS, make_election, make_line, make_noise, make_slow_read
-from tests.support.ui.driver import AppDriver, drive, drive_app
+from tests.support.ui.driver import AppDriver, Size, drive, drive_app, in_tier
 from tests.support.ui.fakes import NOW, FakeCluster, make_healthy_view
 from tests.support.ui.frames import assert_frame
 
@@ -36,7 +36,7 @@ LINES = {
 
 
 @asynccontextmanager
-async def open_logs(size: tuple[int, int] = (80, 24)) -> AsyncIterator[AppDriver]:
+async def open_logs(size: Size = (80, 24)) -> AsyncIterator[AppDriver]:
     cluster = FakeCluster(make_healthy_view(), log_reader=FakeLogReader(LINES, failed_host="masternode3"))
     async with drive_app(cluster=cluster, size=size) as driver:
         await driver.run_command("logs")
@@ -50,8 +50,8 @@ def get_current_text(driver: AppDriver) -> str:
     return row.shown.text if (row := screen.row_list.current_row) else ""
 
 
-@pytest.mark.parametrize("size", [(80, 24), (160, 50)])
-async def test_log_view_and_summary_match_their_frames(size: tuple[int, int]) -> None:
+@pytest.mark.parametrize("size", [(80, 24), in_tier("ci", (160, 50))])
+async def test_log_view_and_summary_match_their_frames(size: Size) -> None:
     async with open_logs(size) as driver:
         await driver.press("g", "j", "j")
         assert_frame(driver.app, f"logs-{size[0]}x{size[1]}")
@@ -76,6 +76,7 @@ async def test_cursor_follows_new_lines_until_it_is_moved() -> None:
         assert "newest" in get_current_text(driver)
 
 
+@pytest.mark.tier("ci")
 async def test_clearing_a_search_keeps_the_cursor_on_its_line() -> None:
     async with open_logs() as driver:
         await driver.press("slash", *"fdata", "enter")
@@ -87,6 +88,7 @@ async def test_clearing_a_search_keeps_the_cursor_on_its_line() -> None:
         assert "expected-duration" in driver.text and "As logged" in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_summary_leads_to_the_slowest_line_of_a_warning() -> None:
     async with open_logs() as driver:
         await driver.press("s", "j", "enter", "z")
@@ -94,6 +96,7 @@ async def test_summary_leads_to_the_slowest_line_of_a_warning() -> None:
         assert '"took":"1910ms"' in get_current_text(driver) and "fdatasync" not in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_only_the_shown_log_is_read_and_nothing_after_closing() -> None:
     async with open_logs() as driver:
         collectors = driver.cluster.log_reader.collectors
@@ -102,19 +105,14 @@ async def test_only_the_shown_log_is_read_and_nothing_after_closing() -> None:
             await driver.wait_until(lambda count=count: len(collectors) == count)  # type: ignore[misc]
         sources = [LogSource(name) for name in ("etcd", "previous", "kubelet", "crio", "etcd", "etcd")]
         assert [collector.request.source for collector in collectors] == sources
-        assert [collector.request.span_seconds for collector in collectors] == [
-            3600,
-            None,
-            3600,
-            3600,
-            3600,
-            21600,
-        ]
+        spans = [collector.request.span_seconds for collector in collectors]
+        assert spans == [3600, None, 3600, 3600, 3600, 21600]
         assert [collector.stopped.is_set() for collector in collectors] == [True] * 5 + [False]
         await driver.press("escape")
         await driver.wait_until(collectors[-1].stopped.is_set)
 
 
+@pytest.mark.tier("ci")
 async def test_l_shows_one_member_whose_keys_still_work() -> None:
     async with drive_app(cluster=FakeCluster(make_healthy_view(), log_reader=FakeLogReader(LINES))) as driver:
         await driver.press("1", "g", "l")

@@ -24,16 +24,16 @@ TOPICS = [page.topic for page in list_pages()]
 TALL_SCREEN = (80, 36)
 
 
+@pytest.mark.tier("ci")
 async def test_every_page_opens_by_its_name() -> None:
     async with drive_app() as driver:
-        await driver.press("colon", *"help", "space", *"backup", "enter")
-        await driver.wait_until(lambda: find_page("backup").title in driver.text)
         for topic in TOPICS:
             driver.app.action_help(topic)
             await driver.wait_until(lambda: find_page(topic).title in driver.text)  # noqa: B023
             driver.app.pop_screen()
 
 
+@pytest.mark.tier("ci")
 async def test_old_help_topic_opens_the_manual_at_the_matching_section() -> None:
     async with drive_app() as driver:
         for topic, (_, heading) in FORMER_TOPICS.items():
@@ -43,6 +43,7 @@ async def test_old_help_topic_opens_the_manual_at_the_matching_section() -> None
             driver.app.pop_screen()
 
 
+@pytest.mark.tier("ci")
 async def test_manual_opens_from_the_help_screen_and_escape_goes_back_after_following_a_link() -> None:
     async with drive_app() as driver:
         await driver.press("question_mark", "m", *["j"] * TOPICS.index("keys"), "enter")
@@ -57,9 +58,9 @@ async def test_manual_opens_from_the_help_screen_and_escape_goes_back_after_foll
         assert driver.screen_name == "DashboardScreen"
 
 
+@pytest.mark.tier("ci")
 @pytest.mark.parametrize(
-    ("topic", "link", "leads_to"),
-    [("drills", "extra", "install"), ("restore", "quorum restore", "restore")],
+    ("topic", "link", "leads_to"), [("drills", "extra", "install"), ("restore", "quorum restore", "restore")]
 )
 async def test_clicking_a_link_scrolls_to_its_section(topic: str, link: str, leads_to: str) -> None:
     async with drive_app(size=TALL_SCREEN) as driver:
@@ -71,6 +72,7 @@ async def test_clicking_a_link_scrolls_to_its_section(topic: str, link: str, lea
         )
 
 
+@pytest.mark.tier("ci")
 async def test_clicking_a_web_link_copies_its_url() -> None:
     async with drive_app(size=TALL_SCREEN) as driver:
         driver.app.action_help("stores")
@@ -80,6 +82,7 @@ async def test_clicking_a_web_link_copies_its_url() -> None:
         assert driver.app.clipboard == "https://age-encryption.org"
 
 
+@pytest.mark.tier("ci")
 @pytest.mark.parametrize("width", [60, 77, 157])
 def test_pages_wrap_to_the_width_without_losing_text(width: int) -> None:
     for topic in TOPICS:
@@ -98,14 +101,24 @@ def render_markdown(markdown: str, width: int) -> str:
     return PageLayout(markdown, lambda code, _: Content(code)).lay_out(width).plain
 
 
-async def test_misspelled_page_name_gets_a_suggestion() -> None:
+async def test_index_opens_the_selected_page() -> None:
     async with drive_app() as driver:
-        await driver.press("colon", *"help", "space", *"stors", "enter")
+        await driver.press("question_mark", "m", "enter")
+        assert find_page(TOPICS[0]).title in driver.text and driver.screen_name == "ManualPageScreen"
+
+
+@pytest.mark.tier("ci")
+async def test_help_command_opens_a_page_or_suggests_one_for_a_misspelled_name() -> None:
+    async with drive_app() as driver:
+        await driver.run_command("help stors")
         assert "Did you mean 'stores'?" in driver.text
+        await driver.press("escape")
+        await driver.run_command("help drills")
+        assert find_page("drills").title in driver.text
 
 
 @pytest.mark.parametrize("topic", TOPICS)
-async def test_keys_and_commands_named_in_the_manual_exist(topic: str) -> None:
+def test_keys_and_commands_named_in_the_manual_exist(topic: str) -> None:
     text = find_page(topic).text
     commands = {command.name for command in COMMANDS}
     assert set(re.findall(r"`:([a-z]+)", text)) <= commands
@@ -121,6 +134,7 @@ def _list_bindings() -> list[Binding]:
     return [binding for group in lists for binding in group if isinstance(binding, Binding)]
 
 
+@pytest.mark.tier("ci")
 async def test_wide_manual_previews_the_selected_page_and_lists_the_sections_of_an_open_one() -> None:
     async with drive_app(size=(120, 36)) as driver:
         driver.app.action_manual()

@@ -14,14 +14,13 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.member.leadership import LeadershipRequest
-from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.ui.members.marks import Mark, MarkedMembers, render_mark_verdicts
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import NOW, make_down_endpoint, make_endpoint, make_member
 from tests.support.ui import fakes
-from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.frames import assert_frame
 
 pytestmark = pytest.mark.tier("ci")
@@ -96,7 +95,7 @@ async def mark_third_member(driver: AppDriver, key: str = "x") -> None:
     await driver.press("G", key)
 
 
-@pytest.mark.parametrize("key", ["x", "space"])
+@pytest.mark.parametrize("key", [in_tier("quick", "x"), "space"])
 async def test_same_key_marks_and_unmarks_a_member(key: str) -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await mark_third_member(driver, key)
@@ -109,12 +108,14 @@ async def test_same_key_marks_and_unmarks_a_member(key: str) -> None:
         assert driver.procedures.requests == [], "a mark plans nothing"
 
 
-@pytest.mark.parametrize("size", [(80, 24), (160, 50)])
-async def test_marked_member_and_its_removal_verdict_match_their_frame(size: tuple[int, int]) -> None:
+@pytest.mark.parametrize("size", [in_tier("quick", (80, 24)), (160, 50)])
+async def test_marked_member_is_safe_to_remove_until_another_member_fails(size: Size) -> None:
     async with drive_app(make_reported_down_view(), size) as driver:
         await mark_third_member(driver)
-        await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
+        await driver.wait_for_text(SAFE_MESSAGE)
         assert_frame(driver.app, f"marked-{size[0]}x{size[1]}")
+        await driver.show_view(fakes.with_unresponsive_member(make_reported_down_view(), 1))
+        assert "for a quorum" in driver.text and SAFE_MESSAGE not in driver.text
 
 
 async def test_restart_is_recommended_over_replacement_for_a_stopped_member(
@@ -134,34 +135,30 @@ async def test_restart_is_recommended_over_replacement_for_a_stopped_member(
         assert SAFE_MESSAGE not in text
 
 
-async def test_plan_shows_its_warning_on_the_first_line() -> None:
+async def test_refusal_of_the_planner_is_shown_and_a_warning_is_the_first_line_of_the_plan() -> None:
     warned = replace(fakes.make_backup_plan(), warning="masternode3 only stopped.")
-    async with drive_app(make_reported_down_view(), procedures=fakes.FakeProcedures(warned)) as driver:
-        await mark_third_member(driver)
-        await driver.press("X")
-        await driver.wait_for_screen("ProcedureScreen")
-        first = driver.text.splitlines()[1]
-        assert "▲ NOT RECOMMENDED: masternode3 only stopped." in first
+    procedures = fakes.FakeProcedures(warned, NotAllowed("masternode3 answers after all.", "Examine it."))
+    async with drive_app(make_reported_down_view(), procedures=procedures) as driver:
+        await driver.press("G", "x", "X")
+        assert driver.screen_name == "ErrorScreen" and "masternode3 answers after all." in driver.text
+        procedures.refusal = None
+        await driver.press("escape", "X")
+        assert "▲ NOT RECOMMENDED: masternode3 only stopped." in driver.text.splitlines()[1]
         assert "Back up anyway…" in driver.text
 
 
-async def test_refusal_to_remove_a_member_is_shown_in_full() -> None:
+async def test_refusal_to_remove_a_member_is_shown_in_full_and_listed_by_the_marks_command() -> None:
     async with drive_app(make_reported_down_view()) as driver:
-        await driver.press("g", "x")
-        text = driver.words
-        assert "✗ Cannot remove masternode1: quorum would be lost (masternode3 is down)." in text
+        await driver.run_command("marks")
+        assert "No member is marked." in driver.text
+        await driver.press("escape", "g", "x")
+        assert "✗ Cannot remove masternode1: quorum would be lost (masternode3 is down)." in driver.words
         assert_frame(driver.app, "marked-refused-80x24")
+        await driver.run_command("marks")
+        assert "✗ refused  masternode1" in driver.text
 
 
-async def test_member_is_no_longer_shown_as_safe_to_remove_when_another_member_fails() -> None:
-    async with drive_app(make_reported_down_view()) as driver:
-        await mark_third_member(driver)
-        await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
-        await driver.show_view(fakes.with_unresponsive_member(make_reported_down_view(), 1))
-        assert "for a quorum" in driver.text
-        assert SAFE_MESSAGE not in driver.text
-
-
+@pytest.mark.tier("quick")
 async def test_removal_is_refused_when_the_data_of_a_paused_dashboard_is_too_old() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await mark_third_member(driver)
@@ -172,9 +169,12 @@ async def test_removal_is_refused_when_the_data_of_a_paused_dashboard_is_too_old
         assert "old; press r to refresh" in driver.words
 
 
-async def test_mark_is_dropped_with_a_notice_when_its_member_is_removed() -> None:
+async def test_mark_survives_an_unknown_member_list_and_is_dropped_when_its_member_is_removed() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await mark_third_member(driver)
+        await driver.show_view(replace(make_reported_down_view(), members=Reading()))
+        await driver.show_view(make_reported_down_view())
+        await driver.wait_for_text(SAFE_MESSAGE)
         await driver.show_view(without_members(make_reported_down_view(), THIRD_MEMBER_ID))
         assert "masternode3 is no longer a member" in driver.text
         await driver.show_view(make_reported_down_view())
@@ -193,14 +193,7 @@ async def test_member_cannot_be_marked_before_the_member_list_is_known() -> None
         assert driver.app.state is not None and driver.app.state.marks == ()
 
 
-async def test_marks_survive_a_temporarily_unknown_member_list() -> None:
-    async with drive_app(make_reported_down_view()) as driver:
-        await mark_third_member(driver)
-        await driver.show_view(replace(make_reported_down_view(), members=Reading()))
-        await driver.show_view(make_reported_down_view())
-        await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
-
-
+@pytest.mark.tier("quick")
 async def test_failed_member_is_replaced_first_when_several_are_marked() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await driver.press("g", "x")  # healthy, so it must stay while the third is down
@@ -214,6 +207,7 @@ async def test_failed_member_is_replaced_first_when_several_are_marked() -> None
         assert text == "One at a time: masternode1 waits until masternode3 is replaced."
 
 
+@pytest.mark.tier("quick")
 async def test_replace_key_on_a_member_page_targets_that_member() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await mark_third_member(driver)
@@ -230,93 +224,23 @@ async def test_replacement_is_not_offered_when_another_etcd_has_the_members_addr
     async with drive_app(view) as driver:
         assert "✗ other cluster" in driver.text
         await driver.press("G", "x")
-        text = driver.words
-        assert "Cannot remove masternode3: masternode3 is not at its address" in text
+        assert "Cannot remove masternode3: masternode3 is not at its address" in driver.words
         await driver.press("enter")
         await driver.wait_for_text("Stop it before clients write to it")
         assert "(press X)" not in driver.text
 
 
-async def test_replace_command_plans_the_replacement_of_a_member_marked_by_command() -> None:
+async def test_mark_command_takes_only_a_known_name_and_replace_plans_that_member() -> None:
     async with drive_app(make_reported_down_view()) as driver:
+        await driver.run_command("mark [/red]")
+        assert "No member is called '[/red]'" in driver.text
+        assert "masternode1, masternode2, masternode3" in driver.words
+        await driver.press("escape")
         await driver.run_command("mark masternode3")
         await driver.wait_until(lambda: SAFE_MESSAGE in driver.text)
         await driver.run_command("replace")
         await driver.wait_for_screen("ProcedureScreen")
         assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))]
-
-
-async def test_replacement_is_planned_for_the_selected_member_when_none_is_marked() -> None:
-    async with drive_app(make_reported_down_view()) as driver:
-        await driver.press("X")
-        await driver.wait_for_screen("ProcedureScreen")
-        assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))]
-
-
-async def test_refusal_from_the_planner_is_shown() -> None:
-    procedures = fakes.FakeProcedures(refusal=NotAllowed("masternode3 answers after all.", "Examine it."))
-    async with drive_app(make_reported_down_view(), procedures=procedures) as driver:
-        await mark_third_member(driver)
-        await driver.press("X")
-        await driver.wait_for_screen("ErrorScreen")
-        assert "masternode3 answers after all." in driver.text
-
-
-async def test_marking_an_unknown_name_is_refused_and_lists_the_members() -> None:
-    async with drive_app() as driver:
-        await driver.run_command("mark [/red]")
-        assert "No member is called '[/red]'" in driver.text
-        assert "masternode1, masternode2, masternode3" in driver.words
-
-
-async def test_marks_command_lists_the_removal_verdict_of_each_marked_member() -> None:
-    async with drive_app(make_reported_down_view()) as driver:
-        await driver.run_command("marks")
-        assert "No member is marked." in driver.text
-        await driver.press("escape", "g", "x", "colon", *"marks", "enter")
-        assert "✗ refused  masternode1" in driver.text
-
-
-@pytest.mark.parametrize(
-    ("key", "text"),
-    [
-        ("x", "mark a member for replacement"),
-        ("space", "mark a member for replacement"),
-        ("X", "replace the marked member"),
-        ("L", "make this member the leader"),
-        ("b", "back up the cluster"),
-    ],
-)
-async def test_read_only_mode_refuses_write_keys(key: str, text: str) -> None:
-    cluster = fakes.FakeCluster(make_reported_down_view(), read_only=True)
-    async with drive_app(cluster=cluster) as driver:
-        assert "x Mark" not in driver.text
-        await driver.press("G", key)
-        assert "prod is open read-only." in driver.text
-        assert all(word in driver.text for word in ("Disabled:", *text.split()))
-        assert driver.screen_name == "DashboardScreen"
-        assert "Press X" not in driver.text
-        assert driver.procedures.requests == []
-
-
-@pytest.mark.parametrize(
-    ("line", "text"),
-    [
-        ("mark masternode3", "mark a member for replacement"),
-        ("replace", "replace the marked member"),
-        ("lead masternode2", "make this member the leader"),
-        ("requests", "review and approve the nodes' certificate requests"),
-        ("resume", "resume or abandon an interrupted run"),
-    ],
-)
-async def test_read_only_mode_refuses_write_commands(line: str, text: str) -> None:
-    cluster = fakes.FakeCluster(make_reported_down_view(), read_only=True)
-    async with drive_app(cluster=cluster) as driver:
-        await driver.run_command(line)
-        assert driver.screen_name == "ErrorScreen"
-        assert "prod is open read-only." in driver.text
-        assert all(word in driver.text for word in ("Disabled:", *text.split()))
-        assert driver.procedures.requests == []
 
 
 async def test_read_only_mode_hides_write_commands_from_the_palette() -> None:
@@ -326,7 +250,6 @@ async def test_read_only_mode_hides_write_commands_from_the_palette() -> None:
             await driver.press("ctrl+p")
             driver.app.post_message(events.Paste(text))
             await driver.wait_until(lambda: text in driver.text)  # noqa: B023
-            await driver.wait_until(lambda: not any(search.is_running for search in driver.app.workers))
             assert "for replacement" not in driver.text
             assert "shows the plan" not in driver.text
             await driver.press("escape", "escape")
@@ -334,24 +257,14 @@ async def test_read_only_mode_hides_write_commands_from_the_palette() -> None:
 
 async def test_leadership_moves_to_the_selected_or_named_member() -> None:
     async with drive_app() as driver:
-        await driver.press("j", "L")
-        await driver.wait_for_screen("ProcedureScreen")
-        assert driver.procedures.requests == [LeadershipRequest(0xA2)]
-    async with drive_app() as driver:
+        await driver.press("j", "L", "escape")
         await driver.run_command("lead masternode3")
-        await driver.wait_for_screen("ProcedureScreen")
-        assert driver.procedures.requests == [LeadershipRequest(0xA3)]
+        assert driver.screen_name == "ProcedureScreen"
+        assert driver.procedures.requests == [LeadershipRequest(0xA2), LeadershipRequest(0xA3)]
 
 
-async def test_requests_command_plans_the_approval_of_csrs() -> None:
-    async with drive_app() as driver:
-        await driver.run_command("requests")
-        await driver.wait_for_screen("ProcedureScreen")
-        assert driver.procedures.requests == [CsrRequest()]
-
-
-@pytest.mark.parametrize("size", [(80, 24), (160, 50)])
-async def test_hostile_member_names_are_shown_as_plain_text(size: tuple[int, int]) -> None:
+@pytest.mark.parametrize("size", [(80, 24), in_tier("all", (160, 50))])
+async def test_hostile_member_names_are_shown_as_plain_text(size: Size) -> None:
     async with drive_app(fakes.make_hostile_view(), size) as driver:
         for _ in fakes.HOSTILE_TEXTS:
             await driver.press("x", "j")
@@ -384,6 +297,7 @@ async def test_crowded_members_pane_shows_the_whole_removal_verdict_and_the_curs
         assert "Cannot remove masternode2: the cluster has no quorum" in text
 
 
+@pytest.mark.tier("quick")
 def test_removable_member_is_listed_first() -> None:
     view = make_reported_down_view()
 
@@ -394,6 +308,7 @@ def test_removable_member_is_listed_first() -> None:
     assert order(0xA1, 0xA2) == [0xA1, 0xA2], "if none is removable, the order of marking stays"
 
 
+@pytest.mark.tier("quick")
 def test_second_probe_of_a_marked_member_does_not_start_while_the_first_is_running() -> None:
     """Otherwise the older probe could finish last, and its result would stay."""
     view = make_reported_down_view()
@@ -409,6 +324,7 @@ def test_second_probe_of_a_marked_member_does_not_start_while_the_first_is_runni
     assert marks.claim_due_probes(marks.judge_all(view, view.now), 141.0) == [THIRD_MEMBER_ID]
 
 
+@pytest.mark.tier("quick")
 def test_removal_of_every_marked_member_is_refused_without_quorum() -> None:
     view = fakes.make_no_quorum_view()
     verdicts = mark_members(view, 0xA1, 0xA2).judge_all(view, view.now)
@@ -416,6 +332,7 @@ def test_removal_of_every_marked_member_is_refused_without_quorum() -> None:
     assert all("no quorum" in mark.judgement.message for mark in verdicts), "none waits for another"
 
 
+@pytest.mark.tier("quick")
 def test_removal_verdict_does_not_ask_to_mark_a_member_that_is_already_marked() -> None:
     five = [make_member(number) for number in range(1, 6)]
     down = make_reported_down_view()
@@ -425,13 +342,7 @@ def test_removal_verdict_does_not_ask_to_mark_a_member_that_is_already_marked() 
         now=NOW,
         api=Reading(replace(down.api.value, member_report=None), NOW - 3),
         members=Reading(MemberList(0xC1, tuple(five), 0xA1), NOW - 1),
-        endpoints=(
-            make_endpoint(1),
-            make_endpoint(2),
-            make_endpoint(3),
-            make_down_endpoint(4),
-            make_down_endpoint(5),
-        ),
+        endpoints=(*map(make_endpoint, (1, 2, 3)), *map(make_down_endpoint, (4, 5))),
     )
 
     def judge(*ids: int) -> tuple[Mark, ...]:
@@ -447,6 +358,7 @@ def test_removal_verdict_does_not_ask_to_mark_a_member_that_is_already_marked() 
     assert second.verdict_label == "waits"
 
 
+@pytest.mark.tier("quick")
 @pytest.mark.parametrize("width", [20, 40, 76, 200])
 @pytest.mark.parametrize("max_lines", [1, 2, 4, 9])
 def test_removal_verdict_stays_readable_at_any_pane_size(width: int, max_lines: int) -> None:
@@ -460,6 +372,7 @@ def test_removal_verdict_stays_readable_at_any_pane_size(width: int, max_lines: 
     assert all(len(to_plain_text(line)) <= width for line in lines)
 
 
+@pytest.mark.tier("quick")
 def test_removal_verdicts_that_do_not_fit_list_the_members_and_point_to_the_marks_command() -> None:
     view = fakes.make_no_quorum_view()
     verdicts = mark_members(view, 0xA2, 0xA3).judge_all(view, view.now)

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import replace
+
+import pytest
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.ui.members.screen import STALE_DIAGNOSIS_SECONDS
 from tests.support.logs.sample_lines import make_line
-from tests.support.ui.driver import drive_app
+from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.fake_probes import (
     CRASHED,
     HEALTHY_PROBE,
@@ -31,33 +35,24 @@ from tests.support.ui.fakes import (
 from tests.support.ui.frames import assert_frame
 
 
-async def test_crash_loop_diagnosis_recommends_replacement_at_80x24() -> None:
-    async with drive_app(cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE)) as driver:
-        await driver.press("1", "G", "enter")
-        await driver.wait_for_text("data was deleted")
-        assert driver.screen_name == "MemberScreen"
-        assert_frame(driver.app, "member-examined-80x24")
-        assert "→ Replace the member" in driver.text and "(press X)" in driver.text
-
-
-async def test_crash_loop_diagnosis_shows_the_log_evidence_on_a_large_screen() -> None:
+@asynccontextmanager
+async def diagnose_wiped_member(size: Size = (80, 24)) -> AsyncIterator[AppDriver]:
     async with drive_app(
-        cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE), size=(100, 60)
+        cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE), size=size
     ) as driver:
         await driver.press("1", "G", "enter")
         await driver.wait_for_text("data was deleted")
-        assert_frame(driver.app, "member-examined-100x60")
-        assert "tocommit(10) is out of range" in driver.text
+        yield driver
 
 
-async def test_wide_member_page_shows_the_diagnosis_beside_the_details() -> None:
-    cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
-    async with drive_app(cluster=cluster, size=(160, 50)) as driver:
-        await driver.press("1", "G", "enter")
-        await driver.wait_until(lambda: "data was deleted" in driver.text and "Peer URLs" in driver.text)
-        assert_frame(driver.app, "member-examined-160x50")
+@pytest.mark.parametrize("size", [(80, 24), in_tier("ci", (100, 60)), (160, 50)])
+async def test_crash_loop_diagnosis_matches_its_frame(size: Size) -> None:
+    async with diagnose_wiped_member(size) as driver:
+        assert_frame(driver.app, f"member-examined-{size[0]}x{size[1]}")
+        assert "→ Replace the member" in driver.text and "(press X)" in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_healthy_member_diagnosis_matches_its_frame() -> None:
     async with drive_app(cluster=FakeCluster(make_healthy_view(), probe=HEALTHY_PROBE)) as driver:
         await driver.press("1", "G", "enter")
@@ -79,11 +74,10 @@ async def test_diagnosis_is_confirmed_only_after_the_last_probe_result() -> None
         assert "waiting for" not in driver.text and "checked 0 s ago" in driver.text
 
 
-async def test_refresh_keeps_the_old_diagnosis_until_the_new_probe_finishes() -> None:
-    cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
-    async with drive_app(cluster=cluster) as driver:
-        await driver.press("1", "G", "enter")
-        await driver.wait_for_text("data was deleted")
+@pytest.mark.tier("ci")
+async def test_refresh_keeps_the_old_diagnosis_until_the_new_probe_finishes_or_is_slow() -> None:
+    async with diagnose_wiped_member() as driver:
+        cluster = driver.cluster
         hang = cluster.hang = threading.Event()
         cluster.partial_probe = PARTIAL_PROBE
         await driver.press("r")
@@ -92,28 +86,18 @@ async def test_refresh_keeps_the_old_diagnosis_until_the_new_probe_finishes() ->
         cluster.probe = HEALTHY_PROBE
         hang.set()
         await driver.wait_until(lambda: "data was deleted" not in driver.text)
-
-
-async def test_slow_refresh_shows_partial_results() -> None:
-    cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
-    async with drive_app(cluster=cluster) as driver:
-        await driver.press("1", "G", "enter")
-        await driver.wait_for_text("data was deleted")
-        hang = cluster.hang = threading.Event()
-        cluster.partial_probe = PARTIAL_PROBE
+        hang.clear()
         await driver.press("r")
-        await driver.wait_until(lambda: cluster.calls.count("probe a3") == 2)
         driver.time[0] += STALE_DIAGNOSIS_SECONDS
         await driver.wait_for_text("waiting for")
         hang.set()
 
 
+@pytest.mark.tier("ci")
 async def test_member_is_probed_again_after_returning_from_another_screen() -> None:
     """A repair on that screen may have fixed the cause."""
-    cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
-    async with drive_app(cluster=cluster) as driver:
-        await driver.press("1", "G", "enter")
-        await driver.wait_for_text("data was deleted")
+    async with diagnose_wiped_member() as driver:
+        cluster = driver.cluster
         await driver.press("question_mark")
         await driver.wait_until(lambda: driver.screen_name != "MemberScreen")
         driver.time[0] += STALE_DIAGNOSIS_SECONDS
@@ -125,22 +109,14 @@ async def test_member_is_probed_again_after_returning_from_another_screen() -> N
         await driver.wait_for_text("data was deleted")
 
 
-async def test_recovered_member_is_probed_again_immediately() -> None:
+async def test_page_probes_a_recovered_member_again_at_once_and_closes_when_it_is_removed() -> None:
     """Otherwise the old probe results would contradict the new verdict for a while."""
-    cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
-    async with drive_app(cluster=cluster) as driver:
-        await driver.press("1", "G", "enter")
-        await driver.wait_for_text("data was deleted")
+    async with diagnose_wiped_member() as driver:
+        cluster = driver.cluster
         cluster.probe = HEALTHY_PROBE
         await driver.show_view(make_healthy_view())
         await driver.wait_until(lambda: cluster.calls.count("probe a3") == 2 and "/health ok" in driver.text)
         assert "masternode3 is healthy" in driver.text and "ports closed" not in driver.text
-
-
-async def test_member_page_closes_when_the_member_is_removed() -> None:
-    async with drive_app(cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE)) as driver:
-        await driver.press("1", "G", "enter")
-        await driver.wait_for_text("data was deleted")
         await driver.press("question_mark")
         await driver.show_view(make_healthy_view(HOSTS[:2]))
         await driver.press("escape")
@@ -162,11 +138,10 @@ async def test_escape_sequences_in_container_logs_are_shown_as_plain_text() -> N
         assert "[bold red]panic: crc mismatch\\x1b[2J" in driver.text and "\x1b" not in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_y_copies_the_diagnosis_and_escape_closes_the_page_even_during_a_probe() -> None:
     hang = threading.Event()
-    async with drive_app(cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE)) as driver:
-        await driver.press("1", "G", "enter")
-        await driver.wait_for_text("data was deleted")
+    async with diagnose_wiped_member() as driver:
         await driver.press("y")
         assert "its data was deleted" in driver.app.clipboard and "Container" in driver.app.clipboard
         driver.cluster.hang = hang
@@ -177,6 +152,7 @@ async def test_y_copies_the_diagnosis_and_escape_closes_the_page_even_during_a_p
         assert driver.screen_name == "DashboardScreen"
 
 
+@pytest.mark.tier("ci")
 async def test_l_opens_the_log_on_the_cited_line_and_d_shows_the_details() -> None:
     cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
     cited = CRASHED.signatures[0]
@@ -194,6 +170,7 @@ async def test_l_opens_the_log_on_the_cited_line_and_d_shows_the_details() -> No
         assert "Member ID" in driver.text and "Peer URLs" in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_restore_is_offered_instead_of_replacement_without_quorum() -> None:
     procedures = FakeProcedures(survey_result=EtcdTuiError("No host answers."))
     cluster = FakeCluster(make_no_quorum_view(), probe=WIPED_PROBE)
@@ -205,6 +182,7 @@ async def test_restore_is_offered_instead_of_replacement_without_quorum() -> Non
         await driver.wait_until(lambda: "load restore options" in procedures.requests)
 
 
+@pytest.mark.tier("ci")
 async def test_command_on_a_member_page_targets_that_member_unless_it_names_another() -> None:
     async with drive_app(cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE)) as driver:
         await driver.press("g", "colon", *"diagnose masternode3", "enter")
@@ -218,6 +196,7 @@ async def test_command_on_a_member_page_targets_that_member_unless_it_names_anot
         assert driver.text.startswith(" masternode1")
 
 
+@pytest.mark.tier("ci")
 async def test_y_copies_only_the_suggested_command() -> None:
     frozen = make_inspection(replace(RUNNING, process_state="T"))
     async with drive_app(

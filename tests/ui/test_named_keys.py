@@ -16,7 +16,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.ui import keys as bindings
 from etcdtui.ui.commands import COMMANDS
 from tests.support.ui import fakes
-from tests.support.ui.driver import drive_app
+from tests.support.ui.driver import drive_app, in_tier
 
 MODEL_DIRECTORY = Path(__file__).parents[2] / "etcdtui" / "model"
 KEY_PATTERN = re.compile(r"(?:^|\(|: |\b[Pp]ress )([A-Za-z?]|[Ee]nter)(?:: |\)| on | to | for |[.,]|$)")
@@ -55,17 +55,15 @@ def test_every_write_key_is_refused_in_read_only_mode(key: WriteKey) -> None:
 @pytest.mark.parametrize(
     "situation",
     [
-        fakes.make_healthy_view,
         fakes.make_member_down_view,
-        fakes.make_no_quorum_view,
-        fakes.make_slow_disk_view,
-        fakes.make_api_only_view,
-        fakes.make_stale_view,
+        in_tier("ci", fakes.make_no_quorum_view),
+        in_tier("ci", fakes.make_healthy_view),
+        in_tier("ci", fakes.make_slow_disk_view),
+        in_tier("ci", fakes.make_api_only_view),
+        in_tier("ci", fakes.make_stale_view),
     ],
 )
-async def test_no_page_suggests_a_write_key_in_read_only_mode(
-    situation: Callable[[], ClusterView],
-) -> None:
+async def test_no_page_suggests_a_write_key_in_read_only_mode(situation: Callable[[], ClusterView]) -> None:
     letters = "".join(key for key in WRITE_KEYS if len(key) == 1)
     advised = re.compile(
         rf"(?:→ |: |\(|  |[Pp]ress )([{letters}])(?:: | on | to | for |\)|\.)|(:[a-z]{{3,}})"

@@ -125,17 +125,14 @@ async def press_to_plan(driver: AppDriver, key: str) -> object:
     return driver.procedures.requests[-1]
 
 
-async def test_deleted_namespace_is_listed_and_a_single_key_plans_its_recovery(
+@pytest.mark.tier("quick")
+async def test_recovery_is_planned_for_a_deleted_namespace_a_group_or_the_marked_objects(
     cluster: FakeObjectCluster,
 ) -> None:
     async with list_deleted(cluster) as driver:
         assert_frame(driver.app, "deleted-80x24")
         assert await press_to_plan(driver, "n") == RecoverRequest(NEW_STAMP, "shop")
         assert await press_to_plan(driver, "r") == RecoverRequest(NEW_STAMP, keys=(SETTINGS, THEME))
-
-
-async def test_marked_objects_of_several_groups_are_planned_together(cluster: FakeObjectCluster) -> None:
-    async with list_deleted(cluster) as driver:
         await driver.press("space", "space", "g", "enter", "space")
         assert_frame(driver.app, "deleted-marked-80x24")
         assert await press_to_plan(driver, "r") == RecoverRequest(NEW_STAMP, keys=(THEME, NAMESPACE))
@@ -150,14 +147,6 @@ async def test_object_created_after_the_backup_is_read_from_the_cluster_and_cann
         await press_and_wait(driver, "enter")
         assert "name: token" in driver.text and "does not exist in the backup" in driver.text
         assert "Recover…" not in driver.text and NEW_PASSWORD not in driver.text
-
-
-async def test_recover_command_with_only_a_namespace_leaves_the_choice_of_backup_to_the_planner(
-    cluster: FakeObjectCluster,
-) -> None:
-    async with drive_app(cluster=cluster) as driver:
-        await driver.press("colon", *"recover shop")
-        assert await press_to_plan(driver, "enter") == RecoverRequest("", "shop")
 
 
 async def test_recover_command_without_a_local_backup_points_to_the_backups_pane() -> None:
@@ -185,6 +174,7 @@ async def test_read_only_mode_shows_an_object_but_refuses_to_recover_it(cluster:
         assert "read-only" in driver.text and not driver.procedures.requests
 
 
+@pytest.mark.tier("quick")
 async def test_secrets_are_masked_on_screen_and_clipboard_until_revealed(cluster: FakeObjectCluster) -> None:
     async with open_object(cluster, SECRET) as driver:
         await press_and_wait(driver, "y")
@@ -233,6 +223,7 @@ async def test_object_can_be_compared_between_two_backups(cluster: FakeObjectClu
         assert "-   colour: green" in driver.text and '+   colour: "[/red]\\e[2J"' in driver.text
 
 
+@pytest.mark.tier("quick")
 def test_changed_tls_key_of_a_route_is_flagged_as_changed_and_stays_masked() -> None:
     before, after = (
         ObjectVersion("x", {"kind": "Route", "spec": {"tls": {"key": key}}}) for key in ("k-one", "k-two")
@@ -241,6 +232,7 @@ def test_changed_tls_key_of_a_route_is_flagged_as_changed_and_stays_masked() -> 
     assert "(changed)" in text and "k-" not in text
 
 
+@pytest.mark.tier("quick")
 def test_huge_object_is_truncated_on_screen_but_copied_in_full() -> None:
     body = make_object("ConfigMap", THEME, data={"rows": "row\n" * 2 * MAX_LINES})
     text = describe_object(ObjectVersion("x", body, unknown_fields=("spec.#99",)), revealed=False)
@@ -287,6 +279,7 @@ async def test_search_that_finishes_while_its_rows_are_built_selects_the_newest_
         assert "In the backup 2026-11-23 02:00" in driver.text
 
 
+@pytest.mark.tier("quick")
 def test_object_page_shows_hidden_characters_as_escape_sequences() -> None:
     before = ObjectVersion("x", {"data": {"a": "admin"}})
     after = ObjectVersion("y", {"data": {"a": "ad\u202emin"}})

@@ -12,6 +12,7 @@ from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app
 
 
+@pytest.mark.tier("ci")
 async def test_new_plan_comes_to_the_front_when_an_earlier_plan_is_open_behind_another_page() -> None:
     async with drive_app() as driver:
         await driver.open_plan()
@@ -20,6 +21,7 @@ async def test_new_plan_comes_to_the_front_when_an_earlier_plan_is_open_behind_a
         assert len(driver.procedures.requests) == 2
 
 
+@pytest.mark.tier("ci")
 async def test_member_is_not_probed_while_its_page_is_behind_another_page() -> None:
     async with drive_app(fakes.make_member_down_view()) as driver:
         await driver.press("G", "enter")
@@ -33,9 +35,11 @@ async def test_member_is_not_probed_while_its_page_is_behind_another_page() -> N
         await driver.wait_until(lambda: driver.cluster.calls.count("probe a3") == 2)
 
 
-async def test_member_page_shows_live_data_while_the_dashboard_is_paused() -> None:
+async def test_pause_freezes_a_finding_page_but_not_a_member_page() -> None:
     async with drive_app() as driver:
-        await driver.press("p", "G")
+        await driver.press("p", "4", "enter")
+        assert driver.screen_name == "DocumentScreen" and "PAUSED" in driver.text.splitlines()[0]
+        await driver.press("escape", "1", "G")
         await driver.show_view(fakes.make_member_down_view())
         assert "PAUSED" in driver.text and "DEGRADED" not in driver.text
         await driver.press("d")
@@ -43,13 +47,7 @@ async def test_member_page_shows_live_data_while_the_dashboard_is_paused() -> No
         assert "✗ down" in driver.text.splitlines()[0] and "PAUSED" not in driver.text
 
 
-async def test_page_with_paused_data_shows_paused_in_its_title() -> None:
-    async with drive_app() as driver:
-        await driver.press("p", "4", "enter")
-        assert driver.screen_name == "DocumentScreen"
-        assert "PAUSED" in driver.text.splitlines()[0]
-
-
+@pytest.mark.tier("ci")
 async def test_finding_page_shows_when_the_finding_is_resolved() -> None:
     async with drive_app(fakes.make_etcdctl_view()) as driver:
         finding = next(candidate for candidate in driver.app.state.findings if candidate.member_id is None)  # type: ignore[union-attr]
@@ -70,6 +68,7 @@ async def test_latency_pane_is_up_to_date_after_being_hidden() -> None:
         assert "202   180   223" in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_click_on_a_table_header_selects_no_row() -> None:
     names = [f"master-{n}" for n in range(30)]
     async with drive_app(fakes.make_healthy_view(names)) as driver:
@@ -82,18 +81,18 @@ async def test_click_on_a_table_header_selects_no_row() -> None:
         assert table.cursor == before
 
 
+@pytest.mark.tier("ci")
 async def test_confirmation_prompt_stays_visible_below_many_facts() -> None:
-    plan = fakes.make_backup_plan(phrase=True)
-    take = plan.get_step("take")
     facts = tuple((f"Fact {n}", "A long fact that takes more than one line. " * 3) for n in range(8))
-    gate = replace(take.gate, facts=facts, command="etcdctl member remove a3")
-    steps = tuple(replace(take, gate=gate) if step is take else step for step in plan.steps)
-    async with drive_app(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as driver:
+    gate = fakes.make_backup_plan(phrase=True).get_step("take").gate
+    plan = fakes.make_backup_plan(gate=replace(gate, facts=facts, command="etcdctl member remove a3"))
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
         await driver.start_plan()
         await driver.emit(fakes.make_events_until_gate())
         assert "Type prod and press Enter:" in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_help_starts_with_the_keys_of_the_current_page() -> None:
     async with drive_app() as driver:
         await driver.press("J", "question_mark")
@@ -106,6 +105,7 @@ async def test_help_starts_with_the_keys_of_the_current_page() -> None:
         assert "Start, or confirm the step" in page_keys and "Run the step again" not in page_keys
 
 
+@pytest.mark.tier("ci")
 async def test_dashboard_layout_is_correct_after_a_resize_behind_another_page() -> None:
     async with drive_app() as driver:
         before = driver.text
@@ -128,22 +128,18 @@ async def test_cursor_stays_on_a_member_after_the_user_opened_it() -> None:
         assert "▸ masternode3" in driver.text, "the next key should act on the same member"
 
 
-async def test_manually_moved_cursor_stays_when_another_member_fails() -> None:
-    async with drive_app() as driver:
-        await driver.press("j")
-        await driver.show_view(fakes.make_member_down_view())
-        assert "▸ masternode2" in driver.text
-
-
-async def test_focused_pane_stays_visible_when_quorum_is_lost() -> None:
+async def test_focus_and_a_moved_cursor_stay_when_quorum_is_lost() -> None:
     async with drive_app() as driver:
         latency = driver.app.dashboard.latency
-        await driver.press("tab")
+        await driver.press("j", "tab")
         assert latency.has_focus
+        await driver.show_view(fakes.make_member_down_view())
+        assert "▸ masternode2" in driver.text
         await driver.show_view(fakes.make_no_quorum_view())
         assert latency.has_focus and latency.display
 
 
+@pytest.mark.tier("ci")
 async def test_key_suggested_by_a_finding_works_on_the_finding_page() -> None:
     async with drive_app() as driver:
         finding = next(
@@ -155,17 +151,11 @@ async def test_key_suggested_by_a_finding_works_on_the_finding_page() -> None:
         await driver.open_plan()
 
 
-async def test_the_cursor_does_not_move_when_a_member_recovers() -> None:
-    async with drive_app() as driver:
-        await driver.show_view(fakes.make_member_down_view())
-        await driver.show_view(fakes.make_healthy_view())
-        assert "▸ masternode3" in driver.text
-
-
-@pytest.mark.parametrize("pane", ["1", "4"])
-async def test_write_key_on_a_page_shows_a_notice_in_read_only_mode(pane: str) -> None:
-    async with drive_app(cluster=fakes.FakeCluster(fakes.make_member_down_view(), read_only=True)) as driver:
-        await driver.press(pane, "enter", "b")
-        assert driver.screen_name != "DashboardScreen" and not driver.procedures.requests
-        (notification,) = driver.app._notifications
-        assert "read-only" in notification.message
+async def test_write_key_on_a_page_shows_a_notice_in_read_only_mode() -> None:
+    async with drive_app(fakes.make_member_down_view(), read_only=True) as driver:
+        for pane in "14":
+            driver.app.clear_notifications()
+            await driver.press("escape", pane, "enter", "b")
+            assert driver.screen_name != "DashboardScreen" and not driver.procedures.requests
+            (notification,) = driver.app._notifications
+            assert "read-only" in notification.message

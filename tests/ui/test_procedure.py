@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 
 import pytest
@@ -14,10 +15,14 @@ from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.ui.widgets.item_list import ItemList
 from tests.support.ui import fakes
-from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.driver import AppDriver, drive_app, in_tier
 from tests.support.waiting import poll_until
 
 pytestmark = pytest.mark.tier("ci")
+
+
+def drive_phrase_plan() -> AbstractAsyncContextManager[AppDriver]:
+    return drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True)))
 
 
 async def run_to_gate(driver: AppDriver) -> None:
@@ -26,11 +31,13 @@ async def run_to_gate(driver: AppDriver) -> None:
     driver.time[0] += 2
 
 
-async def test_plan_is_shown_without_running_anything() -> None:
+async def test_plan_is_shown_and_its_commands_are_copied_without_running_anything() -> None:
     async with drive_app(size=(120, 36)) as driver:
         await driver.open_plan()
         assert "masternode2 (follower)" in driver.text and "nothing has run" in driver.text
-        await driver.press("j", "d")
+        await driver.press("j", "y")
+        assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in driver.app.clipboard
+        await driver.press("d")
         assert driver.screen_name == "StepDetailsScreen"
         assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in driver.text
         assert "saves the snapshot and the static pod resources" in driver.text
@@ -39,17 +46,12 @@ async def test_plan_is_shown_without_running_anything() -> None:
         assert not driver.procedures.started
 
 
-async def test_repeated_enter_starts_the_procedure_only_once() -> None:
+@pytest.mark.tier("quick")
+async def test_repeated_enter_starts_once_and_does_not_answer_a_confirmation_that_just_appeared() -> None:
     async with drive_app() as driver:
         await driver.open_plan()
         await driver.press("enter", "enter", "enter")
-        await driver.wait_until(lambda: driver.procedures.started)
         assert len(driver.procedures.started) == 1
-
-
-async def test_confirmation_ignores_an_enter_pressed_right_after_it_appears() -> None:
-    async with drive_app() as driver:
-        await driver.start_plan()
         await driver.emit(fakes.make_events_until_gate())
         await driver.press("enter")
         assert driver.answers == []
@@ -60,39 +62,25 @@ async def test_confirmation_ignores_an_enter_pressed_right_after_it_appears() ->
         assert len(driver.answers) == 1, "one answer for one question"
 
 
-async def test_wrong_confirmation_phrase_is_never_passed_to_the_running_procedure() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+@pytest.mark.tier("quick")
+async def test_only_the_right_phrase_is_passed_to_the_procedure_and_spaces_around_it_are_ignored() -> None:
+    async with drive_phrase_plan() as driver:
         await run_to_gate(driver)
+        await driver.press("enter", *"crwxsqyjk")
+        assert get_typed_text(driver) == "crwxsqyjk", "these letters are shortcuts elsewhere"
+        assert driver.screen_name == "ProcedureScreen"
         await driver.press("enter")
         await driver.press(*"Prod", "enter")
         assert driver.answers == []
         assert "That does not match. Type “prod”." in driver.text
         # The wrong phrase stays visible until the next key replaces it.
-        assert driver.app.screen.query_one("#typed").value == "Prod"  # type: ignore[attr-defined]
-        await driver.press(*"prod", "enter")
+        assert get_typed_text(driver) == "Prod"
+        await driver.press("space", *"prod", "space", "enter")
         assert driver.answers == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
-async def test_input_placeholder_names_the_confirmation_phrase_when_the_prompt_is_too_long() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
-        await driver.start_plan()
-        long_text = "A sentence that goes on and on. " * 15 + "Type prod to remove it."
-        waiting = StepChanged("take", StepState.WAITING, long_text, (UserChoice.PROCEED, UserChoice.STOP))
-        await driver.emit([*fakes.make_events_until_gate()[:-1], waiting])
-        assert driver.app.screen.query_one("#typed").placeholder == "type prod here"  # type: ignore[attr-defined]
-
-
-async def test_elapsed_time_keeps_counting_while_a_step_waits_for_confirmation() -> None:
-    async with drive_app() as driver:
-        await run_to_gate(driver)
-        driver.time[0] += 93
-        driver.app.screen.show_run()  # type: ignore[attr-defined]
-        await driver.settle()
-        assert re.search(r"waiting for you +1 min", driver.text), driver.text
-
-
 async def test_phrase_typed_right_after_the_confirmation_prompt_appears_is_accepted() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+    async with drive_phrase_plan() as driver:
         await driver.start_plan()
         await driver.emit(fakes.make_events_until_gate())
         await driver.press(*"prod", "enter")
@@ -109,8 +97,9 @@ def make_precheck_events() -> list[Event]:
     return [*fakes.make_events_until_gate()[:2], Progress("take", 1.0, None, "fresh data from every source")]
 
 
+@pytest.mark.tier("quick")
 async def test_phrase_typed_during_the_prechecks_is_kept_but_can_be_submitted_only_after_them() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+    async with drive_phrase_plan() as driver:
         await driver.start_plan()
         await driver.emit(make_precheck_events())
         assert "Checking. You can type prod now" in driver.text
@@ -130,8 +119,9 @@ async def test_phrase_typed_during_the_prechecks_is_kept_but_can_be_submitted_on
         assert driver.answers == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
+@pytest.mark.tier("quick")
 async def test_typed_phrase_is_cleared_when_the_checks_fail() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
+    async with drive_phrase_plan() as driver:
         await driver.start_plan()
         await driver.emit(make_precheck_events())
         await driver.press(*"prod")
@@ -142,70 +132,46 @@ async def test_typed_phrase_is_cleared_when_the_checks_fail() -> None:
         assert get_typed_text(driver) == ""
 
 
-async def test_prompt_is_shown_during_the_checks_but_cannot_be_answered_yet() -> None:
-    plan = fakes.make_backup_plan()
-    take = plan.get_step("take")
-    optional = replace(take, gate=replace(take.gate, optional=True, prompt="Take it now?"))
-    steps = tuple(optional if step is take else step for step in plan.steps)
-    for key in ("enter", "n"):
-        async with drive_app(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as driver:
-            await driver.start_plan()
-            await driver.emit(make_precheck_events())
-            assert "Take it now? Checking first…" in driver.words
-            await driver.press(key)
-            assert "still running: nothing has been confirmed" in driver.text
-            driver.time[0] += 1
-            await driver.emit(
-                [
-                    StepChanged(
-                        "take", StepState.WAITING, "", (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
-                    )
-                ]
-            )
-            driver.time[0] += 1
-            await driver.press("r")
-            assert driver.answers == []
+@pytest.mark.parametrize("key", [in_tier("quick", "enter"), "n"])
+async def test_prompt_is_shown_during_the_checks_but_cannot_be_answered_yet(key: str) -> None:
+    gate = replace(fakes.make_backup_plan().get_step("take").gate, optional=True, prompt="Take it now?")
+    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(gate=gate))) as driver:
+        await driver.start_plan()
+        await driver.emit(make_precheck_events())
+        assert "Take it now? Checking first…" in driver.words
+        await driver.press(key)
+        assert "still running: nothing has been confirmed" in driver.text
+        driver.time[0] += 1
+        choices = (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
+        await driver.emit([StepChanged("take", StepState.WAITING, "", choices)])
+        driver.time[0] += 1
+        await driver.press("r")
+        assert driver.answers == []
 
 
+@pytest.mark.tier("quick")
 async def test_phrase_cannot_be_typed_during_the_prechecks_if_the_confirmation_depends_on_them() -> None:
-    plan = fakes.make_backup_plan(phrase=True)
-    take = plan.get_step("take")
-    dynamic = replace(take, make_gate=lambda context: take.gate)
-    steps = tuple(dynamic if step is take else step for step in plan.steps)
-    async with drive_app(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as driver:
+    plan = fakes.make_backup_plan(phrase=True, make_gate=lambda context: plan.get_step("take").gate)
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
         await driver.start_plan()
         await driver.emit(make_precheck_events())
         assert get_typed_text(driver) == "no input field" and "c Stop the backup" in driver.text
 
 
-async def test_step_with_a_warning_has_no_check_mark() -> None:
+async def test_step_and_procedure_with_a_warning_are_not_shown_as_a_full_success() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.emit([StepChanged("take", StepState.DONE, "1 refused.", warning="1 refused.")])
         (line,) = [line for line in driver.text.splitlines() if "▲  2" in line]
         assert "warning" in line and "✓  1" in driver.text
-
-
-async def test_procedure_that_finishes_with_a_warning_is_not_shown_as_a_full_success() -> None:
-    async with drive_app() as driver:
-        await run_to_gate(driver)
-        await driver.emit([Finished(Ending.DONE, "prod is restored.", "2 nodes are missing")])
-        assert "▲ done, 2 nodes are missing" in driver.text and "✓ done" not in driver.text
-        gate = driver.app.screen.query_one("#banner")
-        assert gate.has_class("-waiting") and not gate.has_class("-done")
-    async with drive_app() as driver:
-        await run_to_gate(driver)
         await driver.press("escape")
         await driver.emit([Finished(Ending.DONE, "prod is restored.", "2 nodes are missing")])
         (line,) = [line for line in driver.text.splitlines() if "prod is restored." in line]
         assert "▲" in line and "✓" not in line
-
-
-async def test_spaces_around_the_confirmation_phrase_are_ignored() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
-        await run_to_gate(driver)
-        await driver.press("space", *"prod", "space", "enter")
-        assert driver.answers == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
+        await driver.open_plan()
+        assert "▲ done, 2 nodes are missing" in driver.text and "✓ done" not in driver.text
+        banner = driver.app.screen.query_one("#banner")
+        assert banner.has_class("-waiting") and not banner.has_class("-done")
 
 
 async def test_waiting_step_stays_visible_when_its_prompt_shrinks_the_list() -> None:
@@ -217,9 +183,8 @@ async def test_waiting_step_stays_visible_when_its_prompt_shrinks_the_list() -> 
         steps = driver.app.screen.query_one(ItemList)
         before = steps.size.height
         steps.move_cursor_to(steps.items[-1].key)
-        await driver.press()
+        await driver.settle()
         await driver.emit(fakes.make_events_until_gate())
-        await driver.press()
         assert steps.size.height < before
         rows = [
             row
@@ -228,15 +193,6 @@ async def test_waiting_step_stays_visible_when_its_prompt_shrinks_the_list() -> 
         ]
         top = steps.scroll_offset.y
         assert top <= rows[0] and rows[-1] < top + steps.size.height
-
-
-async def test_shortcut_letters_are_plain_text_while_typing_a_phrase() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
-        await run_to_gate(driver)
-        await driver.press(*"crwxsqyjk")
-        assert driver.app.screen.query_one("#typed").value == "crwxsqyjk"  # type: ignore[attr-defined]
-        assert driver.screen_name == "ProcedureScreen"
-        assert driver.answers == []
 
 
 async def run_to_failure(driver: AppDriver) -> None:
@@ -254,27 +210,23 @@ async def test_step_is_shown_as_not_run_when_the_user_stops_at_its_confirmation(
         assert "not run" in driver.text and "●  2" not in driver.text and "● Take" not in driver.text
 
 
-async def test_failed_step_accepts_the_keys_for_retry_wait_and_stop() -> None:
-    for key, choice in (("r", UserChoice.RETRY), ("w", UserChoice.WAIT), ("s", UserChoice.STOP)):
-        async with drive_app() as driver:
-            await run_to_failure(driver)
-            await driver.press(key)
-            assert driver.answers == [UserAnswer(choice, "", "verify")]
-
-
-async def test_retried_step_is_no_longer_shown_as_failed() -> None:
+@pytest.mark.tier("quick")
+async def test_failed_step_can_be_retried_awaited_or_stopped_and_is_skipped_only_with_a_reason() -> None:
     async with drive_app() as driver:
         await run_to_failure(driver)
         assert "✗  3" in driver.text
-        await driver.press("r")
-        assert "●  3" in driver.text and "failed" not in driver.text
-
-
-async def test_dashboard_stops_showing_waiting_for_you_once_the_step_is_confirmed() -> None:
-    async with drive_app() as driver:
-        await run_to_gate(driver)
-        await driver.press("enter", "escape")
-        assert "checking" in driver.text and "waiting for you" not in driver.text
+        await driver.press("x", "enter")
+        assert driver.answers == [] and "A reason is required" in driver.text
+        await driver.press("escape", "x", *"seen by eye", "enter")
+        assert driver.answers == [UserAnswer(UserChoice.SKIP, "seen by eye", "verify")]
+        for key, choice in (("w", UserChoice.WAIT), ("r", UserChoice.RETRY), ("s", UserChoice.STOP)):
+            driver.answers.clear()
+            await driver.emit(fakes.make_failure_events())
+            driver.time[0] += 2
+            await driver.press(key)
+            assert driver.answers == [UserAnswer(choice, "", "verify")]
+            if choice is UserChoice.RETRY:
+                assert "●  3" in driver.text and "failed" not in driver.text
 
 
 async def test_lock_finding_is_hidden_for_the_users_own_procedure() -> None:
@@ -305,16 +257,7 @@ async def test_read_only_dashboard_shows_which_key_reopens_a_running_maintenance
         assert driver.screen_name == "ProcedureScreen"
 
 
-async def test_skipping_a_step_requires_a_reason() -> None:
-    async with drive_app() as driver:
-        await run_to_failure(driver)
-        await driver.press("x", "enter")
-        assert driver.answers == []
-        assert "A reason is required" in driver.text
-        await driver.press("escape", "x", *"seen by eye", "enter")
-        assert driver.answers == [UserAnswer(UserChoice.SKIP, "seen by eye", "verify")]
-
-
+@pytest.mark.tier("quick")
 async def test_breaking_another_users_lock_requires_a_reason() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
@@ -330,18 +273,13 @@ async def test_breaking_another_users_lock_requires_a_reason() -> None:
         assert driver.answers == [UserAnswer(UserChoice.BREAK_LOCK, "his laptop died", "take")]
 
 
-async def test_keys_for_choices_that_are_not_offered_do_nothing() -> None:
+@pytest.mark.tier("quick")
+async def test_running_step_can_only_be_cancelled_after_a_question_that_explains_what_stops() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.emit(fakes.make_running_events())
         await driver.press("r", "w", "x", "s", "enter")
-        assert driver.answers == []
-
-
-async def test_cancelling_asks_for_confirmation_and_explains_what_will_be_stopped() -> None:
-    async with drive_app() as driver:
-        await run_to_gate(driver)
-        await driver.emit(fakes.make_running_events())
+        assert driver.answers == [], "these choices are not offered"
         await driver.press("c")
         assert driver.screen_name == "QuestionScreen"
         assert "Stops the script on masternode2" in driver.text
@@ -354,15 +292,6 @@ async def test_cancelling_asks_for_confirmation_and_explains_what_will_be_stoppe
         assert "stopping" in driver.text
 
 
-async def test_byte_progress_disappears_once_the_step_is_verifying() -> None:
-    async with drive_app() as driver:
-        await run_to_gate(driver)
-        await driver.emit(fakes.make_running_events())
-        assert "40M of about 92M" in driver.text
-        await driver.emit([StepChanged("take", StepState.VERIFYING)])
-        assert "40M of about 92M" not in driver.text, driver.text
-
-
 async def test_procedure_keeps_running_while_its_screen_is_closed() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
@@ -372,7 +301,9 @@ async def test_procedure_keeps_running_while_its_screen_is_closed() -> None:
         assert "running  12 s  40M" in driver.text
         await driver.open_plan()
         assert "43 %" in driver.text
-        assert len(driver.procedures.started) == 1
+        assert len(driver.procedures.started) == 1 and "40M of about 92M" in driver.text
+        await driver.emit([StepChanged("take", StepState.VERIFYING)])
+        assert "40M of about 92M" not in driver.text
         await driver.press("escape")
         await driver.emit(fakes.make_success_events())
         assert "Backup 2026-11-23_070000 is on masternode2" in driver.text
@@ -383,18 +314,19 @@ async def test_procedure_keeps_running_while_its_screen_is_closed() -> None:
         assert "2026-11-23_070000" not in driver.text
 
 
-async def test_long_procedure_result_on_the_dashboard_is_truncated_to_keep_its_key_hint_visible() -> None:
+async def test_dashboard_shows_the_checks_of_a_confirmed_step_and_keeps_the_key_beside_a_long_result() -> (
+    None
+):
     async with drive_app() as driver:
         await run_to_gate(driver)
-        await driver.press("escape")
-        await driver.emit(
-            [Finished(Ending.DONE, "A result that is longer than the line of the dashboard. " * 3)]
-        )
+        await driver.press("enter", "escape")
+        assert "checking" in driver.text and "waiting for you" not in driver.text
+        await driver.emit([Finished(Ending.DONE, "A result that is longer than the line. " * 5)])
         (line,) = [line for line in driver.text.splitlines() if "A result that" in line]
-        assert line.endswith("…  (b to view)")
-        assert "b View run" in driver.footer
+        assert line.endswith("…  (b to view)") and "b View run" in driver.footer
 
 
+@pytest.mark.tier("quick")
 async def test_quitting_during_a_procedure_asks_for_confirmation() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
@@ -424,20 +356,8 @@ async def test_screen_of_a_failed_procedure_stays_open() -> None:
         assert driver.screen_name == "ProcedureScreen"
 
 
-async def test_startup_offers_to_resume_an_interrupted_procedure_and_shows_its_plan_first() -> None:
-    procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
-    async with drive_app(procedures=procedures) as driver:
-        await driver.wait_for_screen("QuestionScreen")
-        assert "interrupted 14 min ago at step 2 of 3" in driver.text
-        assert "Current state:" in driver.text
-        await driver.press("r")
-        await driver.wait_for_screen("ProcedureScreen")
-        assert not procedures.started, "resuming shows the plan first"
-        assert "othing has" not in driver.text, "some steps have already run"
-        assert "Completed steps are kept" in driver.text
-
-
-async def test_resumed_plan_shows_completed_steps_as_done_before_it_continues() -> None:
+@pytest.mark.tier("quick")
+async def test_startup_offers_to_resume_and_shows_the_plan_with_its_completed_steps_first() -> None:
     done = [
         StepChanged("check", StepState.DONE, "All members are healthy."),
         StepChanged("take", StepState.DONE, "Taken."),
@@ -448,11 +368,13 @@ async def test_resumed_plan_shows_completed_steps_as_done_before_it_continues() 
     )
     async with drive_app(procedures=procedures) as driver:
         await driver.wait_for_screen("QuestionScreen")
+        assert "interrupted 14 min ago at step 2 of 3" in driver.text and "Current state:" in driver.text
         await driver.press("r")
         await driver.wait_for_screen("ProcedureScreen")
         assert "✓  1" in driver.text and "✓  2" in driver.text and "✓  3" not in driver.text
         assert not procedures.started, "and it still waits for enter"
         assert "You type" not in driver.text
+        assert "othing has" not in driver.text and "Completed steps are kept" in driver.text
 
 
 async def test_last_known_state_of_an_interrupted_procedure_is_not_presented_as_current() -> None:
@@ -464,17 +386,11 @@ async def test_last_known_state_of_an_interrupted_procedure_is_not_presented_as_
         assert (
             "The last thing known: etcd has no quorum." in driver.text and "Current state" not in driver.text
         )
-
-
-async def test_escape_dismisses_the_prompt_about_an_interrupted_procedure() -> None:
-    async with drive_app(
-        procedures=fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
-    ) as driver:
-        await driver.wait_for_screen("QuestionScreen")
         await driver.press("escape")
         assert driver.screen_name == "DashboardScreen"
 
 
+@pytest.mark.tier("quick")
 async def test_abandoning_an_interrupted_procedure_requires_a_reason() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
@@ -490,12 +406,14 @@ async def test_abandoning_an_interrupted_procedure_requires_a_reason() -> None:
     poll_until(lambda: procedures.closed)
 
 
-async def test_step_stops_showing_waiting_as_soon_as_it_is_answered() -> None:
-    """The checks that follow the answer may take seconds."""
+async def test_step_counts_the_time_it_waits_for_the_user_until_it_is_answered() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
-        assert "waiting for you" in driver.text and "‖ Take the backup" in driver.text
+        driver.time[0] += 93
+        await driver.wait_until(lambda: re.search(r"waiting for you +1 min", driver.text))
+        assert "‖ Take the backup" in driver.text
         await driver.press("enter")
+        # The checks that follow the answer may take seconds.
         await driver.emit([Progress("take", 5.0, None, "fresh data from every source")])
         assert "waiting for you" not in driver.text and "‖" not in driver.text
 
@@ -541,12 +459,15 @@ async def test_phrase_prompt_is_not_cut_off_by_a_long_question() -> None:
             [StepChanged("take", StepState.WAITING, long_text, (UserChoice.PROCEED, UserChoice.STOP))]
         )
         assert "You can stop here." in driver.text and "Type prod and press Enter" in driver.text
+        too_long = "A sentence that goes on and on. " * 15 + "Type prod to remove it."
+        await driver.emit(
+            [StepChanged("take", StepState.WAITING, too_long, (UserChoice.PROCEED, UserChoice.STOP))]
+        )
+        assert driver.app.screen.query_one("#typed").placeholder == "type prod here"
 
 
 async def test_continuing_after_a_recoverable_failure_needs_no_confirmation_phrase() -> None:
-    async with drive_app(
-        procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True)), size=(80, 24)
-    ) as driver:
+    async with drive_phrase_plan() as driver:
         await driver.start_plan()
         message = (
             "The restored etcd was started on masternode1, though the script failed. Go on: etcd is checked "
@@ -560,13 +481,6 @@ async def test_continuing_after_a_recoverable_failure_needs_no_confirmation_phra
         assert "is checked next" in driver.text and "Retry" not in driver.text
         await driver.press("enter")
         assert driver.answers == [UserAnswer(UserChoice.PROCEED, "", "take")]
-
-
-async def test_y_copies_the_command_of_the_selected_step() -> None:
-    async with drive_app() as driver:
-        await driver.open_plan()
-        await driver.press("j", "y")
-        assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in driver.app.clipboard
 
 
 async def test_long_explanation_of_what_cancelling_does_is_shown_in_full() -> None:
@@ -591,37 +505,26 @@ LONG_QUESTION = f"After 10 min the result is still missing: {OPERATOR_REPORT} {'
 ALL_CHOICES = (UserChoice.WAIT, UserChoice.RETRY, UserChoice.SKIP, UserChoice.STOP)
 
 
+PROGRESS = Progress("take", 9.0, None, OPERATOR_REPORT)
+RESULT = Finished(Ending.DONE, OPERATOR_REPORT, "1 node is missing", (OPERATOR_REPORT, "Take a backup."))
+
+
 @pytest.mark.parametrize(
     ("events", "texts"),
     [
         (
-            [
-                StepChanged("take", StepState.RUNNING),
-                Output("take", "An earlier line.\n" * 30),
-                Progress("take", 9.0, None, OPERATOR_REPORT),
-            ],
+            [StepChanged("take", StepState.RUNNING), Output("take", "An earlier line.\n" * 30), PROGRESS],
             [OPERATOR_REPORT, "● 2 Take the backup"],
         ),
-        (
-            [StepChanged("take", StepState.VERIFYING), Progress("take", 9.0, None, OPERATOR_REPORT)],
-            [OPERATOR_REPORT],
+        ([StepChanged("take", StepState.VERIFYING), PROGRESS], [OPERATOR_REPORT]),
+        *(
+            (
+                [StepChanged("take", state, LONG_QUESTION, ALL_CHOICES)],
+                [LONG_QUESTION, "s Stop here and keep"],
+            )
+            for state in (StepState.WAITING, StepState.FAILED)
         ),
-        (
-            [StepChanged("take", StepState.WAITING, LONG_QUESTION, ALL_CHOICES)],
-            [LONG_QUESTION, "s Stop here and keep"],
-        ),
-        (
-            [StepChanged("take", StepState.FAILED, LONG_QUESTION, ALL_CHOICES)],
-            [LONG_QUESTION, "s Stop here and keep"],
-        ),
-        (
-            [
-                Finished(
-                    Ending.DONE, OPERATOR_REPORT, "1 node is missing", (OPERATOR_REPORT, "Take a backup.")
-                )
-            ],
-            [f"{OPERATOR_REPORT} Next 1 {OPERATOR_REPORT} 2 Take a backup."],
-        ),
+        ([RESULT], [f"{OPERATOR_REPORT} Next 1 {OPERATOR_REPORT} 2 Take a backup."]),
     ],
     ids=["local work", "goal", "overdue", "failed", "next steps"],
 )

@@ -9,13 +9,14 @@ import pytest
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
+from etcdtui.ui.dashboard.header import render_header
 from etcdtui.ui.dashboard.latency import render_latency_table
 from etcdtui.ui.members.details import make_member_document
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.rendering.symbols import describe_query_host
 from etcdtui.ui.screen_state import ScreenState
 from tests.support.ui import fakes
-from tests.support.ui.driver import drive_app
+from tests.support.ui.driver import Size, drive_app, in_tier
 
 
 @pytest.mark.parametrize(
@@ -39,8 +40,8 @@ def test_query_host_label_omits_a_shared_domain() -> None:
     assert describe_query_host(view) == "via master-0"
 
 
-@pytest.mark.parametrize("size", [(80, 24), (160, 50)])
-async def test_dashboard_shows_the_current_query_host(size: tuple[int, int]) -> None:
+@pytest.mark.parametrize("size", [(80, 24), in_tier("ci", (160, 50))])
+async def test_dashboard_shows_the_current_query_host(size: Size) -> None:
     async with drive_app(size=size) as driver:
         assert "via masternode1" in driver.text
         await driver.show_view(replace(fakes.make_healthy_view(), query_host="masternode2"))
@@ -94,26 +95,21 @@ def _with_operator_report(view: ClusterView, available: int) -> ClusterView:
         (replace(fakes.make_healthy_view(), api=Reading()), "· live\n"),
     ],
 )
-@pytest.mark.parametrize("size", [(80, 24), (120, 36)])
-async def test_header_shows_the_member_count_from_the_operator_only_when_it_adds_information(
-    view: ClusterView, expected: str, size: tuple[int, int]
+@pytest.mark.parametrize("width", [78, 118])
+def test_header_shows_the_member_count_from_the_operator_only_when_it_adds_information(
+    view: ClusterView, expected: str, width: int
 ) -> None:
-    async with drive_app(view, size) as driver:
-        assert expected in driver.text
+    lines = render_header(ScreenState(view, assess_cluster_health(view)), width)
+    assert expected in "".join(f"{to_plain_text(line).rstrip()}\n" for line in lines)
 
 
 async def test_long_header_is_wrapped_instead_of_truncated() -> None:
-    cluster = fakes.FakeCluster(
-        replace(fakes.make_no_quorum_view(), name="production-of-the-northern-region")
-    )
-    cluster.read_only = True
-    async with drive_app(cluster=cluster) as driver:
+    view = replace(fakes.make_no_quorum_view(), name="production-of-the-northern-region")
+    async with drive_app(view, read_only=True) as driver:
         await driver.press("p")
         driver.time[0] += 4000
-        driver.app.update_state()
-        await driver.settle()
-        top = driver.words
-        for expected in (
+        await driver.show_view(view)
+        for text in (
             "READ-ONLY",
             "PAUSED",
             "etcd 3.5.14",
@@ -121,4 +117,4 @@ async def test_long_header_is_wrapped_instead_of_truncated() -> None:
             "2 needed",
             "operator says 3/3 40 s ago",
         ):
-            assert expected in top
+            assert text in driver.words

@@ -26,25 +26,18 @@ RESULT = Finished(
 )
 
 
-@pytest.mark.parametrize(
-    ("arguments", "expected"),
-    [
-        ("shop", RecoverRequest("", "shop")),
-        (f"shop {STAMP} --allow-new-volumes", RecoverRequest(STAMP, "shop", allow_new_volumes=True)),
-    ],
-)
-async def test_recover_command_takes_a_namespace_a_backup_and_the_option_for_new_volumes(arguments, expected):
+@pytest.mark.tier("ci")
+async def test_recover_command_takes_a_namespace_a_backup_and_only_the_option_for_new_volumes():
     async with drive_app() as driver:
-        driver.app.action_recover(arguments)
-        await driver.wait_until(lambda: driver.procedures.requests)
-        assert driver.procedures.requests == [expected]
-
-
-async def test_recover_command_with_an_unknown_option_shows_its_usage():
-    async with drive_app() as driver:
-        driver.app.action_recover("shop --force")
-        await driver.wait_for_text(":recover NAMESPACE [BACKUP]")
-        assert not driver.procedures.requests
+        await driver.run_command("recover shop --force")
+        assert ":recover NAMESPACE [BACKUP]" in driver.text
+        for arguments in ("shop", f"shop {STAMP} --allow-new-volumes"):
+            await driver.press("escape")
+            await driver.run_command(f"recover {arguments}")
+        assert driver.procedures.requests == [
+            RecoverRequest("", "shop"),
+            RecoverRequest(STAMP, "shop", allow_new_volumes=True),
+        ]
 
 
 async def test_result_names_what_was_left_out_and_its_details_name_every_event():

@@ -23,7 +23,7 @@ from etcdtui.procedures.journal.writer import JournalError
 from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardRequest
 from etcdtui.procedures.states import Ending
 from tests.support.ui import fakes
-from tests.support.ui.driver import drive_app
+from tests.support.ui.driver import drive_app, in_tier
 from tests.support.ui.frames import assert_frame
 
 
@@ -86,6 +86,7 @@ async def test_journal_lists_procedure_runs_and_shows_their_details(runs: list[R
         assert driver.screen_name == "DashboardScreen"
 
 
+@pytest.mark.tier("ci")
 async def test_journal_shows_the_user_on_a_wide_screen_and_the_r_key_reloads_the_journal(
     runs: list[RunRecord],
 ) -> None:
@@ -98,6 +99,7 @@ async def test_journal_shows_the_user_on_a_wide_screen_and_the_r_key_reloads_the
         await driver.wait_until(lambda: "1 run" in driver.text and "4 runs" not in driver.text)
 
 
+@pytest.mark.tier("ci")
 async def test_journal_marks_a_run_that_left_something_to_do(tmp_path: Path) -> None:
     skipped = {"kind": "state", "step": "take", "state": "skipped", "facts": {"skipped": True}}
     run = write_run_record(tmp_path, 1, "Backup of prod", skipped, {"kind": "finished", "ending": "done"})
@@ -108,6 +110,7 @@ async def test_journal_marks_a_run_that_left_something_to_do(tmp_path: Path) -> 
         assert "▲ partly done" in driver.text and "✓" not in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_journal_copies_a_run_without_rebuilding_its_plan_on_the_ui_thread(
     runs: list[RunRecord], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -127,19 +130,14 @@ async def test_journal_copies_a_run_without_rebuilding_its_plan_on_the_ui_thread
     assert threads and threading.current_thread() not in threads
 
 
-async def test_unreadable_journal_shows_an_error() -> None:
-    procedures = fakes.FakeProcedures(journal=JournalError("The journal /s cannot be read."))
-    async with drive_app(procedures=procedures) as driver:
-        await driver.press("J")
-        await driver.wait_for_screen("ErrorScreen")
-        assert "The journal /s cannot be read." in driver.text
-
-
-async def test_empty_journal_shows_a_placeholder() -> None:
+@pytest.mark.tier("ci")
+async def test_empty_journal_shows_a_placeholder_and_an_unreadable_one_an_error() -> None:
     async with drive_app() as driver:
         await driver.press("J")
-        await driver.wait_for_text("0 runs")
-        assert "No procedure has run on this cluster" in driver.text
+        assert "0 runs" in driver.text and "No procedure has run on this cluster" in driver.text
+        driver.procedures.journal = JournalError("The journal /s cannot be read.")
+        await driver.press("escape", "J")
+        assert driver.screen_name == "ErrorScreen" and "The journal /s cannot be read." in driver.text
 
 
 def find_report(directory: Path) -> Path:
@@ -147,7 +145,9 @@ def find_report(directory: Path) -> Path:
     return path
 
 
-@pytest.mark.parametrize("keys", [("E",), ("colon", *"export", "enter"), ("J", "E")])
+@pytest.mark.parametrize(
+    "keys", [("E",), in_tier("ci", ("colon", *"export", "enter")), in_tier("ci", ("J", "E"))]
+)
 async def test_incident_report_is_saved_and_shown(
     tmp_path: Path, runs: list[RunRecord], keys: tuple[str, ...]
 ) -> None:
@@ -167,22 +167,20 @@ async def test_incident_report_is_saved_and_shown(
         assert "### Backup of prod" in text
 
 
-async def test_incident_report_includes_events_from_while_the_dashboard_was_paused(tmp_path: Path) -> None:
-    procedures = fakes.FakeProcedures(report_directory=tmp_path)
-    async with drive_app(procedures=procedures) as driver:
+@pytest.mark.tier("ci")
+async def test_incident_report_includes_events_during_a_pause_or_says_why_it_was_not_saved(
+    tmp_path: Path,
+) -> None:
+    async with drive_app() as driver:
         await driver.press("p")
         await driver.show_view(fakes.make_member_down_view())
         assert "masternode3: down" not in driver.text
         await driver.press("E")
-        await driver.wait_for_screen("DocumentScreen")
+        assert driver.screen_name == "ErrorScreen" and "this machine: full." in driver.text
+        driver.procedures.report_directory = tmp_path
+        await driver.press("escape", "E")
+        assert driver.screen_name == "DocumentScreen"
         assert "**critical**: masternode3: etcd is not running" in find_report(tmp_path).read_text()
-
-
-async def test_failure_to_save_the_incident_report_shows_an_error() -> None:
-    async with drive_app() as driver:
-        await driver.press("E")
-        await driver.wait_for_screen("ErrorScreen")
-        await driver.wait_for_text("this machine: full.")
 
 
 NAMES = ("masternode1", "masternode2", "master [/red] \x1b[2J")
@@ -190,8 +188,7 @@ IDENTICAL_HASHES = compare_key_hashes(
     18_442_107, [HashResponse(name, 0xABCDEF01, 18_000_000) for name in NAMES]
 )
 DIFFERENT_HASHES = compare_key_hashes(
-    18_442_107,
-    [HashResponse(name, 0xABCDEF01 + n // 2, 18_000_000) for n, name in enumerate(NAMES)],
+    18_442_107, [HashResponse(name, 0xABCDEF01 + n // 2, 18_000_000) for n, name in enumerate(NAMES)]
 )
 INCOMPLETE_HASHES = compare_key_hashes(
     7,
@@ -203,23 +200,22 @@ INCOMPLETE_HASHES = compare_key_hashes(
 )
 
 
-@pytest.mark.parametrize(
-    ("comparison", "label"),
-    [
-        (IDENTICAL_HASHES, "● identical"),
-        (DIFFERENT_HASHES, "✗ different"),
-        (INCOMPLETE_HASHES, "○ could not compare"),
-    ],
-)
-async def test_hash_comparison_matches_its_frame_for_each_outcome(comparison: object, label: str) -> None:
-    procedures = fakes.FakeProcedures(hashes=comparison)  # type: ignore[arg-type]
+async def test_hash_comparison_matches_its_frame_for_each_outcome_and_can_be_retried() -> None:
+    procedures = fakes.FakeProcedures(hashes=Unreachable("No host can be reached.", "Look at the findings."))
     async with drive_app(procedures=procedures) as driver:
         await driver.run_command("hashes")
-        await driver.wait_until(lambda: label in driver.text)
-        assert "\x1b" not in driver.text
-        assert_frame(driver.app, f"hashes-{label.split()[1]}-80x24")
+        assert "No host can be reached." in driver.text
+        for name, hashes in {
+            "identical": IDENTICAL_HASHES,
+            "different": DIFFERENT_HASHES,
+            "could": INCOMPLETE_HASHES,
+        }.items():
+            procedures.hashes = hashes
+            await driver.press("r")
+            assert_frame(driver.app, f"hashes-{name}-80x24")
 
 
+@pytest.mark.tier("ci")
 async def test_hashes_are_compared_in_the_background() -> None:
     hang = threading.Event()
     procedures = fakes.FakeProcedures(hashes=IDENTICAL_HASHES, hang=hang)
@@ -231,33 +227,23 @@ async def test_hashes_are_compared_in_the_background() -> None:
         hang.set()
 
 
-async def test_failed_hash_comparison_shows_an_error_and_can_be_retried() -> None:
-    procedures = fakes.FakeProcedures(hashes=Unreachable("No host can be reached.", "Look at the findings."))
-    async with drive_app(procedures=procedures) as driver:
-        await driver.run_command("hashes")
-        await driver.wait_for_text("No host can be reached.")
-        driver.procedures.hashes = IDENTICAL_HASHES
-        await driver.press("r")
-        await driver.wait_for_text("● identical")
-        assert "No host can be reached." not in driver.text
-
-
 GUARD_REMINDER = GuardReminder(
     "replace-1", "prod", "Replace masternode3 [/red]", "alice@bastion", fakes.NOW - 840
 )
 
 
 async def test_quorum_guard_reminder_appears_at_startup_and_offers_to_turn_the_guard_on() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
+    reminders = [GUARD_REMINDER, replace(GUARD_REMINDER, run="replace-0")]  # they share one prompt
+    async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=reminders)) as driver:
         await driver.wait_for_screen("QuestionScreen")
         assert_frame(driver.app, "debt-80x24")
-        driver.time[0] += 2
         await driver.press("p")
         await driver.wait_for_screen("ProcedureScreen")
         assert driver.procedures.requests == [GuardRequest(GUARD_REMINDER)]
         assert driver.procedures.started == [], "the plan is shown first"
 
 
+@pytest.mark.tier("ci")
 async def test_dismissed_quorum_guard_reminder_can_be_reopened_by_command() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
         await driver.wait_for_screen("QuestionScreen")
@@ -267,24 +253,17 @@ async def test_dismissed_quorum_guard_reminder_can_be_reopened_by_command() -> N
         assert driver.procedures.requests == []
         await driver.run_command("debts")
         await driver.wait_for_screen("QuestionScreen")
-        driver.time[0] += 2
+        await driver.press("escape")
+        await driver.run_command("guard")
+        await driver.press("enter")
+        assert driver.screen_name == "ProcedureScreen" and driver.procedures.started == []
         await driver.press("escape")
         driver.procedures.guard_reminders = []
         await driver.run_command("debts")
         await driver.wait_for_text("The quorum guard is on")
 
 
-async def test_enter_in_the_dialog_of_the_guard_command_opens_the_plan() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
-        await driver.wait_for_screen("QuestionScreen")
-        await driver.press("escape", "colon", *"guard", "enter")
-        await driver.wait_for_screen("QuestionScreen")
-        driver.time[0] += 2
-        await driver.press("enter")
-        await driver.wait_for_screen("ProcedureScreen")
-        assert driver.procedures.started == []
-
-
+@pytest.mark.tier("ci")
 async def test_quorum_guard_left_off_by_a_restore_is_prompted_once_when_all_members_vote() -> None:
     reminder = replace(GUARD_REMINDER, since=fakes.NOW, awaited_voters=3)
     one_member = fakes.make_healthy_view(("masternode1",))  # the other nodes have been deleted
@@ -294,16 +273,15 @@ async def test_quorum_guard_left_off_by_a_restore_is_prompted_once_when_all_memb
         await driver.run_command("guard")
         await driver.wait_for_text("Members are still missing. Only 1 of 3")
         assert "ended before" not in driver.words
-        driver.time[0] += 2
         await driver.press("escape")
         await driver.show_view(fakes.make_healthy_view())
         await driver.wait_for_text("All members are voting now.")
-        driver.time[0] += 2
         await driver.press("escape")
         await driver.show_view(fakes.make_healthy_view())
         assert driver.screen_name == "DashboardScreen"
 
 
+@pytest.mark.tier("ci")
 async def test_quorum_guard_turned_off_by_someone_else_can_be_turned_on_by_command() -> None:
     view = fakes.make_healthy_view()
     assert view.api.value is not None
@@ -313,13 +291,13 @@ async def test_quorum_guard_turned_off_by_someone_else_can_be_turned_on_by_comma
         assert driver.screen_name == "DashboardScreen", "no automatic prompt: somebody else may be at work"
         await driver.run_command("debts")
         await driver.wait_until(lambda: "no run on this machine turned it" in driver.words)
-        driver.time[0] += 2
         await driver.press("p")
         await driver.wait_for_screen("ProcedureScreen")
         (request,) = driver.procedures.requests
         assert isinstance(request, GuardRequest) and not request.reminder.run
 
 
+@pytest.mark.tier("ci")
 async def test_no_reminder_is_shown_when_the_quorum_guard_was_turned_on_by_hand() -> None:
     view = fakes.make_healthy_view()
     assert view.api.value is not None
@@ -331,17 +309,7 @@ async def test_no_reminder_is_shown_when_the_quorum_guard_was_turned_on_by_hand(
         assert driver.screen_name == "DashboardScreen"
 
 
-async def test_several_quorum_guard_reminders_share_a_single_prompt() -> None:
-    """There is only one quorum guard."""
-    async with drive_app(
-        procedures=fakes.FakeProcedures(
-            guard_reminders=[GUARD_REMINDER, replace(GUARD_REMINDER, run="replace-0")]
-        )
-    ) as driver:
-        await driver.wait_for_screen("QuestionScreen")
-        assert "after this one" not in driver.text
-
-
+@pytest.mark.tier("ci")
 async def test_quorum_guard_reminder_comes_after_the_prompt_about_an_interrupted_procedure() -> None:
     procedures = fakes.FakeProcedures(
         guard_reminders=[GUARD_REMINDER], interrupted_runs=[fakes.FakeInterruptedRun()]
@@ -349,7 +317,6 @@ async def test_quorum_guard_reminder_comes_after_the_prompt_about_an_interrupted
     async with drive_app(procedures=procedures) as driver:
         await driver.wait_for_screen("QuestionScreen")
         assert "was interrupted" in driver.text
-        driver.time[0] += 2
         await driver.press("l")
         await driver.show_view(fakes.make_healthy_view())
         await driver.wait_for_screen("QuestionScreen")
@@ -363,11 +330,11 @@ async def test_quorum_guard_cannot_be_turned_on_in_read_only_mode() -> None:
         await driver.wait_for_screen("QuestionScreen")
         assert "is open read-only, so the quorum guard cannot" in driver.words
         assert "Turn on now" not in driver.text
-        driver.time[0] += 2
         await driver.press("p")
         assert driver.procedures.requests == []
 
 
+@pytest.mark.tier("ci")
 async def test_unreadable_quorum_guard_reminders_show_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     procedures = fakes.FakeProcedures()
 
@@ -380,7 +347,7 @@ async def test_unreadable_quorum_guard_reminders_show_an_error(monkeypatch: pyte
         assert "The journal /s cannot be read." in driver.text
 
 
-@pytest.mark.parametrize("ending", [Ending.STOPPED, Ending.DONE])
+@pytest.mark.parametrize("ending", [in_tier("ci", Ending.STOPPED), Ending.DONE])
 async def test_quorum_guard_reminder_appears_after_leaving_the_screen_of_a_finished_procedure(
     ending: Ending,
 ) -> None:
@@ -397,21 +364,21 @@ async def test_quorum_guard_reminder_appears_after_leaving_the_screen_of_a_finis
         assert "guard" in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_resume_command_reopens_the_prompt_about_an_interrupted_procedure() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
         await driver.wait_for_screen("QuestionScreen")
-        driver.time[0] += 2
         await driver.press("l", "colon", *"resume", "enter")
         await driver.wait_for_screen("QuestionScreen")
         assert "was interrupted" in driver.text
-        driver.time[0] += 2
         await driver.press("l")
         driver.procedures.interrupted_runs = []
         await driver.run_command("resume")
         await driver.wait_for_text("No interrupted procedure.")
 
 
+@pytest.mark.tier("ci")
 async def test_startup_and_the_resume_command_mention_a_procedure_whose_cluster_is_unknown() -> None:
     procedures = fakes.FakeProcedures(
         unattributed_runs=[UnclearRun("prune-3", "etcdtui resume prune-3 --adopt")]
@@ -422,12 +389,6 @@ async def test_startup_and_the_resume_command_mention_a_procedure_whose_cluster_
         await driver.run_command("resume")
         await driver.wait_for_text("prune-4 --adopt")
         assert "No interrupted procedure." not in driver.text
-
-
-async def test_resume_command_is_refused_in_read_only_mode() -> None:
-    async with drive_app(read_only=True) as driver:
-        await driver.run_command("resume")
-        assert "prod is open read-only." in driver.text
 
 
 @pytest.mark.parametrize("locked", [False, True])

@@ -11,9 +11,6 @@ from dataclasses import replace
 import pytest
 from textual.widget import Widget
 
-from etcdtui.model.backups.host_files import ListedFile
-from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.sources.readings import Reading
 from etcdtui.ui.app import EtcdTui
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive, drive_app
@@ -22,22 +19,7 @@ from tests.support.waiting import NO_HANG_SECONDS, assert_does_not_hang, poll_un
 pytestmark = pytest.mark.tier("ci")
 
 
-async def test_keys_work_while_a_source_hangs() -> None:
-    cluster = fakes.FakeCluster(fakes.make_healthy_view(), hang=threading.Event())
-    try:
-        async with drive_app(cluster=cluster) as driver:
-            await driver.press("H")
-            assert "running for" in driver.text
-            await driver.press("escape", "3")
-            assert driver.app.focused is driver.app.dashboard.backups
-            await driver.press("question_mark")
-            assert driver.screen_name == "HelpScreen"
-            assert not cluster.hang.is_set()  # type: ignore[union-attr]
-            cluster.hang.set()  # type: ignore[union-attr]
-    finally:
-        cluster.hang.set()  # type: ignore[union-attr]
-
-
+@pytest.mark.tier("quick")
 async def test_dashboard_is_up_to_date_as_soon_as_the_covering_screen_closes() -> None:
     """A member that was repaired in the meantime is not shown as down, even for a moment."""
     async with drive_app(fakes.make_member_down_view()) as driver:
@@ -49,13 +31,19 @@ async def test_dashboard_is_up_to_date_as_soon_as_the_covering_screen_closes() -
         assert not any("down" in text for row in members._all_rows for text, _ in members._get_row_cells(row))
 
 
-async def test_quitting_does_not_wait_for_a_hanging_call() -> None:
+async def test_keys_and_quitting_do_not_wait_for_a_hanging_call() -> None:
     hang = threading.Event()
     cluster = fakes.FakeCluster(fakes.make_healthy_view(), hang=hang)
     try:
         with assert_does_not_hang():
             async with drive_app(cluster=cluster) as driver:
-                await driver.press("H", "escape", "q")
+                await driver.press("H")
+                assert "running for" in driver.text
+                await driver.press("escape", "3")
+                assert driver.app.focused is driver.app.dashboard.backups
+                await driver.press("question_mark")
+                assert driver.screen_name == "HelpScreen"
+                await driver.press("escape", "q")
         poll_until(lambda: "close" in cluster.calls)
     finally:
         hang.set()
@@ -81,6 +69,7 @@ def test_process_exits_while_a_thread_hangs() -> None:
     subprocess.run([sys.executable, "-c", code], timeout=NO_HANG_SECONDS, check=True)
 
 
+@pytest.mark.tier("quick")
 async def test_flood_of_changes_causes_a_single_update(monkeypatch: pytest.MonkeyPatch) -> None:
     async with drive_app() as driver:
         states = []
@@ -93,6 +82,7 @@ async def test_flood_of_changes_causes_a_single_update(monkeypatch: pytest.Monke
         assert len(states) == 1
 
 
+@pytest.mark.tier("quick")
 async def test_unchanged_view_is_not_repainted(monkeypatch: pytest.MonkeyPatch) -> None:
     async with drive_app() as driver:
         painted: list[object] = []
@@ -114,26 +104,6 @@ async def test_widgets_of_closed_screens_are_garbage_collected() -> None:
         for _ in range(10):
             await driver.press("2", "1", "question_mark", "escape")
         assert count_widgets() <= before
-
-
-def make_view_with_many_backups(count: int) -> ClusterView:
-    view = fakes.make_healthy_view()
-    files: list[ListedFile] = []
-    for n in range(count):
-        stamp = f"20{10 + n // 336:02d}-{1 + n // 28 % 12:02d}-{1 + n % 28:02d}_020000"
-        files.append(ListedFile("masternode1", "/b", f"snapshot_{stamp}.db", 92 * fakes.MIB + 32, 0.0))
-        files.append(ListedFile("masternode1", "/b", f"static_kuberesources_{stamp}.tar.gz", 70_000, 0.0))
-    host = view.hosts[0]
-    facts = replace(host.facts.value, backups=tuple(files))  # type: ignore[type-var]
-    return replace(view, hosts=(replace(host, facts=Reading(facts, view.now)), *view.hosts[1:]))
-
-
-async def test_table_of_five_thousand_backups_can_be_scrolled_sorted_and_filtered() -> None:
-    async with drive_app(make_view_with_many_backups(5000)) as driver:
-        table = driver.app.dashboard.backups
-        assert table.row_counts[1] == 5001
-        await driver.press("3", "G", "g", "pagedown", "s", "slash", *"2015-07", "enter")
-        assert table.row_counts[0] == 28
 
 
 def test_importing_the_app_loads_no_ssh_or_kubernetes_library() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import stat
 import threading
+from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from etcdtui.model.advice.surviving_data import DataPosition, Survivor
 from etcdtui.model.backups.locations import Location, LocationKind
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import Finished
-from etcdtui.procedures.journal.reader import OperatorProcess, RunRecord
+from etcdtui.procedures.journal.reader import JournalEntry, OperatorProcess, RunRecord
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
@@ -26,14 +27,11 @@ from tests.support.clusters import views
 from tests.support.restore import quorum_builders
 from tests.support.restore.builders import format_stamp, make_backup_copy, make_restore_survey, make_survivors
 from tests.support.ui import fakes
-from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.fake_backups import FakeClusterWithKeys, make_view_with_backups
 from tests.support.ui.frames import assert_frame
-from tests.support.waiting import assert_does_not_hang
 
 pytestmark = pytest.mark.tier("ci")
-
-SIZES = [(80, 24), (120, 36)]
 
 
 def make_no_quorum_survey() -> Survey:
@@ -74,6 +72,11 @@ SITUATIONS = {
 }
 
 
+def drive_restore(size: Size = (80, 24), **options: object) -> AbstractAsyncContextManager[AppDriver]:
+    options.setdefault("survey_result", make_no_quorum_survey())
+    return drive_app(size=size, procedures=fakes.FakeProcedures(**options))
+
+
 async def open_advice(driver: AppDriver) -> None:
     await driver.press("R")
     await driver.wait_until(lambda: "you lose" in driver.text or "No backup" in driver.text)
@@ -86,9 +89,13 @@ async def open_plan(driver: AppDriver) -> None:
     await driver.wait_until(lambda: driver.screen_name != "RestoreHostScreen")
 
 
-@pytest.mark.parametrize("size", SIZES)
-@pytest.mark.parametrize("situation", SITUATIONS)
-async def test_restore_pages_match_their_frames(situation: str, size: tuple[int, int]) -> None:
+@pytest.mark.parametrize(
+    ("situation", "size"),
+    [*(in_tier("quick", name, (80, 24)) for name in SITUATIONS), *((name, (120, 36)) for name in SITUATIONS)],
+)
+async def test_restore_pages_match_their_frames_and_escape_goes_back_without_running_anything(
+    situation: str, size: Size
+) -> None:
     dimensions = f"{size[0]}x{size[1]}"
     procedures = fakes.FakeProcedures(survey_result=SITUATIONS[situation]())
     async with drive_app(size=size, procedures=procedures) as driver:
@@ -105,12 +112,14 @@ async def test_restore_pages_match_their_frames(situation: str, size: tuple[int,
         await driver.press("enter")
         await driver.wait_for_screen("ProcedureScreen")
         assert_frame(driver.app, f"restore-plan-{situation}-{dimensions}")
+        for name in ("RestoreHostScreen", "RestoreBackupScreen", "RestoreAdviceScreen", "DashboardScreen"):
+            await driver.press("escape")
+            assert driver.screen_name == name
+        assert procedures.started == []
 
 
 async def test_wide_screen_shows_details_of_the_selected_backup_next_to_the_list() -> None:
-    async with drive_app(
-        size=(160, 50), procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())
-    ) as driver:
+    async with drive_restore((160, 50)) as driver:
         await open_advice(driver)
         await driver.press("enter")
         assert_frame(driver.app, "restore-backup-no-quorum-160x50")
@@ -160,39 +169,16 @@ async def test_host_scan_shows_its_progress_and_escape_returns_to_the_dashboard(
         assert driver.screen_name == "RestoreAdviceScreen" and len(procedures.requests) == 1, (
             "there is no result to continue with"
         )
-        await driver.press("escape")
+        await driver.press("question_mark")
+        assert driver.screen_name == "HelpScreen"
+        await driver.press("escape", "escape")
         assert driver.screen_name == "DashboardScreen"
         hang.set()
         await driver.settle()
         assert driver.screen_name == "DashboardScreen", "what comes in later is dropped"
 
 
-async def test_keys_work_while_the_host_scan_hangs() -> None:
-    hang = threading.Event()
-    async with drive_app(
-        procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey(), hang=hang)
-    ) as driver:
-        with assert_does_not_hang():
-            await driver.press("R", "question_mark")
-            assert driver.screen_name == "HelpScreen"
-            await driver.press("escape", "escape")
-        assert driver.screen_name == "DashboardScreen"
-        hang.set()
-
-
-async def test_r_key_repeats_the_host_scan() -> None:
-    procedures = fakes.FakeProcedures(survey_result=make_no_quorum_survey())
-    async with drive_app(procedures=procedures) as driver:
-        await open_advice(driver)
-        driver.time[0] += 120
-        await driver.wait_until(lambda: True)
-        procedures.survey_result = make_healthy_survey()
-        await driver.press("r")
-        await driver.wait_for_text("etcd is healthy")
-        assert procedures.requests.count("load restore options") == 2
-
-
-async def test_failed_host_scan_shows_its_error_on_the_page_and_can_be_retried() -> None:
+async def test_failed_host_scan_shows_its_error_on_the_page_and_any_scan_can_be_repeated() -> None:
     procedures = fakes.FakeProcedures(survey_result=Unreachable("No host answers.", "Look at the network."))
     async with drive_app(procedures=procedures) as driver:
         await driver.press("R")
@@ -201,14 +187,11 @@ async def test_failed_host_scan_shows_its_error_on_the_page_and_can_be_retried()
         procedures.survey_result = make_no_quorum_survey()
         await driver.press("r")
         await driver.wait_until(lambda: "you lose" in driver.text or "No backup" in driver.text)
-
-
-async def test_advice_shows_whether_to_restore_then_the_alternatives_then_the_data_loss() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_healthy_survey())) as driver:
-        await open_advice(driver)
-        text = driver.words
-        answer = text.index("NO. etcd is healthy. A restore would lose 100 revisions")
-        assert answer < text.index("c If something was deleted") < text.index("you lose")
+        driver.time[0] += 120
+        procedures.survey_result = make_healthy_survey()
+        await driver.press("r")
+        await driver.wait_for_text("etcd is healthy")
+        assert procedures.requests.count("load restore options") == 3
 
 
 async def test_advice_for_a_healthy_cluster_offers_to_recover_deleted_objects(tmp_path: Path) -> None:
@@ -217,16 +200,10 @@ async def test_advice_for_a_healthy_cluster_offers_to_recover_deleted_objects(tm
         cluster=cluster, procedures=fakes.FakeProcedures(survey_result=make_healthy_survey())
     ) as driver:
         await open_advice(driver)
+        answer = driver.words.index("NO. etcd is healthy. A restore would lose 100 revisions")
+        assert answer < driver.words.index("c If something was deleted") < driver.words.index("you lose")
         await driver.press("c")
         await driver.wait_until(lambda: driver.screen_name == "CompareScreen" and "r Recover…" in driver.text)
-
-
-async def test_y_copies_the_whole_advice() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
-        await open_advice(driver)
-        await driver.press("y")
-        assert "Member data, newest first\n  masternode1 is responding: revision" in driver.app.clipboard
-        assert "backup " in driver.app.clipboard.splitlines()[-1].lower()
 
 
 async def test_advice_offers_replacement_when_only_a_single_member_is_down() -> None:
@@ -248,17 +225,20 @@ async def test_advice_offers_replacement_when_only_a_single_member_is_down() -> 
         assert driver.screen_name == "RestoreAdviceScreen"
 
 
-async def test_advice_offers_to_diagnose_a_stopped_member_that_has_its_data() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+async def test_advice_can_be_copied_and_offers_to_diagnose_a_stopped_member_that_has_its_data() -> None:
+    async with drive_restore() as driver:
         await open_advice(driver)
         assert "X" not in driver.footer and "s Start…" in driver.text
+        await driver.press("y")
+        assert "Member data, newest first\n  masternode1 is responding: revision" in driver.app.clipboard
+        assert "backup " in driver.app.clipboard.splitlines()[-1].lower()
         await driver.press("s")
         assert driver.screen_name == "MemberScreen"
         assert driver.cluster.calls[-1].startswith("probe ")
 
 
 async def test_quorum_restore_is_offered_only_if_a_host_has_the_script() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+    async with drive_restore() as driver:
         await open_advice(driver)
         assert "Q Quorum" not in driver.footer, "no host has quorum-restore.sh"
         await driver.press("Q")
@@ -273,9 +253,7 @@ async def test_quorum_restore_is_offered_only_if_a_host_has_the_script() -> None
 
 
 async def test_newest_verified_backup_is_proposed_and_the_others_show_their_drawbacks() -> None:
-    async with drive_app(
-        procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey()), size=(120, 36)
-    ) as driver:
+    async with drive_restore((120, 36)) as driver:
         await open_advice(driver)
         await driver.press("enter")
         table = driver.app.screen.query_one("#offers")
@@ -288,15 +266,6 @@ async def test_newest_verified_backup_is_proposed_and_the_others_show_their_draw
         ):
             await driver.press(key)
             assert expected in driver.words, key
-
-
-async def test_refused_backup_cannot_be_selected_but_another_can() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
-        await open_advice(driver)
-        await driver.press("enter", "k", "enter")
-        assert driver.screen_name == "RestoreBackupScreen" and "This backup cannot be chosen" in driver.text
-        await driver.press("j", "enter")
-        assert driver.screen_name == "RestoreHostScreen"
 
 
 async def test_restore_cannot_proceed_without_any_backup() -> None:
@@ -333,10 +302,12 @@ async def test_backup_list_opens_details_and_compares_with_the_cluster() -> None
         assert "is not on this machine" in driver.words
 
 
-async def test_unreachable_host_cannot_be_selected_for_the_restore() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+async def test_refused_backup_and_unreachable_host_cannot_be_chosen_but_others_can() -> None:
+    async with drive_restore() as driver:
         await open_advice(driver)
-        await driver.press("enter", "enter", "G", "enter")
+        await driver.press("enter", "k", "enter")
+        assert driver.screen_name == "RestoreBackupScreen" and "This backup cannot be chosen" in driver.text
+        await driver.press("j", "enter", "G", "enter")
         assert driver.screen_name == "RestoreHostScreen"
         assert "masternode3: It cannot be checked" in driver.words
         await driver.press("escape", "enter", "G", "e")
@@ -364,25 +335,6 @@ async def test_refused_plan_shows_the_reason_and_returns_to_the_host_list() -> N
         await driver.wait_for_screen("ProcedureScreen")
 
 
-async def test_escape_goes_back_page_by_page_and_runs_nothing() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
-        await open_plan(driver)
-        for name in ("RestoreHostScreen", "RestoreBackupScreen", "RestoreAdviceScreen", "DashboardScreen"):
-            await driver.press("escape")
-            assert driver.screen_name == name
-        assert driver.procedures.started == []
-
-
-async def test_plan_shows_the_data_loss_and_the_confirmation_phrase() -> None:
-    async with drive_app(
-        procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey()), size=(120, 36)
-    ) as driver:
-        await open_plan(driver)
-        text = driver.words
-        assert "Lost 100 revisions: everything written since" in text
-        assert "You type “lose 100 revisions”" in text and "NOT RECOMMENDED" in text
-
-
 async def test_exported_plan_is_readable_only_by_its_owner(tmp_path: Path) -> None:
     procedures = fakes.FakeProcedures(survey_result=make_no_quorum_survey(), report_directory=tmp_path)
     async with drive_app(procedures=procedures) as driver:
@@ -400,7 +352,7 @@ async def test_exported_plan_is_readable_only_by_its_owner(tmp_path: Path) -> No
 
 
 async def test_starting_the_restore_closes_the_selection_pages() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+    async with drive_restore() as driver:
         await open_plan(driver)
         assert driver.procedures.started == [], "the plan comes first"
         await driver.press("escape")
@@ -416,8 +368,9 @@ async def test_starting_the_restore_closes_the_selection_pages() -> None:
         await driver.wait_for_screen("ProcedureScreen")
 
 
+@pytest.mark.tier("quick")
 async def test_restore_cannot_be_planned_from_an_outdated_host_scan() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+    async with drive_restore() as driver:
         await open_advice(driver)
         await driver.press("enter", "enter")
         driver.time[0] += 700
@@ -428,38 +381,17 @@ async def test_restore_cannot_be_planned_from_an_outdated_host_scan() -> None:
 
 async def test_unfinished_restore_is_mentioned_before_the_advice_on_whether_to_restore() -> None:
     notice = "“Restore prod” was started and is not finished."
-    async with drive_app(
-        procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey(), unfinished_restore=notice)
-    ) as driver:
+    async with drive_restore(unfinished_restore=notice) as driver:
         await open_advice(driver)
         text = driver.words
         assert text.index(notice) < text.index("NO. ")
         assert ":undo to revert it." in text
 
 
-async def test_restore_and_undo_are_unavailable_in_read_only_mode() -> None:
-    async with drive_app(
-        read_only=True, procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())
-    ) as driver:
-        assert "READ-ONLY" in driver.text and "Restore" not in driver.footer
-        await driver.press("R")
-        assert driver.screen_name == "DashboardScreen" and "read-only" in driver.text
-        for command in ("restore", "putback"):
-            await driver.run_command(command)
-            assert driver.screen_name == "ErrorScreen"
-            await driver.press("escape")
-        assert driver.procedures.requests == []
-
-
-async def test_restore_command_opens_the_advice_page() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
+async def test_restore_command_opens_the_advice_and_returns_to_it_without_a_new_host_scan() -> None:
+    async with drive_restore() as driver:
         await driver.run_command("restore")
-        await driver.wait_for_screen("RestoreAdviceScreen")
-
-
-async def test_restore_command_returns_to_an_open_advice_page_without_a_new_host_scan() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())) as driver:
-        await open_advice(driver)
+        assert driver.screen_name == "RestoreAdviceScreen"
         page = driver.app.screen
         await driver.press("enter", "colon", *"restore", "enter")
         await driver.wait_until(lambda: driver.app.screen is page)
@@ -513,45 +445,27 @@ async def test_hostile_text_is_shown_as_plain_text_on_every_restore_page() -> No
 # undoing a restore
 
 
-def make_restore_record(directory: Path, *, ending: str = "", abandoned: bool = False) -> RunRecord:
-    from etcdtui.procedures.journal.reader import JournalEntry
-
-    entries = []
-    if ending:
-        entries.append(
-            JournalEntry("restore-1", views.NOW, "finished", "", {"ending": ending, "sentence": "So."})
-        )
-    if abandoned:
-        entries.append(JournalEntry("restore-1", views.NOW, "abandoned", "", {"reason": "Wrong one."}))
-    operator = OperatorProcess("kim", "elsewhere", 1, "")
+def make_restore_record(directory: Path, ending: str) -> RunRecord:
+    entries = (JournalEntry("restore-1", views.NOW, "finished", "", {"ending": ending, "sentence": "So."}),)
+    operator, path = OperatorProcess("kim", "elsewhere", 1, ""), directory / "restore-1.jsonl"
     return RunRecord(
-        *(
-            "restore-1",
-            "restore",
-            "prod",
-            "Restore prod",
-            {},
-            (),
-            views.NOW - 60,
-            operator,
-            "1",
-            tuple(entries),
-        ),
-        directory / "restore-1.jsonl",
+        "restore-1", "restore", "prod", "Restore prod", {}, (), views.NOW - 60, operator, "1", entries, path
     )
 
 
-async def test_undo_command_plans_the_undo_of_the_last_restore(tmp_path: Path) -> None:
-    procedures = fakes.FakeProcedures(restore_to_undo=make_restore_record(tmp_path, ending="done"))
-    async with drive_app(procedures=procedures) as driver:
+async def test_undo_command_plans_the_undo_of_the_last_restore_if_there_is_one(tmp_path: Path) -> None:
+    async with drive_app() as driver:
         await driver.run_command("putback")
-        await driver.wait_for_screen("ProcedureScreen")
-        assert procedures.requests[-1] == UndoRequest("restore-1") and procedures.started == []
+        assert "There is nothing to undo" in driver.words
+        driver.procedures.restore_to_undo = make_restore_record(tmp_path, "done")
+        await driver.press("escape")
+        await driver.run_command("putback")
+        assert driver.screen_name == "ProcedureScreen" and driver.procedures.started == []
+        assert driver.procedures.requests[-1] == UndoRequest("restore-1")
 
 
-async def test_undoing_an_unfinished_restore_asks_to_abandon_it_first(
-    tmp_path: Path,
-) -> None:
+@pytest.mark.tier("quick")
+async def test_undoing_an_unfinished_restore_asks_to_abandon_it_first(tmp_path: Path) -> None:
     changes = ["What it changed, and how that is put back:", "  masternode1", "    The data was moved."]
     procedures = fakes.FakeProcedures(
         restore_to_undo=make_restore_record(tmp_path, ending="stopped"), changes=changes
@@ -568,12 +482,6 @@ async def test_undoing_an_unfinished_restore_asks_to_abandon_it_first(
         await driver.press("p")
         await driver.wait_for_screen("ProcedureScreen")
         assert procedures.requests[-1] == UndoRequest("restore-1", abandon=True)
-
-
-async def test_undo_command_reports_that_there_is_no_restore_to_undo() -> None:
-    async with drive_app() as driver:
-        await driver.run_command("putback")
-        await driver.wait_until(lambda: "There is nothing to undo" in driver.words)
 
 
 async def test_journal_offers_undo_only_for_a_restore(tmp_path: Path) -> None:

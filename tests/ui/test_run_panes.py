@@ -20,7 +20,7 @@ from etcdtui.ui.rendering.styled_text import Role
 from tests.support.records import make_record
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
 from tests.support.ui import fakes
-from tests.support.ui.driver import AppDriver, drive_app
+from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.frames import assert_frame
 
 pytestmark = pytest.mark.tier("ci")
@@ -55,8 +55,8 @@ def make_earlier_backup(**seconds_by_step: float) -> RunRecord:
     return make_record("backup", {}, entries)
 
 
-@pytest.mark.parametrize("size", SIZES)
-async def test_running_restore_shows_its_stage_command_output_and_members(size: tuple[int, int]) -> None:
+@pytest.mark.parametrize("size", [in_tier("quick", (80, 24)), *SIZES[1:]])
+async def test_running_restore_shows_its_stage_command_output_and_members(size: Size) -> None:
     plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     earlier_steps = plan.steps[: plan.steps.index(plan.get_step("restore"))]
     procedures = fakes.FakeProcedures(plan)
@@ -81,18 +81,13 @@ async def test_running_restore_shows_its_stage_command_output_and_members(size: 
 
 
 @pytest.mark.parametrize("size", SIZES)
-async def test_plan_shows_the_reason_and_command_of_the_selected_step(size: tuple[int, int]) -> None:
+async def test_plan_explains_the_selected_step_and_its_run_shows_the_live_members(size: Size) -> None:
     async with drive_app(size=size) as driver:
         await driver.open_plan()
         await driver.press("j")
         assert "Why this plan" not in driver.text
         assert "saves the snapshot" in driver.text and "$ sudo -n /usr/local/bin/cluster-b" in driver.text
-
-
-@pytest.mark.parametrize("size", SIZES)
-async def test_members_below_a_run_follow_the_cluster(size: tuple[int, int]) -> None:
-    async with drive_app(size=size) as driver:
-        await driver.start_plan()
+        await driver.press("enter")
         await driver.emit(fakes.make_running_events())
         assert "down" not in driver.text
         await driver.show_view(fakes.make_member_down_view())
@@ -152,6 +147,7 @@ async def test_step_without_an_earlier_run_shows_its_time_limit_even_if_the_jour
         assert "time limit 2 min" in driver.text and " left" not in driver.text
 
 
+@pytest.mark.tier("quick")
 async def test_starting_a_plan_that_shows_its_only_command_confirms_it_once() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
         await driver.open_plan()
@@ -163,6 +159,7 @@ async def test_starting_a_plan_that_shows_its_only_command_confirms_it_once() ->
         assert len(driver.answers) == 1 and "waiting for you" in driver.text, "a retry asks"
 
 
+@pytest.mark.tier("quick")
 @pytest.mark.parametrize(
     "plan",
     [
@@ -179,6 +176,7 @@ async def test_step_asks_if_the_plan_warns_or_does_not_show_its_whole_command(pl
         assert driver.answers == [] and "waiting for you" in driver.text
 
 
+@pytest.mark.tier("quick")
 async def test_step_that_the_plan_confirmed_asks_after_slow_checks() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
         await driver.start_plan()
@@ -187,6 +185,7 @@ async def test_step_that_the_plan_confirmed_asks_after_slow_checks() -> None:
         assert driver.answers == []
 
 
+@pytest.mark.tier("quick")
 async def test_step_that_the_plan_confirmed_asks_after_another_question() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
         await driver.start_plan()
@@ -198,7 +197,7 @@ async def test_step_that_the_plan_confirmed_asks_after_another_question() -> Non
         assert [answer.choice for answer in driver.answers] == [UserChoice.RETRY]
 
 
-@pytest.mark.parametrize("key", ["c", "ctrl+q"])
+@pytest.mark.parametrize("key", [in_tier("quick", "c"), "ctrl+q"])
 async def test_asking_to_stop_or_quit_withdraws_the_confirmation_of_the_plan(key: str) -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
         await driver.start_plan()
@@ -210,6 +209,7 @@ async def test_asking_to_stop_or_quit_withdraws_the_confirmation_of_the_plan(key
         assert "waiting for you" in driver.text and driver.answers == []
 
 
+@pytest.mark.tier("quick")
 @pytest.mark.parametrize("phrase", ["", "prod"])
 async def test_held_enter_confirms_nothing_until_it_is_released(phrase: str) -> None:
     plan = fakes.make_backup_plan(phrase=bool(phrase))
@@ -246,6 +246,7 @@ async def test_short_plan_on_a_large_screen_shows_the_reason_of_every_step() -> 
         assert "$ sudo -n /usr/local/bin/cluster-b" in driver.text
 
 
+@pytest.mark.tier("quick")
 @pytest.mark.parametrize(
     ("incomplete", "stage", "role"), [("", "✓ Run", Role.GOOD), ("1 step skipped", "▲ Run", Role.WARN)]
 )
@@ -297,7 +298,7 @@ async def finish_restore(driver: AppDriver, plan: Procedure) -> None:
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])
-async def test_result_of_a_restore_with_hosts_off_is_shown_in_full(size: tuple[int, int]) -> None:
+async def test_result_of_a_restore_with_hosts_off_is_shown_in_full(size: Size) -> None:
     plan = make_plan_with_hosts_off()
     async with drive_app(size=size, procedures=fakes.FakeProcedures(plan)) as driver:
         await finish_restore(driver, plan)

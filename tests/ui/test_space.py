@@ -14,8 +14,10 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures import space
 from tests.support.sample_inventories import Revisions, make_ci_cluster, make_inventory
 from tests.support.ui import fake_backups
-from tests.support.ui.driver import AppDriver, drive_app, send_key_burst
+from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier, send_key_burst
 from tests.support.ui.frames import assert_frame
+
+pytestmark = pytest.mark.tier("ci")
 
 GIB = 1 << 30
 
@@ -27,7 +29,7 @@ def view(tmp_path: Path) -> ClusterView:
 
 @asynccontextmanager
 async def open_explorer(
-    revisions: Revisions, size: tuple[int, int] = (80, 24), view: ClusterView | None = None
+    revisions: Revisions, size: Size = (80, 24), view: ClusterView | None = None
 ) -> AsyncIterator[AppDriver]:
     async with drive_app(view, size) as driver:
         driver.cluster.inventory = make_inventory(revisions)
@@ -40,9 +42,9 @@ def get_selected_name(driver: AppDriver) -> str:
     return driver.app.screen.row_list.current.name
 
 
-@pytest.mark.parametrize("size", [(80, 24), (120, 36), (200, 55)])
+@pytest.mark.parametrize("size", [(80, 24), in_tier("quick", (120, 36)), (200, 55)])
 async def test_explorer_shows_the_kinds_with_their_growth(
-    view: ClusterView, size: tuple[int, int], monkeypatch: pytest.MonkeyPatch
+    view: ClusterView, size: Size, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     revisions = make_ci_cluster(10)
     earlier = {key: sizes for key, sizes in revisions.items() if ".app-" not in key or ".app-1" in key}
@@ -114,6 +116,7 @@ async def test_refresh_keeps_the_place_and_a_failed_one_keeps_the_rows() -> None
         assert "1,005 objects" in driver.text
 
 
+@pytest.mark.tier("quick")
 async def test_full_database_shows_what_to_delete_and_only_a_separate_key_copies_the_deletion() -> None:
     revisions = {
         **make_ci_cluster(),
@@ -190,9 +193,7 @@ async def test_filter_that_is_wider_than_its_field_scrolls_to_its_end() -> None:
 
 
 @pytest.mark.parametrize("size", [(80, 24), (120, 36), (200, 55)])
-async def test_partly_repainted_screen_equals_a_fresh_one_after_keys_and_a_resize(
-    size: tuple[int, int],
-) -> None:
+async def test_partly_repainted_screen_equals_a_fresh_one_after_keys_and_a_resize(size: Size) -> None:
     async with open_explorer(make_ci_cluster(10), size) as driver:
         await driver.press("j", "enter")
         expected = driver.text

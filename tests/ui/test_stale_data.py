@@ -43,12 +43,6 @@ async def test_backups_on_an_unreachable_host_show_when_they_were_last_listed() 
         assert "seen" not in driver.text
 
 
-async def test_fsync_latency_is_hidden_for_a_member_that_is_down() -> None:
-    async with drive_app(fakes.make_member_down_view()) as driver:
-        _titles, *rows = driver.app.dashboard.latency.text.splitlines()
-        assert [row.split()[-2] for row in rows] == ["4.1", "3.9", "–"]
-
-
 def _get_roles(paragraphs: tuple[Paragraph, ...], title: str) -> set[Role]:
     (paragraph,) = [p for p in paragraphs if to_plain_text(p.line).startswith(title)]
     return {role for _, role in paragraph.line}

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 from textual import events
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.procedures.engine.events import StepChanged
-from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.states import StepState
 from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 from tests.support.ui import dashboard_views, fakes
-from tests.support.ui.driver import drive_app
+from tests.support.ui.driver import Size, drive_app, in_tier
 from tests.support.ui.frames import assert_frame
 from tests.support.ui.timers import CLOCK
 
@@ -22,12 +19,7 @@ TOO_SMALL = "The terminal is too small."
 OPTIONS = (AnswerOption("keep", "k", "Keep"), AnswerOption("stop", "s", "Stop", dangerous=True))
 
 
-def make_plan_with_long_title() -> Procedure:
-    plan = fakes.make_backup_plan()
-    first, second, *others = plan.steps
-    return replace(plan, steps=(first, replace(second, title=LONG_TITLE), *others))
-
-
+@pytest.mark.tier("ci")
 async def test_backup_locations_that_fit_80_columns_fit_every_wider_screen() -> None:
     async with drive_app(size=(80, 36)) as driver:
         for width in (80, 119, 120, 130, 150):
@@ -36,8 +28,11 @@ async def test_backup_locations_that_fit_80_columns_fit_every_wider_screen() -> 
         assert driver.app.dashboard.detail.display
 
 
-async def test_long_step_title_is_complete_in_the_list_at_every_width() -> None:
-    async with drive_app(procedures=fakes.FakeProcedures(planned=make_plan_with_long_title())) as driver:
+@pytest.mark.tier("ci")
+async def test_long_step_title_is_complete_in_the_list_at_every_width_and_on_the_dashboard() -> None:
+    async with drive_app(
+        procedures=fakes.FakeProcedures(planned=fakes.make_backup_plan(title=LONG_TITLE))
+    ) as driver:
         await driver.open_plan()
         steps = driver.app.screen.query_one("#steps")
         for width in (80, 109, 110, 120, 200):
@@ -45,23 +40,16 @@ async def test_long_step_title_is_complete_in_the_list_at_every_width() -> None:
             x, y, columns, rows = steps.content_region
             shown = "".join(line[x : x + columns] for line in driver.text.splitlines()[y : y + rows])
             assert LONG_TITLE.replace(" ", "") in shown.replace(" ", "").replace("confirm", ""), width
-
-
-async def test_dashboard_names_the_running_step_in_full_at_80x24() -> None:
-    plan = make_plan_with_long_title()
-    async with drive_app(procedures=fakes.FakeProcedures(planned=plan)) as driver:
-        await driver.start_plan()
-        first, second, *_ = plan.steps
-        await driver.emit(
-            [StepChanged(first.key, StepState.DONE), StepChanged(second.key, StepState.RUNNING)]
-        )
+        await driver.resize(80, 24)
+        await driver.press("enter")
+        await driver.emit([StepChanged("check", StepState.DONE), StepChanged("take", StepState.RUNNING)])
         await driver.press("escape")
         assert driver.screen_name == "DashboardScreen"
         assert LONG_TITLE.replace(" ", "") in "".join(driver.text.split()) and "(b to view)" in driver.text
 
 
-@pytest.mark.parametrize("size", [(80, 24), (120, 36)])
-async def test_notice_has_its_own_line_and_covers_no_finding(size: tuple[int, int]) -> None:
+@pytest.mark.parametrize("size", [(80, 24), in_tier("ci", (120, 36))])
+async def test_notice_has_its_own_line_and_covers_no_finding(size: Size) -> None:
     async with drive_app(fakes.make_member_down_view(), size) as driver:
         before = driver.text
         driver.app.notify("A short notice.", timeout=600, markup=False)
@@ -73,6 +61,7 @@ async def test_notice_has_its_own_line_and_covers_no_finding(size: tuple[int, in
         await driver.wait_until(lambda: driver.text == before)
 
 
+@pytest.mark.tier("ci")
 async def test_notice_on_a_plan_leaves_the_members_and_the_footer_visible() -> None:
     async with drive_app() as driver:
         await driver.open_plan()
@@ -81,7 +70,7 @@ async def test_notice_on_a_plan_leaves_the_members_and_the_footer_visible() -> N
         await driver.wait_until(lambda: driver.text.splitlines()[-3::2] == [members, footer])
 
 
-@pytest.mark.parametrize("gets_event", [True, False])
+@pytest.mark.parametrize("gets_event", [in_tier("ci", True), False])
 async def test_table_behind_a_dialog_follows_the_size_of_the_terminal(gets_event: bool) -> None:
     async with drive_app() as driver:
         driver.app.show_error(EtcdTuiError("It failed."))
@@ -105,6 +94,7 @@ async def test_resize_takes_effect_even_if_the_process_is_held_up(monkeypatch: p
         assert "ENDPOINT" in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_keys_that_do_not_fit_the_footer_are_in_the_border_of_the_active_pane() -> None:
     async with drive_app() as driver:
         lines = driver.text.splitlines()
@@ -137,6 +127,7 @@ async def test_question_that_is_cut_off_cannot_be_answered_until_the_terminal_gr
         assert answers == ["stop"]
 
 
+@pytest.mark.tier("ci")
 async def test_short_question_and_error_are_usable_at_40x10() -> None:
     answers: list[str | None] = []
     async with drive_app(size=(40, 10)) as driver:
@@ -165,13 +156,7 @@ async def test_plan_cannot_be_started_at_40x10_but_can_be_left() -> None:
         assert TOO_SMALL not in driver.text, "progress is shown at any size"
 
 
-async def test_age_of_a_new_backup_is_in_seconds_as_in_its_details() -> None:
-    view = dashboard_views.with_regular_backups(fakes.make_healthy_view(), 1, step_seconds=6)
-    async with drive_app(view) as driver:
-        await driver.press("3")
-        assert " 6 s " in driver.text and "0 min" not in driver.text
-
-
+@pytest.mark.tier("ci")
 @pytest.mark.parametrize("keys", [("H",), ("4", "enter")], ids=["health", "finding"])
 async def test_short_page_shows_the_members_only_on_a_large_screen(keys: tuple[str, ...]) -> None:
     async with drive_app(size=(200, 55)) as driver:

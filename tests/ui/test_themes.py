@@ -74,6 +74,7 @@ def test_graph_lines_stand_out_from_labels_markers_and_each_other(theme: Theme) 
         assert max(abs(a - b) for a, b in zip(first.rgb, second.rgb, strict=True)) >= 60
 
 
+@pytest.mark.tier("ci")
 @each_theme
 async def test_only_the_focused_pane_has_a_strong_border(theme: Theme) -> None:
     async with drive_app(size=(160, 50)) as driver:
@@ -85,6 +86,7 @@ async def test_only_the_focused_pane_has_a_strong_border(theme: Theme) -> None:
         assert len(panes) > 1 and strong == [driver.app.focused]
 
 
+@pytest.mark.tier("ci")
 async def test_theme_command_switches_the_colours_and_later_starts_keep_them() -> None:
     async with drive_app() as driver:
         dark_palette = driver.app.palette
@@ -113,6 +115,7 @@ async def test_broken_theme_file_gives_the_dark_theme(damage: Callable[[Path], o
     assert TerminalApp().theme == DARK_THEME.name
 
 
+@pytest.mark.tier("ci")
 async def test_theme_that_cannot_be_saved_still_applies(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -141,6 +144,5 @@ async def test_palette_has_one_line_for_each_command_and_puts_a_typed_name_first
         await driver.wait_for_text("diagnose ")
         assert_frame(driver.app, "palette-80x24")
         await driver.press(*"theme")
-        await driver.wait_until(lambda: not any(search.is_running for search in driver.app.workers))
         await driver.press("enter")
         await driver.wait_until(lambda: driver.app.theme == LIGHT_THEME.name)

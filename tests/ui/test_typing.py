@@ -11,7 +11,7 @@ from etcdtui.ui.backups.compare_dialog import CompareWithScreen
 from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 from etcdtui.ui.widgets.key_debounce import DEBOUNCE_SECONDS
 from tests.support.ui import fakes
-from tests.support.ui.driver import AppDriver, drive_app, send_key_burst
+from tests.support.ui.driver import AppDriver, drive_app, in_tier, send_key_burst
 
 
 def make_question() -> QuestionScreen:
@@ -26,7 +26,7 @@ async def open_above_help(driver: AppDriver, screen: object) -> None:
     driver.time[0] += 1
 
 
-@pytest.mark.parametrize("keys", ["nn", "\r\r"])
+@pytest.mark.parametrize("keys", [in_tier("ci", "nn"), "\r\r"])
 async def test_answering_a_dialog_twice_closes_only_the_dialog(keys: str) -> None:
     async with drive_app() as driver:
         await open_above_help(driver, make_question())
@@ -35,14 +35,12 @@ async def test_answering_a_dialog_twice_closes_only_the_dialog(keys: str) -> Non
         assert driver.screen_name == "HelpScreen"
 
 
+@pytest.mark.tier("ci")
 async def test_dismissing_a_dialog_twice_does_not_close_the_screen_below() -> None:
     """Textual closes the screen on top, and ends the program where none is left to close."""
     async with drive_app() as driver:
         known: tuple[Backup, ...] = driver.app.dashboard.backups._backups
-        dialogs = (
-            make_question(),
-            CompareWithScreen(known[0], known[1:], "prod"),
-        )
+        dialogs = (make_question(), CompareWithScreen(known[0], known[1:], "prod"))
         for dialog in dialogs:
             driver.app.push_screen(dialog)  # type: ignore[arg-type]
             await driver.wait_until(lambda: driver.app.screen is dialog)  # noqa: B023
@@ -86,13 +84,7 @@ HOSTILE_PASTE = "\r\n\x1b[2J\x1b]0;owned\x07 [/red] \u202egnp\nrm -rf /\n" + "x"
 
 @pytest.mark.parametrize(
     "keys",
-    [
-        ("slash",),
-        ("3", "slash"),
-        ("colon",),
-        ("3", "o"),
-        ("ctrl+p",),
-    ],
+    [("slash",), *(in_tier("ci", keys) for keys in (("3", "slash"), ("colon",), ("3", "o"), ("ctrl+p",)))],
 )
 async def test_pasted_text_is_reduced_to_a_single_plain_line(keys: tuple[str, ...]) -> None:
     async with drive_app() as driver:
@@ -114,6 +106,7 @@ async def test_pasted_confirmation_phrase_is_accepted_despite_line_breaks() -> N
         await driver.wait_until(lambda: driver.procedures.handle and driver.procedures.handle.answers)
 
 
+@pytest.mark.tier("ci")
 async def test_long_error_can_be_scrolled_to_its_end() -> None:
     async with drive_app() as driver:
         driver.app.show_error(EtcdTuiError("A sentence of an error that goes on. " * 45 + "The end."))
@@ -123,6 +116,7 @@ async def test_long_error_can_be_scrolled_to_its_end() -> None:
         assert "The end." in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_small_screen_shows_every_answer_to_a_long_question() -> None:
     answers = [AnswerOption(key, key, f"Answer of some length {key}") for key in "abcd"]
     async with drive_app(size=(60, 20)) as driver:

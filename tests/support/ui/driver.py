@@ -26,6 +26,8 @@ from tests.support.waiting import WAIT_TIMEOUT
 MAX_TIMER_WAIT_SECONDS = 2.0  # of virtual time; a condition that takes longer depends on a thread
 _PAINT = Compositor.render_update
 
+Size = tuple[int, int]  # columns and rows
+
 
 @dataclass
 class AppDriver:
@@ -145,6 +147,11 @@ class AppDriver:
         await self.wait_until(lambda: self.app._last_update_at != before)
 
 
+def in_tier(tier: str, *values: object) -> object:
+    """Put one case of a parametrized test into another tier."""
+    return pytest.param(*values, marks=pytest.mark.tier(tier))
+
+
 def send_key_burst(app: EtcdTui, keys: str) -> None:
     """Send the keys all at once, as a slow connection delivers them."""
     for key in keys:
@@ -153,7 +160,7 @@ def send_key_burst(app: EtcdTui, keys: str) -> None:
 
 
 @asynccontextmanager
-async def drive(app: EtcdTui, size: tuple[int, int] = (80, 24)) -> AsyncIterator[AppDriver]:
+async def drive(app: EtcdTui, size: Size = (80, 24)) -> AsyncIterator[AppDriver]:
     async with app.run_test(size=size, notifications=True, tooltips=True) as pilot:
         driver = AppDriver(app, pilot)
         await driver.settle()
@@ -163,7 +170,7 @@ async def drive(app: EtcdTui, size: tuple[int, int] = (80, 24)) -> AsyncIterator
 @asynccontextmanager
 async def drive_app(
     view: ClusterView | None = None,
-    size: tuple[int, int] = (80, 24),
+    size: Size = (80, 24),
     *,
     cluster: FakeCluster | None = None,
     procedures: FakeProcedures | None = None,

@@ -18,9 +18,7 @@ from etcdtui.model.cluster.probe import (
 )
 from etcdtui.model.sources.problems import Fault, Problem
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
-from tests.support.ui.fakes import (
-    NOW,
-)
+from tests.support.ui.fakes import NOW
 
 GIB = 1024**3
 HOSTS = ("masternode1", "masternode2", "masternode3")

@@ -475,13 +475,14 @@ class FakeCluster:
             self.hang.wait(HANG_SECONDS)
 
 
-def make_backup_plan(*, phrase: bool = False) -> Procedure:
+def make_backup_plan(*, phrase: bool = False, **changes: object) -> Procedure:
+    """``changes`` apply to the step that takes the backup."""
     gate = (
         Gate(GateKind.PHRASE, "prod", "This writes 92M to masternode2.")
         if phrase
         else Gate(GateKind.CONFIRM, prompt="Take the backup on masternode2 now?")
     )
-    return Procedure(
+    procedure = Procedure(
         "backup",
         "backup-20261123-070000-abcd",
         "prod",
@@ -518,6 +519,8 @@ def make_backup_plan(*, phrase: bool = False) -> Procedure:
         action="Back up",
         noun="backup",
     )
+    check, take, verify = procedure.steps
+    return replace(procedure, steps=(check, replace(take, **changes), verify))
 
 
 @dataclass
@@ -674,8 +677,7 @@ def make_running_events() -> list[Event]:
     return [
         StepChanged("take", StepState.RUNNING, "The script runs on masternode2."),
         Output(
-            "take",
-            "Certificate /etc/kubernetes/x.crt is missing. Checking elsewhere\n[/red] \x1b[2Jfound",
+            "take", "Certificate /etc/kubernetes/x.crt is missing. Checking elsewhere\n[/red] \x1b[2Jfound"
         ),
         Output("take", " latest kube-apiserver: revision-7\n"),
         Progress("take", 12.0, 40 * MIB, "the snapshot"),

@@ -11,7 +11,7 @@ FRAMES_DIRECTORY = Path(__file__).parents[2] / "ui" / "frames"
 
 
 def render_frame(app: App[object]) -> str:
-    """Displayed text without trailing spaces. The only use of Textual's private API."""
+    """Displayed text without trailing spaces."""
     strips = app.screen._compositor.render_strips()
     return "\n".join("".join(segment.text for segment in strip).rstrip() for strip in strips) + "\n"
 

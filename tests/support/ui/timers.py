@@ -56,7 +56,8 @@ async def handle_messages() -> None:
         await asyncio.sleep(0)
         if loop._ready:
             continue
-        if _has_running_calls():
+        # The palette searches in a worker.
+        if _has_running_calls() or any(worker.is_running for worker in active_app.get().workers):
             await asyncio.sleep(0.002)
         elif not loop._ready:  # a call may have ended just now
             return
