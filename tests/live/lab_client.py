@@ -14,15 +14,10 @@ from etcdtui.openshift import debug_pod
 from tests.live.labs import Lab
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-ETCD = "/apis/operator.openshift.io/v1/etcds/cluster"
 NODES = "/api/v1/nodes"
-PODS = "/api/v1/namespaces/openshift-etcd/pods"
-SECRETS = "/api/v1/namespaces/openshift-etcd/secrets"
 MACHINES = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
-CSRS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 JSON, MERGE = "application/json", "application/merge-patch+json"
 _ETCDCTL = "sudo crictl exec $(sudo crictl ps -q --state Running --name '^etcd$') etcdctl"
-OVERRIDE = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
 
 
 def list_debug_pod_namespaces(lab: Lab) -> list[str]:
@@ -72,60 +67,9 @@ class LabClient:
         assert status == 200, answer
         return answer
 
-    def set_quorum_guard(self, on: bool) -> None:
-        """Enable or disable the operator's quorum guard."""
-        self.patch(ETCD, {"unsupportedConfigOverrides": None if on else {OVERRIDE: True}})
-
-    def get_condition(self, kind: str, path: str = ETCD) -> dict[str, str]:
-        """One condition of an operator's resource."""
-        matches = [c for c in self.get(path)["status"]["conditions"] if c["type"] == kind]
-        return dict(matches[0]) if matches else {"status": "", "reason": "", "message": ""}
-
-    def get_availability_message(self) -> str:
-        """The operator's message about the members."""
-        return self.get_condition("EtcdMembersAvailable")["message"]
-
-    def is_rolled_out(self, revision: int) -> bool:
-        """Whether three nodes run this revision or a later one, which was made for their three members."""
-        latest = self.get_revision()
-        voters = self.get(f"/api/v1/namespaces/openshift-etcd/configmaps/etcd-endpoints-{latest}")["data"]
-        if latest < revision or set(voters) != {member["id"] for member in self.read_status()["members"]}:
-            return False
-        installer = self.get_condition("NodeInstallerProgressing")
-        actual = (installer["reason"], installer["message"])
-        expected = ("AllNodesAtLatestRevision", f"3 nodes are at revision {latest}")
-        return actual == expected and self.get_availability_message() == "3 members are available"
-
     def list_nodes(self) -> list[str]:
         """Names of all nodes."""
         return sorted(node["metadata"]["name"] for node in self.get(NODES)["items"])
-
-    def get_revision(self) -> int:
-        """Latest revision of the etcd pods."""
-        return int(self.get(ETCD)["status"]["latestAvailableRevision"])
-
-    def get_etcd_container(self, node: str) -> dict[str, Any]:
-        """Status of a node's etcd container in its pod."""
-        statuses = self.get(f"{PODS}/etcd-{node}")["status"]["containerStatuses"]
-        return next(status for status in statuses if status["name"] == "etcd")
-
-    def get_ready_status(self, node: str) -> str:
-        """Ready condition of a node."""
-        return str(self.get(f"{NODES}/{node}")["status"]["conditions"][0]["status"])
-
-    def approve(self, signer: str, node: str) -> None:
-        """Wait for a node's CSR and approve it."""
-
-        def find_pending_csr() -> Any:
-            for csr in self.get(CSRS)["items"]:
-                if csr["spec"]["signerName"].endswith(signer) and not csr["status"].get("conditions"):
-                    return csr
-            return None
-
-        csr = poll_until(find_pending_csr)
-        csr["status"]["conditions"] = [{"type": "Approved", "status": "True", "reason": "test"}]
-        status, body = self.request("PUT", f"{CSRS}/{csr['metadata']['name']}/approval", csr)
-        assert status == 200, body
 
     def read_status(self) -> Any:
         """The lab's own status."""
@@ -156,8 +100,3 @@ class LabClient:
     def etcdctl(self, node: str, args: str) -> str:
         """Run etcdctl in a host's container."""
         return self.ssh(node, f"{_ETCDCTL} {args}")
-
-    def remove_member(self, node: str, name: str) -> None:
-        """Remove a member through a host. Retried, because etcd refuses it during an election."""
-        command = f"{_ETCDCTL} member remove {self.member_id(name)}"
-        poll_until(lambda: self.try_ssh(node, command).returncode == 0)

@@ -7,7 +7,6 @@ from pathlib import Path
 from queue import SimpleQueue
 
 from etcdtui.procedures.backup.plan import BackupRequest
-from etcdtui.procedures.replace.plan import ReplaceRequest
 
 from etcdtui.config import clusters
 from etcdtui.errors import NotAllowed
@@ -49,11 +48,11 @@ def make_request(cluster, operations, kind, name):
         return RestoreRequest(operations.look_for_restore())
     members = cluster.view().members.value
     member = next((one.id for one in members.members if one.name == name), 0) if members else 0
-    return RepairRequest(member) if kind == "repair" else ReplaceRequest(member, (member,))
+    return RepairRequest(member)
 
 
 def answer(asked):
-    """Confirms everything, but takes no backup before a replacement."""
+    """Confirms everything, but takes no optional backup."""
     if Choice.NO in asked.choices:
         return UserAnswer(Choice.NO, step=asked.step)
     if asked.step == "backup":

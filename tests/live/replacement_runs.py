@@ -83,11 +83,6 @@ class AutoAnsweredRun:
                 time.sleep(RETRY_DELAY_SECONDS)
             self.engine.answer(answer)
 
-    @property
-    def uncalled_hooks(self) -> list[tuple[str, StepState]]:
-        """The hooks that were never called."""
-        return list(self._hooks)
-
     def _continues_without_answer(self, event: StepChanged) -> bool:
         return UserChoice.WAIT not in event.choices and self.plan.get_step(event.step).key in {
             "host",
@@ -131,12 +126,12 @@ def is_reported_down(monitor: LabMonitor, member: int) -> bool:
 
 
 def plan_replacement_once_down(
-    monitor: LabMonitor, operations: Operations, name: str = FAILED_NODE, *marked: str
+    monitor: LabMonitor, operations: Operations, name: str = FAILED_NODE
 ) -> Procedure:
     """Wait until two sources report the member as down, then plan its replacement."""
-    ids = [monitor.observe().member(node).member.id for node in (name, *marked)]
-    monitor.wait_until(lambda observed: is_reported_down(monitor, ids[0]))
-    return plan_replacement(monitor, operations, *ids)
+    member = monitor.observe().member(name).member.id
+    monitor.wait_until(lambda observed: is_reported_down(monitor, member))
+    return plan_replacement(monitor, operations, member)
 
 
 def plan_replacement(monitor: LabMonitor, operations: Operations, *ids: int) -> Procedure:
@@ -167,7 +162,6 @@ def replace_member(
     hooks: Mapping[tuple[str, StepState], StepHook] | None = None,
     *,
     name: str = FAILED_NODE,
-    voters: int = 3,
     guard: bool = True,
     flickers: bool = False,
 ) -> AutoAnsweredRun:
@@ -198,22 +192,20 @@ def replace_member(
 
     run = poll_until(replace_once, "the member never looked dead for long enough")
     assert_settled(monitor)
-    assert_member_replaced(monitor, operations, target, voters)
+    assert_member_replaced(monitor, operations, target)
     assert "identical keys" in run.get_done_message("hash")
     assert not guard or "guard is on" in run.get_done_message(GUARD_ON_KEY)
     return run
 
 
-def assert_member_replaced(
-    monitor: LabMonitor, operations: Operations, old_member_id: int, voters: int = 3
-) -> None:
+def assert_member_replaced(monitor: LabMonitor, operations: Operations, old_member_id: int) -> None:
     """Check that all voters are healthy without the failed one, and that nothing has to be restored.
 
     A permanently destroyed host remains in the configuration and is not waited for.
     """
     assert operations.list_guard_reminders() == ()
     after = monitor.wait_until(lambda observed: observed.health.level is HealthLevel.HEALTHY).health
-    assert after.quorum.voters == voters, after.summary
+    assert after.quorum.voters == 3, after.summary
     assert after.find_member(old_member_id) is None
 
 

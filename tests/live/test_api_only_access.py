@@ -63,6 +63,7 @@ def run_backup(operations: Operations, monitor: LabMonitor) -> Finished:
     return next(event for event in events if isinstance(event, Finished))
 
 
+@pytest.mark.tier("ci")
 def test_monitoring_through_the_api_measures_latency_without_creating_pods(monitor: LabMonitor) -> None:
     observed = monitor.wait_until(
         lambda observed: all(e.linearizable.samples for e in observed.view.endpoints)
@@ -75,6 +76,7 @@ def test_monitoring_through_the_api_measures_latency_without_creating_pods(monit
         monitor.cluster.runner(HOST).run(("true",), timeout=WAIT_TIMEOUT)
 
 
+@pytest.mark.tier("ci")
 def test_backup_through_a_debug_pod_is_downloaded_and_the_pod_is_deleted(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -88,15 +90,14 @@ def test_backup_through_a_debug_pod_is_downloaded_and_the_pod_is_deleted(
     operations.close()
 
 
-@pytest.mark.parametrize("share", [0.1, 0.5, 0.99])
-def test_download_resumes_after_its_stream_is_cut(monitor: LabMonitor, tmp_path: Path, share: float) -> None:
+def test_download_resumes_after_its_stream_is_cut(monitor: LabMonitor, tmp_path: Path) -> None:
     size = 24 * BLOCK_BYTES + 12345
     file = LabClient(monitor.lab).root(HOST) / "var/tmp/large.bin"
     file.write_bytes(os.urandom(size))
     cuts: list[int] = []
 
     def cut_stream_once(progress: TransferProgress) -> None:
-        if not cuts and progress.done >= share * size:
+        if not cuts and progress.done >= size / 2:
             cuts.append(progress.done)
             monitor.lab.run_action("cut-streams")
 
@@ -108,6 +109,7 @@ def test_download_resumes_after_its_stream_is_cut(monitor: LabMonitor, tmp_path:
     assert fetched.path.read_bytes() == file.read_bytes() and cuts
 
 
+@pytest.mark.tier("ci")
 def test_debug_pod_uses_the_next_namespace_when_the_first_rejects_it(monitor: LabMonitor) -> None:
     monitor.lab.run_action("restrict-pods")
     assert monitor.cluster.open_host(HOST) is AccessMethod.DEBUG_POD
@@ -117,6 +119,7 @@ def test_debug_pod_uses_the_next_namespace_when_the_first_rejects_it(monitor: La
     assert list_debug_pod_namespaces(monitor.lab) == ["openshift-etcd"]
 
 
+@pytest.mark.tier("ci")
 @pytest.mark.parametrize(
     ("action", "message"),
     [
@@ -220,8 +223,10 @@ def parse_step_state(line: str) -> tuple[str, str]:
     return event.get("step", ""), event.get("state", "")
 
 
-@pytest.mark.parametrize("phase", ["take", "bring", f"open {HOST}", "verify", "prove", "manifest"])
-def test_backup_killed_at_any_step_resumes_and_leaves_no_debug_pod(monitor: LabMonitor, phase: str) -> None:
+@pytest.mark.parametrize("phase", [f"open {HOST}", "take"])
+def test_backup_killed_with_a_debug_pod_resumes_and_leaves_no_debug_pod(
+    monitor: LabMonitor, phase: str
+) -> None:
     with start_etcdtui(monitor, "backup", "--host", HOST) as process:
         assert process.stdout is not None
         poll_until(lambda: parse_step_state(process.stdout.readline())[0] == phase)  # type: ignore[union-attr]

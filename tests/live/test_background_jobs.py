@@ -26,7 +26,7 @@ from etcdtui.remote.local import LocalRunner
 from tests.live.ssh_servers import SSHD, Sshd, find_processes, is_connected, stop_on_exit
 from tests.support.waiting import poll_until
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 
 TOOLS = (
     *("sh", "sleep", "cat", "echo", "date", "mkdir", "mv", "rm", "head", "tail", "wc", "sed", "awk"),

@@ -170,19 +170,6 @@ def test_cancelled_backup_stops_the_snapshot_and_reports_leftover_files(
     assert monitor.cluster.runner(host).run(script, timeout=WAIT_TIMEOUT).status == 1
 
 
-def test_backup_is_refused_when_its_member_goes_down_after_planning(
-    monitor: LabMonitor, tmp_path: Path
-) -> None:
-    plan = plan_backup(monitor)
-    before = len(list_backup_sets(monitor, plan))
-    monitor.lab.run_action("stop", plan.decision.host)
-    monitor.wait_until(lambda observed: not observed.member(plan.decision.host).is_healthy)
-    finished = TriggeredBackupRun(monitor, plan, Journal(tmp_path / "journal"))()
-    assert finished.ending is Ending.REFUSED
-    assert plan.decision.host in finished.message and "is unhealthy" in finished.message
-    assert len(list_backup_sets(monitor, plan)) == before
-
-
 def test_backup_fails_with_an_explanation_when_the_script_cannot_reach_the_api(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:

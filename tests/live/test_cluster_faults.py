@@ -26,11 +26,16 @@ pytestmark = pytest.mark.live
 
 M1, M2, M3 = "masternode1", "masternode2", "masternode3"
 ETCD_3_4_DIRECTORY = Path("/usr/bin")
+NEW, OLD = "etcd 3.5, sshd", "etcd 3.4, built-in SSH"
+on_new_lab = pytest.mark.parametrize("lab", [NEW], indirect=True)
+on_both_labs = pytest.mark.parametrize(
+    "lab", [pytest.param(NEW, marks=pytest.mark.tier("ci")), OLD], indirect=True
+)
 
 
-@pytest.fixture(scope="module", params=["etcd 3.5, sshd", pytest.param("etcd 3.4, built-in SSH")])
+@pytest.fixture(scope="module")
 def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
-    old = "3.4" in request.param
+    old = request.param == OLD
     if old and not (ETCD_3_4_DIRECTORY / "etcdctl").exists():
         pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
     if not old and not (shutil.which("sshd") or Path("/usr/sbin/sshd").exists()):
@@ -60,6 +65,7 @@ def get_other_nodes(*names: str) -> set[str]:
     return {M1, M2, M3} - set(names)
 
 
+@on_new_lab
 @pytest.mark.tier("ci")
 def test_stopped_member_is_down_with_connection_refused(monitor: LabMonitor) -> None:
     monitor.lab.run_action("stop", M3)
@@ -76,6 +82,7 @@ def test_stopped_member_is_down_with_connection_refused(monitor: LabMonitor) -> 
     assert {m["name"]: m["fault"] for m in status["members"]} == {M1: None, M2: None, M3: "refused"}
 
 
+@on_new_lab
 def test_frozen_leader_is_unresponsive_and_the_new_leader_is_reported(monitor: LabMonitor) -> None:
     frozen = get_leader_name(monitor.observe())
     monitor.lab.run_action("freeze", frozen)
@@ -94,6 +101,7 @@ def test_frozen_leader_is_unresponsive_and_the_new_leader_is_reported(monitor: L
     monitor.wait_until(lambda observed: observed.health.level is HealthLevel.HEALTHY)
 
 
+@on_new_lab
 def test_frozen_ssh_server_causes_a_host_warning_and_members_stay_healthy(monitor: LabMonitor) -> None:
     query_host = monitor.observe().view.query_host
     monitor.lab.run_action("freeze-ssh", query_host)
@@ -121,6 +129,7 @@ def test_frozen_ssh_server_causes_a_host_warning_and_members_stay_healthy(monito
     monitor.wait_until_healthy()
 
 
+@on_new_lab
 def test_health_comes_from_the_operator_if_ssh_is_down_and_is_unknown_if_the_api_is_too(
     monitor: LabMonitor,
 ) -> None:
@@ -137,6 +146,7 @@ def test_health_comes_from_the_operator_if_ssh_is_down_and_is_unknown_if_the_api
     assert len(status["members"]) == 3, "remembered on disk"
 
 
+@on_new_lab
 def test_api_outage_is_reported_while_etcd_is_still_shown_as_healthy(monitor: LabMonitor) -> None:
     monitor.lab.run_action("api-down")
     observed = monitor.wait_until(lambda observed: observed.view.api.problem is not None)
@@ -149,7 +159,7 @@ def test_api_outage_is_reported_while_etcd_is_still_shown_as_healthy(monitor: La
     monitor.wait_until(lambda observed: observed.view.api.problem is None)
 
 
-@pytest.mark.tier("ci")
+@on_both_labs
 def test_two_stopped_members_mean_no_quorum_and_the_third_is_still_read(monitor: LabMonitor) -> None:
     stopped = sorted(get_other_nodes(get_leader_name(monitor.observe())))
     survivor = get_other_nodes(*stopped).pop()
@@ -165,6 +175,7 @@ def test_two_stopped_members_mean_no_quorum_and_the_third_is_still_read(monitor:
     assert next(m for m in status["members"] if m["name"] == survivor)["db_size"] > 0
 
 
+@on_new_lab
 def test_wrong_certificate_is_reported_as_a_tls_error(monitor: LabMonitor) -> None:
     monitor.lab.run_action("wrong-cert", M2)
     observed = monitor.wait_until(
@@ -182,6 +193,7 @@ def test_wrong_certificate_is_reported_as_a_tls_error(monitor: LabMonitor) -> No
     assert code == 1 and {m["name"]: m["fault"] for m in status["members"]}[M2] == "TLS"
 
 
+@on_new_lab
 @pytest.mark.slowness
 def test_slow_member_is_reported_and_the_cluster_stays_healthy(monitor: LabMonitor) -> None:
     slow = sorted(get_other_nodes(get_leader_name(monitor.observe())))[0]
@@ -196,6 +208,8 @@ def test_slow_member_is_reported_and_the_cluster_stays_healthy(monitor: LabMonit
     assert observed.health.level is HealthLevel.HEALTHY and observed.health.quorum.fault_tolerance == 1
 
 
+@pytest.mark.tier("ci")
+@on_new_lab
 def test_full_disk_is_a_finding_for_its_host(monitor: LabMonitor) -> None:
     monitor.lab.run_action("fill-disk", M1)
     monitor.cluster.refresh()
@@ -205,6 +219,7 @@ def test_full_disk_is_a_finding_for_its_host(monitor: LabMonitor) -> None:
     assert "free" in observed.get_finding(f"disk-{M1}").summary
 
 
+@on_both_labs
 def test_etcdctl_health_check_returns_the_host_the_command_and_the_raw_output(monitor: LabMonitor) -> None:
     host, command, raw = monitor.cluster.run_etcdctl_health()
     assert host in get_other_nodes() and "etcd-common-tools" in command and "endpoint health" in command
@@ -212,6 +227,7 @@ def test_etcdctl_health_check_returns_the_host_the_command_and_the_raw_output(mo
     assert raw.endswith("exit 0")
 
 
+@on_both_labs
 def test_monitoring_falls_back_to_etcdctl_when_openssl_is_missing(
     monitor: LabMonitor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -225,6 +241,8 @@ def test_monitoring_falls_back_to_etcdctl_when_openssl_is_missing(
         assert observed.health.level is HealthLevel.HEALTHY and observed.health.leader is not None
 
 
+@pytest.mark.tier("ci")
+@on_new_lab
 def test_hosts_with_unknown_keys_are_refused_until_the_keys_are_trusted(lab: Lab, tmp_path: Path) -> None:
     config = clusters.load_config(lab.config).get_cluster(None)
     known = tmp_path / "ssh" / "known_hosts"
@@ -255,6 +273,7 @@ def test_hosts_with_unknown_keys_are_refused_until_the_keys_are_trusted(lab: Lab
         untrusting_cluster.close()
 
 
+@on_new_lab
 def test_closing_the_cluster_is_prompt_while_every_ssh_server_hangs(monitor: LabMonitor) -> None:
     for node in (M1, M2, M3):
         monitor.lab.run_action("freeze-ssh", node)

@@ -19,6 +19,7 @@ from tests.support.waiting import WAIT_TIMEOUT, poll_until
 pytestmark = pytest.mark.live
 
 
+@pytest.mark.tier("ci")
 def test_drill_runs_in_a_terminal_from_briefing_to_debrief_and_cleans_up(tmp_path: Path) -> None:
     home = {**make_environment(tmp_path), "TMPDIR": str(tmp_path)}
     args = [sys.executable, "-m", "etcdtui", "demo", "--era", "4.12", "--drill", "refused-tokens"]

@@ -11,7 +11,7 @@ from etcdtui.config.clusters import load_config
 from etcdtui.procedures.doctor.checkup import check_with_own_connections
 from tests.live.labs import Lab
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 
 
 def test_doctor_reports_each_fault_of_a_lab_once(tmp_path):

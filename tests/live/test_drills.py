@@ -1,4 +1,7 @@
-"""Every drill on a real lab: its cause is diagnosed in time, and its goal is reached without losing a key."""
+"""Drills on a real lab: the cause is diagnosed in time, and the goal is reached without losing a key.
+
+Each kind of solution is played once. The faults and procedures of the other drills have their own tests.
+"""
 
 from __future__ import annotations
 
@@ -11,13 +14,12 @@ from pathlib import Path
 import pytest
 
 from etcdtui.config import clusters
-from etcdtui.drill.catalogue import DRILLS, M1, M2, M3, find_drill
+from etcdtui.drill.catalogue import M2, M3, find_drill
 from etcdtui.drill.debrief import evaluate_drill
-from etcdtui.drill.definitions import Drill, Mistake
+from etcdtui.drill.definitions import Mistake
 from etcdtui.drill.observer import ObservedCluster
 from etcdtui.drill.run import DrillSession
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
@@ -38,11 +40,6 @@ from tests.live.replacement_runs import choose_answer, plan_on_fresh_data
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
-
-ETCD_3_4_DIRECTORY = Path("/usr/bin")
-with_each_etcd_version = pytest.mark.parametrize(
-    "etcd_dir", [None, ETCD_3_4_DIRECTORY], ids=["etcd 3.5", "etcd 3.4"]
-)
 
 
 class DrillPlayer:
@@ -105,13 +102,6 @@ class DrillPlayer:
             if not isinstance(event, StepChanged):
                 return
             step = plan.get_step(event.step)
-            if (
-                isinstance(step.action, ManualTask)
-                and step.key == "host"
-                and "build-node" in self.drill.expected_actions
-            ):
-                with suppress(NotAllowed):  # it is built already
-                    self.session.run_manual_action(f"build-node {M3}")
             continues_without_answer = (
                 isinstance(step.action, ManualTask)
                 and step.key != "backup"
@@ -147,14 +137,11 @@ def _is_reported_down(view: ClusterView, target: int) -> bool:
 
 
 @contextmanager
-def start_drill(
-    drill: Drill, etcd_dir: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> Iterator[DrillPlayer]:
-    if etcd_dir is not None and not (etcd_dir / "etcdctl").exists():
-        pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
+def start_drill(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[DrillPlayer]:
+    drill = find_drill(name)
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     state = tmp_path / "etcdtui"
-    with Lab(nodes=drill.node_count, keys=300, pace=0.3, etcd_dir=etcd_dir) as lab:
+    with Lab(nodes=drill.node_count, keys=300, pace=0.3) as lab:
         config = clusters.load_config(lab.config).get_cluster(None)
         session = DrillSession(drill, lab, config, state)
         session.prepare(lambda line: None)
@@ -166,14 +153,6 @@ def start_drill(
         finally:
             session.close()
             cluster.close()
-
-
-def solve_drill(player: DrillPlayer) -> None:
-    """Diagnose the causes, apply the drill's solution, and check the goal."""
-    for name in player.drill.causes:
-        player.wait_for_diagnosis(name)
-    SOLUTIONS[player.drill.name](player)
-    player.assert_goal_reached()
 
 
 def solve_by_hand(*actions: str) -> Callable[[DrillPlayer], None]:
@@ -202,26 +181,15 @@ def solve_by_replacement(player: DrillPlayer) -> None:
     player.replace_members(*sorted(player.drill.lost_members))
 
 
-def solve_without_removing_slow_member(player: DrillPlayer) -> None:
-    slow = player.get_member_id(M2)
-    assert not assess_member_removal(player.cluster.view(), slow, (slow,)).allowed
-    assert player.run_procedure(player.plan_repair(M3)).ending is Ending.DONE
-    solve_by_hand(f"fast {M2}")(player)
-
-
 def solve_by_repairing_newest_member_first(player: DrillPlayer) -> None:
     assert player.run_procedure(player.plan_repair(M3)).ending is Ending.DONE
     solve_by_hand(f"power-on {M2}")(player)
 
 
-def solve_by_restore(player: DrillPlayer) -> None:
+def solve_by_restore_and_new_nodes(player: DrillPlayer) -> None:
     survey = player.operations.survey_for_restore()
     finished = player.run_procedure(player.operations.plan(RestoreRequest(survey)))
     assert finished.ending is Ending.DONE, finished.message
-
-
-def solve_by_restore_and_new_nodes(player: DrillPlayer) -> None:
-    solve_by_restore(player)
     for name in (M2, M3):
         with suppress(NotAllowed):  # the restore has deleted it
             player.session.run_manual_action(f"delete-node {name}")
@@ -238,41 +206,27 @@ def solve_by_restore_and_new_nodes(player: DrillPlayer) -> None:
     assert player.run_procedure(player.operations.plan(GuardRequest(reminder))).ending is Ending.DONE
 
 
-SOLUTIONS: dict[str, Callable[[DrillPlayer], None]] = {
-    "member-down": solve_by_repair(M3),
-    "crash-loop": solve_by_replacement,
-    "pod-not-up": solve_by_replacement,
-    "slow-api": solve_by_repair(M3),
-    "silent-logs": solve_by_repair(M3),
-    "refused-tokens": solve_by_repair(M3),
-    "no-new-pods": solve_by_repair(M1),
-    "timeouts": solve_by_hand(f"fast {M3}"),
-    "busy-night": solve_by_hand("scale-down shop-staging"),
-    "no-answer": solve_by_replacement,
-    "bare-metal": solve_by_replacement,
-    "ssh-is-back": solve_by_replacement,
-    "two-failed": solve_by_replacement,
-    "second-trouble": solve_without_removing_slow_member,
-    "quorum-lost": solve_by_restore_and_new_nodes,
-    "no-writes": solve_by_repairing_newest_member_first,
-    "namespace-deleted": solve_by_restore,
-}
-
-
-SLOWNESS_DRILLS = ("timeouts", "busy-night", "second-trouble")
-CASES = [
-    pytest.param(drill, id=drill.name, marks=pytest.mark.slowness if drill.name in SLOWNESS_DRILLS else ())
-    for drill in DRILLS
-]
-
-
-@with_each_etcd_version
-@pytest.mark.parametrize("drill", CASES)
-def test_fault_of_each_drill_is_diagnosed_correctly_and_its_solution_passes_the_drill(
-    drill: Drill, etcd_dir: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(
+    ("name", "solve"),
+    [
+        pytest.param(name, solve, id=name, marks=pytest.mark.slowness if name == "timeouts" else ())
+        for name, solve in {
+            "silent-logs": solve_by_repair(M3),
+            "timeouts": solve_by_hand(f"fast {M3}"),
+            "ssh-is-back": solve_by_replacement,
+            "quorum-lost": solve_by_restore_and_new_nodes,
+            "no-writes": solve_by_repairing_newest_member_first,
+        }.items()
+    ],
+)
+def test_fault_of_a_drill_is_diagnosed_correctly_and_its_solution_passes_the_drill(
+    name: str, solve: Callable[[DrillPlayer], None], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with start_drill(drill, etcd_dir, tmp_path, monkeypatch) as player:
-        solve_drill(player)
+    with start_drill(name, tmp_path, monkeypatch) as player:
+        for member in player.drill.causes:
+            player.wait_for_diagnosis(member)
+        solve(player)
+        player.assert_goal_reached()
 
 
 @pytest.mark.slowness
@@ -280,7 +234,7 @@ def test_debrief_of_an_abandoned_drill_reports_that_the_cluster_is_still_degrade
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The user asks to replace the wrong member, is refused, and gives up."""
-    with start_drill(find_drill("second-trouble"), None, tmp_path, monkeypatch) as player:
+    with start_drill("second-trouble", tmp_path, monkeypatch) as player:
         player.wait_for_diagnosis(M3)
         with pytest.raises(NotAllowed):
             player.operations.plan(ReplaceRequest(player.get_member_id(M2)))

@@ -23,7 +23,11 @@ from etcdtui.remote.local import LocalRunner
 from tests.live.ssh_servers import SSHD, Sshd, stop_on_exit
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]
+pytestmark = [
+    pytest.mark.live,
+    pytest.mark.tier("ci"),
+    pytest.mark.skipif(not SSHD, reason="no sshd on this machine"),
+]
 
 SIZE = 24 * BLOCK_BYTES + 12345
 

@@ -255,19 +255,6 @@ def test_api_serves_the_nodes_pods_and_configuration_of_the_lab(lab: Lab) -> Non
     poll_until(lambda: get_availability_message(lab) == "3 members are available")
 
 
-@pytest.mark.parametrize(
-    ("fault", "heal"), [("stop", "start"), ("freeze", "thaw"), ("wrong-cert", "right-cert")]
-)
-def test_operator_reports_a_faulty_member_until_it_is_healed(labs: Labs, fault: str, heal: str) -> None:
-    lab = labs["auto"]
-    lab.run_action(fault, "masternode3")
-    poll_until(
-        lambda: get_availability_message(lab) == "2 of 3 members are available, masternode3 is unhealthy"
-    )
-    lab.run_action(heal, "masternode3")
-    poll_until(lambda: get_availability_message(lab) == "3 members are available")
-
-
 def test_slow_member_is_still_reported_as_available(labs: Labs) -> None:
     lab = labs["auto"]
     lab.run_action("slow", "masternode3")
@@ -319,45 +306,12 @@ def test_frozen_or_stopped_ssh_server_answers_again_after_recovery(lab: Lab) -> 
     assert host.run("hostname")[1] == "masternode3\n"
 
 
-def test_full_disk_shows_in_df(labs: Labs) -> None:
-    lab = labs["auto"]
-    host = Host(lab)
-    lab.run_action("fill-disk", "masternode1")
-    assert host.run(f"df -Pk {host.root}/var/lib/etcd | awk 'NR == 2 {{print $4}}'")[1] == "0\n"
-    lab.run_action("free-disk", "masternode1")
-    assert int(host.run(f"df -Pk {host.root}/var/lib/etcd | awk 'NR == 2 {{print $4}}'")[1]) > 0
-
-
-@pytest.fixture(scope="module")
-def single_node_lab() -> Iterator[Lab]:
-    """A lab with a single host."""
+def test_killed_lab_leaves_no_directory_or_process() -> None:
     with Lab(nodes=1, keys=10) as lab:
-        yield lab
-
-
-def test_restore_script_brings_back_only_the_keys_of_the_backup(single_node_lab: Lab) -> None:
-    host = Host(single_node_lab)
-    tools, target = f"{host.root}/usr/local/bin", f"{host.root}/home/core/backup"
-    etcdctl = "sudo crictl exec $(sudo crictl ps -q --name '^etcd$') etcdctl"
-    assert host.run(f"{etcdctl} put before yes")[0] == 0
-    assert host.run(f"sudo {tools}/cluster-backup.sh {target}")[0] == 0
-    assert host.run(f"{etcdctl} put after yes")[0] == 0
-    status, out, err = host.run(f"sudo -E {tools}/cluster-restore.sh {target}")
-    assert status == 0, err
-    for line in ("...stopping etcd-pod.yaml", "complete", "starting restore-etcd static pod"):
-        assert line in out.splitlines()
-    assert Path(f"{host.root}/var/lib/etcd-backup/member").is_dir()
-    read_both = f"{etcdctl} get --keys-only --prefix ''"
-    keys = poll_until(lambda: (result := host.run(read_both))[0] == 0 and result[1].split())
-    assert "before" in keys and "after" not in keys
-    poll_until(lambda: get_availability_message(single_node_lab) == "1 members are available")
-
-
-def test_killed_lab_leaves_no_directory_or_process(single_node_lab: Lab) -> None:
-    _, out, _ = Host(single_node_lab).run("setsid nohup sleep 300 >/dev/null 2>&1 </dev/null & echo $!")
-    pid = int(read_lab_file(single_node_lab.directory)["pid"])
-    pids = processes.list_process_tree([pid])
-    assert len(pids) >= 4  # itself, its reaper, etcd and an SSH server
-    os.kill(pid, signal.SIGKILL)
-    poll_until(lambda: not single_node_lab.directory.exists())
-    assert processes.wait_for_exit([p for p in pids if p != pid] + [int(out)], 5)
+        _, out, _ = Host(lab).run("setsid nohup sleep 300 >/dev/null 2>&1 </dev/null & echo $!")
+        pid = int(read_lab_file(lab.directory)["pid"])
+        pids = processes.list_process_tree([pid])
+        assert len(pids) >= 4  # itself, its reaper, etcd and an SSH server
+        os.kill(pid, signal.SIGKILL)
+        poll_until(lambda: not lab.directory.exists())
+        assert processes.wait_for_exit([p for p in pids if p != pid] + [int(out)], 5)

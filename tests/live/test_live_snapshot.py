@@ -21,7 +21,7 @@ from tests.data.record import EtcdCluster, run_etcd_cluster
 from tests.live.versions import ETCD_DIRECTORIES, VERSIONS
 from tests.support.clusters.views import make_endpoint, make_healthy_view
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 KEY_COUNT = 45
 
 

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.live
 NODE = "masternode3"
 
 
-@pytest.mark.parametrize("transport", ["ssh", "api"])
+@pytest.mark.parametrize("transport", [pytest.param("ssh", marks=pytest.mark.tier("ci")), "api"])
 def test_followed_log_continues_after_a_lost_connection_and_a_restart(transport, tmp_path):
     def list_events():
         return [mark.kind.event for mark in session.snapshot.rows.marks]

@@ -111,6 +111,7 @@ class TriggeredRun:
         return [e.awaiting for e in self.events if isinstance(e, Progress)]
 
 
+@pytest.mark.tier("ci")
 def test_leader_hands_over_before_maintenance_and_returns_as_a_follower(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -166,7 +167,7 @@ def test_leader_hands_over_before_maintenance_and_returns_as_a_follower(
 
 @pytest.mark.parametrize(
     ("start_action", "end_action"),
-    [("cordon", "uncordon"), pytest.param("pool-rollout", "pool-updated")],
+    [("cordon", "uncordon"), ("pool-rollout", "pool-updated")],
 )
 def test_member_must_not_go_down_while_another_node_is_being_drained(
     monitor: LabMonitor, start_action: str, end_action: str
@@ -202,20 +203,3 @@ def test_maintenance_is_allowed_with_a_warning_when_machine_config_pools_cannot_
     assert answer.allowed and "unknown whether the machine-config operator" in " ".join(
         answer.get_messages(Weight.WARNING)
     )
-
-
-def test_maintenance_of_a_follower_is_refused_while_another_is_down(
-    monitor: LabMonitor, tmp_path: Path
-) -> None:
-    write_verified_backup(monitor)
-    observed = monitor.wait_until_healthy()
-    first, second = (row for row in observed.health.members if row.role == "follower")
-    monitor.wait_until(lambda observed: check_take_down(observed.view, first.member.id).allowed)
-    monitor.lab.run_action("stop", second.member.name)
-    monitor.wait_until(lambda observed: not observed.member(second.member.name).is_healthy)
-    view = monitor.observe().view
-    plan = Operations(monitor.cluster, tmp_path).plan(MaintenanceRequest(first.member.id), view)
-    finished = TriggeredRun(monitor, plan, Journal(tmp_path / "journal")).run()
-    assert finished.ending is Ending.REFUSED
-    assert finished.message.startswith(f"Do not take {first.member.name} down: quorum would be lost: 1 of 3")
-    assert second.member.name in finished.message

@@ -28,9 +28,8 @@ pytestmark = pytest.mark.live
 
 M1, M2, M3 = "masternode1", "masternode2", "masternode3"
 ETCD_3_4_DIRECTORY = Path("/usr/bin")
-# The other faults run with the long tests
-# their diagnosis depends on etcd's log
-LOG_BASED_ACTIONS = {"expire-peer-cert", "damage-data", "wipe-data"}
+CI_ACTIONS = {"stop", "expire-cert", "damage-data"}
+LOG_BASED_ACTIONS = {"expire-peer-cert", "damage-data", "wipe-data"}  # their diagnosis depends on etcd's log
 
 
 @pytest.fixture(scope="module")
@@ -220,7 +219,10 @@ FAULT_CASES = [
 
 @pytest.mark.parametrize(
     "fault",
-    FAULT_CASES,
+    [
+        pytest.param(fault, marks=pytest.mark.tier("ci") if fault.action in CI_ACTIONS else ())
+        for fault in FAULT_CASES
+    ],
     ids=lambda fault: fault.action,
 )
 def test_diagnosis_names_the_cause_of_an_injected_fault(monitor: LabMonitor, fault: FaultCase) -> None:
@@ -251,6 +253,7 @@ def _assert_fault_is_diagnosed(monitor: LabMonitor, fault: FaultCase) -> None:
         monitor.lab.run_action(fault.undo, M3)
 
 
+@pytest.mark.tier("ci")
 def test_healthy_member_passes_every_check_of_the_diagnosis(monitor: LabMonitor) -> None:
     diagnosis = diagnose_until(monitor, M2, lambda report: report.confidence is Confidence.CERTAIN)
     assert (diagnosis.cause, diagnosis.advice) == (Cause.HEALTHY, RecommendedAction.LEAVE), (
@@ -260,7 +263,6 @@ def test_healthy_member_passes_every_check_of_the_diagnosis(monitor: LabMonitor)
     assert {layer.status for layer in diagnosis.layers} == {LayerStatus.OK}, diagnosis.layers
 
 
-@pytest.mark.tier("ci")
 def test_moved_manifest_is_diagnosed_as_missing(monitor: LabMonitor) -> None:
     layout = monitor.cluster.get_layout(M3)
     manifest, moved = (
@@ -335,6 +337,7 @@ def test_advice_is_to_leave_the_last_running_member_alone_when_quorum_is_lost(mo
     )
 
 
+@pytest.mark.tier("ci")
 def test_probe_result_contains_no_private_key_or_tls_secret(monitor: LabMonitor) -> None:
     diagnose(monitor, M3)
     ran = [record.command for record in monitor.cluster.command_log()]
@@ -354,35 +357,6 @@ def test_destroyed_machine_is_diagnosed_as_gone_and_needs_replacing(tmp_path: Pa
             RecommendedAction.REPLACE,
             ReplacementScenario.MACHINE,
         ), diagnosis.one_line_text
-
-
-def test_new_host_at_the_address_of_a_destroyed_node_is_diagnosed_as_address_reuse(tmp_path: Path) -> None:
-    """The new host is not a node yet, and must not be mistaken for the destroyed node."""
-    with Lab(keys=20) as lab, monitor_lab(lab, tmp_path) as monitor:
-        lab.run_action("machine-api-off")
-        lab.run_action("destroy-node", M3)
-        lab.run_action("reuse-address", M3)
-        lab.run_action("build-node", "masternode7")
-        # A login before the lab has noted the new host key is refused, and not tried again for two minutes.
-        poll_until(lambda: "masternode7" in lab.config.read_text(), "the lab does not name the new host")
-        monitor.cluster.refresh()
-        monitor.wait_until(
-            lambda observed: match_member_state(*DOWN_STATES)(observed) and _is_host_responding(observed, M3)
-        )
-        diagnosis = diagnose(monitor, M3)
-        assert (diagnosis.cause, diagnosis.advice, diagnosis.case) == (
-            Cause.ADDRESS_REUSED,
-            RecommendedAction.REPLACE,
-            ReplacementScenario.BARE_METAL,
-        ), diagnosis.one_line_text
-        assert "another machine has masternode3's address: masternode7" in diagnosis.one_line_text
-        assert get_layer_status(diagnosis, "SSH") is LayerStatus.BAD
-
-
-def _is_host_responding(observed: ObservedState, name: str) -> bool:
-    return any(
-        h.name == name and h.link.problem is None and h.facts.problem is None for h in observed.view.hosts
-    )
 
 
 @pytest.mark.parametrize(

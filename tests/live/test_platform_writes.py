@@ -20,7 +20,7 @@ from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
 from tests.support.procedures.fakes import FAST_INTERVALS, make_command_step, make_procedure, run_procedure
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 
 ETCD = OPERATOR_PATHS["etcd"]
 NODE = "masternode3"

@@ -36,7 +36,7 @@ from tests.support.backups.snapshot_files import (
 )
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 ETCD_DIRECTORIES = find_etcd_binaries()
 ROOT = Path(__file__).parents[2]
 STAMP = "2026-11-23_020004"

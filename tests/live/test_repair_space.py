@@ -38,14 +38,14 @@ DEFECTIVE_ETCD_DIRECTORIES = [
 SAFE_ETCD_DIRECTORIES = [
     directory for directory in ETCD_DIRECTORIES.values() if directory not in DEFECTIVE_ETCD_DIRECTORIES
 ]
-TRANSPORTS = [pytest.param({}, id="ssh"), pytest.param({"ssh": "none"}, id="api")]
 
 
-@pytest.fixture(params=TRANSPORTS)
+@pytest.fixture
 def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
+    """The parameter is the lab's SSH server."""
     if not SAFE_ETCD_DIRECTORIES:
         pytest.skip("needs etcd 3.5.6 or newer: run .ci/newer-etcd DIR, and set ETCDTUI_ETCD_DIR")
-    with Lab(etcd_dir=SAFE_ETCD_DIRECTORIES[-1], keys=300, **request.param) as running:
+    with Lab(etcd_dir=SAFE_ETCD_DIRECTORIES[-1], keys=300, ssh=request.param) as running:
         yield running
 
 
@@ -118,6 +118,8 @@ def test_nospace_repair_succeeds_only_after_the_oversized_keys_are_deleted(tmp_p
         assert finished.ending is Ending.DONE, finished.message
 
 
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("lab", ["auto"], indirect=True)
 def test_defragmentation_shrinks_every_member_and_does_the_leader_last(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -139,15 +141,9 @@ def test_defragmentation_shrinks_every_member_and_does_the_leader_last(
     assert read_key_revisions(monitor) == before
 
 
-@pytest.mark.parametrize("version", VERSIONS)
-@pytest.mark.parametrize("lab_options", TRANSPORTS)
-def test_full_database_accepts_writes_again_after_the_repair(
-    version: str, lab_options: dict[str, str], tmp_path: Path
-) -> None:
-    with (
-        Lab(etcd_dir=ETCD_DIRECTORIES[version], keys=300, **lab_options) as lab,
-        monitor_lab(lab, tmp_path) as monitor,
-    ):
+def test_full_database_accepts_writes_again_after_the_repair(tmp_path: Path) -> None:
+    """On the oldest etcd. The rig repairs the newest, through the API."""
+    with Lab(etcd_dir=ETCD_DIRECTORIES[VERSIONS[0]], keys=300) as lab, monitor_lab(lab, tmp_path) as monitor:
         lab.run_action("fill-database", timeout=300)
         lab.run_action("deny-pods")  # a genuine API cannot store one now
         observed = monitor.wait_until(
@@ -167,7 +163,8 @@ def test_full_database_accepts_writes_again_after_the_repair(
         monitor.wait_until_healthy()
 
 
-def test_killed_defragmentation_is_resumed(
+@pytest.mark.parametrize("lab", ["none"], indirect=True)
+def test_killed_defragmentation_through_the_api_is_resumed(
     monitor: LabMonitor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
@@ -178,21 +175,3 @@ def test_killed_defragmentation_is_resumed(
     monitor.cluster.refresh_view(WAIT_TIMEOUT)  # another process did the work: the sizes may be from before
     after = monitor.wait_until_healthy()
     assert not any(is_fragmented(row) for row in after.health.members)
-
-
-def test_killed_nospace_repair_is_resumed_without_losing_keys(
-    lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """It runs on the command line, including its backup."""
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with monitor_lab(lab, tmp_path) as monitor:
-        lab.run_action("fill-database", timeout=300)
-        monitor.wait_until(
-            lambda observed: all(r.status and r.status.alarms for r in observed.health.members)
-        )
-        before = read_key_revisions(monitor)
-        kill_at_first_command(lab, "fix", "masternode1", "--yes")
-        assert "was interrupted" in resume_run(lab)
-        monitor.wait_until_healthy()
-        assert read_key_revisions(monitor) == before

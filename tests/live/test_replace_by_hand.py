@@ -25,17 +25,12 @@ from tests.live.replacement_runs import (
 
 pytestmark = pytest.mark.live
 
-ETCD_3_4_DIRECTORY = Path("/usr/bin")
 
-
-@pytest.mark.parametrize("directory", [None, ETCD_3_4_DIRECTORY], ids=["etcd 3.5", "etcd 3.4"])
 def test_member_is_added_as_a_learner_and_promoted_without_the_operator(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, directory: Path | None
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if directory is not None and not (directory / "etcdctl").exists():
-        pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with Lab(keys=100, pace=0.3, etcd_dir=directory) as lab:
+    with Lab(keys=100, pace=0.3) as lab:
         lab.run_action("api-down")  # the operator is idle while the API is down
         lines = [line for line in lab.config.read_text().splitlines() if not line.startswith("kubeconfig")]
         config_without_api = tmp_path / "clusters.toml"

@@ -1,4 +1,4 @@
-"""A restore on each OpenShift release, with etcd 3.4 and 3.5: the restored keys, and what watchers see."""
+"""A restore with the script of each OpenShift release: the restored keys, and what watchers see."""
 
 from __future__ import annotations
 
@@ -36,17 +36,7 @@ ETCD_DIRECTORY_BY_VERSION = {
     "3.5": None,
     "newer": Path(os.environ.get(NEWER_ETCD_VARIABLE, "")),
 }
-CASES = [
-    "4.5-3.4",
-    "4.10-3.5",
-    "4.12-3.4",
-    "4.12-3.5",
-    "4.12-newer",
-    "4.16-3.5",
-    "4.16-newer",
-    "newest-3.5",
-    "newest-newer",
-]
+CASES = ["4.5-3.4", "4.10-3.5", "newest-newer"]  # test_restore.py runs the script of 4.12 to 4.16
 LAST_WRITTEN_KEY = "shop-production/late-order-039"  # what more-keys writes last
 
 
@@ -80,21 +70,6 @@ def test_restore_brings_back_exactly_the_keys_of_the_backup_on_three_members(
             # Restart the watcher, as the step asks.
             with Reflector(lab) as new_reflector:
                 assert_reflector_is_current(lab, new_reflector)
-
-
-def test_restore_moves_back_the_static_pod_manifests_that_the_restore_script_forgets(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with (
-        Lab(keys=300, pace=0.2, release="4.16") as lab,
-        monitor_lab(lab, tmp_path) as monitor,
-        Reflector(lab) as reflector,
-    ):
-        for number in (1, 2, 3):
-            lab.run_action("forget-pods", f"masternode{number}")
-        run = change_keys_and_restore(monitor, tmp_path, reflector)
-        assert was_prompted(run, "manifests")
 
 
 def was_prompted(run: PhraseTypingRun, step: str) -> bool:

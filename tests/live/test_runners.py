@@ -30,7 +30,7 @@ from tests.support.waiting import (
     poll_until,
 )
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 
 
 @pytest.fixture(scope="module", params=["local", "sshd", "paramiko", "pod"])

@@ -42,6 +42,7 @@ from tests.live.store_servers import find_free_port, make_certificate
 LACKS_S3_LIBRARIES = not all(map(importlib.util.find_spec, ("boto3", "moto", "flask")))
 pytestmark = [
     pytest.mark.live,
+    pytest.mark.tier("ci"),
     pytest.mark.skipif(LACKS_S3_LIBRARIES, reason="boto3, moto or flask is not installed"),
     pytest.mark.usefixtures("shared_boto_loader"),
 ]

@@ -20,6 +20,7 @@ from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = [
     pytest.mark.live,
+    pytest.mark.tier("ci"),
     pytest.mark.skipif(not SSHD, reason="no sshd on this machine"),
 ]
 

@@ -48,7 +48,11 @@ from tests.live.ssh_servers import (
 from tests.support.labs.ssh_agent import add_key_to_agent, agent  # noqa: F401
 from tests.support.waiting import WAIT_TIMEOUT, assert_does_not_hang, poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]
+pytestmark = [
+    pytest.mark.live,
+    pytest.mark.tier("ci"),
+    pytest.mark.skipif(not SSHD, reason="no sshd on this machine"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -18,7 +18,11 @@ from tests.live.ssh_servers import LONG_TIMEOUTS, SSHD, Sshd, get_user_name, mak
 from tests.support.labs.ssh_agent import add_key_to_agent, agent  # noqa: F401
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]
+pytestmark = [
+    pytest.mark.live,
+    pytest.mark.tier("ci"),
+    pytest.mark.skipif(not SSHD, reason="no sshd on this machine"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -25,7 +25,11 @@ from etcdtui.remote.ssh.pool import ConnectionPool
 from tests.live.ssh_servers import SSHD, Sshd, is_connected, run_in_threads, stop_on_exit
 from tests.support.waiting import WAIT_TIMEOUT, assert_does_not_hang, poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]
+pytestmark = [
+    pytest.mark.live,
+    pytest.mark.tier("ci"),
+    pytest.mark.skipif(not SSHD, reason="no sshd on this machine"),
+]
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ from etcdtui.stores.nexus import NexusStore
 from tests.live.store_servers import LOGIN, NGINX, FakeNexus, make_certificate, serve_nexus, serve_nginx
 from tests.support.waiting import poll_until
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 DATA = os.urandom(3 * BLOCK_BYTES + 77)
 SHA256 = hashlib.sha256(DATA).hexdigest()
 NAME = "prod/a/snapshot.db"

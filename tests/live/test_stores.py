@@ -29,7 +29,7 @@ from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull, UploadIte
 from etcdtui.stores.nexus import NexusStore
 from tests.live.store_servers import LOGIN, NGINX, find_free_port, make_certificate, serve_nexus, serve_nginx
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 
 DATA = os.urandom(5 * BLOCK_BYTES + 3)
 SHA256 = hashlib.sha256(DATA).hexdigest()

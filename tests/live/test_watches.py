@@ -8,7 +8,6 @@ import json
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -22,26 +21,15 @@ from tests.support.waiting import HANG_SECONDS, assert_does_not_hang, poll_until
 
 pytestmark = pytest.mark.live
 
-ETCD_3_4_DIRECTORY = Path("/usr/bin")
 NODE = "masternode1"
 KEY_PREFIX = "/kubernetes.io/configmaps"
 API_SERVERS = "/apis/operator.openshift.io/v1/kubeapiservers/cluster"
 
 
-with_each_etcd_version = pytest.mark.parametrize("lab", ["etcd 3.5", "etcd 3.4"], indirect=True)
-with_etcd_3_5 = pytest.mark.parametrize("lab", ["etcd 3.5"], indirect=True)
-
-
 @pytest.fixture(scope="module")
-def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
+def lab() -> Iterator[Lab]:
     """A lab with a single member and no keys, so that only the tests write to it."""
-    old = "3.4" in request.param
-    if old and not (ETCD_3_4_DIRECTORY / "etcd").exists():
-        pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
-    with (
-        Lab(nodes=1, keys=0, pace=0.2, etcd_dir=ETCD_3_4_DIRECTORY if old else None) as running,
-        Reflector(running),
-    ):
+    with Lab(nodes=1, keys=0, pace=0.2) as running, Reflector(running):
         yield running
         # An open watch must not delay the shutdown.
         with assert_does_not_hang():
@@ -108,7 +96,6 @@ def list_types_and_names(events: Iterable[Any]) -> list[tuple[str, str]]:
     return [(event["type"], event["object"]["metadata"]["name"]) for event in events]
 
 
-@with_each_etcd_version
 def test_writes_to_etcd_appear_as_watch_events(lab: Lab, api: ApiConnection, etcd: EtcdWriter) -> None:
     start_revision = read_revision(api)
     etcd.put(f"{KEY_PREFIX}/shop/one", "1")
@@ -149,7 +136,6 @@ def test_writes_to_etcd_appear_as_watch_events(lab: Lab, api: ApiConnection, etc
     assert LabClient(lab).request("DELETE", "/api/v1/namespaces/store/configmaps/two")[0] == 405
 
 
-@with_etcd_3_5
 def test_watch_delivers_matching_events_and_ends_at_its_timeout(
     lab: Lab, api: ApiConnection, etcd: EtcdWriter
 ) -> None:
@@ -164,7 +150,6 @@ def test_watch_delivers_matching_events_and_ends_at_its_timeout(
     assert list_types_and_names(itertools.islice(events, 1)) == [("ADDED", "wanted")]
 
 
-@with_etcd_3_5
 def test_watch_from_a_future_revision_waits_and_silently_skips_earlier_events(
     lab: Lab, api: ApiConnection, etcd: EtcdWriter
 ) -> None:
@@ -189,7 +174,6 @@ def test_watch_from_a_future_revision_waits_and_silently_skips_earlier_events(
     between.close()
 
 
-@with_etcd_3_5
 def test_watcher_resumes_without_relisting_after_an_api_restart(lab: Lab, etcd: EtcdWriter) -> None:
     with Reflector(lab) as reflector:
         lab.run_action("api-down")
@@ -200,7 +184,6 @@ def test_watcher_resumes_without_relisting_after_an_api_restart(lab: Lab, etcd: 
         assert reflector.relists == 0 and reflector.items == list_current_objects(lab)
 
 
-@with_etcd_3_5
 def test_watcher_relists_after_writes_during_an_api_outage(lab: Lab, etcd: EtcdWriter) -> None:
     with Reflector(lab) as reflector:
         before = reflector.last_revision
@@ -217,7 +200,6 @@ def test_watcher_relists_after_writes_during_an_api_outage(lab: Lab, etcd: EtcdW
         assert (refused["object"]["code"], refused["object"]["reason"]) == (410, "Expired")
 
 
-@with_each_etcd_version
 def test_watcher_relists_after_a_compaction_and_an_etcd_restart(lab: Lab, etcd: EtcdWriter) -> None:
     with Reflector(lab) as reflector:
         for _ in range(3):
@@ -230,7 +212,6 @@ def test_watcher_relists_after_a_compaction_and_an_etcd_restart(lab: Lab, etcd: 
         assert reflector.items == list_current_objects(lab) and reflector.last_revision == str(now)
 
 
-@with_etcd_3_5
 def test_api_server_rollout_disconnects_watchers(lab: Lab, api: ApiConnection, etcd: EtcdWriter) -> None:
     with Reflector(lab) as reflector:
         assert reflector.watches == 1

@@ -32,7 +32,6 @@ def create_jobs_directory(owner):
     ("owner", "transports"),
     [("core", ("api", "ssh", "second", "api")), ("root", ("ssh",)), ("core", ("second",))],
 )
-@pytest.mark.tier("ci")
 def test_backups_over_every_transport_share_an_existing_jobs_directory(owner, transports, tmp_path):
     create_jobs_directory(owner)
     for transport in transports:
@@ -41,7 +40,6 @@ def test_backups_over_every_transport_share_an_existing_jobs_directory(owner, tr
     assert list_debug_pods() == []
 
 
-@pytest.mark.tier("ci")
 def test_backup_is_refused_when_an_unprivileged_user_owns_the_jobs_directory():
     create_jobs_directory("unprivileged")
     before = list_snapshots(NODE)
@@ -51,15 +49,6 @@ def test_backup_is_refused_when_an_unprivileged_user_owns_the_jobs_directory():
     run_as_root(NODE, f"rmdir {JOBS}")
 
 
-@pytest.mark.tier("ci")
-def test_killed_backup_through_a_debug_pod_is_resumed_and_leaves_no_pod(tmp_path):
-    kill_at("bring", "api", *BACKUP)
-    run_etcdtui("api", "resume", "--yes")
-    assert len(list(tmp_path.glob("**/snapshot_*.db"))) == 1
-    assert list_debug_pods() == []
-
-
-@pytest.mark.tier("ci")
 def test_cleanup_of_debug_pods_after_a_killed_backup_spares_the_pod_in_use():
     kill_at("bring", "api", *BACKUP)
     with closing(ApiClient(str(PLAN.kubeconfig))) as api:
@@ -72,7 +61,6 @@ def test_cleanup_of_debug_pods_after_a_killed_backup_spares_the_pod_in_use():
     assert list_debug_pods() == []
 
 
-@pytest.mark.tier("ci")
 def test_backup_succeeds_when_the_default_namespace_restricts_pods_to_worker_nodes():
     annotation = "scheduler.alpha.kubernetes.io/node-selector"
     kubectl("annotate", "namespace", "default", f"{annotation}=role=worker")
@@ -82,7 +70,6 @@ def test_backup_succeeds_when_the_default_namespace_restricts_pods_to_worker_nod
         kubectl("annotate", "namespace", "default", f"{annotation}-")
 
 
-@pytest.mark.tier("ci")
 def test_cronjob_prunes_old_snapshots_and_pods_even_when_it_runs_on_different_nodes(tmp_path, monkeypatch):
     """Run the CronJob's command with its account and configuration, but locally, with a directory store."""
     kubectl.apply(*manual_objects.load_manual_objects())

@@ -24,7 +24,6 @@ def run_in_pod(script):
     return kubectl("exec", "-n", "shop", "deploy/web", "--", "sh", "-c", script, check=False)
 
 
-@pytest.mark.tier("ci")
 def test_killed_namespace_recovery_resumes_and_keeps_newer_objects(tmp_path):
     shop = (FILES / "shop.yaml").read_text().replace("@IMAGE@", IMAGE).replace("@NODE@", NODES[2].name)
     wait_until(lambda: apply_manifest(shop))  # until the new kind is served

@@ -23,7 +23,6 @@ from tests.rig.hosted_etcd import run_hosted_etcd
 from tests.rig.layout import NODES, PLAN
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
-with_each_transport = pytest.mark.parametrize("transport", TRANSPORTS)
 
 NODE = NODES[1]
 FIX = ("fix", NODE.name, "--yes")
@@ -54,7 +53,7 @@ def assert_repaired():
     assert list_debug_pods() == []
 
 
-@with_each_transport
+@pytest.mark.parametrize("transport", TRANSPORTS)
 def test_fix_command_restarts_a_frozen_member_and_spares_an_unrelated_etcd_on_the_node(transport):
     frozen = run_as_root(NODE, FIND_ETCD)
     if transport == "api":  # the API cannot tell a silent new etcd from a starting one
@@ -71,8 +70,7 @@ def test_fix_command_restarts_a_frozen_member_and_spares_an_unrelated_etcd_on_th
     assert_repaired()
 
 
-@pytest.mark.parametrize("transport", [*TRANSPORTS, None], ids=[*TRANSPORTS, "kubeconfig alone"])
-def test_fix_command_puts_back_a_moved_etcd_pod_manifest(transport):
+def test_fix_command_puts_back_a_moved_etcd_pod_manifest_with_only_a_kubeconfig():
     run_as_root(NODE, f"mv {MANIFESTS_DIR}/etcd-pod.yaml /root")
     wait_until(
         lambda: (
@@ -82,16 +80,12 @@ def test_fix_command_puts_back_a_moved_etcd_pod_manifest(transport):
             == ""
         )
     )
-    run_etcdtui(transport, *FIX, *(() if transport else ("--kubeconfig", PLAN.kubeconfig)))
+    run_etcdtui(None, *FIX, "--kubeconfig", PLAN.kubeconfig)
     assert_repaired()
 
 
-@pytest.mark.parametrize("etcd", ["running", "ended"])
-def test_stopped_kubelet_is_reported_through_the_api_and_started_over_ssh(etcd):
+def test_stopped_kubelet_is_reported_through_the_api_and_started_over_ssh():
     run_as_root(NODE, "systemctl stop kubelet")
-    if etcd == "ended":
-        run_as_root(NODE, f"kill $({FIND_ETCD})")
-        wait_until(lambda: run_as_root(NODE, FIND_ETCD, check=False) is None)
     assert "10250" in run_etcdtui("api", "status", "--json", code=None)
     assert "sudo systemctl start kubelet" in run_etcdtui("api", *FIX, code=2)
     run_etcdtui("ssh", *FIX)

@@ -8,7 +8,6 @@ from etcdtui.procedures.service import Operations
 from tests.live.replacement_runs import replace_member
 from tests.rig.driving import (
     FIND_ETCD,
-    TRANSPORTS,
     list_debug_pods,
     monitor_rig,
     read_member_ids,
@@ -23,10 +22,9 @@ pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 NODE = NODES[1]
 
 
-@pytest.mark.parametrize("transport", TRANSPORTS)
-def test_member_with_damaged_data_is_removed_and_joins_with_a_new_id(transport, tmp_path):
+def test_member_with_damaged_data_is_replaced_through_the_api_and_has_a_new_id(tmp_path):
     before = read_member_ids()
-    with run_hosted_etcd(NODE), monitor_rig(transport, tmp_path) as monitor:
+    with run_hosted_etcd(NODE), monitor_rig("api", tmp_path) as monitor:
         run_as_root(
             NODE, f"rm {DATABASE_FILE}; head -c 1M /dev/urandom >{DATABASE_FILE}; kill -KILL $({FIND_ETCD})"
         )

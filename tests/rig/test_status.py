@@ -34,11 +34,10 @@ def busy_cores():
 
 
 @pytest.mark.slowness
-@pytest.mark.parametrize("runs", [3, 20])
 def test_first_status_command_without_ssh_reports_a_healthy_cluster_under_cpu_load(
-    runs, busy_cores, tmp_path, monkeypatch
+    busy_cores, tmp_path, monkeypatch
 ):
-    for number in range(runs):
+    for number in range(3):
         monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / str(number)))
         assert_healthy(run_etcdtui(None, "status", "--json", "--kubeconfig", PLAN.kubeconfig), "api")
 

@@ -27,22 +27,8 @@ RUN_NUMBERS = count(1)
 class PhraseTypingRun:
     """A run that types every required phrase and records it."""
 
-    def __init__(
-        self,
-        monitor: LabMonitor,
-        procedure: Procedure,
-        journal: Journal,
-        interrupted_steps: set[str] | None = None,
-        stop_step: str = "",
-        *,
-        proceed_on_failure: bool = False,
-    ) -> None:
-        self.procedure, self.interrupted_steps, self.stop_step, self.proceed_on_failure = (
-            procedure,
-            interrupted_steps,
-            stop_step,
-            proceed_on_failure,
-        )
+    def __init__(self, monitor: LabMonitor, procedure: Procedure, journal: Journal) -> None:
+        self.procedure = procedure
         self.engine = Engine(
             procedure, monitor.cluster, journal, self._emit, intervals=Intervals(refresh_timeout=2.0)
         )
@@ -55,30 +41,10 @@ class PhraseTypingRun:
 
     def _emit(self, event: Event) -> None:
         self.events.append(event)
-        if not isinstance(event, StepChanged):
-            return
-        if (
-            self.interrupted_steps is not None
-            and event.state is StepState.RUNNING
-            and event.step not in self.interrupted_steps
-        ):
-            # Leave the run once during every step that runs something, as if the laptop were closed.
-            self.interrupted_steps.add(event.step)
-            self.engine.leave()
-            return
-        if event.step == self.stop_step:
-            self.engine.leave()
-            return
-        if not event.choices:
+        if not isinstance(event, StepChanged) or not event.choices:
             return
         step = self.procedure.get_step(event.step)
-        if (
-            UserChoice.PROCEED in event.choices
-            and self.proceed_on_failure
-            and event.state is StepState.FAILED
-        ):
-            self.engine.answer(UserAnswer(UserChoice.PROCEED, "", step.key))
-        elif UserChoice.PROCEED in event.choices and event.state is StepState.WAITING:
+        if UserChoice.PROCEED in event.choices and event.state is StepState.WAITING:
             text = step.gate.phrase if step.gate.kind is GateKind.PHRASE else ""
             self.typed_phrases.append(text)
             self.engine.answer(UserAnswer(UserChoice.PROCEED, text, step.key))
