@@ -49,6 +49,8 @@ def _wrap_or_close(*args, _wrap=ssl.SSLContext.wrap_socket, **options):
 
 ssl.SSLContext.wrap_socket = _wrap_or_close
 
+FILES_WITH_LONG_LABS = tuple(f"tests/live/test_{name}" for name in ("drills", "released", "restore"))
+
 
 class LabAwareScheduling(LoadFileScheduling):
     """Limits the workers that run labs to the number of cores; the others take files without labs.
@@ -63,7 +65,8 @@ class LabAwareScheduling(LoadFileScheduling):
             for files in others
         )
         wanted = with_labs < (os.cpu_count() or 1)
-        for name in self.workqueue:
+        # A long procedure that starts last would run alone at the end.
+        for name in sorted(self.workqueue, key=lambda name: not name.startswith(FILES_WITH_LONG_LABS)):
             if _has_labs(name) == wanted:
                 self.workqueue.move_to_end(name, last=False)
                 break
