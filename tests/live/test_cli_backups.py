@@ -14,7 +14,7 @@ from tests.live.backup_lab import HOST, ROOT, BackupLab
 from tests.live.labs import Lab
 from tests.support.waiting import WAIT_TIMEOUT
 
-pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
+pytestmark = pytest.mark.live
 
 SHELF = """
 [[clusters.lab.stores]]

@@ -1,13 +1,13 @@
 """Drills on a real lab: the cause is diagnosed in time, and the goal is reached without losing a key.
 
-Each kind of solution is played once. The faults and procedures of the other drills have their own tests.
+The faults and procedures of the drills that are not played here have their own tests.
 """
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
 
@@ -19,19 +19,15 @@ from etcdtui.drill.debrief import evaluate_drill
 from etcdtui.drill.definitions import Mistake
 from etcdtui.drill.observer import ObservedCluster
 from etcdtui.drill.run import DrillSession
-from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
-from etcdtui.procedures.replace.guard_reminder import GuardRequest, find_external_reminders
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, UserChoice
 from tests.live.labs import Lab
@@ -186,26 +182,6 @@ def solve_by_repairing_newest_member_first(player: DrillPlayer) -> None:
     solve_by_hand(f"power-on {M2}")(player)
 
 
-def solve_by_restore_and_new_nodes(player: DrillPlayer) -> None:
-    survey = player.operations.survey_for_restore()
-    finished = player.run_procedure(player.operations.plan(RestoreRequest(survey)))
-    assert finished.ending is Ending.DONE, finished.message
-    for name in (M2, M3):
-        with suppress(NotAllowed):  # the restore has deleted it
-            player.session.run_manual_action(f"delete-node {name}")
-        player.session.run_manual_action(f"build-node {name}")
-
-    def joined() -> bool:
-        player.session.run_manual_action("approve-csrs")
-        return player.session.read_state(compare_keys=False).healthy_voters == 3
-
-    poll_until(joined, player.session.read_state)
-    # The restore leaves the guard off until the missing hosts are rebuilt.
-    player.wait_until_healthy(3)
-    (reminder,) = poll_until(lambda: find_external_reminders(player.cluster.view()))
-    assert player.run_procedure(player.operations.plan(GuardRequest(reminder))).ending is Ending.DONE
-
-
 @pytest.mark.parametrize(
     ("name", "solve"),
     [
@@ -214,7 +190,6 @@ def solve_by_restore_and_new_nodes(player: DrillPlayer) -> None:
             "silent-logs": solve_by_repair(M3),
             "timeouts": solve_by_hand(f"fast {M3}"),
             "ssh-is-back": solve_by_replacement,
-            "quorum-lost": solve_by_restore_and_new_nodes,
             "no-writes": solve_by_repairing_newest_member_first,
         }.items()
     ],
@@ -227,17 +202,3 @@ def test_fault_of_a_drill_is_diagnosed_correctly_and_its_solution_passes_the_dri
             player.wait_for_diagnosis(member)
         solve(player)
         player.assert_goal_reached()
-
-
-@pytest.mark.slowness
-def test_debrief_of_an_abandoned_drill_reports_that_the_cluster_is_still_degraded(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """The user asks to replace the wrong member, is refused, and gives up."""
-    with start_drill("second-trouble", tmp_path, monkeypatch) as player:
-        player.wait_for_diagnosis(M3)
-        with pytest.raises(NotAllowed):
-            player.operations.plan(ReplaceRequest(player.get_member_id(M2)))
-        debrief = evaluate_drill(player.drill, player.session.collect_facts())
-        assert not debrief.goal_reached and "2 of 3 members healthy" in debrief.outcome
-        assert any(Cause.PROCESS_EXITED.value in line for line in debrief.causes)

@@ -16,7 +16,7 @@ from tests.live.labs import Lab
 from tests.support.labs.command_line import run_etcdtui
 from tests.support.waiting import poll_until
 
-pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
+pytestmark = pytest.mark.live
 
 NAMESPACE = f"/api/v1/namespaces/{NAMESPACE_TO_DELETE}"
 READER_ACCOUNT = {

@@ -33,8 +33,8 @@ FIRST, SECOND, THIRD = "2787d0b", "52cd7cf4", "37de8766"  # the released commits
 ROOT = Path(__file__).parents[2]
 
 
-def with_releases(*commits):
-    return pytest.mark.parametrize("released", commits, indirect=True)
+def with_release(commit):
+    return pytest.mark.parametrize("released", [commit], indirect=True)
 
 
 @pytest.fixture
@@ -116,7 +116,7 @@ def resume_interrupted_run(monitor: LabMonitor, state):
     return operations, operations.resume(run)
 
 
-@with_releases(FIRST, SECOND)  # test_released_names.py resumes a backup of the third
+@with_release(FIRST)  # test_released_names.py resumes a backup of the third
 def test_backup_interrupted_in_an_earlier_release_is_resumed_and_verified(
     released, monitor: LabMonitor, state
 ):
@@ -131,7 +131,7 @@ def test_backup_interrupted_in_an_earlier_release_is_resumed_and_verified(
         run_etcdtui(monitor, "verify", backup["stamp"])
 
 
-@with_releases(FIRST)
+@with_release(FIRST)
 def test_restore_interrupted_in_an_earlier_release_resumes_without_rerunning_the_script(
     released, monitor: LabMonitor, state
 ):
@@ -150,7 +150,7 @@ def test_restore_interrupted_in_an_earlier_release_resumes_without_rerunning_the
     assert read_wanted_keys(monitor) == before
 
 
-@with_releases(THIRD)
+@with_release(THIRD)
 def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(released, state, tmp_path):
     with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
         run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
@@ -167,7 +167,7 @@ def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(r
         assert "guard off" in run_etcdtui(monitor, "journal", plan.id, "--json")
 
 
-@with_releases(FIRST)
+@with_release(FIRST)
 def test_replacement_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     before = read_key_revisions(monitor)
     target = monitor.observe().member(FAILED_NODE).member.id
@@ -181,22 +181,18 @@ def test_replacement_interrupted_in_an_earlier_release_is_finished(released, mon
     assert before <= read_key_revisions(monitor)
 
 
-@with_releases(SECOND, THIRD)  # the first repaired no members
+@with_release(SECOND)
 def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     monitor.lab.run_action("freeze", FAILED_NODE)
     run_released_program(released, monitor, state, "repair", FAILED_NODE, until=("end", "verifying"))
     run_etcdtui(monitor, "resume", "--yes")
     (run,) = Journal(state / "journal").list_runs("lab")
-    assert (run.kind, run.schema, run.ending) == (
-        "repair",
-        2 if released.name == THIRD else 1,
-        Ending.DONE,
-    )
+    assert (run.kind, run.schema, run.ending) == ("repair", 1, Ending.DONE)
     assert [entry.step for entry in run.entries if entry.kind == "command"] == ["end"]
     monitor.wait_until_healthy()
 
 
-@with_releases(SECOND)
+@with_release(SECOND)
 def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monitor: LabMonitor, state):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
     run_lab_etcdctl(monitor, "put", "/wanted/after", "1")

@@ -19,20 +19,15 @@ from tests.support.waiting import poll_until
 
 pytestmark = pytest.mark.live
 M3 = "masternode3"
-# Each fault and the step that repairs it.
+# Each fault and the step that repairs it. A drill repairs a full disk, and the rig a frozen member and a
+# moved manifest.
 REPAIR_STEPS = {
-    "freeze": "end",
-    "manifest-away": "manifest",
     "hang-start": "end",
     "clock-off": "clock",
     "expire-peer-cert": "secrets",
-    "crowd-disk": "remove",
     "stop-chrony": "clock",
-    "aging-cert": "secrets",
     "expire-kubelet-cert": "approve",
 }
-DOWN_FAULTS = ("stop", "freeze", "manifest-away", "hang-start")
-EARLY_WARNINGS = ("crowd-disk", "stop-chrony", "aging-cert")  # the member still works
 
 
 @pytest.fixture(scope="module")
@@ -46,7 +41,7 @@ def monitor(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterat
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     with monitor_lab(lab, tmp_path) as monitor:
         yield monitor
-        for action in ("manifest-back", "clock-right", "start-chrony"):
+        for action in ("clock-right", "start-chrony"):
             lab.run_action(action, M3)
         monitor.heal()
 
@@ -67,13 +62,13 @@ def is_hung_at_startup(report: DiagnosisReport) -> bool:
 def inject_fault(monitor: LabMonitor, fault: str) -> None:
     """Inject the fault, and wait until it is noticed."""
     monitor.lab.run_action(fault, M3)
-    if fault in DOWN_FAULTS:
+    if fault in ("stop", "hang-start"):
         monitor.wait_until(lambda observed: not observed.member(M3).is_healthy)
     if fault == "hang-start":  # etcd logs after 10 s what it is waiting for
         poll_until(lambda: is_hung_at_startup(diagnose(monitor)), lambda: diagnose(monitor).one_line_text)
     if fault == "expire-kubelet-cert":
         monitor.wait_until(lambda observed: any(finding.key == "csrs" for finding in observed.findings))
-    if fault in EARLY_WARNINGS:
+    if fault == "stop-chrony":  # an early warning: the member still works
         monitor.cluster.refresh()
         monitor.wait_until(
             lambda observed: (

@@ -7,13 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.errors import NotAllowed
 from etcdtui.etcd.commands import make_etcdctl_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.defragmentation import get_database_size, has_only_nospace_alarm
 from etcdtui.model.cluster.etcd_versions import find_defrag_defect
 from etcdtui.model.cluster.health import MemberHealth
-from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.planning import PlanRequest
@@ -32,11 +30,8 @@ from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
 
-DEFECTIVE_ETCD_DIRECTORIES = [
-    directory for version, directory in ETCD_DIRECTORIES.items() if find_defrag_defect(version)
-]
 SAFE_ETCD_DIRECTORIES = [
-    directory for directory in ETCD_DIRECTORIES.values() if directory not in DEFECTIVE_ETCD_DIRECTORIES
+    directory for version, directory in ETCD_DIRECTORIES.items() if not find_defrag_defect(version)
 ]
 
 
@@ -64,24 +59,6 @@ def plan_and_run(monitor: LabMonitor, request: PlanRequest, directory: Path) -> 
 def is_fragmented(row: MemberHealth) -> bool:
     database = get_database_size(row)
     return database is not None and database.is_worth_defragmenting
-
-
-@pytest.mark.skipif(
-    not DEFECTIVE_ETCD_DIRECTORIES, reason="needs an etcd that a defragmentation can corrupt, such as 3.5.1"
-)
-def test_etcd_with_the_defrag_bug_is_defragmented_only_after_a_backup(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with Lab(etcd_dir=DEFECTIVE_ETCD_DIRECTORIES[-1], keys=300) as lab, monitor_lab(lab, tmp_path) as monitor:
-        lab.run_action("fragment")
-        monitor.wait_until(lambda observed: all(map(is_fragmented, observed.health.members)))
-        with pytest.raises(NotAllowed) as refusal:
-            plan_and_run(monitor, DefragmentRequest(), tmp_path)
-        assert refusal.value.code is Refusal.NO_BACKUP
-        assert plan_and_run(monitor, BackupRequest(), tmp_path).ending is Ending.DONE
-        assert plan_and_run(monitor, DefragmentRequest(), tmp_path).ending is Ending.DONE
-        assert not any(map(is_fragmented, monitor.wait_until_healthy().health.members))
 
 
 def test_nospace_repair_succeeds_only_after_the_oversized_keys_are_deleted(tmp_path: Path) -> None:

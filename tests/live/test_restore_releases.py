@@ -11,13 +11,16 @@ from etcdtui.model.advice.restore_advice import AlternativeKind, advise_restore
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState
+from tests.live.killed_runs import run_until_killed
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
 from tests.live.reflector import Reflector, list_current_objects
 from tests.live.replacement_runs import assert_settled
+from tests.live.versions import ETCD_DIRECTORIES, VERSIONS
 from tests.support.labs.restore_runs import (
     PhraseTypingRun,
     plan_lab_restore,
@@ -28,48 +31,72 @@ from tests.support.labs.restore_runs import (
 from tests.support.waiting import poll_until
 
 pytestmark = pytest.mark.live
-ETCD_3_4_DIRECTORY = Path("/usr/bin")
 # Names a directory with an etcd whose restore can raise the revision: 3.5.10 and later.
-NEWER_ETCD_VARIABLE = "ETCDTUI_TEST_NEWER_ETCD"
-ETCD_DIRECTORY_BY_VERSION = {
-    "3.4": ETCD_3_4_DIRECTORY,
-    "3.5": None,
-    "newer": Path(os.environ.get(NEWER_ETCD_VARIABLE, "")),
-}
-CASES = ["4.5-3.4", "4.10-3.5", "newest-newer"]  # test_restore.py runs the script of 4.12 to 4.16
+NEWER_ETCD = os.environ.get("ETCDTUI_TEST_NEWER_ETCD")
 LAST_WRITTEN_KEY = "shop-production/late-order-039"  # what more-keys writes last
 
 
-@pytest.mark.parametrize("case", CASES)
-def test_restore_brings_back_exactly_the_keys_of_the_backup_on_three_members(
-    case: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    release, _, etcd = case.partition("-")
-    directory = ETCD_DIRECTORY_BY_VERSION[etcd]
-    if etcd == "newer" and NEWER_ETCD_VARIABLE not in os.environ:
-        pytest.skip(
-            f"{NEWER_ETCD_VARIABLE} names no directory with an etcd that can raise the revision: "
-            "3.5.10 and later"
-        )
+@pytest.fixture(autouse=True)
+def own_directories(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+
+
+@pytest.mark.parametrize("release", ["4.5", "4.10"])
+def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node(
+    release: str, tmp_path: Path
+) -> None:
+    """With the oldest etcd. test_restore.py runs the script of 4.12 to 4.16."""
     with (
-        Lab(keys=300, pace=0.2, etcd_dir=directory, release=release) as lab,
+        Lab(keys=300, pace=0.2, etcd_dir=ETCD_DIRECTORIES[VERSIONS[0]], release=release) as lab,
+        monitor_lab(lab, tmp_path) as monitor,
+    ):
+        run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
+        take_lab_backup(monitor, tmp_path)
+        run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
+        lab.run_action("quorum-loss")
+        monitor.wait_until(lambda observed: observed.health.level is HealthLevel.NO_QUORUM)
+        monitor.wait_until(lambda observed: sum(bool(host.link.problem) for host in observed.view.hosts) == 2)
+        plan = plan_lab_restore(monitor)
+        assert plan.decision.recovery.host == "masternode1" and len(plan.decision.powered_off_others) == 2
+        run = PhraseTypingRun(monitor, plan, Journal(tmp_path / "journal"))
+        finished = run.run()
+        assert finished.ending is Ending.DONE, (finished.message, run.failures)
+        assert {"masternode2 is off", "masternode3 is off"} <= set(run.typed_phrases)
+        assert any(step.startswith("Rebuild masternode2 and masternode3") for step in finished.next_steps)
+        assert was_prompted(run, "watchers"), "this etcd cannot raise the revision"
+        assert read_wanted_keys(monitor) == {"/wanted/before"}
+        assert len(monitor.observe().health.members) == 1
+
+
+@pytest.mark.skipif(not NEWER_ETCD, reason="ETCDTUI_TEST_NEWER_ETCD names no etcd of 3.5.10 or later")
+def test_restore_killed_during_the_newest_script_completes_and_makes_watchers_relist(tmp_path: Path) -> None:
+    with (
+        Lab(keys=300, pace=0.2, etcd_dir=Path(NEWER_ETCD), release="newest") as lab,
         monitor_lab(lab, tmp_path) as monitor,
         Reflector(lab) as reflector,
     ):
-        run = change_keys_and_restore(monitor, tmp_path, reflector)
-        # Only the newer etcd raises the revision. If a second member joins before the first poll, the initial
-        # revision is unknown, and the restore rightly asks for the watchers to be restarted.
-        raised = etcd == "newer"
-        joined = "and already has" in run.get_last_message("etcd")
-        assert was_prompted(run, "watchers") == (not raised or joined)
-        if raised:
-            assert_reflector_is_current(lab, reflector)
-            assert reflector.relists > 0
-        else:
-            # Restart the watcher, as the step asks.
-            with Reflector(lab) as new_reflector:
-                assert_reflector_is_current(lab, new_reflector)
+        run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
+        take_lab_backup(monitor, tmp_path)
+        run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
+        lab.run_action("more-keys")
+        poll_until(lambda: LAST_WRITTEN_KEY in reflector.items)
+        run_lab_etcdctl(monitor, "del", "/wanted/before")
+        plan, journal = plan_lab_restore(monitor), Journal(tmp_path / "journal")
+        run_until_killed(monitor, plan, tmp_path, "restore", "started")
+
+        run = PhraseTypingRun(monitor, rebuild_for_resume(journal.read_run(plan.id)), journal)
+        finished = run.run()
+        assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.failures)
+        jobs = [entry.step for entry in journal.read_run(plan.id).entries if entry.kind == "started"]
+        assert len(jobs) == len(set(jobs)) and {"safe", "restore"} <= set(jobs), jobs
+        monitor.wait_until_healthy()
+        assert read_wanted_keys(monitor) == {"/wanted/before"}
+        # If a second member joins before the first poll, the initial revision is unknown, and the restore
+        # rightly asks for the watchers to be restarted.
+        assert was_prompted(run, "watchers") == ("and already has" in run.get_last_message("etcd"))
+        poll_until(lambda: reflector.items == list_current_objects(lab))
+        assert reflector.items and LAST_WRITTEN_KEY not in reflector.items and reflector.relists > 0
 
 
 def was_prompted(run: PhraseTypingRun, step: str) -> bool:
@@ -78,41 +105,8 @@ def was_prompted(run: PhraseTypingRun, step: str) -> bool:
     )
 
 
-def assert_reflector_is_current(lab: Lab, reflector: Reflector) -> None:
-    """Check that the reflector has all current objects, and none that the restore removed."""
-    poll_until(lambda: reflector.items == list_current_objects(lab))
-    assert reflector.items and LAST_WRITTEN_KEY not in reflector.items
-
-
-def change_keys_and_restore(monitor: LabMonitor, state: Path, reflector: Reflector) -> PhraseTypingRun:
-    monitor.wait_until_healthy()
-    for number in range(20):
-        run_lab_etcdctl(monitor, "put", f"/wanted/{number}", "before")
-    take_lab_backup(monitor, state)
-    before = read_wanted_keys(monitor)
-    for number in range(20):
-        run_lab_etcdctl(monitor, "put", f"/wanted/later-{number}", "after")
-    monitor.lab.run_action("more-keys")
-    poll_until(lambda: LAST_WRITTEN_KEY in reflector.items)
-    run_lab_etcdctl(monitor, "del", "--prefix", "/wanted/1")  # the accident
-    plan = plan_lab_restore(monitor)
-    run = PhraseTypingRun(monitor, plan, Journal(state / "journal"))
-    finished = run.run()
-    assert finished.ending is Ending.DONE, (finished.message, run.failures, run.events[-3:])
-    assert plan.decision.phrase in run.typed_phrases
-    monitor.wait_until(
-        lambda observed: observed.health.level is HealthLevel.HEALTHY and len(observed.health.members) == 3
-    )
-    assert read_wanted_keys(monitor) == before
-    assert finished.incomplete == ""
-    return run
-
-
 @pytest.mark.tier("ci")
-def test_quorum_restore_from_a_surviving_member_loses_no_keys(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+def test_quorum_restore_from_a_surviving_member_loses_no_keys(tmp_path: Path) -> None:
     with Lab(keys=300, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path) as monitor:
         restore_from_survivor(monitor, tmp_path)
 

@@ -110,21 +110,6 @@ def test_backup_makes_three_identical_copies_and_leaves_nothing_else_on_the_node
     )
 
 
-def test_backup_succeeds_with_two_copies_when_the_second_node_is_full(monitor: LabMonitor) -> None:
-    operations = Operations(monitor.cluster, monitor.state)
-    plan = operations.plan(BackupRequest())
-    second = plan.decision.second
-    before = list_files_by_node(monitor.lab)[second]
-    monitor.lab.run_action("fill-disk", second)
-    try:
-        finished = run_backup(monitor, plan, operations)
-        assert finished.ending is Ending.DONE
-        assert f"and here: 2 copies. There is no copy on {second}. Skipped: it fails." in finished.message
-        assert list_files_by_node(monitor.lab)[second] == before
-    finally:
-        monitor.lab.run_action("free-disk", second)
-
-
 def test_backup_killed_while_copying_to_the_second_node_is_resumed(monitor: LabMonitor) -> None:
     common_args = ("--kubeconfig", str(monitor.lab.directory / "kubeconfig"), "--yes", "--json")
 

@@ -21,7 +21,7 @@ from tests.rig.recovery.project import POLL_INTERVAL
 from tests.support.objects import write_backup
 from tests.support.waiting import poll_until
 
-pytestmark = pytest.mark.rig
+pytestmark = [pytest.mark.rig, pytest.mark.tier("ci")]
 
 RIGHT_TO_LEFT_OVERRIDE = "\u202e"
 

@@ -4,7 +4,7 @@ import pytest
 
 from tests.rig.recovery.manifests import make_claim, make_config_map, make_volume, make_workload
 
-pytestmark = pytest.mark.rig
+pytestmark = [pytest.mark.rig, pytest.mark.tier("ci")]
 
 CLAIM = "data-db-0"
 
