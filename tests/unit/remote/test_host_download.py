@@ -176,7 +176,13 @@ def test_download_gives_up_after_the_retry_timeout(tmp_path, clock):
         ConnectionDropped, match=r"x could not be fetched from master1: .* refuses the connection"
     ):
         download_file(
-            host, "/b/x", tmp_path / "here" / "x", size=5, retry_timeout=0.4, progress=updates.append
+            host,
+            "/b/x",
+            tmp_path / "here" / "x",
+            size=5,
+            retry_timeout=0.4,
+            progress=updates.append,
+            clock=clock.monotonic,
         )
     assert updates[0].note == "master1 refuses the connection. Trying again in 0.5 s."
 
@@ -188,7 +194,9 @@ def test_local_hashing_time_does_not_count_toward_the_retry_timeout(tmp_path, mo
     target.write_bytes(b"whole")
     monkeypatch.setattr(pipeline, "compute_sha256", lambda *_: clock.sleep(0.5) or digest)
     host = ScriptedHost(ConnectionRefused("no."), (0, digest.encode(), b""))
-    assert download_file(host, "/b/x", target, size=5, retry_timeout=0.4).sha256 == digest
+    assert (
+        download_file(host, "/b/x", target, size=5, retry_timeout=0.4, clock=clock.monotonic).sha256 == digest
+    )
 
 
 def test_stall_after_a_snapshots_last_byte_uses_the_short_timeout(tmp_path, monkeypatch):
