@@ -98,6 +98,7 @@ class ApiServers:
         self._scheduler, self._hosts, self._etcd = scheduler, hosts, etcd
         self._lists_from_cache = "only" in release.features  # Kubernetes 1.31 and later
         self._caches = {}  # by pod: the last state of etcd that it followed
+        self.dry_run_deletions = []  # the names of their objects
         # Faults
         self.is_unreachable = False  # for etcdtui only
         self.is_down = False
@@ -224,6 +225,7 @@ class ApiClient(ApiReader):
         if (body or {}).get("preconditions", {}).get("uid", uid) != uid:
             raise errors.Conflict(f"Precondition failed: {name} has another UID.")
         if dry_run:
+            self._cluster.api.dry_run_deletions.append(name)
             return {}
         return self._write("delete", path, current, lambda: self._cluster.delete_object(resource, name) or {})
 

@@ -2,33 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import pytest
 
+from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Port
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import StepChanged
-from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.member import leadership, maintenance
-from etcdtui.procedures.replace import replace_plan
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.ui.widgets.item_list import ItemList
+from tests.sim.cluster import NODE_1, NODE_2
+from tests.sim.faults import inject
 from tests.support.backups.backup_requests import plan_backup_request
 from tests.support.backups.backup_scenarios import make_backup_plan, make_view_with_hosts
 from tests.support.clusters.maintenance_views import make_maintenance_ready_view
-from tests.support.clusters.views import NOW, make_host_view
-from tests.support.procedures.fake_replacement import (
-    FAILED_MEMBER_ID,
-    FakeApi,
-    FakeReplacementCluster,
-    make_view_with_member_down,
-)
-from tests.support.procedures.five_member_cluster import (
-    FIFTH_MEMBER_ID,
-    FOURTH_MEMBER_ID,
-    FakeFiveMemberCluster,
-)
+from tests.support.clusters.views import make_host_view
+from tests.support.procedures.replacements import CRASHING, OFF, planned
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app
 from tests.support.ui.frames import assert_frame
@@ -36,40 +28,42 @@ from tests.support.ui.frames import assert_frame
 PROCEDURE_ID = "plan-20260921-101112-ab12"
 
 
-def find_etcdctl() -> object:
-    return FakeReplacementCluster().find_etcdctl()
+def find_etcdctl():
+    return "masternode1", ClientAccess("/ca", "/crt", "/key")
 
 
-def make_replacement_plan(*, crashing: bool) -> Procedure:
-    context = FakeReplacementCluster(make_view_with_member_down(crashing=crashing), FakeApi.openshift())
-    return replace_plan.plan_replacement(
-        context.view(), FAILED_MEMBER_ID, context, procedure_id=PROCEDURE_ID, now=NOW
-    )
+def plan_with_longest_warning(simulate, fault, *numbers, size=3):
+    """The probe finds out only that connections are refused."""
+    cluster, etcdtui = simulate(size=size)
+    inject(cluster, fault, *(f"masternode{number}" for number in numbers))
+    refused = Problem(Fault.REFUSED, "connection refused")
+    attempts = [ConnectionAttempt(host, Port.CLIENT, "", False, problem=refused) for host in (NODE_1, NODE_2)]
+    etcdtui.monitor.probe_member = lambda *_: MemberProbeResult(attempts=tuple(attempts), duration=0.1)
+    ids = [0xA0 + number for number in numbers]
+    return etcdtui.plan(ReplaceRequest(ids[0], ids))
 
 
-PLANS: dict[str, Callable[[], Procedure]] = {
-    "backup": make_backup_plan,
-    "backup-second-node": lambda: plan_backup_request(
+PLANS = {
+    "backup": lambda _: make_backup_plan(),
+    "backup-second-node": lambda _: plan_backup_request(
         BackupRequest(),
         view=make_view_with_hosts(lambda n: make_host_view(n, access_method=AccessMethod.API)),
     ),
-    "maintenance": lambda: maintenance.plan_maintenance(
+    "maintenance": lambda _: maintenance.plan_maintenance(
         make_maintenance_ready_view(), 0xA1, find_etcdctl, procedure_id=PROCEDURE_ID
-    ),  # type: ignore[arg-type]
-    "leadership": lambda: leadership.plan_leadership_transfer(
-        make_maintenance_ready_view(), 0xA2, find_etcdctl, procedure_id=PROCEDURE_ID
-    ),  # type: ignore[arg-type]
-    "replacement": lambda: make_replacement_plan(crashing=True),
-    "replacement-machine": lambda: make_replacement_plan(crashing=False),
-    "replacement-two": lambda: FakeFiveMemberCluster().plan(
-        FOURTH_MEMBER_ID, marked=[FOURTH_MEMBER_ID, FIFTH_MEMBER_ID]
     ),
+    "leadership": lambda _: leadership.plan_leadership_transfer(
+        make_maintenance_ready_view(), 0xA2, find_etcdctl, procedure_id=PROCEDURE_ID
+    ),
+    "replacement": lambda simulate: plan_with_longest_warning(simulate, CRASHING, 3),
+    "replacement-machine": lambda simulate: plan_with_longest_warning(simulate, OFF, 3),
+    "replacement-two": lambda simulate: plan_with_longest_warning(simulate, OFF, 4, 5, size=5),
 }
 
 
 @pytest.mark.parametrize("name", PLANS)
-async def test_plan_fits_80x24_without_scrolling(name: str) -> None:
-    procedure = PLANS[name]()
+async def test_plan_fits_80x24_without_scrolling(simulate, name):
+    procedure = PLANS[name](simulate)
     async with drive_app(procedures=fakes.FakeProcedures(procedure)) as driver:
         await driver.press("b")
         await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
@@ -82,10 +76,8 @@ async def test_plan_fits_80x24_without_scrolling(name: str) -> None:
 
 
 @pytest.mark.parametrize(("size", "wrapped_count"), [((60, 24), 1), ((80, 24), 0)])
-async def test_step_takes_a_second_line_only_if_its_title_needs_it(
-    size: tuple[int, int], wrapped_count: int
-) -> None:
-    procedure = make_replacement_plan(crashing=True)
+async def test_step_takes_a_second_line_only_if_its_title_needs_it(simulate, size, wrapped_count):
+    procedure = simulate(planned(CRASHING))[1].prepared
     async with drive_app(size=size, procedures=fakes.FakeProcedures(procedure)) as driver:
         await driver.press("b")
         await driver.wait_until(lambda: driver.screen_name == "ProcedureScreen")
@@ -101,14 +93,10 @@ async def test_step_takes_a_second_line_only_if_its_title_needs_it(
         assert "waiting for you  59 s" in driver.text, driver.text
 
 
-async def test_member_removal_confirmation_shows_the_main_facts_and_the_short_etcdctl_command() -> None:
-    context = FakeReplacementCluster(make_view_with_member_down(crashing=True), FakeApi.openshift())
-    procedure = replace_plan.plan_replacement(
-        context.view(), FAILED_MEMBER_ID, context, procedure_id=PROCEDURE_ID, now=NOW
-    )
-    step = procedure.get_step("remove")
-    assert step.make_gate is not None
-    gate = step.make_gate(context)  # type: ignore[arg-type]
+async def test_member_removal_confirmation_shows_the_main_facts_and_the_short_etcdctl_command(simulate):
+    _, etcdtui = simulate(planned(CRASHING))
+    procedure = etcdtui.prepared
+    gate = procedure.get_step("remove").make_gate(etcdtui.monitor)
     assert gate.kind is GateKind.PHRASE and gate.phrase == "masternode3"
     async with drive_app(procedures=fakes.FakeProcedures(procedure)) as driver:
         await driver.press("b")

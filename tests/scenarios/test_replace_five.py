@@ -1,0 +1,101 @@
+"""When two of five members have failed, both are removed first, and then replaced one at a time."""
+
+from itertools import groupby
+
+import pytest
+
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.membership.members import Member
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.states import StepState
+from tests.sim.etcd import Quorum
+from tests.sim.faults import inject
+from tests.support.procedures.replacements import (
+    CRASHING,
+    assert_replaced,
+    get_refusal,
+    list_keys,
+    lose_two_of_five,
+    make_user,
+)
+
+BOTH = (0xA4, 0xA5)
+
+
+@pytest.mark.tier("ci")
+def test_both_failed_members_are_removed_before_the_new_members_join_in_turn(simulate):
+    cluster, etcdtui = simulate(lose_two_of_five, size=5)
+    user, voter_counts = make_user(), []
+    cluster.observers.append(lambda: cluster.state and voter_counts.append(len(cluster.state.voters)))
+    finished = etcdtui.complete(etcdtui.prepared, user)
+    assert_replaced(cluster, etcdtui, ("a4", "a5"), 5)
+    assert [count for count, _ in groupby(voter_counts)] == [5, 4, 3, 4, 5]
+    assert "masternode6" in user.messages["node"] and "masternode6" in user.messages["scale"]
+    assert "masternode7" in user.messages["node 2"] and "masternode7" in user.messages["scale 2"]
+    assert "5/5 members healthy, no alarm, tolerates 2 failures." in user.messages["whole"]
+    assert "masternode4 (a4) and masternode5 (a5) were replaced by" in finished.message
+
+
+def test_plan_stores_the_order_and_the_new_machine_names_of_both_members(simulate):
+    plan = simulate(lose_two_of_five, size=5)[1].prepared
+    reasons, keys = " ".join(plan.reasons), list_keys(plan)
+    assert plan.title == "Replace masternode4 and masternode5 in prod"
+    assert "are removed one after the other" in reasons
+    assert "3 of 3 healthy afterwards, 2 needed; now 3 of 4" in reasons
+    assert plan.get_step("scale 2").title == "Wait for the new member (masternode5)"
+    order = ["remove", "right one 2", "remove 2", "old node", "old node 2"]
+    order += ["machine new", "scale", "machine new 2", "scale 2", "whole"]
+    assert [key for key in keys if key in order] == order and len(set(keys)) == len(keys)
+    first, second = plan.decision.members
+    fourth, fifth = first.together
+    assert (fourth.id, fifth.id) == BOTH and second.together == first.together
+    assert (first.replaced_earlier, first.replaced_later) == ((), (fifth,))
+    assert (second.replaced_earlier, second.replaced_later) == ((fourth,), ())
+    assert fourth not in second.members and first.stamp != second.stamp
+    assert (second.final_voter_count, second.final_failure_tolerance) == (5, 2)
+    names = [decision.platform.successor["metadata"]["name"] for decision in (first, second)]
+    assert names == ["prod-master-5", "prod-master-6"] and "masternode5=" not in first.initial_cluster
+    assert "masternode4=" in second.initial_cluster and "masternode5=" in second.initial_cluster
+
+
+@pytest.mark.parametrize(
+    ("member_id", "marked", "code", "text"),
+    [
+        (
+            0xA4,
+            (0xA4,),
+            Refusal.QUORUM_AT_RISK,
+            "masternode5 is unhealthy too, and the etcd operator adds no member",
+        ),
+        (0xA5, BOTH, Refusal.BUSY, "masternode5 is removed right after masternode4 in the same"),
+    ],
+)
+def test_replacement_is_refused_unless_both_are_marked_and_it_starts_with_the_first(
+    simulate, member_id, marked, code, text
+):
+    refusal = get_refusal(simulate(lose_two_of_five, size=5)[1], ReplaceRequest(member_id, marked))
+    assert refusal.code is code and text in refusal.message
+
+
+def test_first_member_is_replaced_alone_if_etcd_can_add_a_member_while_another_is_down(simulate, monkeypatch):
+    def add_member(quorum, member_id, peer_url, *, learner):
+        quorum.commit(members=(*quorum.state.members, Member(member_id, "", (peer_url,), learner=learner)))
+
+    cluster, etcdtui = simulate(size=5, has_operator=False, api=False)
+    inject(cluster, CRASHING, "masternode4", "masternode5")
+    assert "etcd 3.5.14 adds no member" in get_refusal(etcdtui, ReplaceRequest(0xA4, (0xA4,))).message
+    keys = list_keys(etcdtui.plan(ReplaceRequest(0xA4, BOTH)))
+    assert keys.index("remove 2") < keys.index("add") < keys.index("add 2")
+    cluster.etcd.version = "3.5.30"
+    etcdtui.kill()  # it remembers the version of the members that are down
+    etcdtui.start()
+    monkeypatch.setattr(Quorum, "add_member", add_member)  # the simulation has only the rule of 3.5.14
+    refusal = get_refusal(etcdtui, ReplaceRequest(0xA5, BOTH))
+    assert "masternode5 follows once masternode4 is replaced" in refusal.message
+    files = cluster.hosts["masternode4"].files
+    user = make_user().at("start", StepState.WAITING, lambda: files.move(*cluster.changes[0][:1:-1]))
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA4, BOTH)), user)
+    assert [change[3] for change in cluster.list_changes("member")] == ["remove", "add", "promote"]
+    assert "checked masternode1, masternode2 and masternode3" in user.messages["remove"]
+    assert "1 other member had already failed" in user.messages["whole"]
+    assert "All 4 members hold identical keys" in user.messages["hash"]

@@ -1,0 +1,79 @@
+"""The replacement of masternode3 on the simulated cluster: states to start from, and what to check."""
+
+import functools
+from dataclasses import replace
+
+from etcdtui.errors import NotAllowed
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.states import StepState
+from tests.sim.cluster import NODE_3
+from tests.sim.faults import inject
+from tests.sim.user import User
+
+FAILED_ID = 0xA3
+REQUEST = ReplaceRequest(FAILED_ID)
+GONE, OFF, CRASHING = "machine gone", "off", "wal"  # keys of MEMBER_FAULTS
+
+
+def make_user():
+    return User(takes_backup=False)
+
+
+@functools.cache
+def planned(fault, left_after=""):
+    """Return a ``prepare`` that plans the replacement, and runs it up to and including ``left_after``."""
+
+    def prepare(cluster, etcdtui):
+        inject(cluster, fault, NODE_3)
+        plan = etcdtui.plan(REQUEST)
+        if left_after:
+            etcdtui.run(plan, make_user().leave_at(left_after, StepState.DONE))
+        return plan
+
+    return prepare
+
+
+def lose_two_of_five(cluster, etcdtui):
+    inject(cluster, GONE, "masternode4", "masternode5")
+    return etcdtui.plan(ReplaceRequest(0xA4, (0xA4, 0xA5)))
+
+
+def get_refusal(etcdtui, request=REQUEST):
+    try:
+        etcdtui.plan(request)
+    except NotAllowed as refusal:
+        return refusal
+    raise AssertionError("the plan was not refused")
+
+
+def list_keys(plan):
+    return [step.key for step in plan.steps]
+
+
+def list_done_steps(user):
+    return [step for step, state in user.states if state is StepState.DONE]
+
+
+def list_removed_ids(cluster):
+    return [change[-1] for change in cluster.list_changes("member", "remove")]
+
+
+def list_written(cluster, verb):
+    return [change[2] for change in cluster.list_changes("API", verb)]
+
+
+def assert_replaced(cluster, etcdtui, removed_ids=("a3",), size=3):
+    assert list_removed_ids(cluster) == list(removed_ids)
+    assert len(cluster.voting_hosts) == len(cluster.state.members) == size
+    assert not cluster.lock_holders and not etcdtui.operations.list_guard_reminders()
+    assert not (cluster.has_operator and cluster.is_guard_off)
+
+
+def distort_views(etcdtui, change):
+    """Pass all further views through ``change``, for readings that the simulation does not produce."""
+    read_view = etcdtui.monitor.view
+    etcdtui.monitor.view = lambda: change(read_view())
+
+
+def with_facts(view, **changes):
+    return replace(view, api=replace(view.api, value=replace(view.api.value, **changes)))
