@@ -1,70 +1,48 @@
 """The faults that must block each step of a leadership transfer, maintenance, backup and data cleanup."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from etcdtui.model.advice.node_maintenance import CONTROL_PLANE_OPERATORS, MACHINE_CONFIG_OPERATOR
 from etcdtui.model.backups.host_files import group_files_into_sets
-from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, LocationView
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
-from etcdtui.model.cluster.platform import OperatorFacts
-from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest
 from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
-from tests.support.clusters.views import (
-    NODE_NAMES,
-    NOW,
-    make_api_reading,
-    make_down_endpoint,
-    make_endpoint,
-    make_healthy_view,
-    make_host_backup_files,
-    make_host_view,
-    make_member,
-    make_member_status,
-)
-from tests.support.prechecks.scenario import Scenario, fail_second_member, make_read_only
-from tests.support.procedures.fakes import FakeContext, FakeRunner, make_plan_without_history
+from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.files import LAYOUT, File
+from tests.support.clusters.views import NOW, make_host_backup_files, make_member
+from tests.support.prechecks.tables import Scenario, fail_second_member, mount_data_directory
 
 
-def elect_third_member(scenario: Scenario) -> None:
-    for n in (1, 2, 3):
-        scenario.set_endpoint(
-            make_endpoint(n, status=Reading(make_member_status(n, leader_id=make_member(3).id), NOW))
-        )
+def elect_third_member(situation):
+    situation.cluster.etcd.quorum.leader_id = 0xA3
 
 
-def replace_target_member(scenario: Scenario) -> None:
-    listed = scenario.context.current_view.members
-    members = (make_member(1), make_member(2, id=0xB2), make_member(3))
-    scenario.change_view(members=replace(listed, value=replace(listed.value, members=members)))
-    scenario.set_endpoint(make_endpoint(2, status=Reading(make_member_status(2, member_id=0xB2), NOW)))
+def replace_target_member(situation):
+    """The view has not yet noticed the rollout that follows."""
+    api = situation.monitor.view().api
+    situation.alter_view(api=replace(api, value=replace(api.value, revision_voters=None)))
+    quorum, target_id = situation.cluster.etcd.quorum, int(situation.step.argv[-1], 16)
+    quorum.update_member(target_id, id=0xB2)
+    next(host.data for host in quorum.hosts if host.data.member_id == target_id).member_id = 0xB2
 
 
-def fail_third_member(scenario: Scenario) -> None:
-    scenario.set_endpoint(make_down_endpoint(3))
+def fail_third_member(situation):
+    situation.hosts[NODE_3].end_etcd(1)
 
 
-def fail_own_member(scenario: Scenario) -> None:
-    scenario.set_endpoint(make_down_endpoint(NODE_NAMES.index(scenario.step.host) + 1))
+def fail_own_member(situation):
+    situation.host.end_etcd(1)
 
 
-def revoke_sudo(scenario: Scenario) -> None:
-    scenario.context.runners[scenario.step.host].on("sudo", status=1, err="sudo: a password is required")
+def revoke_sudo(situation):
+    situation.cluster.command_failures |= dict.fromkeys(("sh", "test"), "sudo: a password is required")
 
 
-def mount_data_directory(scenario: Scenario) -> None:
-    scenario.context.runners[scenario.step.host].on(
-        "etcdtui-leftovers-state", out="state\nleft\napart\nend\n"
-    )
-
-
-LEADERSHIP = {"move": (elect_third_member, fail_second_member, make_read_only)}
+LEADERSHIP = {"move": (elect_third_member, fail_second_member)}
 MAINTENANCE = {
     "check": (fail_third_member,),
     "move": (fail_third_member, replace_target_member),
@@ -74,15 +52,7 @@ BACKUP = {"check": (fail_own_member, revoke_sudo), "take": (fail_own_member, rev
 LEFTOVERS = {"move *": (mount_data_directory, revoke_sudo)}
 
 
-def make_context() -> FakeContext:
-    runners = [FakeRunner(name) for name in NODE_NAMES]
-    for runner in runners:
-        runner.on("test", "-x")
-        runner.on("etcdtui-leftovers-state", out="state\nleft\nend\n")
-    return FakeContext(make_healthy_view(), *runners)
-
-
-def make_verified_backup(age: float = 7200) -> BackupCopy:
+def make_verified_backup(age=7200):
     listed_files, taken = make_host_backup_files(2), datetime.fromtimestamp(NOW - age, UTC)
     files = [ManifestFile(file.name, file.size, "ab" * 32) for file in listed_files]
     checks = (Check("all", CheckOutcome.OK, "Good."),)
@@ -90,46 +60,27 @@ def make_verified_backup(age: float = 7200) -> BackupCopy:
     return BackupCopy(LOCAL_MACHINE, group_files_into_sets(listed_files)[0], manifest)
 
 
-class Leadership(Scenario):
-    faults = LEADERSHIP
-
-    def __init__(self) -> None:
-        self.context = make_context()
-        self.steps = make_plan_without_history(LeadershipRequest(make_member(2).id), self.context).steps
+def move_leadership(cluster, etcdtui):
+    return etcdtui.plan(LeadershipRequest(0xA2))
 
 
-class Maintenance(Scenario):
-    faults = MAINTENANCE
-
-    def __init__(self) -> None:
-        self.context = make_context()
-        operators = tuple(
-            OperatorFacts(name, True, False, False)
-            for name in (*CONTROL_PLANE_OPERATORS, MACHINE_CONFIG_OPERATOR)
-        )
-        backups = LocationView(LOCAL_MACHINE, Reading((make_verified_backup(),), NOW))
-        self.change_view(api=make_api_reading(operators=operators), locations=(backups,))
-        self.steps = make_plan_without_history(MaintenanceRequest(make_member(1).id), self.context).steps
+def maintain_leader(cluster, etcdtui):
+    etcdtui.take_backup()
+    return etcdtui.plan(MaintenanceRequest(0xA1))
 
 
-class Backup(Scenario):
-    faults = BACKUP
-
-    def __init__(self) -> None:
-        self.context = make_context()
-        self.steps = make_plan_without_history(BackupRequest(), self.context).steps
+def back_up(cluster, etcdtui):
+    return etcdtui.plan(BackupRequest())
 
 
-class Leftovers(Scenario):
-    faults = LEFTOVERS
-
-    def __init__(self) -> None:
-        self.context = make_context()
-        facts = replace(make_host_view(2).facts.value, leftover_files=("member.old",))
-        self.change_view(
-            hosts=(make_host_view(1), make_host_view(2, facts=Reading(facts, NOW)), make_host_view(3))
-        )
-        self.steps = make_plan_without_history(LeftoversRequest(), self.context).steps
+def move_leftovers(cluster, etcdtui):
+    cluster.hosts[NODE_2].files[f"{LAYOUT.data}/member.old"] = File()
+    return etcdtui.plan(LeftoversRequest())
 
 
-SCENARIOS = (Leadership, Maintenance, Backup, Leftovers)
+SCENARIOS = (
+    Scenario(move_leadership, LEADERSHIP),
+    Scenario(maintain_leader, MAINTENANCE),
+    Scenario(back_up, BACKUP),
+    Scenario(move_leftovers, LEFTOVERS),
+)

@@ -1,12 +1,6 @@
-"""All precheck scenarios, and an instance of each."""
+"""A plan of every variant that has prechecks."""
 
-from tests.support.prechecks import recovery, repair, replacement, restore, routine
+from tests.support.prechecks import member_repair, recovery, replace, restore, routine
 
-ALL_SCENARIOS = (
-    *restore.SCENARIOS,
-    *replacement.SCENARIOS,
-    *repair.SCENARIOS,
-    *routine.SCENARIOS,
-    *recovery.SCENARIOS,
-)
-SCENARIO_INSTANCES = {scenario_class: scenario_class() for scenario_class in ALL_SCENARIOS}
+SIMULATED_SCENARIOS = (*restore.SCENARIOS, *replace.SCENARIOS, *member_repair.SCENARIOS, *routine.SCENARIOS)
+ALL_SCENARIOS = (*SIMULATED_SCENARIOS, recovery.SCENARIO)

@@ -25,10 +25,9 @@ from etcdtui.remote.background_jobs import Job
 from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations
 from tests.support.clusters.views import make_healthy_view
-from tests.support.records import read_released_headers
+from tests.support.procedures.released_records import RELEASED_HEADERS
 from tests.support.waiting import WAIT_TIMEOUT
 
-HEADERS = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
 OWN_MEMBERS = make_healthy_view().members.value
 
 
@@ -70,7 +69,7 @@ def write_run(state, header, *entries):
 
 
 def find_header(kind):
-    return next(h for h in HEADERS if h["procedure"] == kind)
+    return next(h for h in RELEASED_HEADERS if h["procedure"] == kind)
 
 
 def assert_refused(operations, run_id):
@@ -127,7 +126,7 @@ def test_old_run_that_lists_no_members_can_be_resumed_only_after_the_user_assign
         assert list(format_journal(Journal(tmp_path / "journal"), None, cluster=name, as_json=True))
 
 
-@pytest.mark.parametrize("header", HEADERS, ids=lambda header: header["procedure"])
+@pytest.mark.parametrize("header", RELEASED_HEADERS, ids=lambda header: header["procedure"])
 def test_old_run_resumes_with_its_recorded_steps_under_the_current_cluster_name(header, tmp_path):
     run_id = write_run(tmp_path, header)
     operations = open_cluster(tmp_path, "prod.invalid", None)

@@ -3,6 +3,7 @@
 import json
 from contextlib import suppress
 from dataclasses import replace
+from itertools import product
 
 import pytest
 
@@ -19,13 +20,18 @@ from tests.support.procedures.released_records import RELEASED_HEADERS, read_run
 from tests.support.records import read_released_headers, record_plan
 
 ADDED_SINCE = {"recover"}
-for_all_headers = pytest.mark.parametrize(
-    "header", RELEASED_HEADERS, ids=lambda header: f"{header['procedure']}-{len(header['steps'])}-steps"
+# Once all parameters are junk, records of one kind with the same parameter names are alike.
+DISTINCT_HEADERS = list(
+    {(header["procedure"], *header["parameters"]): header for header in RELEASED_HEADERS}.values()
 )
 
 
-def list_planned_steps(run):
-    return [step for step in registry.rebuild_for_resume(run).steps if not step.added_on_resume]
+def name_header(header):
+    return f"{header['procedure']}-{len(header['steps'])}-steps"
+
+
+def list_planned_steps(procedure):
+    return [(step.key, step.host) for step in procedure.steps if not step.added_on_resume]
 
 
 def assert_unreadable(run):
@@ -55,48 +61,33 @@ def test_recovery_recorded_by_a_released_version_resumes_and_gains_the_final_che
     ]
 
 
-@for_all_headers
-def test_run_recorded_by_a_released_version_resumes_with_its_planned_steps(header, tmp_path):
+@pytest.mark.parametrize("header", RELEASED_HEADERS, ids=name_header)
+def test_released_run_resumes_with_its_planned_steps_and_keeps_its_parameters(header, tmp_path):
     run = read_run_from_header(header, tmp_path)
-    assert (run.kind, run.title, run.schema, run.is_resumable) == (
-        header["procedure"],
-        header["title"],
-        1,
-        True,
-    )
-    steps = list_planned_steps(run)
-    assert [(step.key, step.host) for step in steps] == [(s["key"], s["host"]) for s in header["steps"]]
+    assert (run.kind, run.title) == (header["procedure"], header["title"])
+    assert run.schema == 1 and run.is_resumable
+    migrated = registry.rebuild_for_resume(run)
+    assert list_planned_steps(migrated) == [(step["key"], step["host"]) for step in header["steps"]]
+    saved = registry.rebuild_for_resume(record_plan(migrated))
+    assert (saved.decision, saved.debug_pods) == (migrated.decision, migrated.debug_pods)
+    with_other_scripts = registry.rebuild_for_resume(replace(run, steps=tuple(map(change_script, run.steps))))
+    assert list_planned_steps(with_other_scripts) == list_planned_steps(migrated)
+    assert_json_has_released_parameters(migrated, header, Journal(tmp_path / "new"))
 
 
-@for_all_headers
-def test_plan_parameters_migrated_from_an_old_journal_are_unchanged_after_saving_and_loading(
-    header, tmp_path
-):
-    migrated = registry.rebuild_for_resume(read_run_from_header(header, tmp_path))
-    again = registry.rebuild_for_resume(record_plan(migrated))
-    assert (again.decision, again.debug_pods) == (migrated.decision, migrated.debug_pods)
+def change_script(step):
+    return replace(step, argv=tuple(f"# older\n{arg}" if "\n" in arg else arg for arg in step.argv))
 
 
-@for_all_headers
-def test_run_resumes_after_its_scripts_have_changed(header, tmp_path):
-    def comment(argv):
-        return [f"# older\n{arg}" if "\n" in arg else arg for arg in argv]
-
-    steps = [step | {"argv": comment(step["argv"])} for step in header["steps"]]
-    assert len(list_planned_steps(read_run_from_header(header | {"steps": steps}, tmp_path))) == len(steps)
-
-
-@pytest.mark.parametrize("junk", ["", "7", "null", "[]", "{}", '{"decided": 1}'])
-@pytest.mark.parametrize("schema", [1, SCHEMA_VERSION])
-@for_all_headers
-def test_damaged_journal_may_be_refused_on_resume_but_never_causes_a_crash(header, schema, junk, tmp_path):
+@pytest.mark.parametrize("header", DISTINCT_HEADERS, ids=name_header)
+def test_damaged_journal_may_be_refused_on_resume_but_never_causes_a_crash(header, tmp_path):
     """etcdtui reads the records of interrupted runs at every start, and must not crash on any of them."""
-    run = read_run_from_header(
-        header | {"parameters": dict.fromkeys(header["parameters"], junk), "schema": schema}, tmp_path
-    )
-    with suppress(NotAllowed):
-        registry.rebuild_for_resume(run)
-    assert format_run_details(run)
+    for schema, junk in product((1, SCHEMA_VERSION), ("", "7", "null", "[]", "{}", '{"decided": 1}')):
+        parameters = dict.fromkeys(header["parameters"], junk)
+        run = read_run_from_header(header | {"parameters": parameters, "schema": schema}, tmp_path)
+        with suppress(NotAllowed):
+            registry.rebuild_for_resume(run)
+        assert format_run_details(run), (schema, junk)
 
 
 @pytest.mark.parametrize(
@@ -168,10 +159,7 @@ def assert_contains(present, former, path):
         assert present == former, path
 
 
-@for_all_headers
-def test_json_of_a_new_run_has_every_parameter_that_released_versions_printed(header, tmp_path):
-    procedure = registry.rebuild_for_resume(read_run_from_header(header, tmp_path))
-    journal = Journal(tmp_path / "new")
+def assert_json_has_released_parameters(procedure, header, journal):
     record, run = journal.open_run(procedure, 1.0)
     record.close()
     (line,) = format_journal(journal, run.id, as_json=True)
@@ -186,12 +174,11 @@ def test_json_of_a_new_run_has_every_parameter_that_released_versions_printed(he
             assert printed[name] == former, name
 
 
-@pytest.mark.parametrize("junk", [None, 7, [], {}, "x"])
-@for_all_headers
-def test_json_of_a_damaged_run_has_its_parameters_as_stored(header, junk, tmp_path):
-    stored = dict.fromkeys(
-        registry.rebuild_for_resume(read_run_from_header(header, tmp_path)).make_header().parameters, junk
-    )
-    read_run_from_header(header | {"parameters": stored, "schema": SCHEMA_VERSION}, tmp_path)
-    (line,) = format_journal(Journal(tmp_path), header["id"], as_json=True)
-    assert json.loads(line)["parameters"].items() >= stored.items()
+@pytest.mark.parametrize("header", DISTINCT_HEADERS, ids=name_header)
+def test_json_of_a_damaged_run_has_its_parameters_as_stored(header, tmp_path):
+    names = registry.rebuild_for_resume(read_run_from_header(header, tmp_path)).make_header().parameters
+    for junk in (None, 7, [], {}, "x"):
+        stored = dict.fromkeys(names, junk)
+        read_run_from_header(header | {"parameters": stored, "schema": SCHEMA_VERSION}, tmp_path)
+        (line,) = format_journal(Journal(tmp_path), header["id"], as_json=True)
+        assert json.loads(line)["parameters"].items() >= stored.items()

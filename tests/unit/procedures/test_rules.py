@@ -3,12 +3,10 @@
 import ast
 from dataclasses import replace
 from importlib import import_module
-from pathlib import Path
 from typing import get_type_hints
 
 import pytest
 
-import etcdtui
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import list_restart_risks
@@ -23,13 +21,18 @@ from tests.support.procedures.fakes import (
     FakeJobs,
     make_check_step,
     make_command_step,
+    make_failing_check,
     make_job_step,
+    make_passing_check,
     make_plan_without_history,
     make_procedure,
     run_procedure,
 )
+from tests.support.procedures.work_steps import make_work_step
+from tests.support.source_calls import PACKAGE, find_calls
 
 READ_ONLY_KINDS = {"fetch", "maintenance"}
+RUNNING_ACTIONS = {"HostCommand", "HostJob", "LocalWork"}
 
 
 def import_kind(kind):
@@ -46,54 +49,72 @@ def find_request(kind):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_every_kind_of_procedure_has_a_request_class_and_a_dataclass_for_its_parameters(kind):
+def test_every_kind_has_a_dataclass_of_parameters_and_a_request_that_read_only_mode_refuses(kind):
     assert callable(find_request(kind).plan)
     assert hasattr(get_type_hints(import_kind(kind).build)["decision"], "__dataclass_fields__")
-
-
-@pytest.mark.parametrize("kind", sorted(set(KINDS) - READ_ONLY_KINDS))
-def test_procedure_is_refused_before_planning_in_read_only_mode(kind):
-    request = object.__new__(find_request(kind))  # without arguments: planning it would fail
-    with pytest.raises(NotAllowed) as refusal:
-        make_plan_without_history(request, FakeContext(make_healthy_view(read_only=True)))
-    assert refusal.value.code is Refusal.READ_ONLY
+    if kind not in READ_ONLY_KINDS:
+        request = object.__new__(find_request(kind))  # without arguments: planning it would fail
+        with pytest.raises(NotAllowed) as refusal:
+            make_plan_without_history(request, FakeContext(make_healthy_view(read_only=True)))
+        assert refusal.value.code is Refusal.READ_ONLY
 
 
 @pytest.mark.parametrize("step", [make_command_step(), make_job_step()])
-@pytest.mark.parametrize("kind", [*KINDS, "forgotten"])
-def test_engine_runs_no_command_when_read_only(kind, step, tmp_path):
+def test_engine_runs_no_command_of_any_kind_when_read_only(step, tmp_path):
     context, jobs = FakeContext(make_healthy_view(read_only=True)), FakeJobs()
-    finished, _ = run_procedure(
-        replace(make_procedure(step), kind=kind), Journal(tmp_path), context=context, jobs=jobs
-    )
-    assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.READ_ONLY)
+    for kind in (*KINDS, "forgotten"):
+        plan = replace(make_procedure(step), kind=kind)
+        finished, _ = run_procedure(plan, Journal(tmp_path), context=context, jobs=jobs)
+        assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.READ_ONLY), kind
     assert not jobs.started and not context.runner("masternode2").commands
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_engine_runs_only_read_only_procedures_in_read_only_mode(kind, tmp_path):
-    plan = replace(make_procedure(make_check_step()), kind=kind)
-    finished, _ = run_procedure(
-        plan, Journal(tmp_path), context=FakeContext(make_healthy_view(read_only=True))
-    )
-    assert (finished.ending is Ending.DONE) is (kind in READ_ONLY_KINDS)
+def test_engine_runs_only_read_only_procedures_in_read_only_mode(tmp_path):
+    context = FakeContext(make_healthy_view(read_only=True))
+    for kind in KINDS:
+        plan = replace(make_procedure(make_check_step(), id_=kind), kind=kind)
+        finished, _ = run_procedure(plan, Journal(tmp_path), context=context)
+        assert (finished.ending is Ending.DONE) is (kind in READ_ONLY_KINDS), kind
+
+
+@pytest.mark.parametrize("kind", ["command", "job", "work"])
+def test_engine_starts_no_action_if_the_last_precheck_refuses(kind, tmp_path):
+    context, jobs, work = FakeContext(), FakeJobs(), []
+    step = {
+        "command": make_command_step(),
+        "job": make_job_step(),
+        "work": make_work_step(lambda *args: work.append(args)),
+    }[kind]
+    plan = make_procedure(replace(step, prechecks=(make_passing_check(), make_failing_check())))
+    finished, _ = run_procedure(plan, Journal(tmp_path), context=context, jobs=jobs)
+    assert finished.ending is Ending.REFUSED
+    assert not (work or jobs.started or context.runner("masternode2").commands)
+
+
+def test_every_step_that_runs_something_declares_its_changes():
+    """The steps are read from the source, because no single plan has them all."""
+    steps = {
+        f"{path.name}:{call.lineno}": keywords
+        for path, call, keywords in find_calls("action=", "procedures")
+        if getattr(call.func, "id", "") == "Step" and "action" in keywords
+        if RUNNING_ACTIONS & {getattr(node, "id", "") for node in ast.walk(keywords["action"])}
+    }
+    assert len(steps) > 50
+    assert [location for location, keywords in steps.items() if "changes" not in keywords] == []
 
 
 def test_every_refusal_outside_the_ui_and_lab_packages_has_an_error_code():
-    package = Path(etcdtui.__path__[0])
-    without = [
-        f"{path.relative_to(package)}:{call.lineno}"
-        for path in package.rglob("*.py")
-        if path.relative_to(package).parts[0] not in {"lab", "drill", "ui"}
-        for call in ast.walk(ast.parse(path.read_text("utf-8")))
-        if isinstance(call, ast.Call) and getattr(call.func, "id", "") == "NotAllowed"
-        if "code" not in {keyword.arg for keyword in call.keywords}
-    ]
-    assert not without
+    refusals = {
+        f"{path.relative_to(PACKAGE)}:{call.lineno}": keywords
+        for path, call, keywords in find_calls("NotAllowed(")
+        if getattr(call.func, "id", "") == "NotAllowed"
+        if path.relative_to(PACKAGE).parts[0] not in {"lab", "drill", "ui"}
+    }
+    assert refusals and [location for location, keywords in refusals.items() if "code" not in keywords] == []
 
 
 def test_manual_lists_every_refusal_code():
-    page = (Path(etcdtui.__path__[0]) / "manual" / "json.md").read_text("utf-8").partition("## Refusals")[2]
+    page = (PACKAGE / "manual" / "json.md").read_text("utf-8").partition("## Refusals")[2]
     assert [code for code in Refusal if f"`{code}`" not in page and code is not Refusal.UNSPECIFIED] == []
 
 

@@ -1,24 +1,24 @@
 """What the gates of all kinds of procedures show: their commands, and current ages."""
 
-from dataclasses import replace
-
 import pytest
 
 from etcdtui.procedures import registry
+from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import Gate, LocalWork, ManualTask, Step
 from etcdtui.procedures.kinds import KINDS
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_shell_command
 from etcdtui.ui.procedure.details import render_phase_details
 from etcdtui.ui.procedure.facts import render_facts
-from tests.support.clusters.maintenance_views import make_location_view, make_verified_copy
-from tests.support.clusters.views import NOW
+from tests.sim.cluster import NODE_3
+from tests.sim.faults import inject
 from tests.support.displayed_runs import join_lines, replay_events
-from tests.support.prechecks import recovery, restore
-from tests.support.procedures.fake_replacement import FakeReplacementCluster, make_view_with_member_down
+from tests.support.prechecks import restore
 from tests.support.procedures.fakes import make_command_step, make_procedure
-from tests.support.procedures.precheck_scenarios import SCENARIO_INSTANCES
+from tests.support.procedures.precheck_scenarios import ALL_SCENARIOS
 from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
 from tests.support.restore.fake_watch import EXPIRED_EVENT, FakeWatchApi
@@ -28,20 +28,22 @@ WIDTH, HEIGHT = 78, 12  # what is left for the facts at 80x24 below a long quest
 
 
 @pytest.fixture(scope="module")
-def plans(tmp_path_factory):
-    """Released records cover every kind except recover, and the scenarios cover the current variants."""
+def released_plans(tmp_path_factory):
     directory = tmp_path_factory.mktemp("journal")
-    recorded = [
+    return [
         registry.rebuild_procedure(read_run_from_header(header, directory)) for header in RELEASED_HEADERS
     ]
-    current = [
-        replace(
-            make_procedure(*scenario.steps),
-            kind="recover" if scenario_class is recovery.Recovery else scenario_class.__name__,
-        )
-        for scenario_class, scenario in SCENARIO_INSTANCES.items()
-    ]
-    return [*recorded, *current]
+
+
+@pytest.fixture
+def current_plans(simulate):
+    return [scenario.make_plan_once(simulate) for scenario in ALL_SCENARIOS]
+
+
+@pytest.fixture
+def plans(released_plans, current_plans):
+    """Released records cover every kind except recover, and the scenarios cover the current variants."""
+    return [*released_plans, *current_plans]
 
 
 def wait_at(plan, step, gate):
@@ -88,11 +90,9 @@ def test_every_confirmation_of_every_procedure_shows_the_command_that_it_starts(
     assert without_command <= OWN_WORK
 
 
-@pytest.mark.parametrize(
-    "scenario_class", [restore.Restore, restore.EtcdOnlyRestore, restore.QuorumRestore, restore.Undo]
-)
-def test_details_of_the_confirmation_to_stop_etcd_list_every_stop_command(scenario_class):
-    plan = make_procedure(*SCENARIO_INSTANCES[scenario_class].steps)
+@pytest.mark.parametrize("scenario", restore.SCENARIOS, ids=lambda scenario: scenario.name)
+def test_details_of_the_confirmation_to_stop_etcd_list_every_stop_command(simulate, scenario):
+    plan = scenario.make_plan_once(simulate)
     step = plan.get_step("begin")
     run = wait_at(plan, step, step.gate)
     phrase = f"“{step.gate.phrase}”" if " " in step.gate.phrase else step.gate.phrase
@@ -129,17 +129,15 @@ def test_restore_confirmation_keeps_the_age_of_the_backup_up_to_date():
     assert "10 min old" in render_gate(run)
 
 
-def test_member_removal_confirmation_keeps_the_age_of_the_backup_up_to_date():
-    cluster = FakeReplacementCluster(
-        replace(
-            make_view_with_member_down(), locations=(make_location_view(make_verified_copy(age_hours=0.05)),)
-        )
-    )
-    replacement = cluster.plan()
+def test_member_removal_confirmation_keeps_the_age_of_the_backup_up_to_date(simulate):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    inject(cluster, "wal", NODE_3, settle_seconds=180)
+    replacement = etcdtui.plan(ReplaceRequest(0xA3))
     step = replacement.get_step("remove")
-    run = wait_at(replacement, step, step.make_gate(cluster))
+    run = wait_at(replacement, step, step.make_gate(RunContext(etcdtui.monitor, RunHistory())))
     assert "3 min old" in render_gate(run)
-    cluster.now = lambda: NOW + 420
+    cluster.advance(420)
     assert "10 min old" in render_gate(run)
 
 
@@ -162,8 +160,8 @@ def test_change_is_labelled_as_a_later_state_until_its_step_is_done():
         assert f"{label} {step.changes[0].description} {verb} moved to {moved_to}" in text
 
 
-def test_no_planned_change_is_described_in_the_past_tense():
-    steps = [step for scenario in SCENARIO_INSTANCES.values() for step in scenario.steps]
+def test_no_planned_change_is_described_in_the_past_tense(current_plans):
+    steps = [step for plan in current_plans for step in plan.steps]
     clauses = {change.planned_clause for step in steps for change in step.changes or ()}
     assert "the kubelet is running" in clauses
     assert not [clause for clause in clauses if {"was", "were"} & set(clause.split())]

@@ -1,22 +1,17 @@
 """A check mark stands only for what a run did."""
 
-from dataclasses import replace
-
-import pytest
-
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.reports.run_text import format_run_details
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.ui.procedure.steps import make_step_entries
-from tests.support.clusters.maintenance_views import make_location_view, make_verified_copy
+from tests.sim.cluster import NODE_3
+from tests.sim.faults import inject
+from tests.sim.fixtures import SHORT_DELAYS
+from tests.sim.user import User
 from tests.support.displayed_runs import join_lines, replay_events
-from tests.support.procedures.fake_replacement import (
-    ConfirmingUser,
-    FakeReplacementCluster,
-    make_view_with_member_down,
-)
 from tests.support.procedures.fakes import (
     make_check_step,
     make_command_step,
@@ -34,27 +29,27 @@ def render_rows(plan, events):
     ]
 
 
-def make_cluster(backup_minutes):
-    return FakeReplacementCluster(
-        replace(
-            make_view_with_member_down(),
-            locations=(make_location_view(make_verified_copy(age_hours=backup_minutes / 60)),),
-        )
-    )
+def back_up_and_damage_member(cluster, etcdtui):
+    etcdtui.take_backup()
+    inject(cluster, "wal", NODE_3)
 
 
-def test_replacement_with_a_fresh_backup_shows_the_backup_step_as_skipped(tmp_path):
-    cluster = make_cluster(backup_minutes=2)
-    plan = cluster.plan()
-    finished, user = run_procedure(plan, Journal(tmp_path), context=cluster, user=ConfirmingUser())
-    assert (finished.ending, finished.incomplete) == (Ending.DONE, "")
+def test_replacement_with_a_fresh_backup_names_it_and_shows_the_backup_step_as_skipped(simulate):
+    _, etcdtui = simulate(back_up_and_damage_member, delays=SHORT_DELAYS)
+    plan, user = etcdtui.plan(ReplaceRequest(0xA3)), User()
+    assert dict(plan.summary)["Backup"].endswith("(2 min old)")
+    assert etcdtui.complete(plan, user).incomplete == ""
     assert render_rows(plan, user.events)[1] == "– 2 Take a backup skipped"
     assert ("take", StepState.SKIPPED) in user.states
 
 
-@pytest.mark.parametrize(("minutes", "expected"), [(2, "(2 min old)"), (61, "taken first")])
-def test_replacement_plan_names_the_backup_that_it_relies_on(minutes, expected):
-    assert dict(make_cluster(minutes).plan().summary)["Backup"].endswith(expected)
+def test_replacement_plan_takes_a_backup_first_if_the_last_one_is_over_an_hour_old(simulate):
+    cluster, etcdtui = simulate(back_up_and_damage_member, delays=SHORT_DELAYS)
+    cluster.process.kill()  # only the clock matters
+    etcdtui.kill()
+    cluster.advance(59 * 60)
+    etcdtui.start()
+    assert dict(etcdtui.plan(ReplaceRequest(0xA3)).summary)["Backup"].endswith("taken first")
 
 
 def test_already_done_step_is_shown_as_skipped_on_screen_and_in_the_journal(tmp_path):

@@ -1,0 +1,69 @@
+"""The faults that must block each step of a repair of masternode3."""
+
+from etcdtui.lab.object_store import ETCDS, NODES
+from etcdtui.procedures.repair.member_plan import RepairRequest
+from tests.sim.api import CLUSTER_VERSIONS
+from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.faults import inject
+from tests.sim.files import LAYOUT, MANIFESTS, File, Manifest
+from tests.sim.operators import DAY
+from tests.support.prechecks.tables import Scenario, fail_second_member, run_pod
+
+
+def update_node(situation):
+    annotations = {"machineconfiguration.openshift.io/state": "Working"}
+    situation.cluster.store.patch(NODES, NODE_3, {"metadata": {"annotations": annotations}})
+
+
+def delete_node(situation):
+    situation.cluster.store.patch(NODES, NODE_3, {"metadata": {"deletionTimestamp": "2026-09-21T03:00:00Z"}})
+
+
+def swap_machine(situation):
+    situation.hosts[NODE_3].hostname = "worker7"
+    situation.hosts[NODE_3].end_etcd(0)
+
+
+def heal_member(situation):
+    host = situation.hosts[NODE_3]
+    host.kubelet, host.files[MANIFESTS["etcd"]] = "active", Manifest(7)
+    host.certificates["serving"].not_after = situation.cluster.now + 900 * DAY
+    run_pod(host, "etcd", host.data)
+
+
+def hide_second_member(situation):
+    """Its vote can no longer be seen, while the first member still has a leader."""
+    situation.hosts[NODE_2].certificates["serving"].is_trusted = False
+
+
+def start_rollout(situation):
+    """Since 4.17, the operator issues no certificates during a rollout."""
+    store, nodes = situation.cluster.store, [{"nodeName": NODE_2, "currentRevision": 7, "targetRevision": 8}]
+    store.patch(CLUSTER_VERSIONS, "version", {"status": {"desired": {"version": "4.17.0"}}})
+    store.patch(ETCDS, "cluster", {"status": {"latestAvailableRevision": 8, "nodeStatuses": nodes}})
+
+
+COMMON_FAULTS = (update_node, delete_node, swap_machine)
+FAULTS = {
+    "start": (*COMMON_FAULTS, heal_member),
+    "end": (*COMMON_FAULTS, heal_member, hide_second_member),
+    "manifest": (*COMMON_FAULTS, heal_member, fail_second_member),
+    "guard off": (*COMMON_FAULTS, heal_member, fail_second_member, start_rollout),
+    "secrets": (*COMMON_FAULTS, heal_member, fail_second_member, start_rollout),
+    "clock": COMMON_FAULTS,
+    "remove": (swap_machine, fail_second_member),
+}
+
+
+def make_scenario(fault):
+    def repair(cluster, etcdtui):
+        cluster.hosts[NODE_3].files[f"{LAYOUT.data}-replaced-x"] = File()  # a full disk's repair deletes it
+        inject(cluster, fault, NODE_3)
+        etcdtui.wait(60)
+        return etcdtui.plan(RepairRequest(0xA3))
+
+    repair.__name__ = f"repair-{fault}"
+    return Scenario(repair, FAULTS)
+
+
+SCENARIOS = tuple(map(make_scenario, ("stopped", "hung", "manifest", "expired", "clock", "disk full")))

@@ -1,0 +1,141 @@
+"""The faults that must block each step of replacing masternode3 or removing a surplus member."""
+
+from dataclasses import replace
+
+from etcdtui.lab.object_store import ETCDS, MACHINES
+from etcdtui.model.cluster.probe import HealthResponse
+from etcdtui.model.membership.members import Member
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.states import StepState
+from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.faults import inject
+from tests.sim.files import MANIFESTS, Manifest
+from tests.support.prechecks.tables import (
+    Scenario,
+    change_state,
+    fail_second_member,
+    make_read_only,
+    mount_data_directory,
+    run_pod,
+    silence_crictl,
+    swap_machine,
+)
+
+
+def add_member(situation, name, peer_url):
+    learner = Member(0xB9, name, (peer_url,), learner=True)
+    change_state(situation, members=(*situation.cluster.state.members, learner))
+
+
+def swap_cluster(situation):
+    change_state(situation, cluster_id=0xC2)
+
+
+def answer_probe(situation):
+    """The member answers one host, although the view still shows it as down."""
+    probe = situation.monitor.probe_member(situation.decision.members[0].target.id, None)
+    *others, last = probe.attempts
+    attempts = (*others, replace(last, connected=True, problem=None, health=HealthResponse(200)))
+    situation.monitor.probe_member = lambda *_: replace(probe, attempts=attempts)
+
+
+def break_etcdctl_host(situation):
+    situation.cluster.command_failures["true"] = "fork: Cannot allocate memory"
+
+
+def swap_machine_and_node(situation):
+    """The view has noticed that another node answers at the address."""
+    swap_machine(situation)
+    situation.monitor._state.update_host(situation.step.host, lambda host: replace(host, node="worker7"))
+
+
+def restart_etcd(situation):
+    run_pod(situation.host, "etcd")
+
+
+def restore_manifest(situation):
+    situation.host.files[MANIFESTS["etcd"]] = Manifest(7)
+
+
+def reassign_machine(situation):
+    situation.cluster.store.patch(MACHINES, "prod-master-2", {"status": {"nodeRef": {"name": NODE_2}}})
+
+
+def rejoin_member(situation):
+    add_member(situation, NODE_3, situation.hosts[NODE_3].peer_url)
+
+
+def add_other_learner(situation):
+    add_member(situation, "masternode7", "https://192.168.50.16:2380")
+
+
+def expect_more_nodes(situation):
+    spec = {"observedConfig": {"controlPlane": {"replicas": 5}}}
+    situation.cluster.store.patch(ETCDS, "cluster", {"spec": spec})
+
+
+REMOVAL_BLOCKERS = (swap_cluster, answer_probe, make_read_only, fail_second_member)
+OTHER_MACHINE = (swap_machine, swap_machine_and_node)
+REMOVAL = {
+    "state": (make_read_only, fail_second_member),
+    "right one": REMOVAL_BLOCKERS,
+    "remove": (*REMOVAL_BLOCKERS, break_etcdctl_host),
+}
+WITH_OPERATOR = REMOVAL | dict.fromkeys(("guard off", "secrets"), (fail_second_member,))
+LOST_MACHINE = WITH_OPERATOR | {
+    "old node": (swap_cluster, rejoin_member),
+    "machine old": (swap_cluster, reassign_machine, rejoin_member),
+}
+CRASHING = WITH_OPERATOR | {
+    "redeploy": (fail_second_member,),
+    "stop": (*REMOVAL_BLOCKERS, *OTHER_MACHINE),
+    "aside": (*OTHER_MACHINE, restart_etcd, restore_manifest, silence_crictl, mount_data_directory),
+}
+SURPLUS = REMOVAL | {key: (*REMOVAL[key], expect_more_nodes) for key in ("right one", "remove")}
+WITHOUT_OPERATOR = {
+    "state": (make_read_only,),
+    "right one": (swap_cluster, answer_probe, make_read_only),
+    "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host),
+    "stop": (swap_cluster, answer_probe, make_read_only, *OTHER_MACHINE),
+    "aside": CRASHING["aside"],
+    "add": (swap_cluster, fail_second_member, add_other_learner),
+    "promote": (fail_second_member,),
+}
+
+
+def replace_lost_machine(cluster, etcdtui):
+    inject(cluster, "machine gone", NODE_3)
+    return etcdtui.plan(ReplaceRequest(0xA3))
+
+
+def replace_crashing_member(cluster, etcdtui):
+    inject(cluster, "wal", NODE_3)
+    return etcdtui.plan(ReplaceRequest(0xA3))
+
+
+def remove_surplus_member(cluster, etcdtui):
+    member = Member(0xA4, "etcd-bootstrap", ("https://192.168.50.9:2380",), ("https://192.168.50.9:2379",))
+    cluster.etcd.quorum.commit(members=(*cluster.state.members, member))
+    etcdtui.wait(120)
+    return etcdtui.plan(ReplaceRequest(member.id))
+
+
+def replace_without_operator(cluster, etcdtui):
+    """This etcd would add a learner although another of its five members has failed."""
+    cluster.etcd.version = "3.6.11"
+    inject(cluster, "wal", NODE_3, settle_seconds=10)
+    etcdtui.wait(60)
+    return etcdtui.plan(ReplaceRequest(0xA3))
+
+
+def start_new_member(user, cluster):
+    user.at("start", StepState.WAITING, lambda: cluster.hosts[NODE_3].install("etcd", 7))
+
+
+PLAIN_ETCD = {"size": 5, "has_operator": False, "api": False}
+SCENARIOS = (
+    Scenario(replace_lost_machine, LOST_MACHINE),
+    Scenario(replace_crashing_member, CRASHING),
+    Scenario(remove_surplus_member, SURPLUS),
+    Scenario(replace_without_operator, WITHOUT_OPERATOR, PLAIN_ETCD, start_new_member),
+)
