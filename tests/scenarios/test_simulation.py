@@ -4,7 +4,10 @@ import pytest
 
 from etcdtui.errors import AuthFailed
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.diagnosis.report import diagnose_member
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
@@ -95,3 +98,6 @@ def test_each_fault_is_diagnosed_with_its_cause(simulate, fault):
     etcdtui.wait(60)
     view = diagnose_members(etcdtui.monitor, extra_ids=[0xA3])
     assert diagnose_member(view, 0xA3, view.probes[0xA3]).cause is MEMBER_FAULTS[fault].cause
+    health = assess_cluster_health(view)
+    causes = [item.cause for item in collect_findings(view, health) if item.code is FindingCode.MEMBER_FAILED]
+    assert causes == ([] if health.find_member(0xA3).is_healthy else [MEMBER_FAULTS[fault].cause])

@@ -6,7 +6,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.lab.metadata import format_timestamp
+from etcdtui.lab.object_store import ETCDS, NODES
+from etcdtui.model.cluster.platform import TimeSource
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.openshift.operators import build_redeployment_patch
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.operators import DAY
 
@@ -53,8 +57,10 @@ def _move_manifest(cluster, host):
     host.files.move(MANIFESTS["etcd"], "/root/etcd-pod.yaml")
 
 
-def _fill_disk(cluster, host):
-    host.disk = replace(host.disk, free=0)
+def _fill_disk(free_percent):
+    return lambda cluster, host: setattr(
+        host, "disk", replace(host.disk, free=host.disk.total * free_percent // 100)
+    )
 
 
 def _skew_clock(cluster, host):
@@ -78,12 +84,17 @@ MEMBER_FAULTS = {
     "frozen": MemberFault(Cause.FROZEN, _stall("frozen")),
     "hung": MemberFault(Cause.HUNG, _stall("hung")),
     "defragmenting": MemberFault(Cause.DEFRAGMENTING, _stall("defragmenting")),
-    "disk full": MemberFault(Cause.DISK_FULL, _fill_disk),
+    "disk full": MemberFault(Cause.DISK_FULL, _fill_disk(0)),
+    "disk almost full": MemberFault(Cause.DISK_ALMOST_FULL, _fill_disk(6)),
     "expiring": MemberFault(Cause.CERTIFICATE_EXPIRING, _expire_certificate(3)),
     "expired": MemberFault(Cause.CERTIFICATE_EXPIRED, _expire_certificate(-1)),
     "untrusted": MemberFault(Cause.CERTIFICATE_UNTRUSTED, _change_certificate(is_trusted=False)),
+    "wrong name": MemberFault(
+        Cause.CERTIFICATE_NAME_MISMATCH, _change_certificate(is_trusted=False, has_wrong_name=True)
+    ),
     "kubelet": MemberFault(Cause.KUBELET_STOPPED, _set(kubelet="inactive")),
     "clock": MemberFault(Cause.CLOCK_SKEW, _skew_clock),
+    "chrony": MemberFault(Cause.NO_TIME_SERVER, _set(time_source=TimeSource())),
     "port": MemberFault(
         Cause.PORT_TAKEN, _set(crash_line="listen tcp 0.0.0.0:2380: bind: address already in use")
     ),
@@ -118,3 +129,20 @@ def inject(cluster, fault, *names, settle_seconds=SETTLE_SECONDS):
     for name in names:
         MEMBER_FAULTS[fault].apply(cluster, cluster.hosts[name])
     cluster.advance(settle_seconds)
+
+
+def start_node_update(cluster, name, state="Working"):
+    """The machine config operator updates the node and never finishes. It has failed if "Degraded"."""
+    values = {"state": state, "currentConfig": "old", "desiredConfig": "new"}
+    annotations = {f"machineconfiguration.openshift.io/{key}": value for key, value in values.items()}
+    cluster.store.patch(NODES, name, {"metadata": {"annotations": annotations}})
+
+
+def start_node_deletion(cluster, name):
+    cluster.store.patch(NODES, name, {"metadata": {"deletionTimestamp": format_timestamp(cluster.now)}})
+
+
+def start_rollout(cluster):
+    """Force a redeployment of etcd, and wait until the operator has chosen its first node."""
+    cluster.store.patch(ETCDS, "cluster", build_redeployment_patch("by somebody else"))
+    cluster.advance_until(lambda: cluster.operators.rollout.target)

@@ -27,6 +27,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.problems import make_problem
+from etcdtui.monitoring.quorum_recheck import OBSERVATION_SECONDS
 from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.openshift import api_objects, csrs, etcd_pod
@@ -226,6 +227,18 @@ class Monitor:
                 endpoint.url, partial(self._update_endpoint, host, problem, view.query_host)
             )
         self._state.update_network(lambda _: self._survey_network(view, sources, responding))
+        self._recheck_lost_quorum(view, sources)
+
+    def _recheck_lost_quorum(self, view, sources):
+        """Silent members are queried from one host after the other, to confirm that quorum is lost."""
+        statuses = (endpoint.status for endpoint in view.endpoints)
+        failing_since = [
+            status.failing_since for status in statuses if status.problem and status.failing_since
+        ]
+        count = 0
+        if failing_since and self._cluster.etcd.quorum is None:
+            count = int((self.now() - max(failing_since)) / OBSERVATION_SECONDS)
+        self._state.set_checked_from(tuple(host.name for host in sources[:count]))
 
     def _update_endpoint(self, host, problem, query_host, endpoint):
         now = self.now()

@@ -28,6 +28,7 @@ from tests.sim.files import LAYOUT, MANIFESTS, File
 from tests.sim.jobs import format_lock
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 
+NAME_MISMATCH = 62  # openssl's verify code
 NO_LEADER = Problem(Fault.NO_LEADER, "No leader: no read can be confirmed.")
 
 
@@ -62,11 +63,11 @@ def attempt_connection(cluster, host, source, address):
         return replace(attempt, health=HealthResponse(200 if cluster.etcd.find_quorum(host) else 503))
     if problem.fault is not Fault.TLS:
         return attempt
-    not_after = host.certificates["serving"].not_after
-    certificate = ServerCertificate(
-        f"CN = {host.name}", "CN = signer", host.booted_at, not_after, (host.name,)
-    )
-    return replace(attempt, certificate=certificate, verify_code=cluster.check_serving_certificate(host))
+    serving = host.certificates["serving"]
+    name = "somebody" if serving.has_wrong_name else host.name
+    certificate = ServerCertificate(f"CN = {name}", "CN = signer", host.booted_at, serving.not_after, (name,))
+    verify_code = NAME_MISMATCH if serving.has_wrong_name else cluster.check_serving_certificate(host)
+    return replace(attempt, certificate=certificate, verify_code=verify_code)
 
 
 def read_host_facts(cluster, host, *, has_host_access):

@@ -27,6 +27,7 @@ DAY = 86400.0
 class Certificate:
     not_after: float
     is_trusted: bool = True
+    has_wrong_name: bool = False  # the reason why it is not trusted
 
 
 class Authority:
@@ -235,7 +236,7 @@ class EtcdPods(OtherPods):
                 NodeState(
                     self._cluster.hosts[name].node,
                     0 if restore else revision,
-                    is_ready,
+                    is_ready and not find_not_ready_time(node),  # Kubernetes marks the pods of such a node
                     awaits_member,
                     find_not_ready_time(node),
                     (("etcd", waiting),) if waiting else (),

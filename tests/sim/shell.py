@@ -7,9 +7,9 @@ check the scripts themselves.
 from __future__ import annotations
 
 import shlex
-from dataclasses import replace
 
 from etcdtui.etcd import commands
+from etcdtui.model.cluster.platform import TimeSource
 from etcdtui.openshift import ovn
 from tests.sim import host_scripts, jobs, openshift_scripts
 from tests.sim.etcdctl import run_etcdctl
@@ -136,12 +136,15 @@ class Shell:
                 self.record("crictl", "stop")
                 self.sleep(float(timeout.removeprefix("--timeout=")))
                 host.end_etcd(137)
+            case ("chronyc", *_) if not host.time_source.server:
+                self.print("506 Cannot talk to daemon")
+                return 1
             case ("chronyc", "-n", "tracking"):
                 self.print(f"Reference ID    : C0A83201 ({host.time_source.server})")
                 self.print(f"System time     : {host.clock_offset} seconds fast of NTP time")
             case ("chronyc", "makestep") | ("systemctl", "restart", "chronyd.service"):
                 self.record(*argv)
-                host.clock_offset, host.time_source = 0.0, replace(host.time_source, offset=0.0)
+                host.clock_offset, host.time_source = 0.0, TimeSource("ntp1", 0.0, 0.0)
             case ("sh", "-c", script) if script == _OVN_RESET:
                 self.record("reset OVN")
             case _:

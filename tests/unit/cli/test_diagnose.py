@@ -12,16 +12,15 @@ import pytest
 from etcdtui.cli import diagnose
 from etcdtui.model.cluster.measurements.profile import Profile
 from etcdtui.model.membership.members import MemberList
-from tests.support.clusters.views import NOW
-from tests.support.faulty_cluster import FakeFaultyCluster, FaultScenario
+from tests.sim.still import StillCluster
 from tests.support.waiting import HANG_SECONDS, assert_does_not_hang
 
 
-class FakeDiagnosedCluster(FakeFaultyCluster):
+class FakeDiagnosedCluster(StillCluster):
     """If it is overloaded, neither its profile nor the inspection of a host ever finishes."""
 
-    def __init__(self, scenario: FaultScenario, *, is_overloaded: bool = False) -> None:
-        super().__init__(scenario)
+    def __init__(self, fault: str, *, is_overloaded: bool = False) -> None:
+        super().__init__(fault)
         self.is_overloaded, self.closed = is_overloaded, threading.Event()
 
     def start(self) -> None: ...
@@ -35,7 +34,7 @@ class FakeDiagnosedCluster(FakeFaultyCluster):
     def collect_profile(self) -> None:
         if self.is_overloaded:
             self.closed.wait(HANG_SECONDS)
-        self.current_view = replace(self.current_view, profile=Profile(NOW, ()))
+        self.current_view = replace(self.current_view, profile=Profile(self.current_view.now, ()))
 
     def probe_member(self, member_id, on_progress):
         probe = super().probe_member(member_id, on_progress)
@@ -62,7 +61,7 @@ def run_diagnose(monkeypatch, capsys):
 def test_member_is_not_called_healthy_while_checks_are_outstanding_at_the_deadline(run_diagnose, monkeypatch):
     monkeypatch.setattr(diagnose, "FIRST_RESULT_SECONDS", 0.0)
     monkeypatch.setattr(diagnose, "DIAGNOSE_TIMEOUT", 3.0)
-    code, output = run_diagnose(FakeDiagnosedCluster(FaultScenario(), is_overloaded=True), as_json=True)
+    code, output = run_diagnose(FakeDiagnosedCluster("none", is_overloaded=True), as_json=True)
     (diagnosis,) = json.loads(output)["diagnoses"]
     assert (code, diagnosis["certainty"]) == (3, "unsure") and "healthy" not in diagnosis["summary"]
     assert diagnosis["unfinished"] == ["its own host", "the load of the hosts"]
@@ -82,12 +81,12 @@ def test_member_is_still_found_after_the_real_member_list_replaces_a_provisional
             placeholders = tuple(replace(member, id=number, listed=False) for number, member in numbered)
             return replace(view, members=replace(view.members, value=MemberList(0, placeholders)))
 
-    _, output = run_diagnose(LateListCluster(FaultScenario(node3_fault="wal")), as_json=True)
+    _, output = run_diagnose(LateListCluster("wal"), as_json=True)
     (diagnosis,) = json.loads(output)["diagnoses"]
     assert (diagnosis["member"], diagnosis["cause"]) == ("masternode3", "data-damaged")
 
 
 def test_advice_to_replace_comes_with_what_was_ruled_out_and_the_evidence(run_diagnose):
-    code, output = run_diagnose(FakeDiagnosedCluster(FaultScenario(node3_fault="wal")), as_json=False)
+    code, output = run_diagnose(FakeDiagnosedCluster("wal"), as_json=False)
     assert code == 1 and "Replace the member" in output and "ruled out: mount" in output
     assert "failed units  none" in output and "not checked   containers" in output

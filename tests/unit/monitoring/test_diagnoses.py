@@ -18,16 +18,16 @@ from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring import diagnoses
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.diagnoses import DiagnosisWatcher, diagnose_members
+from tests.sim.still import StillCluster
 from tests.support.clusters.views import make_healthy_view
-from tests.support.faulty_cluster import FakeFaultyCluster, FaultScenario
 from tests.support.waiting import WAIT_TIMEOUT
 
 
-class BlockingProbeCluster(FakeFaultyCluster):
+class BlockingProbeCluster(StillCluster):
     """A cluster whose probes block until ``released`` is set."""
 
-    def __init__(self, situation: FaultScenario) -> None:
-        super().__init__(situation)
+    def __init__(self, fault: str) -> None:
+        super().__init__(fault)
         self.released = threading.Event()
         self.probed: list[int] = []
 
@@ -40,7 +40,7 @@ class BlockingProbeCluster(FakeFaultyCluster):
 class FakeClusterState(ClusterState):
     """Returns the fake cluster's view, with the recorded probes added."""
 
-    def __init__(self, context: FakeFaultyCluster) -> None:
+    def __init__(self, context: StillCluster) -> None:
         super().__init__(ClusterSettings("prod", False, True))
         self.context = context
 
@@ -49,12 +49,12 @@ class FakeClusterState(ClusterState):
 
 
 def test_healthy_cluster_is_not_probed() -> None:
-    context = BlockingProbeCluster(FaultScenario())
+    context = BlockingProbeCluster("none")
     assert not diagnose_members(context).probes and not context.probed
 
 
 def test_status_has_no_cause_when_the_probe_times_out() -> None:
-    context = BlockingProbeCluster(FaultScenario(node3_fault="hung"))
+    context = BlockingProbeCluster("hung")
     view = diagnose_members(context, 0.01)
     context.released.set()
     status = status_to_json(
@@ -65,11 +65,11 @@ def test_status_has_no_cause_when_the_probe_times_out() -> None:
 
 
 def test_status_shows_a_running_defragmentation_and_advises_waiting() -> None:
-    view = diagnose_members(FakeFaultyCluster(FaultScenario(node3_fault="defragmenting")))
+    view = diagnose_members(StillCluster("defragmenting"))
     first, *_ = findings = collect_findings(view, assess_cluster_health(view))
     status = status_to_json(view, assess_cluster_health(view), findings)
     assert status["members"][2]["cause"] == status["findings"][0]["cause"] == "being-defragmented"
-    assert first.severity is Severity.WARNING and "40 s so far" in first.summary
+    assert first.severity is Severity.WARNING and "15 s so far" in first.summary
     assert first.action is not None and first.action.kind is NextStepKind.WAIT
 
 
@@ -78,7 +78,7 @@ def test_watcher_probes_a_failed_member_with_backoff_until_it_recovers(
 ) -> None:
     clock = SimpleNamespace(monotonic=lambda: 0.0)
     monkeypatch.setattr(diagnoses, "time", clock)
-    context = BlockingProbeCluster(FaultScenario(node3_fault="wal"))
+    context = BlockingProbeCluster("wal")
     state = FakeClusterState(context)
     watcher = DiagnosisWatcher(state, context)
 

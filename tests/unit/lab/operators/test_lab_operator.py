@@ -7,20 +7,12 @@ from typing import Any
 import pytest
 
 from etcdtui.lab.members import LabMember
-from etcdtui.lab.object_store import LEASES, MACHINE_SETS, MACHINES, SECRETS, LabObjectStore
-from etcdtui.lab.operators import leader_election, machine_set, quorum_guard
+from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, LabObjectStore
+from etcdtui.lab.operators import machine_set, quorum_guard
 from etcdtui.lab.operators.rollout import RolloutStatus
 from etcdtui.lab.releases import LAB_RELEASES
-from etcdtui.openshift.api_objects import ETCD_PATH
-from etcdtui.openshift.operators import build_redeployment_patch
-from tests.support.operated_cluster import NAMES, NODE_1, NODE_2, NODE_3, OperatedCluster
 
 MEMBERS = [LabMember(id, f"masternode{id}", f"https://127.0.0.1:{id}", False) for id in "12345"]
-
-
-@pytest.fixture
-def cluster():
-    return OperatedCluster()
 
 
 @pytest.mark.parametrize(
@@ -75,92 +67,6 @@ def test_quorum_guard_refuses_when_the_cluster_tolerates_no_failure(release, mem
 )
 def test_quorum_guard_is_off_only_when_its_override_key_is_true(spec: dict[str, Any], off: bool) -> None:
     assert quorum_guard.is_overridden(spec) is off
-
-
-def test_unchanged_cluster_gets_no_new_revision(cluster):
-    assert cluster.stays_stable() and cluster.events == []
-
-
-def test_forced_redeployment_restarts_the_nodes_in_turn(cluster):
-    cluster.patch(ETCD_PATH, build_redeployment_patch("test"))
-    cluster.advance_until(
-        lambda: not cluster.list_members() or (cluster.rollout.latest == 8 and cluster.rollout.is_done)
-    )
-    assert cluster.events == [("install", name, 8) for name in NAMES] and cluster.stays_stable()
-
-
-def test_quorum_guard_blocks_a_forced_redeployment_after_a_restore(cluster):
-    cluster.restore()
-    cluster.patch(ETCD_PATH, build_redeployment_patch("test"))
-    cluster.advance(1800)
-    assert (cluster.rollout.latest, cluster.events) == (7, [])
-    assert "found 1 healthy member(s)" in cluster.find_condition("RevisionControllerDegraded")["message"]
-    assert "didn't show up" in cluster.find_condition("MissingStaticPodControllerDegraded")["message"]
-
-
-def test_quorum_guard_does_not_block_the_rollout_to_a_rebuilt_node(cluster):
-    cluster.down_nodes.add(NODE_3)
-    cluster.remove_member(NODE_3)
-    cluster.delete_node(NODE_3)
-    cluster.advance(600)
-    assert cluster.rollout.latest == 7
-    cluster.rebuild(NODE_3)
-    cluster.advance_until(lambda: ("promote", NODE_3) in cluster.events)
-
-
-def test_rejoining_member_is_installed_added_and_promoted_before_a_new_revision(cluster):
-    cluster.set_quorum_guard(off=True)
-    cluster.stop(NODE_3)
-    cluster.remove_member(NODE_3)
-    cluster.advance(900)
-    joining = [("install", NODE_3, 8), ("add", NODE_3), ("promote", NODE_3)]
-    assert cluster.events[:3] == joining
-    assert cluster.rollout.latest == 9 and ("install", NODE_3, 9) in cluster.events and cluster.stays_stable()
-
-
-def test_certificates_are_reissued_after_the_rollout_and_start_a_new_rollout(cluster):
-    cluster.patch(ETCD_PATH, build_redeployment_patch("test"))
-    cluster.advance_until(lambda: not cluster.rollout.is_done)
-    cluster.delete_secrets(NODE_2)
-    cluster.advance_until(lambda: cluster.rollout.is_done)
-    assert f"etcd-peer-{NODE_2}" not in cluster.store.list_names(SECRETS)
-    cluster.advance(900)
-    assert cluster.rollout.latest == 9 and f"etcd-peer-{NODE_2}" in cluster.store.list_names(SECRETS)
-
-
-def test_installer_waits_for_a_failed_host_until_its_node_object_is_deleted(cluster):
-    cluster.restore(down_nodes=(NODE_2, NODE_3))
-    cluster.set_quorum_guard(off=True)
-    cluster.advance(1800)
-    assert cluster.rollout.target == (NODE_2, 8) and cluster.events == []
-    cluster.delete_node(NODE_2)
-    cluster.delete_node(NODE_3)
-    cluster.advance_until(lambda: cluster.pods[NODE_1][0])
-
-
-def test_running_installer_writes_its_manifest_even_if_the_api_goes_down(cluster):
-    cluster.patch(ETCD_PATH, build_redeployment_patch("test"))
-    cluster.advance_until(lambda: cluster.rollout.target)
-    cluster.advance(2)
-    cluster.api_is_up = False
-    cluster.stop(NODE_1)
-    cluster.advance(60)
-    assert cluster.events == [("install", NODE_1, 8)]
-
-
-def test_failed_member_is_reported_after_a_delay_and_degrades_the_revision_controller(cluster):
-    cluster.down_nodes.add(NODE_3)
-    lag = cluster.advance_until(lambda: NODE_3 in cluster.find_condition("EtcdMembersAvailable")["message"])
-    assert 25 <= lag <= 100
-    assert cluster.find_condition("RevisionControllerDegraded")["status"] == "True"
-
-
-def test_operator_status_and_lease_stay_stale_for_minutes_after_an_outage(cluster):
-    before = cluster.store.find(LEASES, leader_election.LEASE_NAME)
-    cluster.restore()
-    silence = cluster.advance_until(lambda: cluster.store.find(LEASES, leader_election.LEASE_NAME) != before)
-    assert 150 <= silence <= 180
-    assert cluster.find_condition("EtcdMembersAvailable")["message"] == "3 members are available"
 
 
 def test_machine_set_creates_a_single_replacement_for_a_deleted_machine() -> None:

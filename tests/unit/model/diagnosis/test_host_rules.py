@@ -32,6 +32,7 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.replace.verdict import judge_removal
 from etcdtui.ui.members.diagnosis_text import render_conclusion
+from tests.sim.still import StillCluster
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (
     NODE_NAMES,
@@ -43,7 +44,6 @@ from tests.support.clusters.views import (
     make_leaderless_endpoint,
     make_view_with_endpoints,
 )
-from tests.support.faulty_cluster import FakeFaultyCluster, FaultScenario
 
 NODE3_DOWN = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
 DATA = DataDirectoryInfo("/var/lib/etcd", True, 92 << 20, 5)
@@ -199,7 +199,7 @@ def test_unchecked_mount_holds_back_the_replacement_of_missing_data_but_not_of_c
 
 
 def test_member_can_still_be_replaced_deliberately_with_a_warning():
-    view = FakeFaultyCluster(FaultScenario(node3_fault="wiped")).view()
+    view = StillCluster("wiped").view()
     judgement = judge_removal(view, 0xA3, probe=REVERSIBLE_FAULTS["not mounted"][0])
     assert judgement.allowed and "not mounted" in judgement.warning
 
@@ -323,7 +323,7 @@ def test_advice_to_check_first_says_when_to_replace_the_member_only_if_there_is_
 
 def test_replacement_of_a_dead_host_is_allowed_on_a_condition_and_without_a_warning(monkeypatch):
     monkeypatch.setattr("etcdtui.model.diagnosis.unreachable_rules.REBOOT_GRACE_SECONDS", 0.0)
-    view = FakeFaultyCluster(FaultScenario(node3_fault="wiped")).view()
+    view = StillCluster("off").view()
     probe = replace(
         make_probe(fault=Fault.SILENT), own_host=None, own_host_problem=Problem(Fault.SILENT, "no SSH")
     )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -14,12 +13,8 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.openshift.host.host_output import HostAccess
-from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member import leadership
-from etcdtui.procedures.registry import rebuild_for_resume
-from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.support.clusters.views import (
     NOW,
     make_down_endpoint,
@@ -28,7 +23,7 @@ from tests.support.clusters.views import (
     make_leaderless_endpoint,
     make_member_status,
 )
-from tests.support.procedures.fakes import FakeContext, FakeRunner, FakeUser, run_procedure
+from tests.support.procedures.fakes import FakeRunner
 
 RUN_ID = "leadership-20260921-101112-ab12"
 MEMBER_1, MEMBER_2, MEMBER_3 = 0xA1, 0xA2, 0xA3
@@ -68,58 +63,9 @@ def plan_transfer(member: int, view: ClusterView | None = None) -> Procedure:
     )
 
 
-def test_leadership_moves_to_the_selected_follower(tmp_path: Path) -> None:
-    transfer = plan_transfer(MEMBER_3)
-    move = transfer.get_step("move")
-    assert move.argv[-2:] == ("move-leader", "a3") and move.host == "masternode2"
-    assert "--endpoints=https://192.168.50.10:2379" in move.argv, "only the leader hands over"
-    context = FakeContext(make_view_led_by(1), FakeRunner())
-    runner = context.runners["masternode2"]
-
-    def moved() -> None:
-        context.current_view = make_view_led_by(3)
-
-    runner.on("move-leader", out="Leadership transferred from a1 to a3\n", side_effect=moved)  # type: ignore[attr-defined]
-    finished, user = run_procedure(
-        transfer, Journal(tmp_path), context=context, user=FakeUser(UserAnswer(UserChoice.PROCEED))
-    )
-    assert finished.ending is Ending.DONE, finished.message
-    assert runner.commands == [move.argv]  # type: ignore[attr-defined]
-    assert "masternode3 leads now." in finished.message
-    assert ("move", StepState.DONE) in user.states
-
-
 def test_leadership_moves_to_the_healthiest_follower_if_the_leader_itself_is_selected() -> None:
     assert plan_transfer(MEMBER_1).get_step("move").argv[-1] == "a2"
     assert "healthiest" in plan_transfer(MEMBER_1).reasons[-1]
-
-
-def test_transfer_does_not_run_if_the_leader_changed_after_planning(tmp_path: Path) -> None:
-    context = FakeContext(make_view_led_by(2), FakeRunner())
-    finished, _ = run_procedure(
-        plan_transfer(MEMBER_3),
-        Journal(tmp_path),
-        context=context,
-        user=FakeUser(UserAnswer(UserChoice.PROCEED)),
-    )
-    assert finished.ending is not Ending.DONE
-    assert "masternode2 leads now, not masternode1" in finished.message
-    assert context.runners["masternode2"].commands == []  # type: ignore[attr-defined]
-
-
-def test_transfer_does_not_run_if_the_target_already_leads(tmp_path: Path) -> None:
-    context = FakeContext(make_view_led_by(3), FakeRunner())
-    finished, _ = run_procedure(plan_transfer(MEMBER_3), Journal(tmp_path), context=context, user=FakeUser())
-    assert finished.ending is Ending.DONE
-    assert context.runners["masternode2"].commands == []  # type: ignore[attr-defined]
-
-
-def test_interrupted_transfer_is_rebuilt_from_the_journal(tmp_path: Path) -> None:
-    transfer, journal = plan_transfer(MEMBER_3), Journal(tmp_path)
-    user = FakeUser()
-    user.reactions.append((lambda event: True, lambda engine: engine.leave()))
-    run_procedure(transfer, journal, context=FakeContext(make_view_led_by(1), FakeRunner()), user=user)
-    assert rebuild_for_resume(journal.read_run(RUN_ID)).steps[0].argv == transfer.steps[0].argv
 
 
 @pytest.mark.parametrize(

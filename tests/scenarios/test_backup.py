@@ -1,0 +1,73 @@
+"""Whole runs of a backup, over SSH and through debug pods."""
+
+from dataclasses import replace
+from fnmatch import fnmatch
+
+import pytest
+
+from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.sim.faults import inject
+from tests.sim.sweeps import complete_with_kills
+from tests.sim.user import User
+
+each_transport = pytest.mark.parametrize("ssh", [False, True], ids=["api", "ssh"])
+
+
+def list_snapshots(cluster):
+    """Return the content of the snapshots on each host that has any."""
+    return {
+        name: snapshots
+        for name, host in cluster.hosts.items()
+        if (
+            snapshots := [
+                file.content for path, file in host.files.items() if fnmatch(path, "*/snapshot_*.db")
+            ]
+        )
+    }
+
+
+def assert_backed_up(cluster, etcdtui, *hosts):
+    (snapshot,) = (path.read_bytes() for path in (etcdtui.directory / "backups").rglob("snapshot_*.db"))
+    assert cluster.etcd.is_snapshot_intact(snapshot)
+    assert list_snapshots(cluster) == {host: [snapshot] for host in hosts}
+    assert len(cluster.list_changes("cluster-backup.sh")) == 1 and not cluster.lock_holders
+
+
+@each_transport
+def test_backup_leaves_the_same_snapshot_here_and_on_two_hosts(simulate, ssh):
+    cluster, etcdtui = simulate(ssh=ssh)
+    plan = etcdtui.plan(BackupRequest(second_node=True))
+    assert "3 copies" in etcdtui.complete(plan).message
+    assert_backed_up(cluster, etcdtui, plan.decision.host, plan.decision.second)
+    etcdtui.wait(5)
+    assert not any(host.debug_pods or host.jobs for host in cluster.hosts.values())
+
+
+@pytest.mark.tier("ci")
+@each_transport
+def test_backup_killed_at_every_step_is_taken_once(simulate, ssh):
+    cluster, etcdtui = simulate(ssh=ssh)
+    plan = etcdtui.plan(BackupRequest(second_node=True))
+    assert {"take", "verify", "bring", "prove", "manifest"} <= complete_with_kills(etcdtui, plan, User)
+    assert_backed_up(cluster, etcdtui, plan.decision.host, plan.decision.second)
+
+
+def test_backup_succeeds_with_two_copies_when_the_second_node_is_full(simulate):
+    cluster, etcdtui = simulate()
+    plan = etcdtui.plan(BackupRequest())
+    second = cluster.hosts[plan.decision.second]
+    second.disk = replace(second.disk, free=1 << 20)
+    finished = etcdtui.complete(plan, User().answers("second node", UserChoice.SKIP))
+    assert f"2 copies. There is no copy on {second.name}. Skipped: a good reason." in finished.message
+    assert ("second node", StepState.FAILED) in etcdtui.user.states
+    assert_backed_up(cluster, etcdtui, plan.decision.host)
+
+
+def test_backup_is_refused_if_its_member_goes_down_after_planning(simulate):
+    cluster, etcdtui = simulate()
+    plan = etcdtui.plan(BackupRequest())
+    inject(cluster, "stopped", plan.decision.host, settle_seconds=10)
+    finished = etcdtui.run(plan)
+    assert finished.ending is Ending.REFUSED and "is unhealthy" in finished.message
+    assert not (cluster.changes or list_snapshots(cluster) or any(etcdtui.directory.rglob("snapshot_*")))
