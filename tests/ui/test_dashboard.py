@@ -153,6 +153,7 @@ async def test_read_only_footer_recommends_the_diagnosis() -> None:
         assert "read-only" in driver.text and not driver.procedures.requests
 
 
+@pytest.mark.tier("ci")
 async def test_clicks_sort_by_a_column_select_a_member_by_its_latency_and_open_a_hidden_pane() -> None:
     async with drive_app() as driver:
         for expected in ("ROLE↑", "ROLE↓", "ROLE "):
@@ -255,6 +256,7 @@ def test_late_readings_mean_connecting_unless_a_source_has_failed(
     assert is_connecting(view, assess_cluster_health(view)) is expected
 
 
+@pytest.mark.tier("ci")
 async def test_long_names_keep_the_part_in_which_they_differ() -> None:
     async with drive_app() as driver:
         for pattern in (

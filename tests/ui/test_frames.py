@@ -32,7 +32,9 @@ async def test_dashboard_matches_its_frame_at_80x24(situation: str) -> None:
         assert_frame(driver.app, f"{situation}-80x24")
 
 
-@pytest.mark.parametrize("situation", ["healthy", "slow", "nasty", "by-etcdctl"])
+@pytest.mark.parametrize(
+    "situation", ["healthy", "nasty", in_tier("ci", "slow"), in_tier("ci", "by-etcdctl")]
+)
 @pytest.mark.parametrize("size", [(120, 36), in_tier("ci", (160, 50))])
 async def test_dashboard_matches_its_frame_on_larger_screens(situation: str, size: Size) -> None:
     async with drive_app(SITUATIONS[situation](), size) as driver:

@@ -15,6 +15,7 @@ from etcdtui.ui.graphs.axes import fit_value_axis
 from etcdtui.ui.graphs.legend import LegendEntry, abbreviate_names, render_heading
 from etcdtui.ui.graphs.plot import Graph, draw_graph
 from etcdtui.ui.rendering.styled_text import LINE_ROLES, Line, Role, measure_width, plain_line, to_plain_text
+from tests.support.tiers import parametrize_by_tier
 
 END = 1_800_000_000.0
 GIB = 2.0**30
@@ -43,7 +44,7 @@ def keep_roles(line: Line, *roles: Role) -> str:
     return "".join(text if role in roles else " " * len(text) for text, role in line)
 
 
-@pytest.mark.parametrize("seed", range(8))
+@parametrize_by_tier("seed", range(8), quick=range(4))
 def test_random_graphs_show_every_member_and_only_whole_separate_labels(seed: int) -> None:
     rng = random.Random(seed)
     for _ in range(25):

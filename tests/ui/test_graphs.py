@@ -246,6 +246,7 @@ def test_graphs_with_only_prometheus_data_fit_any_size(size: Size, span: float) 
     assert ("333" in "".join(lines) or size[0] < 76) and "\x1b" not in "".join(lines)
 
 
+@pytest.mark.tier("ci")
 async def test_dashboard_graphs_span_an_hour_only_while_an_alert_fires() -> None:
     view = add_prometheus_history(make_view(), HOUR)
     quiet = replace(view, prometheus=replace(view.prometheus, alerts=Reading((), view.now)))

@@ -22,6 +22,7 @@ from tests.support.ui import fake_backups, fakes
 from tests.support.ui.driver import AppDriver, drive_app, in_tier, send_key_burst
 
 
+@pytest.mark.tier("ci")
 async def test_digit_keys_focus_panes_and_only_maximising_hides_the_members() -> None:
     async with drive_app() as driver:
         for key, pane in (("2", "latency"), ("3", "backups"), ("4", "findings"), ("1", "members")):
@@ -76,6 +77,7 @@ async def test_cursor_follows_its_member_when_rows_are_added_or_sorted() -> None
         assert table.cursor_key == before
 
 
+@pytest.mark.tier("ci")
 async def test_filter_narrows_the_rows_and_escape_clears_it() -> None:
     async with drive_app() as driver:
         await driver.press("slash", *"node2")

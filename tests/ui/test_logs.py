@@ -59,6 +59,7 @@ async def test_log_view_and_summary_match_their_frames(size: Size) -> None:
         assert_frame(driver.app, f"log-summary-{size[0]}x{size[1]}")
 
 
+@pytest.mark.tier("ci")
 async def test_cursor_follows_new_lines_until_it_is_moved() -> None:
     async with open_logs() as driver:
         reader = driver.cluster.log_reader

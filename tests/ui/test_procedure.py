@@ -390,7 +390,6 @@ async def test_last_known_state_of_an_interrupted_procedure_is_not_presented_as_
         assert driver.screen_name == "DashboardScreen"
 
 
-@pytest.mark.tier("quick")
 async def test_abandoning_an_interrupted_procedure_requires_a_reason() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:

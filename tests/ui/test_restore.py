@@ -91,7 +91,12 @@ async def open_plan(driver: AppDriver) -> None:
 
 @pytest.mark.parametrize(
     ("situation", "size"),
-    [*(in_tier("quick", name, (80, 24)) for name in SITUATIONS), *((name, (120, 36)) for name in SITUATIONS)],
+    [
+        in_tier("quick", "no-quorum", (80, 24)),
+        in_tier("quick", "refused", (80, 24)),
+        ("healthy", (80, 24)),
+        *((name, (120, 36)) for name in SITUATIONS),
+    ],
 )
 async def test_restore_pages_match_their_frames_and_escape_goes_back_without_running_anything(
     situation: str, size: Size

@@ -14,7 +14,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures import space
 from tests.support.sample_inventories import Revisions, make_ci_cluster, make_inventory
 from tests.support.ui import fake_backups
-from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier, send_key_burst
+from tests.support.ui.driver import AppDriver, Size, drive_app, send_key_burst
 from tests.support.ui.frames import assert_frame
 
 pytestmark = pytest.mark.tier("ci")
@@ -42,7 +42,7 @@ def get_selected_name(driver: AppDriver) -> str:
     return driver.app.screen.row_list.current.name
 
 
-@pytest.mark.parametrize("size", [(80, 24), in_tier("quick", (120, 36)), (200, 55)])
+@pytest.mark.parametrize("size", [(80, 24), (120, 36), (200, 55)])
 async def test_explorer_shows_the_kinds_with_their_growth(
     view: ClusterView, size: Size, monkeypatch: pytest.MonkeyPatch
 ) -> None:
