@@ -11,9 +11,11 @@ from etcdtui.procedures.engine.events import Progress, UserAnswer
 from etcdtui.procedures.engine.procedure import HostCommand
 from etcdtui.procedures.move_aside import build_move_command
 from etcdtui.procedures.registry import rebuild_for_resume, rebuild_procedure
+from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.replace.verdict import judge_removal
 from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.sim.api import CLUSTER_VERSIONS
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.user import User
@@ -78,6 +80,7 @@ def test_prompts_show_the_quorum_counts_and_the_new_machine(simulate):
     gates = {question.step: question.gate for question in user.questions}
     assert (gates["remove"].phrase, gates["machine old"].phrase) == (NODE_3, "prod-master-2")
     assert ("Quorum", "kept: 2 of 3 healthy now, 2 of 2 after") in gates["remove"].facts
+    assert gates["old node"].prompt == "Delete the old node masternode3 from the cluster?"
     assert "press d to see it in full" in gates["machine new"].facts[0][1]
     assert "m6i.xlarge" in user.output and "providerID" not in user.output
 
@@ -179,9 +182,8 @@ def test_surplus_member_is_removed_without_a_replacement(simulate, name, phrase)
     cluster, etcdtui = simulate()
     plan, user = plan_removal_of_surplus(cluster, etcdtui, name), make_user()
     verdict = judge_removal(etcdtui.monitor.view(), 0xA9, (0xA9,))
-    assert (
-        verdict.allowed and verdict.is_removal_only and plan.title.startswith("Remove ") and not plan.warning
-    )
+    assert verdict.status is RemovalStatus.ALLOWED and verdict.is_removal_only
+    assert plan.title.startswith("Remove ") and not plan.warning
     keys = list_keys(plan)
     assert keys[0] == "state" and keys[-6:] == ["backup", "right one", "remove", "whole", "hash", "report"]
     assert "(a9) was removed. 3/3 members healthy" in etcdtui.complete(plan, user).message
@@ -229,10 +231,13 @@ def test_plan_shows_the_cause_the_quorum_counts_and_the_machine_and_warns_of_a_r
     assert "it may be rebooting" in simulate(planned(OFF), machines="none")[1].prepared.warning
 
 
-@pytest.mark.parametrize(("release", "has_guard"), [("4.5", False), ("4.10", True), ("newest", True)])
-def test_quorum_guard_is_turned_off_only_from_openshift_4_10(simulate, release, has_guard):
-    cluster, etcdtui = simulate(planned(GONE, "remove"), release=release)
-    assert cluster.is_guard_off is ("guard on" in list_keys(etcdtui.prepared)) is has_guard
+@pytest.mark.parametrize(("version", "has_guard"), [("4.9.33", False), ("4.10.0", True), ("4.20.1", True)])
+def test_quorum_guard_is_turned_off_only_from_openshift_4_10(simulate, version, has_guard):
+    cluster, etcdtui = simulate(planned(GONE))
+    cluster.store.patch(CLUSTER_VERSIONS, "version", {"status": {"desired": {"version": version}}})
+    plan = etcdtui.plan(REQUEST)
+    etcdtui.run(plan, make_user().leave_at("remove", DONE))
+    assert cluster.is_guard_off is ("guard on" in list_keys(plan)) is has_guard
     assert len(etcdtui.operations.list_guard_reminders()) == has_guard
 
 

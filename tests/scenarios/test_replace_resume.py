@@ -31,8 +31,8 @@ from tests.support.procedures.replacements import (
 
 GUARD_OFF = planned(GONE, "guard off")
 TWO_OF_FIVE = "two of five"
-# Journal lines of most steps, and of those that have many prechecks
-USUAL_LINE_COUNT, MAX_LINE_COUNT = 8, 26
+# Numbers of a step's journal lines. Only waits and steps with many prechecks have late ones.
+EARLY_LINES, LATE_LINES = range(1, 9), range(9, 28)
 
 
 def test_second_replacement_is_refused_while_the_first_is_unfinished(simulate):
@@ -223,11 +223,11 @@ def run_with_kills(simulate, case, number, written_share, last_step=None):
 
 
 @parametrize_kills(
-    (GONE, 1, range(1, USUAL_LINE_COUNT + 1), [6]),
-    (GONE, 0, [1, 4, 6, 7], [7]),
+    (GONE, 1, EARLY_LINES, [1, 6]),
+    (GONE, 0, EARLY_LINES, [7]),
     (GONE, 0.5, [1, 5], []),
-    (CRASHING, 1, range(1, USUAL_LINE_COUNT + 1), [5]),
-    (TWO_OF_FIVE, 1, [3, 7], []),
+    (CRASHING, 1, EARLY_LINES, [5]),
+    (TWO_OF_FIVE, 1, [1, 3, 7, 15], [15]),
 )
 def test_replacement_killed_in_every_step_resumes_and_changes_everything_once(
     simulate, case, number, written_share
@@ -236,9 +236,6 @@ def test_replacement_killed_in_every_step_resumes_and_changes_everything_once(
     assert [run.ending for run in etcdtui.operations.list_runs()] == [Ending.DONE]
     assert_replaced(cluster, etcdtui, *((("a4", "a5"), 5) if case == TWO_OF_FIVE else ()))
     assert len(cluster.live_machines) == len(cluster.voting_hosts)
-
-
-LATE_LINES = range(USUAL_LINE_COUNT + 1, MAX_LINE_COUNT + 2)
 
 
 @parametrize_kills(
@@ -253,4 +250,4 @@ def test_replacement_killed_late_in_its_longest_steps_resumes_and_removes_the_me
     last_step = "machine new" if case == GONE else "redeploy"
     cluster, _, line_counts = run_with_kills(simulate, case, number, written_share, last_step)
     assert list_removed_ids(cluster) == ["a3"]
-    assert number <= MAX_LINE_COUNT or max(line_counts.values()) < number, "the kills do not reach every line"
+    assert number < LATE_LINES[-1] or max(line_counts.values()) < number, "the kills do not reach every line"
