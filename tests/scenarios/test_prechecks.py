@@ -15,13 +15,13 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from tests.sim.checkpoints import Situation, record_checkpoints
 from tests.sim.user import User
-from tests.support.prechecks import member_repair, recovery
+from tests.support.prechecks import recovery, repair
 from tests.support.procedures.precheck_scenarios import ALL_SCENARIOS, SIMULATED_SCENARIOS
 from tests.support.source_calls import find_calls
 
 REPORTING = {"watchers", "ovn by hand", "next", "report"}  # run nothing: their precheck makes a report
 # After these, the step is already done. Only one that is waiting at its gate runs its prechecks again.
-REACH_THE_GOAL = {member_repair.heal_member}
+REACH_THE_GOAL = {repair.heal_member}
 TESTED_ELSEWHERE = ("repair/defragment_*", "repair/nospace_*")
 
 

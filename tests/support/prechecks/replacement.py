@@ -1,200 +1,141 @@
 """The faults that must block each step of replacing masternode3 or removing a surplus member."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
-from etcdtui.model.cluster.probe import HealthResponse, MemberProbeResult
-from etcdtui.model.cluster.view import EndpointView
-from etcdtui.model.sources.readings import Reading
-from etcdtui.openshift.machine_api import MACHINES_PATH
-from etcdtui.procedures.engine.procedure import HostCommand, Step
-from tests.support.clusters.views import (
-    NOW,
-    make_api_reading,
-    make_down_endpoint,
-    make_endpoint,
-    make_healthy_view,
-    make_host_view,
-    make_member,
-)
-from tests.support.prechecks.scenario import Scenario, fail_second_member, make_read_only
-from tests.support.procedures.fake_replacement import (
-    NEW_MEMBER_ID,
-    FakeApi,
-    FakeReplacementCluster,
-    make_connection_attempt,
-    make_view_with_member_down,
+from etcdtui.lab.object_store import ETCDS, MACHINES
+from etcdtui.model.cluster.probe import HealthResponse
+from etcdtui.model.membership.members import Member
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.states import StepState
+from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.faults import inject
+from tests.sim.files import MANIFESTS, Manifest
+from tests.support.prechecks.tables import (
+    Scenario,
+    change_state,
+    fail_second_member,
+    make_read_only,
+    mount_data_directory,
+    run_pod,
+    silence_crictl,
+    swap_machine,
 )
 
-NEW_ETCD = "3.6.11"
+
+def add_member(situation, name, peer_url):
+    learner = Member(0xB9, name, (peer_url,), learner=True)
+    change_state(situation, members=(*situation.cluster.state.members, learner))
 
 
-def change_status(original: EndpointView, **changes: object) -> EndpointView:
-    return replace(original, status=replace(original.status, value=replace(original.status.value, **changes)))
+def swap_cluster(situation):
+    change_state(situation, cluster_id=0xC2)
 
 
-def fail_second_of_five(scenario: Scenario) -> None:
-    scenario.set_endpoint(change_status(make_down_endpoint(2), version=NEW_ETCD))
+def answer_probe(situation):
+    """The member answers one host, although the view still shows it as down."""
+    probe = situation.monitor.probe_member(situation.decision.members[0].target.id, None)
+    *others, last = probe.attempts
+    attempts = (*others, replace(last, connected=True, problem=None, health=HealthResponse(200)))
+    situation.monitor.probe_member = lambda *_: replace(probe, attempts=attempts)
 
 
-def swap_cluster(scenario: Scenario) -> None:
-    scenario.change_view(
-        members=Reading(replace(scenario.context.current_view.members.value, cluster_id=0xC2), NOW)
-    )
-    for original in scenario.context.current_view.endpoints:
-        scenario.set_endpoint(change_status(original, cluster_id=0xC2))
+def break_etcdctl_host(situation):
+    situation.cluster.command_failures["true"] = "fork: Cannot allocate memory"
 
 
-def answer_probe(scenario: Scenario) -> None:
-    answered = replace(make_connection_attempt("masternode2", answered=True), health=HealthResponse(200))
-    scenario.context.probe_result = MemberProbeResult(
-        attempts=(make_connection_attempt("masternode1"), answered), duration=0.1
-    )
+def swap_machine_and_node(situation):
+    """The view has noticed that another node answers at the address."""
+    swap_machine(situation)
+    situation.monitor._state.update_host(situation.step.host, lambda host: replace(host, node="worker7"))
 
 
-def break_etcdctl_host(scenario: Scenario) -> None:
-    scenario.context.command_errors["true"] = "fork: Cannot allocate memory"
+def restart_etcd(situation):
+    run_pod(situation.host, "etcd")
 
 
-def swap_machine(scenario: Scenario) -> None:
-    scenario.change_view(
-        hosts=(
-            make_host_view(1),
-            make_host_view(2),
-            make_host_view(3, node="masternode7", facts=make_host_view(7).facts),
-        )
-    )
+def restore_manifest(situation):
+    situation.host.files[MANIFESTS["etcd"]] = Manifest(7)
 
 
-def swap_machine_unnoticed(scenario: Scenario) -> None:
-    """Swap the machine while the view still shows the old node name."""
-    scenario.change_view(
-        hosts=(make_host_view(1), make_host_view(2), make_host_view(3, facts=make_host_view(7).facts))
-    )
+def reassign_machine(situation):
+    situation.cluster.store.patch(MACHINES, "prod-master-2", {"status": {"nodeRef": {"name": NODE_2}}})
 
 
-def restart_etcd(scenario: Scenario) -> None:
-    scenario.context.host_state.add("running")
+def rejoin_member(situation):
+    add_member(situation, NODE_3, situation.hosts[NODE_3].peer_url)
 
 
-def restore_manifest(scenario: Scenario) -> None:
-    scenario.context.host_state.add("manifest")
+def add_other_learner(situation):
+    add_member(situation, "masternode7", "https://192.168.50.16:2380")
 
 
-def silence_crictl(scenario: Scenario) -> None:
-    scenario.context.host_state.add("no-runtime")
-
-
-def mount_data_directory(scenario: Scenario) -> None:
-    scenario.context.host_state.add("apart")
-
-
-def reassign_machine(scenario: Scenario) -> None:
-    scenario.context.fake_api.objects[f"{MACHINES_PATH}/prod-master-2"]["status"]["nodeRef"]["name"] = (
-        "masternode2"
-    )
-
-
-def rejoin_member(scenario: Scenario) -> None:
-    scenario.context.set_members([*scenario.context.members, make_member(3, id=NEW_MEMBER_ID)])
-
-
-def add_other_learner(scenario: Scenario) -> None:
-    scenario.context.set_members([*scenario.context.members, make_member(7, learner=True)])
-
-
-def expect_more_nodes(scenario: Scenario) -> None:
-    scenario.change_view(api=make_api_reading(member_report=None, replicas=5))
+def expect_more_nodes(situation):
+    spec = {"observedConfig": {"controlPlane": {"replicas": 5}}}
+    situation.cluster.store.patch(ETCDS, "cluster", {"spec": spec})
 
 
 REMOVAL_BLOCKERS = (swap_cluster, answer_probe, make_read_only, fail_second_member)
-
+OTHER_MACHINE = (swap_machine, swap_machine_and_node)
 REMOVAL = {
     "state": (make_read_only, fail_second_member),
     "right one": REMOVAL_BLOCKERS,
     "remove": (*REMOVAL_BLOCKERS, break_etcdctl_host),
 }
-OPERATOR = dict.fromkeys(("guard off", "secrets"), (fail_second_member,))
-LOST_MACHINE = (
-    REMOVAL
-    | OPERATOR
-    | {
-        "old node": (swap_cluster, rejoin_member),
-        "machine old": (swap_cluster, reassign_machine, rejoin_member),
-    }
-)
-CRASHING = (
-    REMOVAL
-    | OPERATOR
-    | {
-        "redeploy": (fail_second_member,),
-        "stop": (*REMOVAL_BLOCKERS, swap_machine, swap_machine_unnoticed),
-        "aside": (
-            swap_machine,
-            swap_machine_unnoticed,
-            restart_etcd,
-            restore_manifest,
-            silence_crictl,
-            mount_data_directory,
-        ),
-    }
-)
+WITH_OPERATOR = REMOVAL | dict.fromkeys(("guard off", "secrets"), (fail_second_member,))
+LOST_MACHINE = WITH_OPERATOR | {
+    "old node": (swap_cluster, rejoin_member),
+    "machine old": (swap_cluster, reassign_machine, rejoin_member),
+}
+CRASHING = WITH_OPERATOR | {
+    "redeploy": (fail_second_member,),
+    "stop": (*REMOVAL_BLOCKERS, *OTHER_MACHINE),
+    "aside": (*OTHER_MACHINE, restart_etcd, restore_manifest, silence_crictl, mount_data_directory),
+}
 SURPLUS = REMOVAL | {key: (*REMOVAL[key], expect_more_nodes) for key in ("right one", "remove")}
 WITHOUT_OPERATOR = {
     "state": (make_read_only,),
     "right one": (swap_cluster, answer_probe, make_read_only),
     "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host),
-    "add": (swap_cluster, fail_second_of_five, add_other_learner),
-    "promote": (fail_second_of_five,),
+    "stop": (swap_cluster, answer_probe, make_read_only, *OTHER_MACHINE),
+    "aside": CRASHING["aside"],
+    "add": (swap_cluster, fail_second_member, add_other_learner),
+    "promote": (fail_second_member,),
 }
 
 
-class Replacement(Scenario):
-    def apply(self, step: Step) -> None:
-        if isinstance(step.action, HostCommand):
-            self.context.run(step.host, step.argv)
+def replace_lost_machine(cluster, etcdtui):
+    inject(cluster, "machine gone", NODE_3)
+    return etcdtui.plan(ReplaceRequest(0xA3))
 
 
-class ReplaceLostMachine(Replacement):
-    faults = LOST_MACHINE
-
-    def __init__(self) -> None:
-        self.context = FakeReplacementCluster()
-        self.steps = self.context.plan().steps
+def replace_crashing_member(cluster, etcdtui):
+    inject(cluster, "wal", NODE_3)
+    return etcdtui.plan(ReplaceRequest(0xA3))
 
 
-class ReplaceCrashingMember(Replacement):
-    faults = CRASHING
-
-    def __init__(self) -> None:
-        self.context = FakeReplacementCluster(make_view_with_member_down(crashing=True))
-        self.steps = self.context.plan().steps
-
-
-class RemoveSurplusMember(Replacement):
-    faults = SURPLUS
-
-    def __init__(self) -> None:
-        self.context = FakeReplacementCluster(make_healthy_view(api=make_api_reading(member_report=None)))
-        self.context.set_members([*self.context.members, make_member(4, name="etcd-bootstrap")])
-        self.set_endpoint(make_down_endpoint(4))
-        self.steps = self.context.plan(make_member(4).id).steps
+def remove_surplus_member(cluster, etcdtui):
+    member = Member(0xA4, "etcd-bootstrap", ("https://192.168.50.9:2380",), ("https://192.168.50.9:2379",))
+    cluster.etcd.quorum.commit(members=(*cluster.state.members, member))
+    etcdtui.wait(120)
+    return etcdtui.plan(ReplaceRequest(member.id))
 
 
-class ReplaceWithoutOperator(Replacement):
-    """Five members of an etcd that would add a learner although another member has failed."""
-
-    faults = WITHOUT_OPERATOR
-
-    def __init__(self) -> None:
-        self.context = FakeReplacementCluster(
-            make_view_with_member_down(api=Reading(), api_configured=False), FakeApi()
-        )
-        self.context.set_members([make_member(n) for n in range(1, 6)])
-        for n in (1, 2, 4, 5):
-            self.set_endpoint(change_status(make_endpoint(n), version=NEW_ETCD))
-        self.steps = self.context.plan().steps
+def replace_without_operator(cluster, etcdtui):
+    """This etcd would add a learner although another of its five members has failed."""
+    cluster.etcd.version = "3.6.11"
+    inject(cluster, "wal", NODE_3, settle_seconds=10)
+    etcdtui.wait(60)
+    return etcdtui.plan(ReplaceRequest(0xA3))
 
 
-SCENARIOS = (ReplaceLostMachine, ReplaceCrashingMember, RemoveSurplusMember, ReplaceWithoutOperator)
+def start_new_member(user, cluster):
+    user.at("start", StepState.WAITING, lambda: cluster.hosts[NODE_3].install("etcd", 7))
+
+
+PLAIN_ETCD = {"size": 5, "has_operator": False, "api": False}
+SCENARIOS = (
+    Scenario(replace_lost_machine, LOST_MACHINE),
+    Scenario(replace_crashing_member, CRASHING),
+    Scenario(remove_surplus_member, SURPLUS),
+    Scenario(replace_without_operator, WITHOUT_OPERATOR, PLAIN_ETCD, start_new_member),
+)

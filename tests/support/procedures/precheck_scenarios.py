@@ -1,6 +1,6 @@
 """A plan of every variant that has prechecks."""
 
-from tests.support.prechecks import member_repair, recovery, replace, restore, routine
+from tests.support.prechecks import recovery, repair, replacement, restore, routine
 
-SIMULATED_SCENARIOS = (*restore.SCENARIOS, *replace.SCENARIOS, *member_repair.SCENARIOS, *routine.SCENARIOS)
+SIMULATED_SCENARIOS = (*restore.SCENARIOS, *replacement.SCENARIOS, *repair.SCENARIOS, *routine.SCENARIOS)
 ALL_SCENARIOS = (*SIMULATED_SCENARIOS, recovery.SCENARIO)
