@@ -72,6 +72,7 @@ class Host:
         self.data_is_mount_point = self.is_data_mount_missing = False
         self.clock_offset, self.time_source = 0.0, TimeSource("ntp1", 0.0, 60.0)
         self.foreign_containers = []  # (name, namespace, pod) of running containers that are not OpenShift's
+        self.script_forgets_pods = False  # cluster-restore.sh starts only etcd
         self.ssh_fault = ""  # a key of ``connections.SSH_ERRORS``
         self.lost_requests = self.lost_responses = 0  # counts of its next commands whose connection drops
 

@@ -157,7 +157,7 @@ def _restore_backup(shell, directory):
     )
     bumps_revision = "bump" in features and "ETCD_ETCDCTL_RESTORE_ENABLE_BUMP" in shell.environment
     files[MANIFESTS["etcd"]] = Manifest(revisions["etcd"], RestorePod.BACKUP, bumps_revision)
-    for pod in pods[1:]:
+    for pod in () if shell.host.script_forgets_pods else pods[1:]:
         _announce(shell, f"starting {pod}-pod.yaml")
         files[MANIFESTS[pod]] = Manifest(revisions[pod])
     if "only" in features:

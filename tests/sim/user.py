@@ -12,10 +12,11 @@ class User:
     """Confirms every gate, waits while a manual task is open, and stops at the first failure or delay.
 
     With ``takes_backup`` False, declines the offer of a backup and skips the step that requires one.
+    ``retries`` is how often a step that fails is tried again.
     """
 
-    def __init__(self, *, takes_backup=True):
-        self._takes_backup = takes_backup
+    def __init__(self, *, takes_backup=True, retries=0):
+        self._takes_backup, self._retries = takes_backup, retries
         self.events = []
         self._reactions, self._answers = [], {}
         self.run = self.program = None  # set by Etcdtui.run
@@ -94,6 +95,9 @@ class User:
             for choice in (UserChoice.NO, UserChoice.SKIP):
                 if choice in question.choices:
                     return choice
+        failure_count = self.states.count((question.step, StepState.FAILED))
+        if UserChoice.RETRY in question.choices and 0 < failure_count <= self._retries:
+            return UserChoice.RETRY
         if question.gate:
             return UserChoice.PROCEED
         is_manual_task = question.state is StepState.WAITING and UserChoice.WAIT not in question.choices

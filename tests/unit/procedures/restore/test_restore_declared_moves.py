@@ -10,11 +10,10 @@ from etcdtui.errors import NotAllowed
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import undo_plan
 from etcdtui.procedures.restore.earlier_runs import find_newest_restore_to_undo, require_undoable_restore
-from etcdtui.procedures.restore.steps import run_script
 from etcdtui.procedures.restore.undo_steps import UndoParameters, make_undo_steps
 from tests.support.procedures.restore_variants import RESTORE_VARIANTS
 from tests.support.records import read_released_headers
-from tests.support.restore.fake_restore import FakeRestore, make_two_node_decision
+from tests.support.restore.etcdctl_responses import make_decision_for_first_node
 
 RELEASED = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
 RESTORES = [record for record in RELEASED if record["procedure"] in ("restore", "quorum-restore")]
@@ -47,29 +46,6 @@ def test_undo_moves_back_every_file_that_a_step_declares(name):
         sources = moves_back.get((change.host, change.path))
         assert sources, f"the undo does not return {change.path}"
         assert set(change.undo_sources) <= set(sources) and change.moved_to in (*sources, "")
-
-
-def test_a_step_moves_nothing_that_it_does_not_declare(tmp_path, monkeypatch):
-    """On simulated hosts that write down every move."""
-    sums = {
-        f"{make_two_node_decision().restore_directory}/{f.name}": f.sha256
-        for f in make_two_node_decision().backup.files
-    }
-    monkeypatch.setattr(run_script, "compute_digest_on_host", lambda runner, sudo, path: sums[path])
-    hosts = FakeRestore(tmp_path)
-    hosts.run()
-    declared = {
-        (change.host, change.path, change.moved_to)
-        for step in hosts.procedure.steps
-        for change in step.changes or ()
-    }
-    moved = {
-        (node.host, *action[1:])
-        for node in (hosts.recovery_node, hosts.other_node)
-        for action in node.changes
-        if action[0] == "mv"
-    }
-    assert len(moved) == 6 and moved <= declared
 
 
 @pytest.mark.parametrize("record", RESTORES, ids=lambda record: f"{record['title']} {len(record['steps'])}")
@@ -106,7 +82,7 @@ def test_restore_recorded_by_a_released_version_can_be_undone(record, tmp_path):
 
 def test_undo_ignores_the_scripts_directories_if_the_script_never_ran():
     """They may hold the files of an earlier restore."""
-    decision = make_two_node_decision()
+    decision = make_decision_for_first_node()
     before = collect_undo_moves(decision, ran=False)
     after = collect_undo_moves(decision)
     for path in (decision.recovery.member_directory, decision.recovery.get_manifest_path("kube-apiserver")):

@@ -1,4 +1,4 @@
-"""An undo brings back exactly the data from before the restore, or is refused before it stops anything."""
+"""An undo brings back exactly the data from before the restore."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.undo_plan import UndoRequest
@@ -46,52 +45,12 @@ def undo_procedure(sandbox: RestoreSandbox) -> Procedure:
     return make_undo_plan(sandbox, ["stop etcd masternode2", "safe", "restore"])
 
 
-def check_old_data(restore_sandbox: RestoreSandbox, plan: Procedure) -> CheckResult:
-    return plan.get_step("begin").prechecks[-1](restore_sandbox.context)
-
-
-def test_undo_is_refused_if_the_old_data_was_deleted(
-    sandbox: RestoreSandbox, undo_procedure: Procedure
-) -> None:
-    """The end of a restore advises deleting it after a few healthy days."""
-    assert check_old_data(sandbox, undo_procedure).allowed
-    shutil.rmtree(sandbox.decision.get_moved_data_path(sandbox.other_node))
-    verdict = check_old_data(sandbox, undo_procedure)
-    assert not verdict.allowed and "The old data of masternode2 is gone" in verdict.reason
-
-
 def test_undo_uses_the_safety_copy_if_the_moved_data_is_gone(
     sandbox: RestoreSandbox, undo_procedure: Procedure
 ) -> None:
     shutil.rmtree(sandbox.decision.previous_data)
-    assert check_old_data(sandbox, undo_procedure).allowed
+    assert undo_procedure.get_step("begin").prechecks[-1](sandbox.context).allowed
     run_plan_commands(sandbox, undo_procedure)
-    assert_original_state(sandbox.recovery_host)
-    assert_original_state(sandbox.other_host)
-
-
-@pytest.mark.parametrize("host", ["masternode1", "masternode2"])
-def test_undo_does_not_mistake_newly_created_data_for_the_old_data(
-    sandbox: RestoreSandbox, undo_procedure: Procedure, host: str
-) -> None:
-    """A rollout was in progress, and wrote the manifest again."""
-    step = undo_procedure.get_step(f"data {host}")
-    run_plan_commands(
-        sandbox, replace(undo_procedure, steps=undo_procedure.steps[: undo_procedure.steps.index(step)])
-    )
-    new_data = Path(
-        sandbox.recovery_host.node.member_directory
-        if host == "masternode1"
-        else sandbox.other_host.node.member_directory
-    )
-    (new_data / "snap").mkdir(parents=True)
-    assert step.already_done is not None and not step.already_done(sandbox.context).allowed
-    verdict = step.prechecks[-1](sandbox.context)
-    assert not verdict.allowed and f"Move {new_data} away, then try again" in verdict.reason
-    shutil.rmtree(new_data)
-    run_plan_commands(
-        sandbox, replace(undo_procedure, steps=undo_procedure.steps[undo_procedure.steps.index(step) :])
-    )
     assert_original_state(sandbox.recovery_host)
     assert_original_state(sandbox.other_host)
 

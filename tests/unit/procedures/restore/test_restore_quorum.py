@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import subprocess
 from dataclasses import replace
-from pathlib import Path
 from typing import Any, cast
 
 import pytest
@@ -16,10 +14,8 @@ from etcdtui.model.advice.surviving_data import DataPosition, Survivor
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import HostJob, StepContext
-from etcdtui.procedures.restore import quorum_plan, undo_plan
-from etcdtui.procedures.restore.decision import QuorumDecision
+from etcdtui.procedures.restore import quorum_plan
 from etcdtui.procedures.restore.steps import quorum_script
-from etcdtui.procedures.restore.steps.run_script import make_safety_copy_steps
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.views import (
@@ -30,22 +26,10 @@ from tests.support.clusters.views import (
     make_host_view,
 )
 from tests.support.procedures.fakes import FakeContext, FakeRunner
-from tests.support.records import rebuild_from_record, serialize_decision
+from tests.support.records import rebuild_from_record
 from tests.support.restore.builders import list_step_keys, make_view_without_quorum
-from tests.support.restore.etcd_only_release import etcd_only_sandbox, get_stopped_manifests_dir
 from tests.support.restore.etcdctl_responses import format_endpoint_status, format_member_list
 from tests.support.restore.quorum_builders import make_quorum_decision, make_quorum_plan, make_quorum_survey
-from tests.support.restore.sandbox import RestoreSandbox, sandbox
-from tests.support.restore.sandbox_undo import (
-    OLD,
-    assert_original_state,
-    make_stopped_run,
-    mark_original_data,
-    run_plan_commands,
-)
-
-__all__ = ["etcd_only_sandbox", "sandbox"]
-
 
 # -- what is planned
 
@@ -211,59 +195,7 @@ def test_quorum_restore_is_advised_if_the_host_with_the_newest_data_has_the_scri
     )
 
 
-# -- checks and undo
-
-
-def make_sandbox_decision(restore_sandbox: RestoreSandbox) -> QuorumDecision:
-    base = restore_sandbox.decision
-    targets: dict[str, Any] = {
-        name: getattr(base, name)
-        for name in (
-            "cluster",
-            "stamp",
-            "recovery",
-            "others",
-            "waiting_pods",
-            "moved_manifests",
-            "moved_data",
-            "data_size",
-        )
-    }
-    return QuorumDecision(**targets, lost="Nothing is lost.", etcd_only=True, revision=4)
-
-
-def list_script_refusals(restore_sandbox: RestoreSandbox) -> list[str]:
-    """Return the reasons of the prechecks that block the script."""
-    step = next(
-        s
-        for s in quorum_plan.build("q", "prod", make_sandbox_decision(restore_sandbox), ()).steps
-        if s.key == "restore"
-    )
-    return [v.reason for check in step.prechecks if not (v := check(restore_sandbox.context)).allowed]
-
-
-def stop_hosts(restore_sandbox: RestoreSandbox) -> None:
-    restore_sandbox.set_running()
-    for step in quorum_plan.build("q", "prod", make_sandbox_decision(restore_sandbox), ()).steps:
-        if step.key.startswith(("stop", "aside", "safe")):
-            subprocess.run(step.argv, capture_output=True, check=True)
-
-
-def test_script_is_refused_if_the_data_is_missing(etcd_only_sandbox: RestoreSandbox) -> None:
-    stop_hosts(etcd_only_sandbox)
-    assert list_script_refusals(etcd_only_sandbox) == []
-    data = etcd_only_sandbox.recovery_host.path("/var/lib/etcd/member")
-    data.rename(data.with_name("elsewhere"))
-    assert any("etcd would start empty" in reason for reason in list_script_refusals(etcd_only_sandbox))
-
-
-def test_script_is_refused_if_a_host_confirmed_as_off_responds(etcd_only_sandbox: RestoreSandbox) -> None:
-    stop_hosts(etcd_only_sandbox)
-    etcd_only_sandbox.decision = replace(
-        etcd_only_sandbox.decision, others=(replace(etcd_only_sandbox.other_node, reached=False),)
-    )
-    reasons = list_script_refusals(etcd_only_sandbox)
-    assert len(reasons) == 1 and "masternode2 responds over SSH again" in reasons[0]
+# -- checks
 
 
 def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_members(
@@ -290,52 +222,6 @@ def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_m
     assert not step.goal.check(context).allowed and "not the same data" in step.goal.check(context).reason
     runner.on("member", "list", out=format_member_list("masternode9"))
     assert "should be the only member" in step.goal.check(context).reason
-
-
-def test_undo_of_a_quorum_restore_brings_back_the_data_and_the_manifests(
-    etcd_only_sandbox: RestoreSandbox,
-) -> None:
-    """The original data comes from the safety copy, and what etcd wrote since is kept."""
-    mark_original_data(etcd_only_sandbox)
-    stop_hosts(etcd_only_sandbox)
-    assert Path(get_stopped_manifests_dir(etcd_only_sandbox.other_host), "etcd-pod.yaml").exists()
-    recovery_host = etcd_only_sandbox.recovery_host
-    recovery_host.path("/var/lib/etcd/member/old").write_text("written on")
-    recovery_host.path("/etc/kubernetes/manifests/etcd-pod.yaml").write_text("quorum restore pod")
-    run = replace(
-        make_stopped_run(etcd_only_sandbox, ["stop etcd masternode2", "safe", "restore"]),
-        kind="quorum-restore",
-        parameters=serialize_decision(make_sandbox_decision(etcd_only_sandbox)),
-    )
-    restore_plan = undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000")
-    assert restore_plan.title == "Undo the quorum restore on masternode1"
-    assert not any("kube-apiserver" in step.key for step in restore_plan.steps)
-    run_plan_commands(etcd_only_sandbox, restore_plan)
-    for sandbox_host in (recovery_host, etcd_only_sandbox.other_host):
-        assert sandbox_host.path("/var/lib/etcd/member/old").read_text() == OLD
-    assert_original_state(etcd_only_sandbox.other_host)
-    assert recovery_host.path("/etc/kubernetes/manifests/etcd-pod.yaml").read_text() == "etcd"
-    assert recovery_host.path("/var/lib/etcd-restore-20260921-160000/old").read_text() == "written on"
-    again = rebuild_from_record(restore_plan)
-    assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in restore_plan.steps]
-
-
-def test_undo_before_the_script_ran_leaves_the_original_data_in_place(
-    etcd_only_sandbox: RestoreSandbox,
-) -> None:
-    mark_original_data(etcd_only_sandbox)
-    stop_hosts(etcd_only_sandbox)
-    run = replace(
-        make_stopped_run(etcd_only_sandbox, ["stop etcd masternode2", "safe"]),
-        kind="quorum-restore",
-        parameters=serialize_decision(make_sandbox_decision(etcd_only_sandbox)),
-    )
-    run_plan_commands(
-        etcd_only_sandbox, undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000")
-    )
-    assert_original_state(etcd_only_sandbox.recovery_host)
-    assert_original_state(etcd_only_sandbox.other_host)
-    assert make_safety_copy_steps(make_sandbox_decision(etcd_only_sandbox))[1].already_done is not None
 
 
 def test_advice_says_why_surviving_data_cannot_be_used_only_if_no_host_has_the_script() -> None:

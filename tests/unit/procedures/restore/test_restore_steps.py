@@ -347,48 +347,6 @@ def test_safety_copy_that_differs_from_the_data_fails_its_check(sandbox: Restore
     assert sandbox.check_goal("safe")[0]
 
 
-def test_restore_script_is_not_run_while_another_host_has_its_etcd_manifest(sandbox: RestoreSandbox) -> None:
-    sandbox.stop_all()
-    sandbox.run_command("stop etcd masternode1")
-    sandbox.run_command("safe")
-    run_local_work(sandbox, "deliver")
-    checks = sandbox.get_step("restore").prechecks
-    assert all(check(sandbox.context).allowed for check in checks)
-    sandbox.other_host.path("/etc/kubernetes/manifests/etcd-pod.yaml").write_text("again")
-    refused = [v.reason for check in checks if not (v := check(sandbox.context)).allowed]
-    assert len(refused) == 1 and "is still on masternode2" in refused[0]
-
-
-def test_restore_script_is_not_run_if_a_host_confirmed_as_off_responds(sandbox: RestoreSandbox) -> None:
-    """Hours can pass between the confirmation and the script."""
-    silent = replace(sandbox.other_node, reached=False, client_url="https://192.168.50.11:2379")
-    sandbox.decision = replace(sandbox.decision, others=(silent,))
-    sandbox.set_running()
-    sandbox.run_command("stop etcd masternode1")
-    sandbox.run_command("safe")
-    run_local_work(sandbox, "deliver")
-    runner = FakeRunner("masternode2")
-    sandbox.fake_context.runners["masternode2"] = runner
-    sandbox.fake_context.current_view = make_healthy_view(
-        endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
-    )
-
-    def refused() -> list[str]:
-        checks = sandbox.get_step("restore").prechecks
-        return [v.reason for check in checks if not (v := check(sandbox.context)).allowed]
-
-    runner.on("true", raises=Unreachable("masternode2: no route to host."))
-    assert refused() == []
-    sandbox.fake_context.current_view = make_healthy_view(
-        endpoints=(make_down_endpoint(1), make_endpoint(2), make_down_endpoint(3))
-    )
-    (reason,) = refused()
-    assert "etcd on masternode2 is responding, so the host is not off" in reason
-    runner.on("true")
-    (reason,) = refused()
-    assert "masternode2 responds over SSH again" in reason
-
-
 def test_data_of_an_earlier_restore_is_moved_away_even_without_current_data(
     sandbox: RestoreSandbox,
 ) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import subprocess
-from pathlib import Path
 
 import pytest
 
@@ -17,54 +16,14 @@ from etcdtui.procedures.states import GateKind
 from tests.support.records import rebuild_from_record
 from tests.support.restore.sandbox import RestoreSandbox, sandbox
 from tests.support.restore.sandbox_undo import (
-    OLD,
-    assert_original_state,
     make_stopped_run,
     make_undo_plan,
-    mark_original_data,
     run_plan_commands,
-    simulate_restore_script,
 )
 
 pytestmark = pytest.mark.tier("ci")
 
 __all__ = ["sandbox"]
-
-
-def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(
-    sandbox: RestoreSandbox,
-) -> None:
-    mark_original_data(sandbox)
-    sandbox.stop_all()
-    sandbox.run_command("stop etcd masternode1")
-    sandbox.run_command("safe")
-    simulate_restore_script(sandbox)
-    plan = make_undo_plan(sandbox, ["stop etcd masternode2", "safe", "restore"])
-    run_plan_commands(sandbox, plan)
-    assert_original_state(sandbox.recovery_host)
-    assert_original_state(sandbox.other_host)
-    for host in (sandbox.recovery_host, sandbox.other_host):
-        kept = host.path("/var/lib/etcd-restore-20260921-160000/new")
-        assert kept.read_text() == "restored"
-    assert Path(sandbox.decision.safety_copy, "member", "old").read_text() == OLD  # the copy stays
-
-
-def test_undo_of_a_partial_restore_moves_back_what_the_restore_moved(sandbox: RestoreSandbox) -> None:
-    mark_original_data(sandbox)
-    sandbox.set_running()
-    sandbox.run_command("stop etcd masternode2")
-    run_plan_commands(sandbox, make_undo_plan(sandbox, ["stop etcd masternode2"]))
-    assert_original_state(sandbox.recovery_host)
-    assert_original_state(sandbox.other_host)
-
-
-def test_data_is_not_moved_back_while_etcd_still_runs_on_any_host(sandbox: RestoreSandbox) -> None:
-    mark_original_data(sandbox)
-    sandbox.stop_all()
-    plan = make_undo_plan(sandbox, ["stop etcd masternode2"])
-    step = next(s for s in plan.steps if s.key == "data masternode2")
-    verdict = step.prechecks[0](sandbox.context)
-    assert not verdict.allowed and "is still on masternode1" in verdict.reason
 
 
 def test_undo_is_confirmed_by_typing_the_cluster_name_and_deletes_nothing(sandbox: RestoreSandbox) -> None:

@@ -1,28 +1,24 @@
-"""What an undo checks in the current cluster: running jobs, unknown members, and quorum."""
+"""What an undo checks in the current cluster: unknown members, quorum, and hosts without data."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from pathlib import Path
 from typing import Any, cast
 
 import pytest
 
-from etcdtui.errors import NotAllowed, Unreachable
+from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, Procedure, StepContext
-from etcdtui.procedures.engine.unfinished_jobs import list_unfinished_jobs
+from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, Procedure
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.restore import undo_plan
 from etcdtui.procedures.restore.undo_steps import make_wait_for_old_cluster_step
-from etcdtui.remote.runner import Runner
-from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_healthy_view
-from tests.support.procedures.fakes import FakeRunner
+from tests.support.clusters.views import make_healthy_view
 from tests.support.records import rebuild_from_record
-from tests.support.restore.fake_restore import FakeNode, FakeRestore
+from tests.support.restore.builders import make_view_without_quorum
 from tests.support.restore.sandbox import RestoreSandbox, sandbox
 from tests.support.restore.sandbox_undo import make_stopped_run
 
@@ -41,74 +37,13 @@ def make_command_entry(job: str) -> JournalEntry:
     )
 
 
-LOST = [make_command_entry("one"), make_entry("started")]
-SECOND = [
-    make_command_entry("one"),
-    make_entry("ended", status=1),
-    make_entry("attempt", number=2),
-    make_command_entry("one-2"),
-]
-
-
 def make_run_with(restore_sandbox: RestoreSandbox, entries: Sequence[JournalEntry]) -> RunRecord:
     first = make_stopped_run(restore_sandbox, ["stop etcd masternode2"])
     return replace(first, entries=(*first.entries[:-2], *entries, *first.entries[-2:]))
 
 
-def plan_undo_of(run: RunRecord, runner: Any = None, view: ClusterView | None = None) -> Procedure:
-    def runner_of(host: str) -> Runner:
-        return cast(Runner, runner)
-
-    return undo_plan.plan_undo(
-        run,
-        procedure_id="undo-1",
-        stamp="20260921-160000",
-        view=view,
-        get_runner=runner_of if runner else None,
-    )
-
-
-# -- jobs
-
-
-@pytest.mark.parametrize(("entries", "job"), [(LOST, "one"), (SECOND, "one-2")])
-def test_undo_is_blocked_while_a_job_from_any_attempt_of_the_restore_is_running(
-    sandbox: RestoreSandbox, entries: Sequence[JournalEntry], job: str
-) -> None:
-    run, node = make_run_with(sandbox, entries), FakeNode("masternode1", jobs={job: "running"})
-    assert [item.job.id for item in list_unfinished_jobs(run.entries)] == [job]
-    with pytest.raises(NotAllowed, match=f"still running on masternode1 as job {job}"):
-        plan_undo_of(run, node)
-    undo_procedure = plan_undo_of(run)  # the host was not queried, so the precheck queries it
-    sandbox.fake_context.runners = cast(Any, {"masternode1": node})
-    check = undo_procedure.get_step("begin").prechecks[0]
-    assert not check(sandbox.context).allowed
-    again = rebuild_from_record(undo_procedure)
-    assert not again.get_step("begin").prechecks[0](sandbox.context).allowed
-    node.jobs[job] = "ended"
-    assert check(sandbox.context).allowed
-
-
-@pytest.mark.parametrize("job_state", ["vanished", "absent", "ended"])
-def test_job_that_no_longer_runs_does_not_block_the_undo(sandbox: RestoreSandbox, job_state: str) -> None:
-    undo_procedure = plan_undo_of(
-        make_run_with(sandbox, LOST), FakeNode("masternode1", jobs={"one": job_state})
-    )
-    sandbox.fake_context.runners = cast(
-        Any, {"masternode1": FakeNode("masternode1", jobs={"one": job_state})}
-    )
-    assert undo_procedure.get_step("begin").prechecks[0](sandbox.context).allowed
-
-
-def test_undo_is_planned_but_cannot_start_while_the_host_of_a_restore_job_is_unreachable(
-    sandbox: RestoreSandbox,
-) -> None:
-    runner = FakeRunner("masternode1")
-    runner.on("etcdtui-job", raises=Unreachable("masternode1: no route to host."))
-    undo_procedure = plan_undo_of(make_run_with(sandbox, LOST), runner)
-    sandbox.fake_context.runners = {"masternode1": runner}
-    with pytest.raises(Unreachable):
-        undo_procedure.get_step("begin").prechecks[0](sandbox.context)
+def plan_undo_of(run: RunRecord, view: ClusterView | None = None) -> Procedure:
+    return undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000", view=view)
 
 
 # -- members added since the restore
@@ -157,31 +92,16 @@ def test_undo_prompt_shows_the_age_of_the_restore(sandbox: RestoreSandbox) -> No
 # -- the quorum
 
 
-def test_undo_waits_for_quorum_only_if_the_cluster_had_quorum_before(tmp_path: Path) -> None:
-    hosts = FakeRestore(tmp_path)
-    hosts.context.current_view = make_healthy_view(
-        endpoints=(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
-    )
-    before = hosts.decision
-    context = cast(StepContext, hosts.context)
-    step = make_wait_for_old_cluster_step(before)
-    assert step.goal is not None
-    verdict = step.goal.check(context)
-    assert verdict.allowed and "still without quorum" in verdict.reason
-    del hosts.other_node.paths["/etc/kubernetes/manifests/etcd-pod.yaml"]
-    assert step.goal.check(context).reason == "etcd on masternode2 is not running yet."
-    with_quorum = replace(
-        before, accept=(AcceptableRisk("answers", "The cluster answers", "It does.", "take prod back"),)
-    )
-    quorum_goal = make_wait_for_old_cluster_step(with_quorum).goal
-    assert quorum_goal is not None and "No quorum yet" in quorum_goal.check(context).reason
+def test_undo_waits_for_quorum_if_the_cluster_had_quorum_before(sandbox: RestoreSandbox) -> None:
+    risk = AcceptableRisk("answers", "The cluster answers", "It does.", "take prod back")
+    sandbox.fake_context.current_view = make_view_without_quorum()
+    step = make_wait_for_old_cluster_step(replace(sandbox.decision, accept=(risk,)))
+    verdict = step.goal.check(sandbox.context)
+    assert not verdict.allowed and "No quorum yet" in verdict.reason
 
 
-def test_undo_advises_restarting_clients_only_if_the_restore_script_ran(tmp_path: Path) -> None:
-    hosts = FakeRestore(tmp_path)
-    context = cast(StepContext, hosts.context)
-    hosts.context.current_view = make_healthy_view()
-    before = replace(hosts.decision, etcd_only=True)
+def test_undo_advises_restarting_clients_only_if_the_restore_script_ran(sandbox: RestoreSandbox) -> None:
+    context, before = sandbox.context, replace(sandbox.decision, etcd_only=True)
     never, ran = (
         make_wait_for_old_cluster_step(before).goal.check,
         make_wait_for_old_cluster_step(before, script_ran=True).goal.check,
@@ -192,7 +112,7 @@ def test_undo_advises_restarting_clients_only_if_the_restore_script_ran(tmp_path
     first, *others = verdict.facts[NEXT_STEPS_FACT]
     assert "sudo crictl stop" in first, "the API servers were not stopped with etcd"
     assert any("systemctl restart kubelet" in item for item in others)
-    verdict = cast(Any, make_wait_for_old_cluster_step(hosts.decision, script_ran=True).goal).check(context)
+    verdict = cast(Any, make_wait_for_old_cluster_step(sandbox.decision, script_ran=True).goal).check(context)
     assert not any("crictl" in item for item in verdict.facts[NEXT_STEPS_FACT])
 
 

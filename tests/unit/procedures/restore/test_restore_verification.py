@@ -9,13 +9,10 @@ import pytest
 
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.openshift.api_objects import ETCD_PATH
-from etcdtui.openshift.operators import get_redeployment_reason
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps import bring_up_api, check_etcd, final_checks, rollout
-from tests.support.clusters.views import NODE_NAMES, NOW, make_down_endpoint, make_endpoint, make_healthy_view
-from tests.support.operated_cluster import OperatedCluster
+from etcdtui.procedures.restore.steps import bring_up_api, check_etcd, final_checks
+from tests.support.clusters.views import NOW, make_down_endpoint, make_endpoint, make_healthy_view
 from tests.support.procedures.fakes import FakeContext, FakeRunner
 from tests.support.restore.builders import make_view_without_quorum
 from tests.support.restore.etcdctl_responses import (
@@ -119,36 +116,6 @@ def test_key_count_mismatch_is_tolerated_if_the_size_of_the_bump_is_unknown(
     assert (
         check_restored(decision, context).allowed and "keys" not in check_restored(decision, context).reason
     )
-
-
-# -- rollouts
-
-
-def run_redeploy_step(decision: RestoreDecision, cluster: OperatedCluster) -> CheckResult:
-    step = next(s for s in rollout.make_rollout_steps(decision) if s.key == "redeploy etcd")
-    return cluster.run_step(step)[0]
-
-
-def test_a_rollout_is_done_when_every_node_has_a_newer_revision() -> None:
-    decision, cluster = make_decision_for_first_node(), OperatedCluster("4.16")
-    assert run_redeploy_step(decision, cluster).allowed
-    assert cluster.rollout.current == dict.fromkeys(NODE_NAMES, 8)
-    assert get_redeployment_reason(cluster.get(ETCD_PATH)) == f"recovery-{decision.stamp}-from-7"
-
-
-def test_redeployment_is_not_requested_again_when_the_step_is_repeated() -> None:
-    decision, cluster = make_decision_for_first_node(), OperatedCluster("4.16")
-    assert run_redeploy_step(decision, cluster).allowed and run_redeploy_step(decision, cluster).allowed
-    assert cluster.rollout.latest == 8 and cluster.stays_stable()
-
-
-def test_nodes_that_are_off_are_not_waited_for() -> None:
-    decision, cluster = make_decision_for_first_node(), OperatedCluster("4.16")
-    decision = replace(decision, others=tuple(replace(m, reached=False) for m in decision.others))
-    cluster.restore(down_nodes=NODE_NAMES[1:])
-    cluster.set_quorum_guard(off=True)
-    assert run_redeploy_step(decision, cluster).allowed
-    assert cluster.rollout.latest > 7 and cluster.events == []
 
 
 # -- the end

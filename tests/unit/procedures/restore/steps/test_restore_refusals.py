@@ -13,21 +13,17 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
-from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.procedure import Procedure, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.stop_hosts import (
     check_quorum_still_lost,
+    make_can_stop_check,
     make_confirm_off_steps,
     make_stop_other_hosts_steps,
 )
-from etcdtui.procedures.states import Ending, StepState, UserChoice
-from etcdtui.remote import lock
-from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.lock import LockClaim
+from etcdtui.procedures.states import Ending, UserChoice
 from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_healthy_view
 from tests.support.procedures.fakes import (
     FakeContext,
@@ -36,7 +32,6 @@ from tests.support.procedures.fakes import (
     UserAnswer,
     answer_proceed,
     make_check_step,
-    make_command_step,
     make_procedure,
     run_procedure,
 )
@@ -51,7 +46,6 @@ from tests.support.restore.builders import (
     make_survivors,
     make_view_without_quorum,
 )
-from tests.support.restore.fake_restore import FakeRestore
 from tests.support.restore.sandbox import RestoreSandbox, sandbox
 
 __all__ = ["sandbox"]
@@ -181,26 +175,6 @@ def test_restore_is_refused_if_quorum_returned_after_planning() -> None:
     assert check_view(make_healthy_view(), accepted)[0]
 
 
-def test_first_check_of_a_restore_also_rechecks_the_quorum(tmp_path: Path) -> None:
-    stopped = make_survivors(700, 700, 700, running=frozenset())
-    step = make_restore_plan(make_restore_survey(make_backup_copy(), surviving=stopped)).get_step("check")
-    runners = [FakeRunner(f"masternode{n}") for n in (1, 2, 3)]
-    for runner in runners:
-        runner.on("true")
-    finished, _ = run_procedure(
-        make_procedure(step), Journal(tmp_path), context=FakeContext(make_healthy_view(), *runners)
-    )
-    assert finished.ending is Ending.REFUSED and "has returned" in finished.message
-
-
-def test_no_host_is_stopped_if_the_members_recovered_before_the_run(tmp_path: Path) -> None:
-    hosts = FakeRestore(tmp_path)
-    hosts.context.current_view = make_healthy_view()
-    finished, _ = hosts.run()
-    assert finished.ending is Ending.REFUSED and "has returned" in finished.message
-    assert hosts.is_unchanged and not hosts.recovery_node.changes and not hosts.other_node.changes
-
-
 def test_typed_confirmation_is_required_even_if_no_other_host_is_reachable(sandbox: RestoreSandbox) -> None:
     """The recovery host's own etcd, the only one left, is stopped too."""
     silent = replace(sandbox.other_node, reached=False)
@@ -212,47 +186,20 @@ def test_typed_confirmation_is_required_even_if_no_other_host_is_reachable(sandb
             assert "masternode1" in first_gate.gate.prompt and "masternode2" not in first_gate.gate.prompt
 
 
-# -- another user holds the lock
+def test_host_is_not_stopped_once_quorum_is_back_unless_it_is_already_partly_stopped():
+    stopped = make_survivors(700, 700, 700, running=frozenset())
+    decision = make_restore_decision(make_restore_survey(make_backup_copy(), surviving=stopped))
+    first, last = decision.reachable_others[0], decision.recovery
 
+    def check_can_stop(node, view, has_manifest=True):
+        runner = FakeRunner(node.host)
+        manifest = f"manifest {node.get_manifest_path('etcd')}\n" * has_manifest
+        runner.on("etcdtui-restore-state", out=f"state\n{manifest}end\n")
+        return make_can_stop_check(decision, node)(FakeContext(view, runner))
 
-def test_restore_is_refused_while_another_user_holds_the_lock(
-    sandbox: RestoreSandbox, tmp_path: Path
-) -> None:
-    layout = Layout(root=str(tmp_path / "lock"), sudo=())
-    sandbox.fake_context.layout = layout
-    runner = LocalRunner("masternode1")
-    claim = LockClaim("replace-of-john", "john@desk", "Replace masternode2", "prod")
-    lock.acquire_lock(runner, layout, claim, 10.0)
-    change = make_command_step(host="masternode1", argv=("touch", str(tmp_path / "touched")))
-    restore_plan = replace(make_procedure(change), kind="restore")
-    sandbox.fake_context.current_view = make_healthy_view(
-        hosts=tuple(h for h in make_healthy_view().hosts if h.name == "masternode1")
-    )
-    finished, user = run_procedure(restore_plan, Journal(tmp_path / "j"), context=sandbox.fake_context)
-    assert finished.ending is Ending.REFUSED, user.questions
-    assert "john@desk" in finished.message and not (tmp_path / "touched").exists()
-
-
-def test_a_restore_locks_the_hosts() -> None:
-    assert make_restore_plan(make_restore_survey(make_backup_copy())).needs_locks
-
-
-# -- a whole run
-
-
-def test_script_does_not_run_if_etcd_was_restarted_on_another_host(tmp_path: Path) -> None:
-    """Someone restores etcd's manifest on another host while the safety copy is being made."""
-    hosts = FakeRestore(tmp_path)
-    restore_plan = hosts.procedure
-
-    class Meddling(FakeUser):
-        def __call__(self, event: object) -> None:
-            if isinstance(event, StepChanged) and (event.step, event.state) == ("safe", StepState.DONE):
-                hosts.other_node.paths["/etc/kubernetes/manifests/etcd-pod.yaml"] = "again"
-            super().__call__(event)  # type: ignore[arg-type]
-
-    phrases = [s.gate.phrase for s in restore_plan.steps if s.gate.phrase]
-    user = Meddling(answer_proceed(phrases[0]), UserAnswer(UserChoice.STOP))
-    finished, user = hosts.run(restore_plan, user=user)  # type: ignore[arg-type]
-    assert finished.ending is Ending.STOPPED and ("cluster-restore.sh",) not in hosts.recovery_node.changes
-    assert "masternode2" in finished.message and "put it back" in finished.message
+    unknown, healthy = make_healthy_view(endpoints=(), api=Reading()), make_healthy_view()
+    assert not check_can_stop(first, unknown).allowed and not check_can_stop(first, healthy).allowed
+    assert check_can_stop(last, unknown).allowed  # by then, the quorum can rarely be read
+    verdict = check_can_stop(last, healthy)
+    assert not verdict.allowed and "nothing more will be stopped" in verdict.reason
+    assert check_can_stop(first, healthy, has_manifest=False).allowed

@@ -1,0 +1,224 @@
+"""However far a restore got, its undo or the commands in its report bring back the old cluster."""
+
+import shlex
+
+import pytest
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.restore.change_report import list_changes, summarise_changes
+from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.sim.cluster import NODE_1, NODE_2
+from tests.sim.data import INSTALLATION, MemberData
+from tests.sim.files import DATA, MANIFESTS
+from tests.sim.user import User
+from tests.support.restore.simulated import (
+    ALL_NODES,
+    CHANGING_STEPS,
+    CONFIRMED,
+    RESTORED,
+    SCRIPT_FAILURES,
+    assert_old_files_are_in_place,
+    back_up,
+    leave_after,
+    leave_before,
+    list_host_changes,
+    lose_quorum,
+    plan_undo,
+    restore_after,
+)
+
+CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
+KEEPS_CACHES = pytest.mark.xfail(strict=True, reason="the API servers keep listing the undone objects")
+BEFORE_SCRIPT = restore_after(lose_quorum, until="safe")
+
+
+def undo(cluster, etcdtui, restore):
+    finished = etcdtui.complete(plan_undo(etcdtui, restore))
+    assert_old_files_are_in_place(cluster)
+    assert not cluster.lock_holders
+    return finished
+
+
+def assert_undo_is_refused(etcdtui, code, reason, *, abandon=True):
+    with pytest.raises(NotAllowed, match=reason) as refusal:
+        etcdtui.plan(UndoRequest(etcdtui.prepared.plan.id, abandon))
+    assert refusal.value.code is code
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        pytest.param({}, marks=CI),
+        *(pytest.param({"release": r, "seed": 1}, marks=ALL) for r in ("4.5", "4.10", "4.12")),
+        *(pytest.param({"release": r}, marks=[ALL, KEEPS_CACHES]) for r in ("4.19", "newest")),
+    ],
+    ids=str,
+)
+def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(simulate, options):
+    cluster, etcdtui = simulate(RESTORED, **options)
+    restore = etcdtui.prepared.plan
+    cluster.changes.clear()
+    finished = undo(cluster, etcdtui, restore)
+    assert [question.gate.phrase for question in etcdtui.user.questions] == ["put prod back"]
+    assert finished.incomplete == "" and cluster.voting_hosts == ALL_NODES and cluster.stays_stable()
+    moves_aside = cluster.list_changes("mv", "/var/lib/etcd/member")[:3]
+    assert [cluster.hosts[name].files[path].state.origin for name, *_, path in moves_aside] == [
+        "restore 1"
+    ] * 3
+    assert cluster.hosts[NODE_1].files[f"{restore.decision.safety_copy}/member"].state.origin == INSTALLATION
+    assert not cluster.list_changes("rm") and cluster.api.stale_cache_count == 0
+    assert_undo_is_refused(etcdtui, Refusal.NOTHING_TO_DO, "nothing left to undo")
+
+
+@CI
+@pytest.mark.parametrize("step", [f"stop etcd {NODE_1}", f"kubelet {NODE_1}"])
+def test_undo_of_an_abandoned_restore_brings_back_the_old_quorum(simulate, step):
+    cluster, etcdtui = simulate(restore_after(back_up, until=step))
+    restore, operations = etcdtui.prepared.plan, etcdtui.operations
+    assert "To undo it" in etcdtui.prepared.finished.message
+    assert_undo_is_refused(etcdtui, Refusal.UNFINISHED_RUN, "has not finished", abandon=False)
+    operations.abandon(operations.get_interruption(restore.id), "Everything is put back.")
+    cluster.advance_until(lambda: not cluster.lock_holders, limit=60)
+    assert undo(cluster, etcdtui, restore).incomplete == "" and cluster.voting_hosts == ALL_NODES
+
+
+def test_restore_that_moved_nothing_cannot_be_undone(simulate):
+    _, etcdtui = simulate(CONFIRMED)
+    assert_undo_is_refused(etcdtui, Refusal.NOTHING_TO_DO, "nothing to undo")
+
+
+@CI
+@pytest.mark.parametrize("stop", [*CHANGING_STEPS[1:], "moved manifests", "moved data"])
+def test_undo_and_the_reported_commands_both_put_back_the_files_of_a_partial_restore(simulate, stop):
+    cluster, etcdtui = simulate(CONFIRMED)
+    restore, has_failed = etcdtui.prepared.plan, stop in SCRIPT_FAILURES
+    cluster.script_failures.update(SCRIPT_FAILURES.get(stop, {}))
+    user = (
+        User().answers("restore", UserChoice.PROCEED, UserChoice.STOP) if has_failed else leave_before(stop)
+    )
+    finished = etcdtui.resume(restore, user)
+    assert finished.ending is (Ending.FAILED if has_failed else Ending.STOPPED)
+
+    cluster.advance(10)  # a job that has started runs to its end
+    run = etcdtui.journal.read_run(restore.id)
+    changes = list_changes(run)
+    assert summarise_changes(restore, build_history(run.entries)) in finished.message
+    assert {c.host for c in changes if c.path} == {change[0] for change in cluster.list_changes("mv")}
+    for change in changes:
+        assert (change.moved_to or change.clause) in finished.message.partition(f"On {change.host}: ")[2]
+    summary = finished.message.partition(f"On {NODE_1}: ")[2]
+    for text in ("/var/lib/etcd-backup/member", "it has moved the old data away"):
+        assert (text in summary) is (stop == "moved data")
+
+    by_hand, _ = simulate.start_on(cluster.clone())
+    for change in sorted((change for change in changes if change.undo), key=lambda change: change.undo_order):
+        *command, source, target = shlex.split(change.undo)
+        assert command[2:4] == ["mv", "-n"] and by_hand.hosts[change.host].files.move(source, target)
+    assert_old_files_are_in_place(by_hand)
+    undo(cluster, etcdtui, restore)
+
+
+def test_undo_does_not_wait_for_a_quorum_that_the_old_cluster_lacked(simulate):
+    cluster, etcdtui = simulate(BEFORE_SCRIPT)
+    host = cluster.hosts[NODE_2]
+    user = User().at(f"data {NODE_2}", StepState.DONE, lambda: setattr(host, "kubelet", "inactive"))
+    user.when(lambda event: "etcd on masternode2 is not running yet" in str(event), host.start_kubelet)
+    finished = etcdtui.complete(plan_undo(etcdtui, etcdtui.prepared.plan), user)
+    assert "still without quorum" in finished.message and "Clients may" not in finished.message
+    assert_old_files_are_in_place(cluster)
+
+
+@CI
+def test_data_is_not_moved_back_while_etcd_may_run_on_any_host(simulate):
+    cluster, etcdtui = simulate(BEFORE_SCRIPT)
+    user = User().at(f"aside {NODE_1}", StepState.DONE, lambda: cluster.hosts[NODE_1].install("etcd", 8))
+    finished = etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan), user)
+    assert f"{MANIFESTS['etcd']} is still on masternode1" in finished.message
+    assert cluster.hosts[NODE_2].data is None
+
+
+@CI
+def test_undo_is_refused_before_it_stops_anything_if_the_old_data_was_deleted(simulate):
+    """The end of a restore advises deleting it after a few healthy days."""
+    cluster, etcdtui = simulate(RESTORED)
+    decision = etcdtui.prepared.plan.decision
+    cluster.hosts[NODE_2].files.remove(decision.get_moved_data_path(decision.others[0]))
+    cluster.changes.clear()
+    finished = etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan))
+    assert finished.code is Refusal.DATA_MISSING and "The old data of masternode2 is gone" in finished.message
+    assert cluster.changes == []
+
+
+@CI
+@pytest.mark.parametrize("name", [NODE_1, NODE_2])
+def test_undo_does_not_mistake_newly_created_data_for_the_old_data(simulate, name):
+    """A rollout was in progress, and started etcd again."""
+    cluster, etcdtui = simulate(restore_after(lose_quorum, until="etcd"))
+    plan, files = plan_undo(etcdtui, etcdtui.prepared.plan), cluster.hosts[name].files
+    new_data = MemberData(0xB9, cluster.state)
+    finished = etcdtui.run(
+        plan, User().at(f"aside {NODE_1}", StepState.DONE, lambda: files.update({DATA: new_data}))
+    )
+    assert finished.code is Refusal.STATE_CHANGED and f"Move {DATA} away, then try again" in finished.message
+    files.remove(DATA)
+    assert etcdtui.resume(plan).ending is Ending.DONE
+    assert_old_files_are_in_place(cluster)
+
+
+# -- a script whose end is not in the journal
+
+
+def kill_during_script(simulate, attempt=1):
+    cluster, etcdtui = simulate(BEFORE_SCRIPT)
+    failures, user = cluster.script_failures, User()
+
+    def hang():
+        failures.clear()
+        failures["starting restore-etcd"] = "hang"
+
+    if attempt == 1:
+        hang()
+    else:
+        failures.update(SCRIPT_FAILURES["moved manifests"])
+        user.at("restore", StepState.FAILED, hang).answers("restore", UserChoice.PROCEED, UserChoice.RETRY)
+    user.when(lambda _: len(cluster.list_changes("cluster-restore.sh")) == attempt, etcdtui.kill)
+    etcdtui.resume(etcdtui.prepared.plan, user)
+    etcdtui.start()
+    return cluster, etcdtui
+
+
+@pytest.mark.parametrize("attempt", [1, 2])
+def test_undo_is_refused_while_the_script_of_any_attempt_is_running(simulate, attempt):
+    cluster, etcdtui = kill_during_script(simulate, attempt)
+    job = cluster.started_jobs[-1]
+    assert_undo_is_refused(etcdtui, Refusal.BUSY, f"still running on masternode1 as job {job}")
+
+
+def test_undo_planned_while_the_host_is_unreachable_starts_only_after_the_script_has_ended(simulate):
+    cluster, etcdtui = kill_during_script(simulate)
+    host, changes = cluster.hosts[NODE_1], list_host_changes(cluster)
+    host.ssh_fault = "refused"
+    plan = plan_undo(etcdtui, etcdtui.prepared.plan)
+    host.ssh_fault = ""
+    etcdtui.run(plan, leave_after("no rollout"))
+    assert f"as job {cluster.started_jobs[-1]}" in etcdtui.resume(plan).message
+    assert list_host_changes(cluster) == changes
+
+
+@pytest.mark.parametrize("job_state", ["ended", "vanished", "absent"])
+def test_script_that_no_longer_runs_does_not_block_the_undo(simulate, job_state):
+    cluster, etcdtui = kill_during_script(simulate)
+    host = cluster.hosts[NODE_1]
+    cluster.script_failures.clear()
+    if job_state == "ended":
+        cluster.advance_until(lambda: host.jobs[cluster.started_jobs[-1]].state == "ended")
+    else:
+        host.power_off()
+        host.power_on()
+    if job_state == "absent":
+        host.jobs.clear()
+    etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan), leave_after("begin"))
+    assert ("begin", StepState.DONE) in etcdtui.user.states
