@@ -3,7 +3,7 @@
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.lab.object_store import CSRS, NODES
+from etcdtui.lab.object_store import CSRS, NODES, PODS
 from etcdtui.lab.operators import csrs
 from etcdtui.model.advice.open_items import list_open_items
 from etcdtui.model.cluster.health import assess_cluster_health
@@ -87,6 +87,14 @@ def test_undo_brings_back_the_old_data_and_keeps_what_was_written_since(simulate
         assert "/wanted/since" in kept.state.keys
 
 
+def mark_pods_of_lost_hosts_unready(cluster):
+    """The node controller does this, and the operator's installer then waits for such a node first."""
+    for name in LOST_NODES:
+        pod = cluster.store.find(PODS, f"etcd-{name}") if cluster.api.is_up else None
+        if pod and pod["report"][2] and not cluster.hosts[name].is_on:
+            cluster.store.patch(PODS, f"etcd-{name}", {"report": (pod["report"][0], None, False, False, "")})
+
+
 def approve_requests(cluster):
     for request in cluster.store.list(CSRS) if cluster.api.is_up else ():
         name = request["metadata"]["name"]
@@ -109,6 +117,7 @@ def test_cluster_settles_once_the_two_hosts_lost_before_a_restore_are_rebuilt(si
     cluster, etcdtui = simulate(back_up, release=release, machines="none")
     for name in LOST_NODES:
         cluster.hosts[name].power_off()
+    cluster.observers.append(lambda: mark_pods_of_lost_hosts_unready(cluster))
     etcdtui.wait(60)
     finished = etcdtui.complete(
         etcdtui.plan_restore() if source == "backup" else etcdtui.plan_quorum_restore()
@@ -119,7 +128,7 @@ def test_cluster_settles_once_the_two_hosts_lost_before_a_restore_are_rebuilt(si
     view = etcdtui.wait(10)
     codes = {finding.code for finding in collect_findings(view, assess_cluster_health(view))}
     assert {FindingCode.MEMBERS_MISSING, FindingCode.QUORUM_GUARD_OFF} <= codes
-    if release == "newest":
+    if source == "survivor":
         assert FindingCode.RESTORE_POD in codes
         assert finished.next_steps[0].startswith("Do not restart masternode1")
 

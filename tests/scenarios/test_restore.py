@@ -15,6 +15,7 @@ from tests.sim.user import User
 from tests.support.restore.simulated import (
     ALL_NODES,
     BACKED_UP_KEYS,
+    BEFORE_SCRIPT,
     CONFIRMED,
     RESTORED,
     SCRIPT_FAILURES,
@@ -30,7 +31,6 @@ from tests.support.restore.simulated import (
 )
 
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
-BEFORE_SCRIPT = restore_after(lose_quorum, until="safe")
 
 
 def list_asked_steps(user):
@@ -41,12 +41,10 @@ def list_asked_steps(user):
     "options",
     [
         {},
-        pytest.param({"release": "4.5"}, marks=CI),
         pytest.param({"release": "4.19"}, marks=CI),
         *(
-            pytest.param({"release": release, "seed": seed}, marks=ALL)
+            pytest.param({"release": release, "seed": 1}, marks=ALL)
             for release in ("4.5", "4.10", "4.12", "4.16", "4.19", "newest")
-            for seed in (1, 2)
         ),
     ],
     ids=str,

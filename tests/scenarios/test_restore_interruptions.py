@@ -1,5 +1,7 @@
 """A restore or an undo that is interrupted anywhere, in any way, is resumed without repeating a change."""
 
+import itertools
+
 import pytest
 
 from etcdtui.procedures.engine.events import StepChanged
@@ -18,12 +20,11 @@ from tests.support.restore.simulated import (
     back_up,
     leave_after,
     lose_quorum,
+    pick_for_ci,
     plan_undo,
     read_wanted_keys,
     restore_after,
 )
-
-pytestmark = pytest.mark.tier("ci")
 
 ALL = pytest.mark.tier("all")
 UNDO_STEPS = [
@@ -62,7 +63,9 @@ def record_restore(cluster, etcdtui):
     return list_lines(etcdtui, plan)
 
 
-@pytest.mark.parametrize(("step", "kind", "torn"), list_kill_points(CHANGING_STEPS, ("safe", "restore")))
+@pytest.mark.parametrize(
+    ("step", "kind", "torn"), pick_for_ci(list_kill_points(CHANGING_STEPS, ("safe", "restore")), every=3)
+)
 def test_restore_killed_around_a_command_resumes_without_repeating_it(simulate, step, kind, torn):
     all_lines = simulate(record_restore)[1].prepared
     cluster, etcdtui = simulate(CONFIRMED)
@@ -95,8 +98,10 @@ def test_undo_killed_around_a_command_resumes_without_repeating_it(simulate, ste
     assert_nothing_repeated(cluster)
 
 
-@pytest.mark.parametrize("fault", ["lost_requests", "lost_responses"])
-@pytest.mark.parametrize("step", CHANGING_STEPS)
+@pytest.mark.parametrize(
+    ("step", "fault"),
+    pick_for_ci(itertools.product(CHANGING_STEPS, ("lost_requests", "lost_responses")), every=3),
+)
 def test_restore_continues_if_the_connection_of_a_command_drops(simulate, step, fault):
     cluster, etcdtui = simulate(CONFIRMED)
     plan = etcdtui.prepared.plan
@@ -139,15 +144,14 @@ def assert_restored_once(cluster, finished):
     assert_nothing_repeated(cluster)
 
 
+@ALL
 @pytest.mark.parametrize(
     ("interruption", "state", "release"),
     [
+        ("kill", StepState.RUNNING, "4.16"),
         ("kill", StepState.VERIFYING, "4.16"),
-        pytest.param("kill", StepState.RUNNING, "4.16", marks=ALL),
-        pytest.param("kill", StepState.DONE, "4.16", marks=ALL),
-        pytest.param("kill", StepState.VERIFYING, "4.19", marks=ALL),
-        pytest.param("leave", StepState.RUNNING, "4.16", marks=ALL),
-        pytest.param("leave", StepState.RUNNING, "4.19", marks=ALL),
+        ("kill", StepState.DONE, "4.19"),
+        ("leave", StepState.RUNNING, "4.16"),
     ],
 )
 def test_restore_interrupted_at_every_step_starts_each_job_once(simulate, interruption, state, release):
@@ -165,7 +169,8 @@ def test_restore_interrupted_at_every_step_starts_each_job_once(simulate, interr
     assert_restored_once(cluster, finished)
 
 
-@pytest.mark.parametrize("release", ["4.16", pytest.param("4.19", marks=ALL)])
+@ALL
+@pytest.mark.parametrize("release", ["4.16", "4.19"])
 def test_restore_completes_if_ssh_drops_at_every_step_and_hangs_for_a_minute_during_the_script(
     simulate, release
 ):

@@ -16,6 +16,7 @@ from tests.sim.files import DATA, MANIFESTS
 from tests.sim.user import User
 from tests.support.restore.simulated import (
     ALL_NODES,
+    BEFORE_SCRIPT,
     CHANGING_STEPS,
     CONFIRMED,
     RESTORED,
@@ -26,13 +27,13 @@ from tests.support.restore.simulated import (
     leave_before,
     list_host_changes,
     lose_quorum,
+    pick_for_ci,
     plan_undo,
     restore_after,
 )
 
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
 KEEPS_CACHES = pytest.mark.xfail(strict=True, reason="the API servers keep listing the undone objects")
-BEFORE_SCRIPT = restore_after(lose_quorum, until="safe")
 
 
 def undo(cluster, etcdtui, restore):
@@ -90,8 +91,9 @@ def test_restore_that_moved_nothing_cannot_be_undone(simulate):
     assert_undo_is_refused(etcdtui, Refusal.NOTHING_TO_DO, "nothing to undo")
 
 
-@CI
-@pytest.mark.parametrize("stop", [*CHANGING_STEPS[1:], "moved manifests", "moved data"])
+@pytest.mark.parametrize(
+    "stop", pick_for_ci(zip([*CHANGING_STEPS[1:], "moved manifests", "moved data"]), every=2)
+)
 def test_undo_and_the_reported_commands_both_put_back_the_files_of_a_partial_restore(simulate, stop):
     cluster, etcdtui = simulate(CONFIRMED)
     restore, has_failed = etcdtui.prepared.plan, stop in SCRIPT_FAILURES
@@ -150,6 +152,13 @@ def test_undo_is_refused_before_it_stops_anything_if_the_old_data_was_deleted(si
     finished = etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan))
     assert finished.code is Refusal.DATA_MISSING and "The old data of masternode2 is gone" in finished.message
     assert cluster.changes == []
+
+
+@CI
+def test_undo_uses_the_safety_copy_if_the_moved_data_is_gone(simulate):
+    cluster, etcdtui = simulate(restore_after(lose_quorum, until="etcd"))
+    cluster.hosts[NODE_1].files.remove(etcdtui.prepared.plan.decision.previous_data)
+    undo(cluster, etcdtui, etcdtui.prepared.plan)
 
 
 @CI

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import subprocess
 from collections.abc import Sequence
-from pathlib import Path
 
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.restore import undo_plan
-from etcdtui.procedures.restore.decision import STATIC_PODS
 from tests.support.records import make_record, serialize_decision
-from tests.support.restore.sandbox import RestoreSandbox, SandboxHost
+from tests.support.restore.sandbox import RestoreSandbox
 
 OLD = "of before the restore"
 
@@ -41,41 +38,6 @@ def make_undo_plan(sandbox: RestoreSandbox, started_steps: Sequence[str]) -> Pro
     )
 
 
-def run_plan_commands(sandbox: RestoreSandbox, plan: Procedure) -> None:
-    """Run and verify each command as the engine does, skipping those that are already done."""
-    for step in plan.steps:
-        if not step.argv:
-            continue
-        assert step.already_done is not None and step.goal is not None
-        if step.already_done(sandbox.context).allowed:
-            continue
-        for check in step.prechecks:
-            assert check(sandbox.context).allowed, (step.key, check(sandbox.context).reason)
-        subprocess.run(step.argv, check=True, capture_output=True)
-        assert step.goal.check(sandbox.context).allowed, step.key
-
-
-def assert_original_state(host: SandboxHost) -> None:
-    assert host.path("/var/lib/etcd/member/old").read_text() == OLD
-    for pod in STATIC_PODS:
-        assert host.path(f"/etc/kubernetes/manifests/{pod}-pod.yaml").read_text() == pod
-
-
 def mark_original_data(sandbox: RestoreSandbox) -> None:
     for host in (sandbox.recovery_host, sandbox.other_host):
         host.path("/var/lib/etcd/member/old").write_text(OLD)
-
-
-def simulate_restore_script(sandbox: RestoreSandbox) -> None:
-    """Leave the hosts as cluster-restore.sh and the rollouts after it would."""
-    recovery_host = sandbox.recovery_host
-    for pod in STATIC_PODS[1:]:
-        stopped = Path(sandbox.decision.moved_manifests, f"{pod}-pod.yaml")
-        stopped.parent.mkdir(parents=True, exist_ok=True)
-        recovery_host.path(f"/etc/kubernetes/manifests/{pod}-pod.yaml").rename(stopped)
-    Path(sandbox.decision.moved_data).mkdir()
-    recovery_host.path("/var/lib/etcd/member").rename(Path(sandbox.decision.moved_data, "member"))
-    for host in (recovery_host, sandbox.other_host):
-        host.path("/var/lib/etcd/member/new").write_text("restored")
-        for pod in STATIC_PODS:
-            host.path(f"/etc/kubernetes/manifests/{pod}-pod.yaml").write_text(f"new {pod}")

@@ -6,6 +6,8 @@ import functools
 from collections import Counter
 from dataclasses import dataclass
 
+import pytest
+
 from etcdtui.procedures.engine.events import Finished, StepChanged
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore.undo_plan import UndoRequest
@@ -77,7 +79,16 @@ def restore_after(prepare, until=None):
 
 
 CONFIRMED = restore_after(lose_quorum, until="begin")  # nothing is stopped yet
+BEFORE_SCRIPT = restore_after(lose_quorum, until="safe")
 RESTORED = restore_after(back_up)
+
+
+def pick_for_ci(cases, every):
+    """Put evenly spread cases of a sweep in tier "ci", and the others in tier "all"."""
+    return [
+        pytest.param(*case, marks=pytest.mark.tier("all" if index % every else "ci"))
+        for index, case in enumerate(cases)
+    ]
 
 
 def leave_after(step):

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.openshift.containers import RunningContainer
 from etcdtui.openshift.restore_scripts import build_report_script, parse_report
 from etcdtui.procedures.restore.host_state import read_restore_host_state
 from etcdtui.procedures.restore.script_progress import make_script_watcher
@@ -31,21 +32,19 @@ def read_state(restore_sandbox):
     )
 
 
-def add_containers(survey, name, host):
-    """Return the survey with the containers of ``host`` in the report of the host called ``name``."""
-    containers = parse_report(host.run(build_report_script(host.layout, name, ""))).containers
+def add_containers(survey, name, containers):
     reports = {**survey.reports, name: replace(survey.reports[name], containers=containers)}
     return replace(survey, reports=reports)
 
 
-@pytest.mark.parametrize("name", STATIC_PODS)
-def test_only_the_container_of_the_static_pod_counts_as_running(host, sandbox, name):
-    host.start("hosted", "hosted-0", name)
+def test_only_the_containers_of_the_static_pods_count_as_running(host, sandbox):
+    for name in STATIC_PODS:
+        host.start("hosted", "hosted-0", name)
     assert read_state(sandbox).running_containers == ()
-    own = host.start(f"openshift-{name}", f"{name}-master-0", name)
+    own = [host.start(f"openshift-{name}", f"{name}-master-0", name)[:13] for name in STATIC_PODS]
     state = read_state(sandbox)
-    assert state.running_containers == (name,)
-    assert [line.split()[0] for line in state.crictl_lines] == [own[:13]]
+    assert state.running_containers == STATIC_PODS
+    assert [line.split()[0] for line in state.crictl_lines] == own
 
 
 def test_installer_pod_of_another_component_is_not_mistaken_for_the_etcd_installer(host, sandbox):
@@ -72,23 +71,23 @@ def test_warning_names_the_unrelated_pod_that_the_restore_script_waits_for(host,
     ],
     ids=["backup", "quorum"],
 )
-def test_plan_warns_about_an_unrelated_etcd_container_on_any_host_that_runs_a_script(
-    host, survey, make_plan, name
-):
-    host.start("openshift-etcd", "etcd-master-0", "etcd")
-    host.start("hosted", "kube-apiserver-0", "kube-apiserver")  # these scripts do not wait for it
+def test_plan_warns_about_an_unrelated_etcd_container_on_any_host_that_runs_a_script(survey, make_plan, name):
+    containers = (
+        RunningContainer("etcd", "openshift-etcd", "etcd-master-0"),
+        RunningContainer("kube-apiserver", "hosted", "kube-apiserver-0"),  # these scripts do not wait for it
+    )
     usual_warning = make_plan(survey()).warning
-    assert make_plan(add_containers(survey(), name, host)).warning == usual_warning
+    assert make_plan(add_containers(survey(), name, containers)).warning == usual_warning
 
-    host.start("hosted", "etcd-0", "etcd")
-    host.start("hosted", "etcd-0", "etcd-metrics")
-    warning = make_plan(add_containers(survey(), name, host)).warning
+    containers += tuple(RunningContainer(each, "hosted", "etcd-0") for each in ("etcd", "etcd-metrics"))
+    warning = make_plan(add_containers(survey(), name, containers)).warning
     assert warning.count(f"hosted/etcd-0 on {name}") == 1 and warning.endswith(usual_warning)
 
 
 def test_plan_for_4_17_or_older_warns_about_unrelated_pods_only_on_the_recovery_host(host):
     """No OpenShift script runs on the other hosts."""
     host.start("hosted", "kube-apiserver-0", "kube-apiserver")
-    survey = add_containers(make_restore_survey(make_backup_copy()), "masternode1", host)
+    report = parse_report(host.run(build_report_script(host.layout, "masternode1", "")))
+    survey = add_containers(make_restore_survey(make_backup_copy()), "masternode1", report.containers)
     assert "hosted/kube-apiserver-0" in make_restore_plan(survey, host="masternode1").warning
     assert "hosted/" not in make_restore_plan(survey, host="masternode3").warning

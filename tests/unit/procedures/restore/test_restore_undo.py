@@ -3,25 +3,36 @@
 from __future__ import annotations
 
 import subprocess
+from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.procedure import HostCommand, Step
+from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.move_aside import build_move_command
 from etcdtui.procedures.restore import undo_plan, undo_steps
 from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps.moved_files import make_move_change
+from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import GateKind
+from tests.support.clusters.views import NOW
 from tests.support.records import rebuild_from_record
+from tests.support.restore.journaled_restore import (
+    MOVED_MANIFEST,
+    make_command_entries,
+    write_restore_journal,
+)
 from tests.support.restore.sandbox import RestoreSandbox, sandbox
 from tests.support.restore.sandbox_undo import (
     make_stopped_run,
     make_undo_plan,
-    run_plan_commands,
 )
 
 pytestmark = pytest.mark.tier("ci")
+
+STAMPS = ("20260921-143000", "20260922-100000")
 
 __all__ = ["sandbox"]
 
@@ -92,13 +103,35 @@ def test_undo_moves_back_any_file_that_a_restore_step_declares_as_moved(
         undo_steps, "make_steps_for_decision", lambda decision: (*make_steps_for_decision(decision), *steps)
     )
     sandbox.recovery_host.path(path).write_text("old")  # the other host has no such file
-    sandbox.stop_all()
     for step in steps:
         subprocess.run(step.argv, check=True)
     assert not sandbox.recovery_host.path(path).exists()
     sandbox.recovery_host.path(path).write_text("new")
-    run_plan_commands(sandbox, make_undo_plan(sandbox, ["stop etcd masternode2"]))
+    for step in make_undo_plan(sandbox, ["stop etcd masternode2"]).steps:
+        if "etcdtui-return" in step.argv:
+            subprocess.run(step.argv, check=True)
+            assert step.goal.check(sandbox.context).allowed
     assert (
         sandbox.recovery_host.path(path).read_text() == "old" and not sandbox.other_host.path(path).exists()
     )
     assert sandbox.recovery_host.path(f"{path}.restore-20260921-160000").read_text() == "new"
+
+
+def test_earlier_restore_cannot_be_undone_before_a_later_restore(tmp_path: Path) -> None:
+    """On the recovery host, the later restore has put its data where the earlier one kept its own."""
+    operations, first = write_restore_journal(
+        tmp_path, *make_command_entries("stop etcd masternode1", f"{MOVED_MANIFEST}.")
+    )
+    journal = Journal(tmp_path / "journal")
+    journal.abandon(first.id, "Another backup is better.", NOW)
+    second = replace(
+        first, id="restore-2", title="Restore it again", decision=replace(first.decision, stamp=STAMPS[1])
+    )
+    record, _ = journal.open_run(second, NOW + 60)
+    for entry in make_command_entries("stop etcd masternode1", f"{MOVED_MANIFEST.replace(*STAMPS)}."):
+        record.write(NOW + 61, entry.kind, entry.step, **entry.facts)
+    record.write(NOW + 62, "finished", ending="done", sentence="It is restored.")
+    record.close()
+    with pytest.raises(NotAllowed, match="“Restore it again” ran later, and must be undone first"):
+        operations.plan(UndoRequest(first.id))
+    assert operations.plan(UndoRequest(second.id)).kind == "restore-undone"

@@ -39,9 +39,9 @@ def create_saved_data(directory: Path) -> Path:
 
 
 def make_data_step(sandbox: RestoreSandbox, kept: Path) -> Step:
-    node = sandbox.recovery_host.node
+    node, sources = sandbox.recovery_host.node, (f"{kept}-gone", str(kept))
     return make_move_back_step(
-        "data", "Put it back", "It was.", node, node.member_directory, (str(kept),), (), large=True
+        "data", "Put it back", "It was.", node, node.member_directory, sources, (), large=True
     )
 
 
