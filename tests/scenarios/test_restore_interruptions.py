@@ -26,7 +26,8 @@ from tests.support.restore.simulated import (
     restore_after,
 )
 
-ALL = pytest.mark.tier("all")
+pytestmark = pytest.mark.tier("all")
+
 UNDO_STEPS = [
     *(f"stop {pod} {NODE_1}" for pod in STATIC_PODS),
     f"aside {NODE_1}",
@@ -87,7 +88,6 @@ def record_undo(cluster, etcdtui):
     return list_lines(etcdtui, undo)
 
 
-@ALL
 @pytest.mark.parametrize(("step", "kind", "torn"), list_kill_points(UNDO_STEPS, UNDO_STEPS[5:7]))
 def test_undo_killed_around_a_command_resumes_without_repeating_it(simulate, step, kind, torn):
     all_lines = simulate(record_undo)[1].prepared
@@ -134,17 +134,12 @@ class DisturbingUser(User):
 def assert_restored_once(cluster, finished):
     assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), finished.message
     assert cluster.voting_hosts == ALL_NODES and read_wanted_keys(cluster.state) == BACKED_UP_KEYS
-    assert [job.rpartition("-")[2] for job in cluster.started_jobs if "disable" not in job] == [
-        "fresh",
-        "safe",
-        "restore",
-        "take",
-    ]
+    jobs = [job.rpartition("-")[2] for job in cluster.started_jobs]
+    assert [job for job in jobs if job not in ALL_NODES] == ["fresh", "safe", "restore", "take"]
     assert not cluster.lock_holders and not cluster.is_guard_off
     assert_nothing_repeated(cluster)
 
 
-@ALL
 @pytest.mark.parametrize(
     ("interruption", "state", "release"),
     [
@@ -162,14 +157,14 @@ def test_restore_interrupted_at_every_step_starts_each_job_once(simulate, interr
     while finished is None or finished.ending is Ending.STOPPED:
         resume_count += 1
         assert resume_count <= len(user.disturbed), finished.message
+        cluster.advance(5)  # the user takes a moment, and the controllers get a round
         # The simulated monitor takes its saved inventory from the data of a host.
         cluster.advance_until(lambda: any(host.data for host in cluster.hosts.values()))
         finished = etcdtui.resume(plan, user)
-    assert {"safe", "restore", "redeploy etcd"} <= {step for step, _ in user.disturbed}
+    assert {("safe", state), ("restore", state)} <= user.disturbed and resume_count > 10
     assert_restored_once(cluster, finished)
 
 
-@ALL
 @pytest.mark.parametrize("release", ["4.16", "4.19"])
 def test_restore_completes_if_ssh_drops_at_every_step_and_hangs_for_a_minute_during_the_script(
     simulate, release
