@@ -36,6 +36,7 @@ SEED = 25
 ALARMS = ("", "NOSPACE", "CORRUPT")
 UPDATES = ("", "rollout", "Working", "Degraded")  # the last two are states of masternode3
 VARIANTS = {"disk almost full", "expiring", "wrong name", "chrony"}  # of other faults; tested only alone
+UNREADY_NODE_WARNING = "The etcd operator's rollout waits for every node"  # it does not advise against
 LEARNER_ID = 0xA9
 TRANSIENT_CAUSES = {Cause.STARTING, Cause.DEFRAGMENTING}
 FAULTS = MEMBER_FAULTS | {
@@ -46,7 +47,7 @@ FAULTS = MEMBER_FAULTS | {
 UNRECOGNISED_WIPE = pytest.mark.xfail(
     strict=True,
     raises=AssertionError,
-    reason="Without quorum, a member without data is said to crash for an unknown cause, and its data may be intact.",
+    reason="Without quorum, a member without data gets the cause crash-loop: its data may be intact.",
 )
 
 
@@ -99,7 +100,8 @@ def generate_cases():
             for index, situation in enumerate(situations):
                 tier = "all" if index > 1 else "quick" if (index, kind) == (0, quick_kind) else "ci"
                 marks = [pytest.mark.tier(tier)]
-                if "wiped" in (situation.second, situation.third) and situation.lost_count == 2:
+                is_away = situation.third in ("off", "machine gone", "not mounted")
+                if "wiped" in (situation.second, situation.third) and (situation.lost_count == 2 or is_away):
                     marks.append(UNRECOGNISED_WIPE)
                 yield pytest.param(situation, marks=marks, id=str(situation))
 
@@ -259,7 +261,10 @@ def check_agreement(commands):
             assert repair.next_step == step_advice, f"fix advises otherwise: {repair}"
         else:
             assert advised is NextStepKind.REPAIR, "fix plans what is not advised"
-        recommended = isinstance(replacement, Procedure) and not replacement.warning
+        recommended = isinstance(replacement, Procedure) and (
+            not replacement.warning
+            or (situation.second == "kubelet" and replacement.warning.startswith(UNREADY_NODE_WARNING))
+        )
         assert recommended == (advised is NextStepKind.REPLACE), (
             f"replace says otherwise: {str(replacement)[:300]}"
         )

@@ -414,7 +414,7 @@ def test_certificate_renewal_during_a_rollout_is_allowed_before_openshift_4_17(b
 
 
 @ci
-def test_certificate_renewal_that_a_rollout_blocked_leaves_the_guard_on_and_completes_afterwards(broken):
+def test_certificate_renewal_on_the_newest_release_completes_after_a_rollout(broken):
     cluster, etcdtui = broken("expiring", release="newest")
     start_rollout(cluster)
     cluster.advance_until(lambda: cluster.operators.rollout.is_done)
