@@ -45,6 +45,13 @@ def monitor(lab: Lab, tmp_path: Path) -> Iterator[LabMonitor]:
         monitor.heal()
 
 
+@pytest.fixture
+def single_member(tmp_path: Path) -> Iterator[LabMonitor]:
+    """A lab that is cheap to start, and has no election to lose on a busy machine."""
+    with Lab(nodes=1, keys=100) as lab, monitor_lab(lab, tmp_path, voters=1) as monitor:
+        yield monitor
+
+
 class TriggeredBackupRun:
     """A backup that is confirmed automatically, and runs actions when their triggers match an event."""
 
@@ -104,19 +111,17 @@ def list_job_records(procedure: Procedure) -> list[Path]:
 
 @pytest.mark.tier("quick")
 def test_backup_is_verified_stored_everywhere_and_leaves_no_job_record(
-    monitor: LabMonitor, tmp_path: Path
+    single_member: LabMonitor, tmp_path: Path
 ) -> None:
     journal = Journal(tmp_path / "journal")
-    plan = plan_backup(monitor)
+    plan = plan_backup(single_member)
     assert any("is chosen" in reason for reason in plan.reasons)
-    before = len(list_backup_sets(monitor, plan))
-    run = TriggeredBackupRun(monitor, plan, journal)
+    run = TriggeredBackupRun(single_member, plan, journal)
     finished = run()
     assert finished.ending is Ending.DONE, finished.message
     assert f"is verified and stored on {plan.decision.host}, here and in “outside”" in finished.message
-    assert "One member can go down now" in finished.message
-    backup_sets = list_backup_sets(monitor, plan)
-    assert len(backup_sets) == before + 1 and backup_sets[0].is_complete
+    backup_sets = list_backup_sets(single_member, plan)
+    assert len(backup_sets) == 1 and backup_sets[0].is_complete
     assert all(file.mode == 0o600 for file in backup_sets[0].files)
     assert list_job_records(plan) == []
     assert journal.read_run(plan.id).ending is Ending.DONE
@@ -348,6 +353,7 @@ def test_backup_copies_are_identical_in_every_kind_of_store(
     )
     for location in ("here", "in “outside”", "in “nginx”", "in “bucket”", "in “sealed”"):
         assert location in finished.message
+    assert "One member can go down now" in finished.message
     local_digests, directory = (
         compute_digests(backup_lab.get_local_copy_directory(stamp), stamp),
         f"lab/{stamp}-{HOST}",
