@@ -123,8 +123,8 @@ def _replace_lock(
 def _run_lock_script(
     runner: Runner, layout: Layout, script: str, arguments: tuple[str, ...], timeout: float
 ) -> LockReply:
-    # With a trailing slash the host would follow a symbolic link instead of checking it.
     """Run a lock script on the host and parse its reply. Raises CommandFailed or UnexpectedOutput."""
+    # With a trailing slash the host would follow a symbolic link instead of checking it.
     directory = layout.resolve(layout.jobs).rstrip("/")
     # Use sudo only in the form that jobs recognise, because both must access the directory as the same user.
     sudo, _ = split_sudo_prefix(layout.sudo)

@@ -7,7 +7,6 @@ import pytest
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import CSRS, MACHINES, NODES, SECRETS
-from etcdtui.lab.operators.csrs import CLIENT_SIGNER
 from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,
     NodeFacts,
@@ -19,8 +18,7 @@ from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_2, NODE_3
-from tests.sim.hosts import Host
-from tests.sim.nodes import build_certificate_request, find_not_ready_time
+from tests.sim.nodes import find_not_ready_time
 from tests.sim.program import INTERVALS
 from tests.sim.user import User
 from tests.support.clusters.views import make_member
@@ -185,12 +183,6 @@ def test_final_wait_includes_the_scheduler_on_the_rebuilt_host(simulate, changes
 # -- Certificate requests
 
 
-def add_request(cluster, name, number=3):
-    cluster.store.create(
-        CSRS, build_certificate_request(name, Host(cluster.scheduler, number), CLIENT_SIGNER)
-    )
-
-
 def rebuild_by_hand(simulate, number):
     cluster, etcdtui = simulate(planned(GONE, "secrets"), machines="none")
     assert "(BMC, PXE or ISO)" in etcdtui.prepared.get_step("host").explanation
@@ -199,7 +191,7 @@ def rebuild_by_hand(simulate, number):
 
 def test_csr_of_the_host_rebuilt_by_hand_is_approved_but_the_csr_of_an_unknown_host_is_not(simulate):
     cluster, etcdtui, user = rebuild_by_hand(simulate, 3)
-    user.at("host", StepState.DONE, lambda: add_request(cluster, "csr-stranger", 77))
+    user.at("host", StepState.DONE, lambda: cluster.nodes.add_request("csr-stranger", "masternode77"))
     assert etcdtui.resume(etcdtui.prepared, user).ending is Ending.DONE
     assert_replaced(cluster, etcdtui)
     client, serving = list_written(cluster, "put")
@@ -230,7 +222,7 @@ def test_host_with_a_new_name_is_let_in_after_confirmation_but_the_old_node_must
 
 def test_approval_is_reported_although_its_response_was_lost(simulate):
     cluster, etcdtui = simulate()
-    add_request(cluster, "csr-ours")
+    cluster.nodes.add_request("csr-ours", NODE_3)
     cluster.api.lost_responses = 1
     finished = etcdtui.complete(etcdtui.plan(CsrRequest()))
     assert finished.message.startswith("Approved: csr-ours.") and finished.next_steps
@@ -250,7 +242,7 @@ def delete_node(cluster):
 def test_csr_is_not_approved_if_it_changed_during_the_prompt_or_another_approval(simulate, change, earlier):
     cluster, etcdtui = simulate()
     for name in (*earlier, "csr-ours"):
-        add_request(cluster, name)
+        cluster.nodes.add_request(name, NODE_3)
     plan, changes = etcdtui.plan(CsrRequest()), [change]
     user = User().answers(plan.steps[-1].key, UserChoice.PROCEED, UserChoice.STOP)
     if earlier:

@@ -44,6 +44,10 @@ class Nodes:
         """Nodes get their whole grace period again after the API returns."""
         self._heard_at.clear()
 
+    def add_request(self, name, node):
+        """Request a first certificate, like a kubelet that claims to be ``node``."""
+        self._store.create(CSRS, _build_request(name, csrs.CLIENT_SIGNER, node))
+
     def step(self):
         now = self._cluster.now
         for host in self._cluster.hosts.values():
@@ -94,7 +98,7 @@ class Nodes:
             del self._requests[host]
         elif state != "Pending":
             name = self._requests[host] = f"csr-{host.process.make_token(3)}"
-            self._store.create(CSRS, build_certificate_request(name, host, signer))
+            self._store.create(CSRS, _build_request(name, signer, host.name, host.address))
 
     def _report_etcd_pod(self, host):
         name, pod = f"etcd-{host.name}", host.pods.get("etcd")
@@ -149,13 +153,13 @@ class Nodes:
                 )
 
 
-def build_certificate_request(name, host, signer):
+def _build_request(name, signer, node, address=""):
     is_serving = signer == csrs.SERVING_SIGNER
     spec = {
-        "request": _encode_request(host.name, host.address if is_serving else ""),
+        "request": _encode_request(node, address if is_serving else ""),
         "signerName": signer,
         "usages": ["digital signature", "server auth" if is_serving else "client auth"],
-        "username": f"system:node:{host.name}" if is_serving else BOOTSTRAPPER,
+        "username": f"system:node:{node}" if is_serving else BOOTSTRAPPER,
         "groups": ["system:nodes" if is_serving else "system:serviceaccounts", "system:authenticated"],
     }
     return {"metadata": {"name": name}, "spec": spec, "status": {}}
