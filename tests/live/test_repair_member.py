@@ -9,12 +9,15 @@ import pytest
 
 from etcdtui.model.diagnosis.report import Cause, DiagnosisReport, diagnose_member
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
 from tests.live.repair_runs import RepairRun, kill_at_first_command, plan_repair, resume_run
 from tests.live.replacement_runs import read_key_revisions
+from tests.live.simulated_twin import SimulatedTwin
+from tests.sim.faults import inject
 from tests.support.waiting import poll_until
 
 pytestmark = pytest.mark.live
@@ -100,10 +103,15 @@ def test_faulty_member_is_repaired_in_place_without_losing_keys(
 
 
 @pytest.mark.tier("ci")
-def test_killed_repair_is_resumed_without_losing_keys(monitor: LabMonitor) -> None:
+def test_killed_repair_is_resumed_without_losing_keys(monitor, simulate):
+    twin = SimulatedTwin(monitor, simulate)
     before = read_key_revisions(monitor)
     inject_fault(monitor, "stop")
     kill_at_first_command(monitor.lab, "fix", M3, "--yes")
     assert "was interrupted" in resume_run(monitor.lab)
     monitor.wait_until_healthy()
     assert read_key_revisions(monitor) == before
+
+    inject(twin.cluster, "stopped", M3)
+    twin.etcdtui.complete(twin.etcdtui.plan(RepairRequest(0xA3)))
+    twin.assert_same_state()

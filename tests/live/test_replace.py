@@ -16,6 +16,9 @@ from tests.live.replacement_runs import (
     read_member_inode,
     replace_member,
 )
+from tests.live.simulated_twin import SimulatedTwin
+from tests.sim.faults import inject
+from tests.support.procedures import replacements
 
 pytestmark = pytest.mark.live
 
@@ -28,10 +31,8 @@ def monitor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabMoni
 
 
 @pytest.mark.tier("ci")
-def test_member_with_damaged_data_is_replaced_and_its_old_data_is_kept(
-    monitor: LabMonitor, tmp_path: Path
-) -> None:
-    monitor.wait_until_healthy()
+def test_member_with_damaged_data_is_replaced_and_its_old_data_is_kept(monitor, simulate, tmp_path):
+    twin = SimulatedTwin(monitor, simulate)
     before = read_key_revisions(monitor)
     monitor.lab.run_action("damage-data", FAILED_NODE)
     old_inode = read_member_inode(monitor, FAILED_NODE)
@@ -39,10 +40,11 @@ def test_member_with_damaged_data_is_replaced_and_its_old_data_is_kept(
     message = run.get_done_message("aside")
     assert "/etcd-replaced-20" in message and Path(message.split(" ")[6]).is_dir()
     assert_no_old_data_left_behind(monitor, FAILED_NODE, old_inode)
-    assert {row.member.name for row in monitor.observe().health.members} == {
-        f"masternode{n}" for n in (1, 2, 3)
-    }
     assert before <= read_key_revisions(monitor)
+
+    inject(twin.cluster, "db", FAILED_NODE)
+    twin.etcdtui.complete(twin.etcdtui.plan(replacements.REQUEST), replacements.make_user())
+    twin.assert_same_state()
 
 
 def test_leftover_member_without_a_node_is_removed_and_not_replaced(

@@ -18,6 +18,7 @@ from etcdtui.remote.etcd_data import read_database_position
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
 from tests.live.replacement_runs import assert_no_old_data_left_behind, assert_settled, read_member_inode
+from tests.live.simulated_twin import SimulatedTwin
 from tests.support.labs.restore_runs import (
     PhraseTypingRun,
     plan_lab_restore,
@@ -25,6 +26,7 @@ from tests.support.labs.restore_runs import (
     run_lab_etcdctl,
     take_lab_backup,
 )
+from tests.support.restore.simulated import back_up, plan_undo
 from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
@@ -45,10 +47,8 @@ def monitor(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterat
 
 
 @pytest.mark.tier("ci")
-def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(
-    monitor: LabMonitor, tmp_path: Path
-) -> None:
-    monitor.wait_until_healthy()
+def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(monitor, simulate, tmp_path):
+    twin = SimulatedTwin(monitor, simulate)
     run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
     take_lab_backup(monitor, tmp_path)
     run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
@@ -93,12 +93,19 @@ def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(
     assert finished.incomplete == ""
     assert_settled(monitor)
 
+    back_up(twin.cluster, twin.etcdtui)
+    simulated_restore = twin.etcdtui.plan_restore(host=decision.recovery.host)
+    twin.etcdtui.complete(simulated_restore)
+    twin.assert_same_state()
+
     undo = Operations(monitor.cluster, tmp_path).plan(undo_plan.UndoRequest(plan.id))
     run = PhraseTypingRun(monitor, undo, Journal(tmp_path / "journal"))
     finished = run.run()
     assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.failures)
     assert read_wanted_keys(monitor) == {"/wanted/after"}
     assert_settled(monitor)
+    twin.etcdtui.complete(plan_undo(twin.etcdtui, simulated_restore))
+    twin.assert_same_state()
 
 
 def test_stopped_members_are_ranked_by_the_data_on_their_disks(monitor: LabMonitor, tmp_path: Path) -> None:
