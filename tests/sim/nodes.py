@@ -40,6 +40,13 @@ class Nodes:
         self._owners = {}  # by the UID of a Node: the host that registered it
         self._ovn_versions = None
 
+    @property
+    def control_plane(self):
+        """The Nodes by name, without workers. A worker is only an object, and has no host."""
+        return {
+            name: node for name, node in self._store.get_all(NODES).items() if name in self._cluster.hosts
+        }
+
     def note_outage(self):
         """Nodes get their whole grace period again after the API returns."""
         self._heard_at.clear()

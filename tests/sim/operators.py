@@ -200,7 +200,7 @@ class OtherPods:
 
     def read_nodes(self):
         states = []
-        for name in self._cluster.store.list_names(NODES):
+        for name in self._cluster.nodes.control_plane:
             host = self._cluster.hosts[name]
             pod = host.pods.get(self._name)
             is_ready = pod is not None and self._cluster.now - pod.started_at >= POD_READY_SECONDS
@@ -227,7 +227,7 @@ class EtcdPods(OtherPods):
 
     def read_nodes(self):
         pods, states = self._cluster.store.get_all(PODS), []
-        for name, node in self._cluster.store.get_all(NODES).items():
+        for name, node in self._cluster.nodes.control_plane.items():
             report = (
                 pods[f"etcd-{name}"]["report"] if f"etcd-{name}" in pods else (None, None, False, False, "")
             )

@@ -98,7 +98,7 @@ class Scheduler:
             raise error
         self._test.wait_number += 1
         self.current = self._test
-        self._test.greenlet.throw(error)
+        self._test.greenlet.throw(type(error), error, error.__traceback__)
 
     def close(self):
         for process in self._processes:
