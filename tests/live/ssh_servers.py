@@ -90,6 +90,7 @@ class Sshd:
             "UsePAM no",
             "PasswordAuthentication no",
             "KbdInteractiveAuthentication no",
+            "KexAlgorithms -sntrup*",  # it would take most of the time of each ssh command
             "LogLevel VERBOSE",
             "SetEnv SHLVL=5",  # prevents bash from reading the rc file of the user who runs the tests
         ]

@@ -135,8 +135,8 @@ class HostWatcher(Watcher):
         self._full_facts_layout = transport.host_read_layout
 
     def poll(self) -> None:
-        # Otherwise a closed SSH port would be taken for the host's response.
         """Read the host's facts, record its disk usage, and write both to the state."""
+        # Otherwise a closed SSH port would be taken for the host's response.
         self._transport.method_selected.wait(CONNECT_TIMEOUT)
         access_method = self._transport.access_method
         try:

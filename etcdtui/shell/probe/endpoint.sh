@@ -3,6 +3,7 @@
 # check and the expected name. The key stays on this host. Certificate and HTTP responses need two
 # connections: openssl mixes their output, and prints the first one's session secrets, so only known lines are
 # passed on. For the peer port TLS is enough.
+. ../common/openssl.sh
 
 LC_ALL=C; export LC_ALL
 limit=$1 openssl=$2 ca=$3 cert=$4 key=$5; shift 5

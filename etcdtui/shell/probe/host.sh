@@ -6,6 +6,7 @@
 . ../jobs/state.sh
 . ../locks/stamp.sh
 . ../common/mount.sh
+. ../common/openssl.sh
 . ./changes.sh
 . ./chrony.sh
 . ./running_jobs.sh
@@ -70,17 +71,13 @@ if [ -f "$script" ] && [ -x "$script" ]; then printf 'script\n'; fi
 if [ -f "$corosync" ]; then printf 'pacemaker\n'; fi
 working
 ends() {
-  case $1 in "$host"/configmaps/*) n=16;; *) n=1;; esac
-  # In OpenSSL 3, x509 tries every known decoder, which takes ten times as long as these two commands. But it
-  # still reads the other certificates of a file with an unreadable one.
-  dates=$(sed -n '/-----BEGIN CERT/,/-----END CERT/p' "$1" 2>/dev/null |
-    openssl crl2pkcs7 -nocrl -certfile /dev/stdin 2>/dev/null |
-    openssl pkcs7 -print_certs -text -noout 2>/dev/null | sed -n 's/^ *Not After *: */notAfter=/p')
-  [ -n "$dates" ] || dates=$(awk -v end='openssl x509 -noout -enddate 2>/dev/null' '
-    /-----BEGIN/ { on = 1 }
-    on { print | end }
-    /-----END/ { on = 0; close(end); if (++n == 16) exit }' "$1")
-  [ -z "$dates" ] || printf '%s\n' "$dates" | head -n "$n"
+  case $1 in
+    "$host"/configmaps/*) awk -v end='exec openssl x509 -noout -enddate 2>/dev/null' '
+      /-----BEGIN/ { on = 1 }
+      on { print | end }
+      /-----END/ { on = 0; close(end); if (++n == 16) exit }' "$1";;
+    *) openssl x509 -noout -enddate -in "$1" 2>/dev/null;;
+  esac
 }
 if have openssl; then
   printf 'openssl\n'

@@ -3,6 +3,7 @@
 # configuration of corosync.
 
 . ../probe/common.sh
+. ../common/openssl.sh
 
 script=$1 tools=$2 data=$3 folder=$4 host=$5 node=$6 address=$7
 printf 'etcdtui restore\n'
