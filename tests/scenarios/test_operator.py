@@ -30,7 +30,7 @@ from etcdtui.procedures.restore import undo_steps
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK
 from etcdtui.procedures.restore.steps import etcd_only, final_checks, rollout, running_rollout
 from etcdtui.procedures.restore.steps.stop_hosts import list_stop_checks
-from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject, start_rollout
 from tests.sim.files import MANIFESTS
@@ -382,8 +382,7 @@ def test_undo_does_not_wait_for_a_rollout_to_a_node_that_is_down(restored):
 
 def replace_member(cluster, etcdtui):
     inject(cluster, "wal", NODE_3)
-    user = User().answers("scale", *[UserChoice.WAIT] * 3).answers("whole", *[UserChoice.WAIT] * 3)
-    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)), user)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)))
 
 
 @pytest.mark.parametrize("slow", ["sign", pytest.param("settle", marks=ci)])

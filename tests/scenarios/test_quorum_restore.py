@@ -3,7 +3,7 @@
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.lab.object_store import CSRS, NODES, PODS
+from etcdtui.lab.object_store import CSRS, NODES
 from etcdtui.lab.operators import csrs
 from etcdtui.model.advice.open_items import list_open_items
 from etcdtui.model.cluster.health import assess_cluster_health
@@ -13,6 +13,7 @@ from etcdtui.procedures.replace.guard_reminder import GuardRequest
 from etcdtui.procedures.states import Ending
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.files import DATA
+from tests.sim.sweeps import MORE_SEEDS
 from tests.support.records import rebuild_from_record
 from tests.support.restore.simulated import (
     ALL_NODES,
@@ -38,7 +39,9 @@ def stop_before_script(cluster, etcdtui):
     return plan
 
 
-@pytest.mark.parametrize("seed", [pytest.param(0, marks=CI), *(pytest.param(n, marks=ALL) for n in (1, 2))])
+@pytest.mark.parametrize(
+    "seed", [pytest.param(0, marks=CI), *(pytest.param(n, marks=ALL) for n in MORE_SEEDS)]
+)
 def test_quorum_restore_continues_with_the_newest_data_on_three_members(simulate, seed):
     cluster, etcdtui = simulate(release="4.19", seed=seed)
     cluster.hosts[NODE_1].etcd.stall = "frozen"
@@ -87,14 +90,6 @@ def test_undo_brings_back_the_old_data_and_keeps_what_was_written_since(simulate
         assert "/wanted/since" in kept.state.keys
 
 
-def mark_pods_of_lost_hosts_unready(cluster):
-    """The node controller does this, and the operator's installer then waits for such a node first."""
-    for name in LOST_NODES:
-        pod = cluster.store.find(PODS, f"etcd-{name}") if cluster.api.is_up else None
-        if pod and pod["report"][2] and not cluster.hosts[name].is_on:
-            cluster.store.patch(PODS, f"etcd-{name}", {"report": (pod["report"][0], None, False, False, "")})
-
-
 def approve_requests(cluster):
     for request in cluster.store.list(CSRS) if cluster.api.is_up else ():
         name = request["metadata"]["name"]
@@ -117,7 +112,6 @@ def test_cluster_settles_once_the_two_hosts_lost_before_a_restore_are_rebuilt(si
     cluster, etcdtui = simulate(back_up, release=release, machines="none")
     for name in LOST_NODES:
         cluster.hosts[name].power_off()
-    cluster.observers.append(lambda: mark_pods_of_lost_hosts_unready(cluster))
     etcdtui.wait(60)
     finished = etcdtui.complete(
         etcdtui.plan_restore() if source == "backup" else etcdtui.plan_quorum_restore()

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from functools import cache
+from itertools import cycle
 
 import pytest
 
@@ -21,7 +22,7 @@ from tests.sim.console import YesFlag
 from tests.sim.faults import MEMBER_FAULTS, inject, start_node_deletion, start_node_update, start_rollout
 from tests.sim.files import LAYOUT, MANIFESTS, File
 from tests.sim.jobs import HostLock
-from tests.sim.sweeps import complete_with_kills
+from tests.sim.sweeps import MORE_SEEDS, complete_with_kills
 from tests.sim.user import User
 
 ALL_NODES = [NODE_1, NODE_2, NODE_3]
@@ -135,15 +136,18 @@ def test_member_is_repaired_in_place_with_the_command_for_its_cause(broken, faul
 
 
 @pytest.mark.parametrize(
-    "fault",
+    ("fault", "seed"),
     [
-        "frozen",
-        *(pytest.param(fault, marks=ci) for fault in ("manifest", "hung", "disk full", "clock", "expired")),
-        *(pytest.param(fault, marks=last_tier) for fault in ("stopped", "chrony", "expiring")),
+        ("frozen", 0),
+        *(
+            pytest.param(fault, 0, marks=ci)
+            for fault in ("manifest", "hung", "disk full", "clock", "expired")
+        ),
+        *(pytest.param(fault, seed, marks=last_tier) for fault, seed in zip(cycle(REPAIRS), MORE_SEEDS)),
     ],
 )
-def test_repair_killed_at_every_step_makes_each_change_once(broken, fault):
-    cluster, etcdtui = broken(fault)
+def test_repair_killed_at_every_step_makes_each_change_once(broken, fault, seed):
+    cluster, etcdtui = broken(fault, seed=seed)
     free_disk_with_old_data(cluster)
 
     def check_reminder():

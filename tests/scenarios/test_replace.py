@@ -18,6 +18,7 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.api import CLUSTER_VERSIONS
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.files import DATA, MANIFESTS
+from tests.sim.sweeps import SEEDED_RELEASES
 from tests.sim.user import User
 from tests.support.procedures.replacements import (
     CRASHING,
@@ -157,8 +158,8 @@ def test_other_hosts_confirm_that_the_member_is_down_when_there_is_no_api(simula
         pytest.param(GONE, {"ssh": False}, marks=CI),
         pytest.param(CRASHING, {"ssh": False}, marks=CI),
         *(
-            pytest.param(fault, {"release": release, "seed": seed}, marks=CI if seed == 1 else ALL)
-            for seed, release in enumerate(("4.5", "newest", "4.10", "4.12", "4.19"), 1)
+            pytest.param(fault, options, marks=CI if options["seed"] == 1 else ALL)
+            for options in SEEDED_RELEASES
             for fault in (GONE, CRASHING)
         ),
     ],

@@ -11,6 +11,7 @@ from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION
 from tests.sim.files import MANIFESTS, OLD_DATA_DIRECTORY, STATIC_PODS, STOPPED_MANIFESTS, Manifest
 from tests.sim.jobs import HostLock
+from tests.sim.sweeps import SEEDED_RELEASES
 from tests.sim.user import User
 from tests.support.restore.simulated import (
     ALL_NODES,
@@ -42,10 +43,7 @@ def list_asked_steps(user):
     [
         {},
         pytest.param({"release": "4.19"}, marks=CI),
-        *(
-            pytest.param({"release": release, "seed": 1}, marks=ALL)
-            for release in ("4.5", "4.10", "4.12", "4.16", "4.19", "newest")
-        ),
+        *(pytest.param(options, marks=ALL) for options in SEEDED_RELEASES),
     ],
     ids=str,
 )

@@ -10,10 +10,12 @@ from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import MEMBER_FAULTS, inject
+from tests.sim.files import File
 from tests.sim.user import User
 
 
@@ -58,8 +60,17 @@ def test_unknown_command_fails_the_test_although_the_engine_catches_every_except
         StepState.RUNNING,
         lambda: etcdtui.monitor.runner(NODE_1).run(("sudo", "-n", "reboot"), timeout=5),
     )
-    with pytest.raises(AssertionError, match="does not know this command on masternode1: reboot"):
+    with pytest.raises(NotImplementedError, match="does not know this command on masternode1: reboot"):
         etcdtui.run(etcdtui.plan(BackupRequest()), user)
+
+
+def test_host_with_a_full_disk_cannot_be_locked(simulate):
+    cluster, etcdtui = simulate()
+    inject(cluster, "disk full", NODE_3)
+    cluster.hosts[NODE_3].files["/var/lib/etcd-replaced-x"] = File(b"old")
+    etcdtui.run(etcdtui.plan(RepairRequest(0xA3)), User().leave_at("remove", StepState.DONE))
+    assert list(cluster.lock_holders) == [NODE_1, NODE_2]
+    assert f"{NODE_3} is not locked" in etcdtui.user.output
 
 
 def test_job_of_a_killed_program_continues_on_its_host(simulate):

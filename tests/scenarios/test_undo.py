@@ -13,6 +13,7 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2
 from tests.sim.data import INSTALLATION, MemberData
 from tests.sim.files import DATA, MANIFESTS
+from tests.sim.sweeps import SEEDED_RELEASES
 from tests.sim.user import User
 from tests.support.restore.simulated import (
     ALL_NODES,
@@ -53,12 +54,11 @@ def assert_undo_is_refused(etcdtui, code, reason, *, abandon=True):
     "options",
     [
         pytest.param({}, marks=CI),
-        *(pytest.param({"release": r, "seed": 1}, marks=ALL) for r in ("4.5", "4.10", "4.12")),
-        *(pytest.param({"release": r}, marks=[ALL, KEEPS_CACHES]) for r in ("4.19", "newest")),
+        *(pytest.param(options, marks=ALL) for options in SEEDED_RELEASES),
     ],
     ids=str,
 )
-def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(simulate, options):
+def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(simulate, options, request):
     cluster, etcdtui = simulate(RESTORED, **options)
     restore = etcdtui.prepared.plan
     cluster.changes.clear()
@@ -70,8 +70,11 @@ def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(s
         "restore 1"
     ] * 3
     assert cluster.hosts[NODE_1].files[f"{restore.decision.safety_copy}/member"].state.origin == INSTALLATION
-    assert not cluster.list_changes("rm") and cluster.api.stale_cache_count == 0
+    assert not cluster.list_changes("rm")
     assert_undo_is_refused(etcdtui, Refusal.NOTHING_TO_DO, "nothing left to undo")
+    if "only" in cluster.release.features:
+        request.applymarker(KEEPS_CACHES)  # only now, so that it hides no other failure
+    assert cluster.api.stale_cache_count == 0
 
 
 @CI

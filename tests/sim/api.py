@@ -168,7 +168,9 @@ class ApiReader:
         cluster = self._cluster
         match = _PATH_PATTERN.fullmatch(path)
         if match is None or match[3] not in _RESOURCES:
-            cluster.scheduler.fail_test(AssertionError(f"The simulation does not know this path: {path}"))
+            cluster.scheduler.fail_test(
+                NotImplementedError(f"The simulation does not know this path: {path}")
+            )
         version, namespace, plural, name = match.groups()
         if error := cluster.api.find_error() or cluster.api.errors.get((verb, plural)):
             raise error

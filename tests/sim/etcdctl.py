@@ -11,13 +11,19 @@ from tests.sim.etcd import EtcdError
 DEFRAGMENT_SECONDS = 12.0
 DIAL_SECONDS = 2.0
 _COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+_KNOWN_FLAGS = {
+    *("cacert", "cert", "key", "endpoints", "command-timeout", "dial-timeout", "learner", "peer-urls"),
+    *("consistency", "from-key", "keys-only", "limit", "physical", "print-value-only", "rev"),
+}
 _NO_ANSWER = "context deadline exceeded"
 
 
 def run_etcdctl(shell, *argv):
-    flags = dict(arg[2:].partition("=")[::2] for arg in argv if arg.startswith("--"))
+    flags = dict(arg[2:].partition("=")[::2] for arg in argv if arg.startswith("--") and arg != "--")
     words = [arg for arg in argv if not arg.startswith("--")]
     words = words[2:] if words[:2] == ["-w", "json"] else words
+    if not flags.keys() <= _KNOWN_FLAGS:
+        return shell.reject(("etcdctl", *argv))
     try:
         host = _connect(shell, flags.get("endpoints"))
         result = _run_subcommand(shell, host, words, flags)
@@ -98,6 +104,8 @@ def _change(shell, host, quorum, words, flags):
         case ["move-leader", member_id]:
             if host.etcd.data.member_id != quorum.leader_id:
                 raise EtcdError(f"no leader endpoint given at [{host.client_url}]")
+            if int(member_id, 16) not in {member.id for member in state.voters}:
+                raise EtcdError("etcdserver: bad leader transferee")
             if int(member_id, 16) not in quorum.connected_ids:
                 raise EtcdError("etcdserver: request timed out, leader transfer took too long")
             quorum.leader_id = int(member_id, 16)

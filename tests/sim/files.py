@@ -49,6 +49,9 @@ class HostFiles(dict):
     def exists(self, path):
         return bool(path) and (path in self or bool(self.list_tree(path)))
 
+    def is_directory(self, path):
+        return self.exists(path) and not isinstance(self.get(path), File | Manifest)
+
     def list_directory(self, directory):
         below = (
             name.removeprefix(f"{directory}/") for name in self.list_tree(directory) if name != directory

@@ -134,7 +134,12 @@ def print_etcd_state(shell, manifest, moved_manifest, data, moved_data):
 
 @imitates(move_aside._MOVE_SCRIPT)
 def move_if_present(shell, source, target):
+    if shell.files.exists(source) and not shell.files.is_directory(posixpath.dirname(target)):
+        return shell.fail(f"mv: cannot move '{source}' to '{target}': No such file or directory")
+    if shell.files.is_directory(target):  # this mv has no -T
+        target = f"{target}/{posixpath.basename(source)}"
     shell.move(source, target)
+    return 0
 
 
 # -- Restore
@@ -269,6 +274,8 @@ def move_first_source_back(shell, target, *sources):
     source = next(filter(shell.files.exists, sources), None)
     if source is None:
         return shell.fail(f"nothing to move back to {target}: none of these exists: {' '.join(sources)}")
+    if _check_filesystems(shell, source) != _check_filesystems(shell, target):
+        return shell.reject(("a move across mounts", source, target))
     shell.print(f"moving {source} to {target}")
     shell.move(source, target)
     return 0

@@ -17,6 +17,11 @@ from tests.sim.files import LAYOUT
 from tests.sim.scheduler import Killed
 
 SCRIPTS = host_scripts.SCRIPTS | jobs.SCRIPTS
+_NEED_DISK_SPACE = (
+    *(jobs.start_job, jobs.take_lock, jobs.break_lock, host_scripts.copy_into_directory),
+    *(host_scripts.make_safety_copy, host_scripts.write_manifest, host_scripts.append_to_upload),
+    *(host_scripts.copy_manifest, host_scripts.copy_missing_manifests),
+)
 _OVN_RESET = ovn.build_reset_command(LAYOUT)[-1]
 
 
@@ -59,7 +64,7 @@ class Shell:
         return moved
 
     def reject(self, argv):
-        error = AssertionError(
+        error = NotImplementedError(
             f"The simulation does not know this command on {self.host.name}: {shlex.join(argv)}"
         )
         self.cluster.scheduler.fail_test(error)
@@ -83,6 +88,8 @@ class Shell:
     def _dispatch(self, argv):
         match argv:
             case ("sh", "-c", script, _, *args) if script in SCRIPTS:
+                if SCRIPTS[script] in _NEED_DISK_SPACE and not self.host.disk.free:
+                    return self.fail("sh: write error: No space left on device")
                 return SCRIPTS[script](self, *args)
             case ("sh", "-c", commands._EXEC_IN_CONTAINER_SCRIPT, "crictl", *command):
                 if "etcd" not in self.host.pods:
@@ -116,8 +123,10 @@ class Shell:
                 if not self.files.exists(source):
                     return self.fail(f"mv: cannot stat '{source}': No such file or directory")
                 self.move(source, target)
-            case ("rm", "-f" | "-rf", "--", *paths):
+            case ("rm", "-f" | "-rf" as option, "--", *paths):
                 for path in filter(self.files.exists, paths):
+                    if option == "-f" and self.files.is_directory(path):
+                        return self.fail(f"rm: cannot remove '{path}': Is a directory")
                     self.files.remove(path)
                     self.record("rm", path)
             case ("rmdir", "--", path):

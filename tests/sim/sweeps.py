@@ -1,7 +1,15 @@
-"""Kills a run again and again."""
+"""Repeats a run: with other seeds and releases, or after a kill at each step."""
 
+from itertools import cycle
+
+from etcdtui.lab.releases import LAB_RELEASES
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.states import Ending, StepState
+
+MORE_SEEDS = range(1, 25)  # for the last tier
+SEEDED_RELEASES = [
+    {"seed": seed, "release": release} for seed, release in zip(MORE_SEEDS, cycle(LAB_RELEASES))
+]
 
 
 def complete_with_kills(etcdtui, procedure, make_user, after_kill=lambda: None):

@@ -46,8 +46,9 @@ class User:
 
     @property
     def has_reacted(self):
-        """Whether every event that was expected with ``at`` or ``when`` has occurred."""
-        return not any(required for _, _, required in self._reactions)
+        """Whether every event that was expected with ``at``, ``when`` or ``answers`` has occurred."""
+        was_asked = self._answers.keys() <= {question.step for question in self.questions}
+        return was_asked and not any(required for _, _, required in self._reactions)
 
     @property
     def states(self):

@@ -1,4 +1,4 @@
-"""Kubernetes objects in the manual, with the rules of their roles."""
+"""Kubernetes objects in the manual."""
 
 from __future__ import annotations
 
@@ -15,22 +15,6 @@ PAGE = "cronjob"
 def load_manual_objects() -> list[dict[str, Any]]:
     blocks = re.findall(r"^```yaml\n(.*?)^```", find_page(PAGE).text, re.DOTALL | re.MULTILINE)
     return [document for block in blocks for document in yaml.safe_load_all(block)]
-
-
-def list_account_rules(account: str, namespace: str) -> list[dict[str, Any]]:
-    """Return the rules of all roles bound to a service account, each with its namespace."""
-    roles = {
-        (obj["kind"], obj["metadata"].get("namespace", ""), obj["metadata"]["name"]): obj
-        for obj in load_manual_objects()
-    }
-    bound_rules = []
-    for binding in load_manual_objects():
-        subject = {"kind": "ServiceAccount", "name": account, "namespace": namespace}
-        if binding["kind"].endswith("Binding") and subject in binding["subjects"]:
-            binding_namespace = binding["metadata"].get("namespace", "")
-            role = roles[binding["roleRef"]["kind"], binding_namespace, binding["roleRef"]["name"]]
-            bound_rules += [{**rule, "namespace": binding_namespace} for rule in role["rules"]]
-    return bound_rules
 
 
 def read_job_config() -> str:
