@@ -16,6 +16,7 @@ from etcdtui.openshift.machine_api import MACHINES_PATH
 from etcdtui.openshift.operators import SECRETS_PATH, list_node_secret_names, parse_rollout
 from tests.sim.api import ApiReader
 from tests.sim.data import MemberData, encode_member
+from tests.sim.etcd import DEFAULT_REVISION_BUMP
 from tests.sim.files import LAYOUT
 from tests.support.labs.restore_runs import read_wanted_keys, run_lab_etcdctl
 from tests.support.restore import simulated
@@ -38,6 +39,7 @@ class ClusterState:
     learners: set
     original_members: set  # those that still have their first ID
     keys: set
+    is_revision_bumped: bool
     hosts: dict
     ready_nodes: set
     nodes_with_machines: list
@@ -47,7 +49,10 @@ class ClusterState:
 
 
 class SimulatedTwin:
-    """Make it while the lab is healthy. Then do to ``cluster`` with ``etcdtui`` what is done to the lab."""
+    """Starts beside a healthy lab, and writes the key /wanted/before to both.
+
+    Do to ``cluster`` with ``etcdtui`` what is done to the lab.
+    """
 
     def __init__(self, monitor, simulate, **options):
         self._monitor = monitor
@@ -56,6 +61,8 @@ class SimulatedTwin:
         self.cluster.etcd.version = monitor.observe().view.endpoints[0].status.value.version
         members = (*self._list_lab_members(), *self._list_simulated_members())
         self._original_ids = {member["ID"] for member in members}
+        run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
+        self.cluster.put("/wanted/before")
 
     def assert_same_state(self):
         simulated_state, lab_state = vars(self._read_simulation()), vars(self._read_lab())
@@ -72,14 +79,17 @@ class SimulatedTwin:
         cluster = self._monitor.cluster
         hosts = {host.name: _read_lab_host(cluster.get_layout(host.name)) for host in cluster.view().hosts}
         keys = read_wanted_keys(self._monitor)
-        return self._build_state(self._list_lab_members(), keys, hosts, cluster.get_api_client())
+        revision = json.loads(run_lab_etcdctl(self._monitor, "get", "/", "-w", "json"))["header"]["revision"]
+        return self._build_state(self._list_lab_members(), keys, revision, hosts, cluster.get_api_client())
 
     def _read_simulation(self):
         hosts = {name: _read_simulated_host(host) for name, host in self.cluster.hosts.items()}
-        keys = simulated.read_wanted_keys(self.cluster.state)
-        return self._build_state(self._list_simulated_members(), keys, hosts, ApiReader(self.cluster))
+        keys, revision = simulated.read_wanted_keys(self.cluster.state), self.cluster.state.revision
+        return self._build_state(
+            self._list_simulated_members(), keys, revision, hosts, ApiReader(self.cluster)
+        )
 
-    def _build_state(self, members, keys, hosts, api):
+    def _build_state(self, members, keys, revision, hosts, api):
         operator = api.get(ETCD_PATH)
         secrets = {secret["metadata"]["name"] for secret in api.get_list(SECRETS_PATH)}
         machines = api.get_list(MACHINES_PATH)
@@ -88,6 +98,7 @@ class SimulatedTwin:
             learners={member.get("name", "") for member in members if member.get("isLearner")},
             original_members={member["name"] for member in members if member["ID"] in self._original_ids},
             keys=keys,
+            is_revision_bumped=revision > DEFAULT_REVISION_BUMP,
             hosts=hosts,
             ready_nodes={node.name for node in parse_nodes(api.get_list(NODES_PATH)) if node.ready},
             nodes_with_machines=sorted(machine["status"]["nodeRef"]["name"] for machine in machines),

@@ -3,6 +3,7 @@
 import io
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -33,8 +34,8 @@ FIRST, SECOND, THIRD = "2787d0b", "52cd7cf4", "37de8766"  # the released commits
 ROOT = Path(__file__).parents[2]
 
 
-def with_release(commit):
-    return pytest.mark.parametrize("released", [commit], indirect=True)
+def with_release(*commits):
+    return pytest.mark.parametrize("released", commits, indirect=True)
 
 
 @pytest.fixture
@@ -62,6 +63,11 @@ def state(tmp_path, monkeypatch):
 @pytest.fixture
 def monitor(state, tmp_path):
     with Lab(keys=200, pace=0.2) as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
+        # The first release would keep both cores busy with loading this machine's trusted authorities.
+        for login in lab.directory.glob("nodes/*/usr/libexec/lab-session"):
+            faster_login = Path(shutil.copy(login, f"{login}.new"))
+            faster_login.write_text(login.read_text().replace("\n", "\nexport SSL_CERT_FILE=/dev/null\n", 1))
+            faster_login.replace(login)
         yield monitor
 
 
@@ -181,18 +187,18 @@ def test_replacement_interrupted_in_an_earlier_release_is_finished(released, mon
     assert before <= read_key_revisions(monitor)
 
 
-@with_release(SECOND)
+@with_release(SECOND, THIRD)
 def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     monitor.lab.run_action("freeze", FAILED_NODE)
     run_released_program(released, monitor, state, "repair", FAILED_NODE, until=("end", "verifying"))
     run_etcdtui(monitor, "resume", "--yes")
     (run,) = Journal(state / "journal").list_runs("lab")
-    assert (run.kind, run.schema, run.ending) == ("repair", 1, Ending.DONE)
+    assert (run.kind, run.schema, run.ending) == ("repair", 1 if released.name == SECOND else 2, Ending.DONE)
     assert [entry.step for entry in run.entries if entry.kind == "command"] == ["end"]
     monitor.wait_until_healthy()
 
 
-@with_release(SECOND)
+@with_release(SECOND, THIRD)
 def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monitor: LabMonitor, state):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
     run_lab_etcdctl(monitor, "put", "/wanted/after", "1")

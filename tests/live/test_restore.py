@@ -49,7 +49,6 @@ def monitor(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterat
 @pytest.mark.tier("ci")
 def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(monitor, simulate, tmp_path):
     twin = SimulatedTwin(monitor, simulate)
-    run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
     take_lab_backup(monitor, tmp_path)
     run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
     run_lab_etcdctl(monitor, "del", "/wanted/before")
