@@ -338,7 +338,6 @@ async def test_replace_key_is_refused_on_a_failed_member_while_another_is_marked
         await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))])
 
 
-@pytest.mark.tier("ci")
 async def test_replace_key_on_a_member_page_leaves_no_mark() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view()) as driver:
         await driver.press("g", "enter", "X")
@@ -356,7 +355,6 @@ async def test_focused_finding_keeps_the_cursor_when_another_member_fails() -> N
         await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA4, (0xA4,))])
 
 
-@pytest.mark.tier("ci")
 async def test_member_keys_are_refused_on_a_finding_without_a_member() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
         await driver.press("4", "G")

@@ -7,10 +7,13 @@ import hashlib
 import hmac
 import os
 
+import paramiko
 import pytest
 
 from etcdtui.errors import ConfigError, HostKeyChanged, HostKeyUnknown
 from etcdtui.remote.ssh import known_hosts
+from etcdtui.remote.ssh.config import SshTarget
+from etcdtui.remote.ssh.host_key import HostKeyCheck
 from etcdtui.remote.ssh.known_hosts import KnownHostsEntry
 
 ED25519, RSA = "ssh-ed25519", "ssh-rsa"
@@ -183,3 +186,18 @@ def test_oversized_file_is_skipped_with_a_note(tmp_path, monkeypatch):
     monkeypatch.setattr(known_hosts, "MAX_FILE_BYTES", 100)
     (tmp_path / "known_hosts").write_bytes(b"#" * 101)
     assert "cannot be read" in known_hosts.read_known_hosts([str(tmp_path / "known_hosts")]).notes[0]
+
+
+@pytest.mark.parametrize("revocation", ["{key}", "not-a-key"])
+def test_known_key_is_refused_if_the_revocation_list_has_it_or_is_invalid(
+    write_known_hosts, tmp_path, revocation
+):
+    key, revoked = paramiko.ECDSAKey.generate(), tmp_path / "revoked"
+    key_line = f"{key.get_name()} {key.get_base64()}"
+    known = write_known_hosts(f"m1 {key_line}")
+    check = HostKeyCheck(SshTarget("m1", "m1", known_hosts=(known,), revoked_host_keys=str(revoked)))
+    revoked.write_text(f"{ED25519} {to_base64(b'another key')}")
+    check(key)
+    revoked.write_text(revocation.format(key=key_line))
+    with pytest.raises(HostKeyChanged):
+        check(key)
