@@ -5,10 +5,12 @@ from __future__ import annotations
 import threading
 import time
 from dataclasses import replace
+from types import SimpleNamespace
 from typing import cast
 
 import pytest
 
+from etcdtui.cli.session import wait_for_sources
 from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.backups.locations import LOCAL_MACHINE, LocationView
@@ -19,12 +21,7 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
-from etcdtui.monitoring.readiness import (
-    are_hosts_inspected,
-    are_locations_listed,
-    has_tried_ssh,
-    is_view_complete,
-)
+from etcdtui.monitoring.readiness import are_locations_listed, is_view_complete
 from etcdtui.monitoring.saved_inventory import (
     Inventory,
     SavedClusterState,
@@ -334,26 +331,23 @@ class TestViewCompleteness:
             make_healthy_view(hosts=(make_host_view(1, link=failed_link),), endpoints=(), query_host="")
         )
 
-    def test_host_inspection_is_not_finished_while_ssh_may_still_connect(self):
+    @pytest.mark.parametrize("ssh_works", [True, False])
+    def test_command_waits_for_ssh_when_the_api_was_faster(self, ssh_works):
         """Otherwise timing would decide whether the backups on the host are listed."""
         facts = make_host_view(1).facts
-        assert facts.value is not None
         in_pod = replace(facts, value=replace(facts.value, has_host_access=False))
-        other_hosts = make_host_view(2), make_host_view(3)
-        assert has_tried_ssh(make_healthy_view()) and are_hosts_inspected(make_healthy_view())
-        assert not has_tried_ssh(
-            make_healthy_view(
-                hosts=(make_host_view(1, access_method=AccessMethod.API, awaits_ssh=True), *other_hosts)
-            )
-        )
-        assert not are_hosts_inspected(
-            make_healthy_view(hosts=(make_host_view(1, facts=in_pod), *other_hosts))
-        )
-        assert are_hosts_inspected(
-            make_healthy_view(
-                hosts=(make_host_view(1, access_method=AccessMethod.API, facts=in_pod), *other_hosts)
-            )
-        ), "SSH failed"
+        via_api = make_host_view(1, access_method=AccessMethod.API, facts=in_pod)
+        states = [replace(via_api, awaits_ssh=True)]
+        states += [make_host_view(1, facts=in_pod), make_host_view(1)] if ssh_works else [via_api]
+        views = [make_healthy_view(hosts=(host, make_host_view(2), make_host_view(3))) for host in states]
+
+        def wait(condition, timeout):
+            while timeout > 0 and not condition(views[0]):
+                del views[0]
+            return views[0]
+
+        wait_for_sources(SimpleNamespace(wait=wait), 10.0, 30.0)
+        assert len(views) == 1, "the command started before the host's last state"
 
 
 def test_listener_hears_of_a_members_changed_condition_but_not_of_routine_responses():

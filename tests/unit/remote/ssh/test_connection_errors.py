@@ -7,6 +7,7 @@ import socket
 import threading
 import time
 from typing import Any, cast
+from unittest.mock import Mock
 
 import paramiko
 import pytest
@@ -78,6 +79,13 @@ def get_disconnect_message(ssh_connection: SshConnection) -> str:
     command = SshCommand.__new__(SshCommand)
     command.link, command.name = ssh_connection, "m1"
     return command.make_disconnect_error().message
+
+
+def test_connection_is_closed_even_while_another_thread_opens_a_channel():
+    transport, close_jump_host = Mock(), Mock()
+    transport.close.side_effect = AttributeError  # as in paramiko, for a channel that has no transport yet
+    SshConnection(transport, [close_jump_host]).close()
+    assert transport.sock.close.called and close_jump_host.called
 
 
 def test_commands_on_a_timed_out_connection_report_the_timeout():
