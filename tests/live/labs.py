@@ -39,12 +39,16 @@ class Lab(demo.Lab):
 
 def acquire_lab_slot() -> IO[str]:
     """Wait until another lab may run. Closing the returned file frees the slot."""
-    while True:
-        for number in range(MAX_CONCURRENT_LABS):
-            slot = (Path(tempfile.gettempdir()) / f"etcdtui-tests-{os.getuid()}-{number}").open("w")
-            try:
-                fcntl.flock(slot, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                return slot
-            except BlockingIOError:
-                slot.close()
-        time.sleep(0.2)
+    prefix = Path(tempfile.gettempdir()) / f"etcdtui-tests-{os.getuid()}"
+    # Without a queue, a worker takes its slot again at once, and another one waits until the end of the run.
+    with Path(f"{prefix}-queue").open("w") as queue:
+        fcntl.flock(queue, fcntl.LOCK_EX)
+        while True:
+            for number in range(MAX_CONCURRENT_LABS):
+                slot = Path(f"{prefix}-{number}").open("w")  # noqa: SIM115
+                try:
+                    fcntl.flock(slot, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    return slot
+                except BlockingIOError:
+                    slot.close()
+            time.sleep(0.2)

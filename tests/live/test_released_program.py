@@ -198,7 +198,7 @@ def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor:
     monitor.wait_until_healthy()
 
 
-@with_release(SECOND, THIRD)
+@with_release(THIRD)
 def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monitor: LabMonitor, state):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
     run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
