@@ -33,6 +33,7 @@ from tests.support.restore.simulated import (
     restore_after,
 )
 
+CACHING_RELEASES = ("4.19", "newest")  # their API servers keep running, and serve lists from their caches
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
 KEEPS_CACHES = pytest.mark.xfail(strict=True, reason="the API servers keep listing the undone objects")
 
@@ -54,11 +55,15 @@ def assert_undo_is_refused(etcdtui, code, reason, *, abandon=True):
     "options",
     [
         pytest.param({}, marks=CI),
-        *(pytest.param(options, marks=ALL) for options in SEEDED_RELEASES),
+        *(
+            pytest.param(options, marks=ALL)
+            for options in SEEDED_RELEASES
+            if options["release"] not in CACHING_RELEASES
+        ),
     ],
     ids=str,
 )
-def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(simulate, options, request):
+def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(simulate, options):
     cluster, etcdtui = simulate(RESTORED, **options)
     restore = etcdtui.prepared.plan
     cluster.changes.clear()
@@ -72,9 +77,18 @@ def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(s
     assert cluster.hosts[NODE_1].files[f"{restore.decision.safety_copy}/member"].state.origin == INSTALLATION
     assert not cluster.list_changes("rm")
     assert_undo_is_refused(etcdtui, Refusal.NOTHING_TO_DO, "nothing left to undo")
-    if "only" in cluster.release.features:
-        request.applymarker(KEEPS_CACHES)  # only now, so that it hides no other failure
     assert cluster.api.stale_cache_count == 0
+
+
+@ALL
+@pytest.mark.parametrize("release", CACHING_RELEASES)
+def test_undo_finishes_with_fresh_caches_if_the_api_servers_keep_running(simulate, release, request):
+    cluster, etcdtui = simulate(RESTORED, release=release)
+    finished = etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan))
+    assert_old_files_are_in_place(cluster)
+    assert cluster.voting_hosts == ALL_NODES
+    request.applymarker(KEEPS_CACHES)  # only now, so that it hides no other failure
+    assert (cluster.api.stale_cache_count, finished.ending) == (0, Ending.DONE)
 
 
 @CI
