@@ -197,11 +197,13 @@ def test_run_stopped_after_a_late_failure_resumes_without_the_script(simulate, h
         simulate, User().answers("restore", UserChoice.PROCEED, UserChoice.STOP)
     )
     assert finished.ending is Ending.FAILED and ":undo" in finished.message
-    plan, user = etcdtui.prepared.plan, leave_after("api").answers("restore", UserChoice.PROCEED)
+    plan, user = etcdtui.prepared.plan, leave_after("api")
     if has_old_retry:
         record, _ = etcdtui.journal.open_run(plan, cluster.now)
         record.write(cluster.now, "attempt", "restore", number=2)
         record.close()
+    else:
+        user.answers("restore", UserChoice.PROCEED)
     etcdtui.resume(plan, user)
     assert has_old_retry or get_failure(user).choices == (UserChoice.PROCEED, UserChoice.STOP)
     assert cluster.hosts[NODE_1].files[f"{OLD_DATA_DIRECTORY}/member"].state.origin == INSTALLATION
