@@ -10,9 +10,8 @@ from functools import partial
 
 import pytest
 
-from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.engine.conditions import evaluate_check
 from tests.sim.checkpoints import Situation, record_checkpoints
 from tests.sim.user import User
 from tests.support.prechecks import recovery, repair
@@ -33,35 +32,32 @@ def list_checked_steps(scenario, plan):
     ]
 
 
-def run_check(check, context):
-    """An error is a refusal, as in the engine."""
-    try:
-        return check(context)
-    except EtcdTuiError as error:
-        code = error.code if isinstance(error, NotAllowed) else Refusal.STALE_DATA
-        return CheckResult(False, str(error), code=code)
+def list_checks(plan, step):
+    """Return the step's checks: conditions by name, and prechecks by position."""
+    conditions = {condition.name: condition.check for condition in plan.list_conditions(step)}
+    return conditions | dict(enumerate(step.prechecks))
 
 
-def find_refusals(make_situation, fault):
-    """Return the refusals by the position of their precheck. The engine would stop at the first."""
+def find_refusals(plan, make_situation, fault):
+    """Return the refusals of all checks. The engine would stop at the first."""
     with closing(make_situation()) as situation:
         fault(situation)
         step, context = situation.step, situation.open_context()
         shortcuts = () if fault in REACH_THE_GOAL else filter(None, (step.skip_if, step.already_done))
-        if any(run_check(check, context).allowed for check in shortcuts):
+        if any(evaluate_check(check, context).allowed for check in shortcuts):
             return {}
-        results = (run_check(check, context) for check in step.prechecks)
-        return {position: result for position, result in enumerate(results) if not result.allowed}
+        results = {name: evaluate_check(check, context) for name, check in list_checks(plan, step).items()}
+        return {name: result for name, result in results.items() if not result.allowed}
 
 
-def find_gaps(step, faults, make_situation):
-    if refusals := find_refusals(make_situation, lambda _: None):
+def find_gaps(plan, step, faults, make_situation):
+    if refusals := find_refusals(plan, make_situation, lambda _: None):
         yield f"{step.key} is refused without a fault: {refusals}"
-    detected = {fault.__name__: find_refusals(make_situation, fault) for fault in faults}
+    detected = {fault.__name__: find_refusals(plan, make_situation, fault) for fault in faults}
     for name, refusals in detected.items():
         if not refusals:
             yield f"{step.key} is not refused after {name}"
-        elif refusals[min(refusals)].code in (None, Refusal.UNSPECIFIED):
+        elif next(iter(refusals.values())).code in (None, Refusal.UNSPECIFIED):
             yield f"{step.key} is refused without a code after {name}"
     for position in range(len(step.prechecks)):
         if [position] not in map(list, detected.values()):
@@ -79,7 +75,7 @@ def test_each_fault_blocks_its_step_and_each_precheck_alone_detects_one(simulate
     gaps = [
         gap
         for key, checkpoint in checkpoints.items()
-        for gap in find_gaps(checkpoint.step, scenario.list_faults(key), partial(Situation, checkpoint))
+        for gap in find_gaps(plan, checkpoint.step, scenario.list_faults(key), partial(Situation, checkpoint))
     ]
     assert not gaps, "\n".join(gaps)
 
@@ -88,7 +84,7 @@ def test_each_fault_blocks_its_step_of_a_recovery_and_each_precheck_alone_detect
     scenario, plan = recovery.SCENARIO, recovery.RecoverySituation().plan
     for key in list_checked_steps(scenario, plan):
         make_situation = partial(recovery.RecoverySituation, key)
-        assert not list(find_gaps(plan.get_step(key), scenario.list_faults(key), make_situation))
+        assert not list(find_gaps(plan, plan.get_step(key), scenario.list_faults(key), make_situation))
 
 
 def test_scenarios_plan_every_step_that_has_prechecks_or_a_row_in_their_table(simulate):

@@ -149,7 +149,8 @@ class Console:
             return UserAnswer(UserChoice.STOP, step=question.step)
         step = self.procedure.get_step(question.step)
         if UserChoice.PROCEED in choices:
-            if step.needs_screen or step.gate.kind is GateKind.PHRASE:
+            gate = question.gate or step.gate
+            if step.needs_screen or gate.has_changed or GateKind.PHRASE in {step.gate.kind, gate.kind}:
                 self._needs_user = True
             elif self.yes:
                 return UserAnswer(UserChoice.PROCEED, step=question.step)

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.refusals import Refusal
-from etcdtui.procedures.engine.history import RunHistory
+from etcdtui.procedures.engine.conditions import evaluate_check
+from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.engine.procedure import (
-    TEMPORARY_REFUSAL_FACT,
     Check,
     ClusterAccess,
     Failure,
@@ -49,14 +48,18 @@ class RunContext:
         step_history = self._history.get_step(step)
         return step_history.facts.get(name) if step_history.is_settled else None
 
+    def get_step_history(self, step: str) -> StepHistory:
+        return self._history.steps.get(step) or StepHistory()
+
+    def get_accepted(self, name: str) -> Any:
+        return self._history.accepted.get(name)
+
 
 class Checker:
     """Runs checks and records their results."""
 
     def __init__(self, session: RunSession, context: RunContext) -> None:
         self._session, self.context = session, context
-        # combined result of the last prechecks, if they all passed
-        self.precheck_result = CheckResult(True, "")
         # The step for which all sources were last polled, and the time since then.
         self._last_refresh: tuple[str, Stopwatch] | None = None
 
@@ -67,7 +70,7 @@ class Checker:
         self.refresh_view(step)
         self._last_refresh = (step.key, Stopwatch(self._session.runtime))
         result = self.run_check(step, step.already_done, "Checking if this is already done")
-        self._record_result(step, "done", result)
+        self.record_result(step, "done", result)
         return result if result.allowed else None
 
     def skip_if_unneeded(self, step: Step) -> None:
@@ -75,7 +78,7 @@ class Checker:
         if step.skip_if is None:
             return
         result = self.run_check(step, step.skip_if, "Checking if this is needed")
-        self._record_result(step, "needless", result)
+        self.record_result(step, "needless", result)
         if result.allowed:
             raise NotNeeded(result.reason)
 
@@ -84,7 +87,7 @@ class Checker:
         if not isinstance(step.action, LocalWork) or step.action.repeat_if is None:
             return False
         result = self.run_check(step, step.action.repeat_if, "Checking for more")
-        self._record_result(step, "again", result)
+        self.record_result(step, "again", result)
         return result.allowed
 
     def resolve_gate(self, step: Step) -> Gate:
@@ -94,47 +97,9 @@ class Checker:
         make_gate = step.make_gate
         return self._session.run_with_progress(step, lambda: make_gate(self.context), "Checking")
 
-    def find_precheck_refusal(self, step: Step) -> CheckResult | None:
-        """Poll all sources, run the prechecks, and return the first refusal, or None.
-
-        As long as a refusal is of the kind that clears by itself, all prechecks are repeated.
-        """
-        session, waited = self._session, Stopwatch(self._session.runtime)
-        refusal = self._run_prechecks(step)
-        while refusal and refusal.facts.get(TEMPORARY_REFUSAL_FACT):
-            if waited.seconds >= session.intervals.rollout_timeout:
-                break
-            session.report_progress(step, refusal.reason)
-            session.wait_for_answer(step, session.intervals.goal_poll_interval)
-            session.raise_if_interrupted()
-            refusal = self._run_prechecks(step, refusal.reason)
-        return refusal
-
-    def _run_prechecks(self, step: Step, waiting_for: str = "") -> CheckResult | None:
-        """Run the prechecks once. Return the first refusal, or None.
-
-        ``waiting_for`` is the previous refusal, which stays on the screen and is not recorded again.
-        """
-        self.precheck_result = CheckResult(True, "")
-        if not step.prechecks:
-            return None
+    def ensure_fresh_view(self, step: Step, awaiting: str) -> None:
         if not self._consume_recent_refresh(step):
-            self.refresh_view(step, waiting_for or READING_CLUSTER_MESSAGE)
-        passed: list[CheckResult] = []
-        for check in step.prechecks:
-            result = self.run_check(step, check, waiting_for or "Checking before this step")
-            is_new_refusal = not result.allowed and result.reason != waiting_for
-            if not waiting_for or is_new_refusal:
-                self._record_result(step, "precheck", result)
-            if not result.allowed:
-                return result
-            passed.append(result)
-        if waiting_for:  # the loop above did not record the checks that passed
-            for result in passed:
-                self._record_result(step, "precheck", result)
-        facts = {name: fact for result in passed for name, fact in result.facts.items()}
-        self.precheck_result = CheckResult(True, " ".join(result.reason for result in passed), facts)
-        return None
+            self.refresh_view(step, awaiting)
 
     def _consume_recent_refresh(self, step: Step) -> bool:
         """Return whether the prechecks can reuse the poll that ``check_already_done`` has just made.
@@ -159,7 +124,7 @@ class Checker:
         result = self.run_check(
             step, step.action.after_cancel, "Checking what was left behind", interruptible=False
         )
-        self._record_result(step, "after cancel", result)
+        self.record_result(step, "after cancel", result)
         return result.reason
 
     def diagnose_failure(self, step: Step, status: int, output: str) -> Failure | None:
@@ -200,15 +165,11 @@ class Checker:
         self, step: Step, check: Check, awaiting: str, *, interruptible: bool = True
     ) -> CheckResult:
         """Run a check and return its result. An error counts as a refusal, with the error's message."""
-        try:
-            return self._session.run_with_progress(
-                step, lambda: check(self.context), awaiting, interruptible=interruptible
-            )
-        except EtcdTuiError as exc:
-            code = exc.code if isinstance(exc, NotAllowed) else Refusal.STALE_DATA
-            return CheckResult(False, str(exc), code=code)
+        return self._session.run_with_progress(
+            step, lambda: evaluate_check(check, self.context), awaiting, interruptible=interruptible
+        )
 
-    def _record_result(self, step: Step, check_name: str, result: CheckResult) -> None:
+    def record_result(self, step: Step, check_name: str, result: CheckResult) -> None:
         self._session.write_entry(
             "verdict", step, check=check_name, allowed=result.allowed, reason=result.reason
         )

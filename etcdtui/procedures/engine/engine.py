@@ -21,6 +21,7 @@ from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.checks import Checker, RunContext
 from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
+from etcdtui.procedures.engine.gates import confirm_gate
 from etcdtui.procedures.engine.history import StepHistory, build_history
 from etcdtui.procedures.engine.item_groups import read_item_groups
 from etcdtui.procedures.engine.job_cleanup import clean_up_job_records
@@ -30,6 +31,7 @@ from etcdtui.procedures.engine.procedure import (
     ALREADY_DONE_FACT,
     NEXT_STEPS_FACT,
     ClusterAccess,
+    Gate,
     HostCommand,
     HostJob,
     LocalWork,
@@ -38,8 +40,8 @@ from etcdtui.procedures.engine.procedure import (
     describe_remaining_work,
 )
 from etcdtui.procedures.engine.session import CancelRequested, Intervals, LeftRunning, RunSession, Stopwatch
+from etcdtui.procedures.engine.step_guard import StepGuard
 from etcdtui.procedures.engine.step_outcome import (
-    Declined,
     EndRun,
     Retry,
     SameAttempt,
@@ -155,6 +157,7 @@ class _StepSequence:
         self._journal = journal
         self._checker = Checker(session, RunContext(cluster, session.history))
         self._locks = RunLocks(procedure, cluster, session, journal)
+        self._guard = StepGuard(procedure, session, self._checker, self._locks)
         self._executor = Executor(procedure.id, session, jobs, self._checker.context)
         self._current_step: Step | None = None
         self._work_result = CheckResult(True, "")  # result of the last LocalWork
@@ -294,7 +297,7 @@ class _StepSequence:
             return goal_result
         if command_result is not None:
             return CheckResult(True, f"The command on {step.host} succeeded.")
-        return self._work_result if isinstance(step.action, LocalWork) else self._checker.precheck_result
+        return self._work_result if isinstance(step.action, LocalWork) else self._guard.precheck_result
 
     def _check_already_done(self, step: Step, step_history: StepHistory) -> CheckResult | None:
         """Return the step's result if its goal is already reached, and None if its action has to run.
@@ -329,29 +332,24 @@ class _StepSequence:
             job_result = self._executor.resume_job(step, step_history)
             if job_result is not None:
                 return job_result
-        self._enforce_prechecks(step, step_history)
-        waited_seconds = self._wait_for_confirmation(step)
-        if waited_seconds > self._session.intervals.max_precheck_age:
-            self._enforce_prechecks(step, step_history)
+        self._check_and_confirm(step, step_history)
         self._session.raise_if_interrupted()
-        repeat_prechecks = partial(self._enforce_prechecks, step, step_history)
+        repeat_checks = partial(self._enforce_checks, step, step_history)
         match step.action:
             case HostCommand(timeout=timeout):
                 return self._executor.run_command(step, timeout)
             case HostJob():
-                return self._executor.run_job(step, step_history, repeat_prechecks)
+                return self._executor.run_job(step, step_history, repeat_checks)
             case LocalWork(run=work):
-                self._work_result = self._executor.run_local_work(step, work, repeat_prechecks)
+                may_continue = partial(self._guard.do_conditions_still_hold, step)
+                self._work_result = self._executor.run_local_work(step, work, repeat_checks, may_continue)
         return None
 
     # -- Before a step
 
-    def _enforce_prechecks(self, step: Step, step_history: StepHistory) -> None:
-        """Take the locks and run the prechecks. On a refusal, raise Retry or EndRun."""
-        # Lock first, because until then another run could change what is being checked.
-        if self._locks.acquire(step):
-            self._checker.invalidate_refresh()
-        refusal = self._checker.find_precheck_refusal(step)
+    def _enforce_checks(self, step: Step, step_history: StepHistory) -> None:
+        """Check the locks, the conditions and the prechecks. On a refusal, raise Retry or EndRun."""
+        refusal = self._guard.find_refusal(step)
         if refusal is None:
             return
         reason, code = refusal.reason, refusal.code
@@ -370,40 +368,29 @@ class _StepSequence:
             raise Retry
         raise EndRun(Ending.STOPPED, f"Stopped before “{step.title}”: {reason}", code)
 
-    def _wait_for_confirmation(self, step: Step) -> float:
-        """Wait for the user's confirmation, and return how many seconds that took."""
-        waited = Stopwatch(self._session.runtime)
+    def _check_and_confirm(self, step: Step, step_history: StepHistory) -> None:
+        """Check the step and get its confirmation. If that was asked for, check again."""
+        self._enforce_checks(step, step_history)
+        since_checks = Stopwatch(self._session.runtime)
+        gate = self._resolve_gate(step)
+        while gate.kind is not GateKind.NONE:
+            confirm_gate(self._session, step, gate)
+            self._checker.invalidate_refresh()
+            self._enforce_checks(step, step_history)
+            since_checks = Stopwatch(self._session.runtime)
+            if not gate.accepts:
+                break
+            gate = replace(self._resolve_gate(step), has_changed=True)
+            if gate.accepts.items() <= self._session.history.accepted.items():
+                break
+        if since_checks.seconds > self._session.intervals.max_precheck_age:
+            self._enforce_checks(step, step_history)
+
+    def _resolve_gate(self, step: Step) -> Gate:
         try:
-            gate = self._checker.resolve_gate(step)
+            return self._checker.resolve_gate(step)
         except EtcdTuiError as exc:  # the current state could not be read
             prompt_after_failure(self._session, step, str(exc))
-        if gate.kind is GateKind.NONE:
-            return waited.seconds
-        choices: tuple[UserChoice, ...] = (UserChoice.PROCEED, UserChoice.STOP)
-        if gate.optional:
-            choices = (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
-        needs_phrase = gate.kind is GateKind.PHRASE
-        prompt = gate.prompt or f"{step.title}?"
-        while True:
-            answer = self._session.prompt(step, StepState.WAITING, prompt, choices, gate)
-            if answer.choice is UserChoice.STOP:
-                raise self._stop_before(step)
-            if answer.choice is UserChoice.NO:
-                raise Declined
-            if not needs_phrase or answer.text.strip() == gate.phrase:
-                return waited.seconds
-            typed = f"“{sanitize(answer.text.strip(), 60)}”" if answer.text.strip() else "nothing"
-            prompt = f"You typed {typed}, not “{gate.phrase}”. Nothing has run. {gate.prompt}"
-
-    def _stop_before(self, step: Step) -> EndRun:
-        """Return the ending for a user who stops at the step's gate. It is resumable if anything has run."""
-        if self._session.history.has_side_effects:
-            return EndRun(
-                Ending.STOPPED,
-                f"Stopped before “{step.title}”. {format_key(WriteKey.RESUME)} continues from there.",
-            )
-        self._session.set_step_state(step, StepState.CANCELLED, "Stopped before it ran.")
-        return EndRun(Ending.CANCELLED, f"Stopped before “{step.title}”. Nothing has run.")
 
     # -- Ending a run
 

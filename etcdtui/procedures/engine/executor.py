@@ -60,10 +60,13 @@ class Executor:
         )
         return CommandOutcome(completed.status, completed.stdout_text() + completed.stderr_text())
 
-    def run_local_work(self, step: Step, work: Work, repeat_prechecks: Callable[[], None]) -> CheckResult:
+    def run_local_work(
+        self, step: Step, work: Work, repeat_checks: Callable[[], None], may_continue: Callable[[], bool]
+    ) -> CheckResult:
         """Run local work and return its result.
 
-        After an outage, ``repeat_prechecks`` is called and the work starts again.
+        ``may_continue`` is asked before each change. If it says no, and after an outage, ``repeat_checks``
+        is called and the work starts again.
         """
         session = self._session
         session.start_step_clock()
@@ -72,9 +75,9 @@ class Executor:
         session.write_entry("work", step, **facts)
         while True:
             try:
-                result = Worker(session, self._context, step).run(work)
+                result = Worker(session, self._context, step, may_continue).run(work)
             except ChecksOutdated:
-                repeat_prechecks()
+                repeat_checks()
                 continue
             except EtcdTuiError as exc:
                 prompt_after_failure(session, step, str(exc))
@@ -83,16 +86,16 @@ class Executor:
             return result
 
     def run_job(
-        self, step: Step, step_history: StepHistory, repeat_prechecks: Callable[[], None]
+        self, step: Step, step_history: StepHistory, repeat_checks: Callable[[], None]
     ) -> CommandOutcome:
         """Start a background job and follow it to its end.
 
-        ``repeat_prechecks`` is called before the start if the host was slow to answer.
+        ``repeat_checks`` is called before the start if the host was slow to answer.
         """
         follower = self._make_follower(step, step_history)
         self._session.set_step_state(step, StepState.RUNNING)
         try:
-            follower.start(repeat_prechecks)
+            follower.start(repeat_checks)
             return follower.follow_to_end()
         except JournalError:
             raise

@@ -72,6 +72,7 @@ class RunHistory:
     steps: dict[str, StepHistory] = field(default_factory=dict)
     # hosts that this run has locked or tried to lock
     locked_hosts: set[str] = field(default_factory=set)
+    accepted: dict[str, Any] = field(default_factory=dict)  # what the user confirmed; see ``Gate.accepts``
 
     def get_step(self, key: str) -> StepHistory:
         return self.steps.setdefault(key, StepHistory())
@@ -87,6 +88,8 @@ class RunHistory:
         """Update the history with one more journal entry."""
         if entry.kind == "lock" and isinstance(entry.facts.get("hosts"), list):
             self.locked_hosts |= set(map(str, entry.facts["hosts"]))
+        if entry.kind == "accepted" and isinstance(entry.facts.get("values"), dict):
+            self.accepted |= entry.facts["values"]
         if entry.kind == "resumed":
             # Forget cancellations that have completed. They would otherwise end the resumed run too.
             for step_history in self.steps.values():

@@ -183,17 +183,17 @@ class JobFollower:
             lambda: self._fetch_state(measure_only=True), "Checking the state of the command"
         )
 
-    def start(self, repeat_prechecks: Callable[[], None]) -> None:
+    def start(self, repeat_checks: Callable[[], None]) -> None:
         """Record the command, start it, and record that it started.
 
-        ``repeat_prechecks`` is called first if the host took a long time to answer. Raises JobLost if the
+        ``repeat_checks`` is called first if the host took a long time to answer. Raises JobLost if the
         command did not start, and EtcdTuiError.
         """
         step, session = self._step, self._session
         waited = Stopwatch(session.runtime)
         baseline = self._measure_baseline() if self._progress_files else 0
         if waited.seconds > session.intervals.max_precheck_age:
-            repeat_prechecks()
+            repeat_checks()
         session.write_entry(
             "command",
             step,

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from etcdtui.errors import Cancelled
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.local_files import TransferProgress
@@ -14,13 +16,16 @@ CANCEL_GRACE_SECONDS = 5.0  # for cancelled work to close its files
 
 
 class ChecksOutdated(Exception):
-    """There was an outage after the step's prechecks ran, so they have to run again."""
+    """There was an outage or a condition has broken, so the step's checks have to run again."""
 
 
 class Worker:
     """Runs one piece of local work, and is also the Reporter that the work receives."""
 
-    def __init__(self, session: RunSession, context: RunContext, step: Step) -> None:
+    def __init__(
+        self, session: RunSession, context: RunContext, step: Step, may_continue: Callable[[], bool]
+    ) -> None:
+        self._may_continue = may_continue
         self._session, self._context, self._step = session, context, step
         self._stop = session.runtime.make_flag()
         self._transfer_progress: TransferProgress | None = None
@@ -42,9 +47,10 @@ class Worker:
         self._checks_outdated = True
 
     def check_before_change(self) -> None:
-        if self._stop.is_set():
+        is_outdated = self._stop.is_set() or self._checks_outdated or not self._may_continue()
+        if self._stop.is_set():  # also if that happened during the check
             raise Cancelled("Stopped before the next change.")
-        if self._checks_outdated:
+        if is_outdated:
             raise ChecksOutdated
 
     def _publish_progress(self) -> None:

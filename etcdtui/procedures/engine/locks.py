@@ -8,16 +8,18 @@ the repair of the others.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from etcdtui.config.operator_process import get_current_process
-from etcdtui.errors import EtcdTuiError
+from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS
 from etcdtui.parallel import Failure, call_for_each
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.job_follower import is_job_of_run
@@ -59,6 +61,24 @@ class _LockAttempt:
     failures: dict[str, str] = field(default_factory=dict)
     hint: str = ""  # what to do about a failure
     newly_locked: bool = False
+    is_confirmed: bool = False  # whether any host answered that this run has its lock
+    unreachable_hosts: frozenset[str] = frozenset()
+
+
+def _judge_attempt(attempt: _LockAttempt, step: Step) -> CheckResult:
+    """Decide whether the locks suffice. Only those that were confirmed just now count."""
+    if step.is_protective:
+        return CheckResult(True, "")
+    if not attempt.is_confirmed:
+        reasons = " ".join(attempt.failures.values()) or "No hosts are known."
+        message = f"No host could be locked against other runs. {reasons} {attempt.hint}".strip()
+        if attempt.unreachable_hosts:
+            return refuse_as_unknown(message, Refusal.LOCKED)
+        return CheckResult(False, message, code=Refusal.LOCKED)
+    if step.host in attempt.unreachable_hosts:
+        message = f"The lock on {step.host} could not be confirmed. {attempt.failures[step.host]}"
+        return refuse_as_unknown(f"{message} {attempt.hint}".strip(), Refusal.LOCKED)
+    return CheckResult(True, "")
 
 
 class RunLocks:
@@ -77,16 +97,13 @@ class RunLocks:
         if session.history.has_side_effects:  # a resumed run must show others that it is active
             self._start_refreshing()
 
-    def acquire(self, step: Step) -> bool:
-        """Take or refresh the locks before a step that changes something.
+    def acquire(self, step: Step, on_new_lock: Callable[[], None]) -> CheckResult:
+        """Take or confirm the locks before a step that changes something.
 
-        Return whether any host was newly locked. Raises a StepOutcome if another run holds a lock, or if no
-        host can be reached.
+        Raises a StepOutcome if another run holds a lock.
         """
-        # A transient step opens access to a host, so it has to run before that host can be locked.
-        changes_nothing = step.action is None or isinstance(step.action, ManualTask)
-        if not self._procedure.needs_locks or changes_nothing or step.transient:
-            return False
+        if not self._needs_locks(step):
+            return CheckResult(True, "")
         session = self._session
         host_names = self._list_lockable_hosts()
         if set(host_names) - session.history.locked_hosts:
@@ -97,16 +114,33 @@ class RunLocks:
         self._is_displaced = attempt.other_lock is not None
         if attempt.other_lock is not None:
             self._handle_other_lock(step, attempt.host, attempt.other_lock)
-        if not self._held_hosts:
-            reasons = " ".join(attempt.failures.values()) or "No hosts are known."
-            message = f"No host could be locked against other runs. {reasons} {attempt.hint}".strip()
-            self._refuse_or_prompt(step, message, (UserChoice.RETRY, UserChoice.STOP))
+        if attempt.newly_locked:
+            on_new_lock()
+        if self._held_hosts:
+            self._start_refreshing()
+        result = _judge_attempt(attempt, step)
+        if not result.allowed:
+            return result
         if attempt.failures != self._reported_failures:
             self._reported_failures = attempt.failures
             for host, reason in attempt.failures.items():
                 session.report_output(step, f"{sanitize(host)} is not locked: {reason}\n", stderr=True)
-        self._start_refreshing()
-        return attempt.newly_locked
+        return result
+
+    def are_still_held(self, step: Step) -> bool:
+        """Confirm the locks without recording or asking anything."""
+        if not self._needs_locks(step):
+            return True
+        recorded_hosts = self._session.history.locked_hosts
+        attempt = self._lock_all_hosts(
+            [name for name in self._list_lockable_hosts() if name in recorded_hosts]
+        )
+        return attempt.other_lock is None and _judge_attempt(attempt, step).allowed
+
+    def _needs_locks(self, step: Step) -> bool:
+        # A transient step opens access to a host, so it has to run before that host can be locked.
+        changes_nothing = step.action is None or isinstance(step.action, ManualTask)
+        return self._procedure.needs_locks and not changes_nothing and not step.transient
 
     def _start_refreshing(self) -> None:
         """Refresh the locks from now until the end of the run."""
@@ -169,6 +203,7 @@ class RunLocks:
         """Lock the hosts in order. If another run holds one of them, release those just taken and stop."""
         newly_locked: list[str] = []
         failures: dict[str, str] = {}
+        unreachable_hosts: set[str] = set()
         hint = ""
         for host_name in host_names:
             try:
@@ -176,6 +211,8 @@ class RunLocks:
             except EtcdTuiError as exc:
                 failures[host_name] = exc.message
                 hint = exc.hint or hint
+                if isinstance(exc, Unreachable):
+                    unreachable_hosts.add(host_name)
                 continue
             if reply.result is LockResult.HELD:  # by another run
                 self._release_hosts(newly_locked)
@@ -186,7 +223,13 @@ class RunLocks:
             if reply.result is LockResult.TAKEN:
                 newly_locked.append(host_name)
             self._held_hosts.add(host_name)
-        return _LockAttempt(failures=failures, hint=hint, newly_locked=bool(newly_locked))
+        return _LockAttempt(
+            failures=failures,
+            hint=hint,
+            newly_locked=bool(newly_locked),
+            is_confirmed=len(failures) < len(host_names),
+            unreachable_hosts=frozenset(unreachable_hosts),
+        )
 
     def _lock_host(self, host_name: str) -> LockReply:
         """Take the lock on one host, replacing a leftover lock of a finished run."""
@@ -226,11 +269,15 @@ class RunLocks:
         return self._session.history.locked_hosts & fully_accessible
 
     def _refresh_lock(self, host_name: str) -> None:
-        if self._run_finished.is_set():
+        # A displaced run lets its remaining locks go stale, or it would block the run that took over.
+        if self._run_finished.is_set() or self._is_displaced:
             return
         runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
         timeout = self._session.intervals.request_timeout
-        if lock.refresh_lock(runner, layout, self._procedure.id, timeout).result is LockResult.GONE:
+        result = lock.refresh_lock(runner, layout, self._procedure.id, timeout).result
+        if result is LockResult.HELD:
+            self._is_displaced = True
+        elif result is LockResult.GONE:
             # Someone removed the lock by hand while this run is still active.
             lock.acquire_lock(runner, layout, self._claim, timeout)
 

@@ -18,7 +18,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange, filter_recorded_changes
-from etcdtui.procedures.engine.history import RunHistory
+from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunHeader
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import GateKind
@@ -126,6 +126,15 @@ class StepContext(ClusterAccess, Protocol):
     def get_fact(self, step: str, name: str) -> Any:
         """Return a fact of that step, or None if the step has not finished or has no such fact."""
 
+    def get_step_history(self, step: str) -> StepHistory:
+        """Return what this run has recorded of a step, so that a condition can allow for its changes."""
+
+    def get_accepted(self, name: str) -> Any:
+        """Return the value of ``Gate.accepts`` that the user last confirmed in this run, or None.
+
+        Runs of earlier versions recorded none.
+        """
+
 
 class Reporter(Protocol):
     """Lets local work report its progress and notice that it was cancelled."""
@@ -146,8 +155,8 @@ class Reporter(Protocol):
     def check_before_change(self) -> None:
         """Check that the work may go on. Call this right before each change, inside the code that is retried.
 
-        Raises Cancelled once the work must stop. After an outage it raises ChecksOutdated, which makes the
-        engine repeat the prechecks and then restart the work.
+        Raises Cancelled once the work must stop. After an outage, or if a condition no longer holds, it
+        raises ChecksOutdated, which makes the engine repeat all checks and then restart the work.
         """
 
 
@@ -184,6 +193,10 @@ class Gate:
     (Member, Quorum, Backup). ``command`` is the essential command, as it would be typed by hand. ``action``
     is the label of the Enter key, a verb or two such as "Remove". Make a gate that mentions an age with
     ``keep_ages_current``.
+
+    ``accepts`` holds the named JSON values that the answer depends on, such as which hosts lose data. They
+    are recorded, and the question is asked again if they have changed by the time it is answered. So they
+    must not change on their own, as a revision or an age does.
     """
 
     kind: GateKind = GateKind.NONE
@@ -193,6 +206,8 @@ class Gate:
     facts: LabelledLines = ()
     command: str = ""
     action: str = "Continue"
+    accepts: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    has_changed: bool = False  # set by the engine when it asks again; only a person can answer that
     rebuild: Callable[[], Gate] | None = field(default=None, compare=False)
 
     def refresh(self) -> Gate:
@@ -318,7 +333,10 @@ class Step:
     gate: Gate = field(default_factory=Gate)  # as shown in the plan
     # Makes the gate when the step is reached, from the state at that moment.
     make_gate: GateFactory | None = None
+    # What only this step needs in order to start. Whatever must stay true for longer is a Condition.
     prechecks: tuple[Check, ...] = ()
+    # It makes the cluster safer in every state, so only another run's lock and its prechecks can block it.
+    is_protective: bool = False
     already_done: Check | None = None
     # Evaluated first. It passes if the step is unnecessary or impossible.
     skip_if: Check | None = None
@@ -361,6 +379,22 @@ class Step:
 
 
 @dataclass(frozen=True, slots=True)
+class Condition:
+    """Something that must hold whenever one of ``steps`` asks a question or makes a change.
+
+    The check must allow for the run's own changes, also those of a step that is half done. Its refusal says
+    how to go on. Without current data it returns ``refuse_as_unknown``, or lets the error of its query pass.
+    """
+
+    name: str
+    check: Check
+    steps: frozenset[str]  # keys; see ``select_steps``
+    may_recover: bool = False  # a brief fault can break it, so the engine waits as it does for an outage
+    # For what the user confirmed: the question to ask once it is broken. The check reads ``get_accepted``.
+    reconfirm: GateFactory | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class Procedure:
     """A plan, ready to run."""
 
@@ -372,6 +406,7 @@ class Procedure:
     steps: tuple[Step, ...]
     reasons: tuple[str, ...] = ()  # why this host and method were chosen; shown in the details
     summary: LabelledLines = ()  # the decisive facts, at most five lines above the steps
+    conditions: tuple[Condition, ...] = field(default=(), compare=False)  # besides the lock
     lockless: bool = False  # its kind normally locks the hosts, but none can be locked
     debug_pods: Mapping[str, str] = field(default_factory=dict)  # host -> node
     # Describes what an early end leaves changed, and how to undo it.
@@ -407,6 +442,13 @@ class Procedure:
 
     def get_step(self, key: str) -> Step:
         return next(step for step in self.steps if step.key == key)
+
+    def list_conditions(self, step: Step) -> tuple[Condition, ...]:
+        """List the conditions that are checked before a step. One that only checks or waits has none."""
+        asks_or_acts = step.action or step.make_gate or step.gate.kind is not GateKind.NONE
+        if not asks_or_acts or step.is_protective:
+            return ()
+        return tuple(condition for condition in self.conditions if step.key in condition.steps)
 
     def list_changes(self, history: RunHistory) -> tuple[StepChange, ...]:
         """List the changes that a run has made so far, in the order in which they started."""

@@ -35,7 +35,9 @@ class Intervals:
     max_backoff: float = 5.0  # longest pause between retries over a dropped connection
     request_timeout: float = 15.0  # for one request to a host
     refresh_timeout: float = 10.0  # for polling every source again
-    max_precheck_age: float = 3.0  # after a longer wait at a gate, the prechecks run again
+    max_precheck_age: float = 3.0  # older checks are repeated before a change
+    max_check_seconds: float = 120.0  # conditions that took longer to check count as unknown
+    outage_timeout: float = 90.0  # for missing data or a brief fault to pass, before the user is asked
     rollout_timeout: float = 600.0  # for a temporary refusal to clear, before the user is asked
     job_watch_interval: float = 5.0  # between two status reports of a job
     cancel_timeout: float = 20.0  # for a cancelled command to exit

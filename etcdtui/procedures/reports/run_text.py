@@ -175,6 +175,8 @@ def _format_entry(entry: JournalEntry, number: str) -> list[str]:
             text = entry.get_text("text")
             typed = f" “{sanitize(text)}”" if text else ""
             return [f"{prefix}answered: {entry.get_text('choice')}{typed}"]
+        case "accepted":
+            return [f"{prefix}accepted: {sanitize(json.dumps(facts.get('values')), 1000)}"]
         case "verdict":
             answer = "yes" if facts.get("allowed") else "no"
             return [

@@ -19,6 +19,7 @@ from etcdtui.monitoring import Cluster
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.engine import Engine, Intervals
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import (
     Gate,
     HostCommand,
@@ -49,6 +50,7 @@ FAST_INTERVALS = Intervals(
     cancel_timeout=1.0,
     lock_release_timeout=0.2,
     rollout_timeout=0.0,
+    outage_timeout=0.0,
 )
 RUN_TIMEOUT = 10.0  # seconds after which a test fails
 
@@ -159,6 +161,12 @@ class FakeContext:
 
     def get_step_message(self, step: str) -> str:
         return self.step_results[step].reason if step in self.step_results else ""
+
+    def get_step_history(self, step: str) -> StepHistory:
+        return StepHistory()
+
+    def get_accepted(self, name: str) -> Any:
+        return None
 
     def get_fact(self, step: str, name: str) -> Any:
         return self.step_results[step].facts.get(name) if step in self.step_results else None

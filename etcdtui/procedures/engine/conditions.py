@@ -1,0 +1,68 @@
+"""Helpers for declaring a procedure's conditions, and the three states that a check can report."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import Enum, auto
+from typing import Final
+
+from etcdtui.errors import EtcdTuiError, NotAllowed, Unreachable
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.engine.procedure import Check, Step, StepContext
+
+_UNKNOWN_FACT: Final = "unknown"
+_LASTING_ERROR_FACT: Final = "lasting_error"
+
+
+class CheckState(Enum):
+    HOLDS = auto()
+    BROKEN = auto()
+    UNKNOWN = auto()  # blocks a step, as BROKEN does
+
+
+def refuse_as_unknown(message: str, code: Refusal = Refusal.STALE_DATA) -> CheckResult:
+    """Return the result of a check that lacks current data. The engine repeats it for a while."""
+    return CheckResult(False, message, {_UNKNOWN_FACT: True}, code)
+
+
+def get_check_state(result: CheckResult) -> CheckState:
+    if result.allowed:
+        return CheckState.HOLDS
+    if result.code is Refusal.STALE_DATA or result.facts.get(_UNKNOWN_FACT):
+        return CheckState.UNKNOWN
+    return CheckState.BROKEN
+
+
+def is_outage(result: CheckResult) -> bool:
+    """Return whether the result is unknown for a reason that may pass, unlike a refused login."""
+    return get_check_state(result) is CheckState.UNKNOWN and not result.facts.get(_LASTING_ERROR_FACT)
+
+
+def evaluate_check(check: Check, context: StepContext) -> CheckResult:
+    """Run a check. An error counts as a refusal, with the error's message."""
+    try:
+        return check(context)
+    except NotAllowed as exc:
+        return CheckResult(False, str(exc), code=exc.code)
+    except Unreachable as exc:
+        return refuse_as_unknown(str(exc))
+    except EtcdTuiError as exc:
+        return CheckResult(False, str(exc), {_LASTING_ERROR_FACT: True}, Refusal.STALE_DATA)
+
+
+def select_steps(
+    steps: Sequence[Step], *, first: str = "", after: str = "", last: str = "", before: str = ""
+) -> frozenset[str]:
+    """Return the keys of a range of steps. Raises ValueError for a key that is not among them.
+
+    ``first`` and ``last`` belong to the range, and ``after`` and ``before`` do not. Without a bound, the
+    range extends to that end of the procedure.
+    """
+    keys = [step.key for step in steps]
+    start, end = 0, len(keys)
+    if first or after:
+        start = keys.index(first) if first else keys.index(after) + 1
+    if last or before:
+        end = keys.index(last) + 1 if last else keys.index(before)
+    return frozenset(keys[start:end])

@@ -1,0 +1,170 @@
+"""Decide on fresh data whether a step may act: the locks, the procedure's conditions and its own prechecks.
+
+Every change passes through here, however the run got to it: from the previous step, a question, a wait, a
+retry or a resume.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.procedures.engine.checks import READING_CLUSTER_MESSAGE, Checker
+from etcdtui.procedures.engine.conditions import (
+    CheckState,
+    evaluate_check,
+    get_check_state,
+    is_outage,
+    refuse_as_unknown,
+)
+from etcdtui.procedures.engine.gates import confirm_gate
+from etcdtui.procedures.engine.locks import RunLocks
+from etcdtui.procedures.engine.procedure import (
+    TEMPORARY_REFUSAL_FACT,
+    Condition,
+    GateFactory,
+    Procedure,
+    Step,
+)
+from etcdtui.procedures.engine.session import RunSession, Stopwatch
+from etcdtui.procedures.engine.step_outcome import prompt_after_failure
+from etcdtui.text import format_duration
+
+CHECKING_MESSAGE = "Checking before this step"
+
+
+@dataclass(frozen=True, slots=True)
+class _Verdict:
+    """The result of one check. ``label`` names its kind in the journal."""
+
+    label: str
+    result: CheckResult
+    condition: Condition | None = None
+
+
+class StepGuard:
+    """Checks the steps of one run before they act."""
+
+    def __init__(self, procedure: Procedure, session: RunSession, checker: Checker, locks: RunLocks) -> None:
+        self._procedure, self._session, self._checker, self._locks = procedure, session, checker, locks
+        self._since_check = Stopwatch(session.runtime)
+        # combined result of the last prechecks that all passed
+        self.precheck_result = CheckResult(True, "")
+
+    def find_refusal(self, step: Step) -> CheckResult | None:
+        """Return why the step must not act now, or None. Raises a StepOutcome.
+
+        A refusal that may clear by itself is waited out. If what the user confirmed has changed, they are
+        asked again. After either, everything is checked anew.
+        """
+        session = self._session
+        waited, waiting_for = Stopwatch(session.runtime), ""
+        while True:
+            verdicts = self._check_once(step, waiting_for)
+            refusal = _find_refused(verdicts)
+            if refusal is None:
+                self._record(step, verdicts)
+                self.precheck_result = _combine_prechecks(verdicts)
+                self._since_check = Stopwatch(session.runtime)
+                return None
+            if refusal.result.reason != waiting_for:
+                self._record(step, [refusal] if waiting_for else verdicts)
+            make_gate = refusal.condition.reconfirm if refusal.condition else None
+            if waited.seconds < self._get_wait_limit(refusal):
+                waiting_for = refusal.result.reason
+                session.report_progress(step, waiting_for)
+                session.wait_for_answer(step, session.intervals.goal_poll_interval)
+                session.raise_if_interrupted()
+            elif make_gate and get_check_state(refusal.result) is CheckState.BROKEN:
+                self._ask_again(step, make_gate)
+                waited, waiting_for = Stopwatch(session.runtime), ""
+            else:
+                return refusal.result
+
+    def do_conditions_still_hold(self, step: Step) -> bool:
+        """Check the locks and conditions between two changes of local work, unless that was just done.
+
+        This runs on the thread of the work, so it records and asks nothing.
+        """
+        intervals, context = self._session.intervals, self._checker.context
+        if self._since_check.seconds <= intervals.max_precheck_age:
+            return True
+        checking = Stopwatch(self._session.runtime)
+        if not self._locks.are_still_held(step):
+            return False
+        if conditions := self._procedure.list_conditions(step):
+            context.refresh_view(intervals.refresh_timeout)
+            if not all(evaluate_check(condition.check, context).allowed for condition in conditions):
+                return False
+        self._since_check = Stopwatch(self._session.runtime)
+        return checking.seconds <= intervals.max_check_seconds
+
+    def _check_once(self, step: Step, waiting_for: str) -> list[_Verdict]:
+        """Run the checks up to the first refusal. ``waiting_for`` stays on the screen meanwhile."""
+        verdicts = self._check_conditions(step, waiting_for)
+        if _find_refused(verdicts):
+            return verdicts
+        since_conditions = Stopwatch(self._session.runtime)
+        for check in step.prechecks:
+            result = self._checker.run_check(step, check, waiting_for or CHECKING_MESSAGE)
+            verdicts.append(_Verdict("precheck", result))
+            if not result.allowed:
+                return verdicts
+        # A precheck can take minutes, as when it reads a whole snapshot.
+        if step.action is not None and since_conditions.seconds > self._session.intervals.max_precheck_age:
+            verdicts += self._check_conditions(step, waiting_for)
+        return verdicts
+
+    def _check_conditions(self, step: Step, waiting_for: str) -> list[_Verdict]:
+        """Confirm the locks, poll all sources, and check the conditions up to the first refusal."""
+        checker, checking = self._checker, Stopwatch(self._session.runtime)
+        # Lock first, because until then another run could change what is being checked.
+        lock_result = self._locks.acquire(step, on_new_lock=checker.invalidate_refresh)
+        conditions = self._procedure.list_conditions(step)
+        if conditions or step.prechecks or not lock_result.allowed:
+            checker.ensure_fresh_view(step, waiting_for or READING_CLUSTER_MESSAGE)
+        if not lock_result.allowed:
+            return [_Verdict("lock", lock_result)]
+        verdicts: list[_Verdict] = []
+        for condition in conditions:
+            result = checker.run_check(step, condition.check, waiting_for or CHECKING_MESSAGE)
+            verdicts.append(_Verdict("condition", result, condition))
+            if not result.allowed:
+                return verdicts
+        if checking.seconds > self._session.intervals.max_check_seconds:
+            message = f"The checks took {format_duration(checking.seconds)}, so they may be outdated."
+            return [_Verdict("condition", refuse_as_unknown(f"{message} Try again."))]
+        return verdicts
+
+    def _get_wait_limit(self, refusal: _Verdict) -> float:
+        """Return for how many seconds the checks are repeated before the user is asked."""
+        if refusal.result.facts.get(TEMPORARY_REFUSAL_FACT):
+            return self._session.intervals.rollout_timeout
+        if is_outage(refusal.result) or (refusal.condition and refusal.condition.may_recover):
+            return self._session.intervals.outage_timeout
+        return 0.0
+
+    def _ask_again(self, step: Step, make_gate: GateFactory) -> None:
+        session = self._session
+        try:
+            gate = session.run_with_progress(step, partial(make_gate, self._checker.context), "Checking")
+        except EtcdTuiError as exc:
+            prompt_after_failure(session, step, str(exc))
+        confirm_gate(session, step, replace(gate, has_changed=True))
+
+    def _record(self, step: Step, verdicts: Sequence[_Verdict]) -> None:
+        for verdict in verdicts:
+            self._checker.record_result(step, verdict.label, verdict.result)
+
+
+def _find_refused(verdicts: Sequence[_Verdict]) -> _Verdict | None:
+    return next((verdict for verdict in verdicts if not verdict.result.allowed), None)
+
+
+def _combine_prechecks(verdicts: Sequence[_Verdict]) -> CheckResult:
+    results = [verdict.result for verdict in verdicts if verdict.label == "precheck"]
+    facts = {name: fact for result in results for name, fact in result.facts.items()}
+    return CheckResult(True, " ".join(result.reason for result in results), facts)
