@@ -11,10 +11,14 @@ _NOT_CHECKED_OUTPUT = "not asked"
 _READY_SCRIPT = load_script("restore/api_ready")
 
 
+def get_localhost_kubeconfig(layout: Layout) -> str:
+    """Return the path of the kubeconfig with which a host reaches its own API server."""
+    return f"{layout.resolve(layout.resources)}/{_KUBECONFIG}"
+
+
 def build_ready_script(layout: Layout) -> tuple[str, ...]:
     """Return the command that checks whether the API server is ready. It changes nothing."""
-    config = f"{layout.resolve(layout.resources)}/{_KUBECONFIG}"
-    return (*layout.sudo, "sh", "-c", _READY_SCRIPT, "etcdtui-api-ready", config)
+    return (*layout.sudo, "sh", "-c", _READY_SCRIPT, "etcdtui-api-ready", get_localhost_kubeconfig(layout))
 
 
 def parse_ready(exit_code: int, output: str) -> tuple[bool | None, str]:

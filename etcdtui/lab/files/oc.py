@@ -155,7 +155,8 @@ def print_raw_response(kubeconfig: str, path: str) -> int:
     try:
         print(fetch_bytes(kubeconfig, path.lstrip("/")).decode(), end="")
     except urllib.error.HTTPError as exc:
-        print(f"Error from server: {exc.read().decode()}", file=sys.stderr)
+        reason = exc.reason.replace(" ", "")
+        print(f"Error from server ({reason}): {exc.read().decode()}", file=sys.stderr)
         return 1
     except (OSError, ValueError, KeyError) as exc:
         print(f"Unable to connect to the server: {exc}", file=sys.stderr)
