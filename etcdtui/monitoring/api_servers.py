@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Generic, Protocol, TypeVar
 
-from etcdtui.errors import EtcdTuiError, Forbidden, NotFound, UnexpectedOutput
+from etcdtui.errors import EtcdTuiError, UnexpectedOutput
 from etcdtui.openshift import api_cache, watches
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.watches import WatchResult
@@ -56,7 +56,7 @@ class ApiServerResult(Generic[T]):
 def read_cached_revisions(access: ApiServerAccess, hosts: Sequence[str]) -> tuple[ApiServerResult[int], ...]:
     """Return the highest revision in each server's cache. This works without quorum.
 
-    The caches of other kinds may be ahead by the writes of a few seconds.
+    It is a lower bound, because the caches of other kinds may be ahead by the most recent writes.
     """
     return query_api_servers(access, hosts, read_cached_revision)
 
@@ -106,6 +106,6 @@ def read_cached_revision(api: ApiReader) -> int:
     """Return the highest revision in the caches of ConfigMaps and Leases."""
     configmaps_path, leases_path = api_cache.REVISION_PATHS
     revision = api_cache.parse_resource_version(api.get(configmaps_path))
-    with suppress(Forbidden, NotFound):
+    with suppress(EtcdTuiError):  # the Leases only refine the result
         revision = max(revision, api_cache.parse_resource_version(api.get(leases_path)))
     return revision

@@ -12,6 +12,9 @@ from etcdtui.lab.api.writes import apply_merge_patch
 from etcdtui.lab.metadata import format_timestamp
 from etcdtui.lab.object_store import CSRS, MACHINES, PODS, LabApiError, make_already_exists_error
 from etcdtui.lab.operators.machines import FINALIZER
+from etcdtui.openshift import api_cache
+from etcdtui.openshift.watches import TEST_WATCH_PATH
+from tests.sim.api_cache import WatchCache
 from tests.sim.etcd import EtcdError
 
 OVN_PODS = "pods of OVN-Kubernetes"
@@ -97,7 +100,7 @@ class ApiServers:
     def __init__(self, scheduler, hosts, etcd, release):
         self._scheduler, self._hosts, self._etcd = scheduler, hosts, etcd
         self._lists_from_cache = "only" in release.features  # Kubernetes 1.31 and later
-        self._caches = {}  # by pod: the last state of etcd that it followed
+        self._caches = {}  # by pod
         self.dry_run_deletions = []  # the names of their objects
         # Faults
         self.is_unreachable = False  # for etcdtui only
@@ -125,23 +128,41 @@ class ApiServers:
         return None
 
     def update_caches(self):
-        """A watch from a future revision waits silently, so a cache does not notice that etcd went back."""
+        """A server that is cut off from etcd keeps its cache. A new one has none until it reaches etcd."""
+        running = [host.pods.get("kube-apiserver") for host in self._hosts.values()]
+        self._caches = {pod: self._caches[pod] for pod in running if pod in self._caches}
         if quorum := self._etcd.quorum:
-            state, previous = quorum.state, self._caches
-            self._caches = {pod: previous.get(pod, state) for pod in self.list_pods()}
-            for pod, cached in self._caches.items():
-                if cached.origin == state.origin or state.revision > cached.revision:
-                    self._caches[pod] = state
+            for pod in self.list_pods():
+                cache = self._caches.get(pod)
+                self._caches[pod] = (
+                    cache.follow(quorum.state) if cache else WatchCache.list_from(quorum.state)
+                )
+
+    def find_cache(self, host):
+        """Return the cache of a host's API server, or None if that does not answer on localhost."""
+        self.update_caches()
+        return None if self.is_down else self._caches.get(host.pods.get("kube-apiserver"))
+
+    def find_balanced_cache(self):
+        """Return the cache of the API server that the load balancer chooses, or None."""
+        self.update_caches()
+        return next((self._caches[pod] for pod in self.list_pods() if pod in self._caches), None)
 
     def read_list(self, resource):
-        self.update_caches()
-        state = next(iter(self._caches.values())) if self._lists_from_cache else self._etcd.quorum.state
-        return list(state.objects.get(resource, _NO_OBJECTS).values())
+        source = self.find_balanced_cache() if self._lists_from_cache else self._etcd.quorum.state
+        return list(source.objects.get(resource, _NO_OBJECTS).values())
 
     @property
     def stale_cache_count(self):
         self.update_caches()
-        return sum(cached.origin != self._etcd.quorum.state.origin for cached in self._caches.values())
+        return sum(cache.is_stale for cache in self._caches.values())
+
+
+def list_from_cache(cache, path):
+    """Return the response to one of etcdtui's lists with resourceVersion=0, or None for any other path."""
+    if path not in api_cache.REVISION_PATHS:
+        return None
+    return {"metadata": {"resourceVersion": str(cache.revision)}, "items": []}
 
 
 class ApiReader:
@@ -184,7 +205,10 @@ class ApiClient(ApiReader):
     """etcdtui's client. Requests take time, and documents travel as JSON."""
 
     def get(self, path):
-        self._send()
+        self._send()  # without quorum no server is ready, so the load balancer offers no cache either
+        if path in api_cache.REVISION_PATHS:
+            self._resolve("list", TEST_WATCH_PATH)
+            return list_from_cache(self._cluster.api.find_balanced_cache(), path)
         return _copy(super().get(path))
 
     def get_list(self, path, query=()):
@@ -194,10 +218,10 @@ class ApiClient(ApiReader):
     def watch(self, path, since, seconds):
         self._send()
         self._resolve("watch", path)
-        if since < self._cluster.etcd.quorum.state.compacted:
-            return [{"type": "ERROR", "object": {"code": 410, "message": "too old resource version"}}]
-        self._cluster.scheduler.wait(seconds)
-        return []
+        events = self._cluster.api.find_balanced_cache().watch(since)
+        if not events:
+            self._cluster.scheduler.wait(seconds)
+        return events
 
     def create(self, path, body, *, dry_run=False):
         self._send()

@@ -1,0 +1,35 @@
+"""Queries of each API server's cache."""
+
+from etcdtui.monitoring.api_servers import probe_watches, read_cached_revisions
+from etcdtui.openshift.watches import WatchResult
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+
+HOSTS = (NODE_1, NODE_2, NODE_3)
+
+
+def test_cached_revision_is_read_without_quorum(simulate):
+    cluster, etcdtui = simulate()
+    cluster.advance(30)
+    cluster.api.update_caches()
+    revision = cluster.state.revision
+    for name in (NODE_2, NODE_3):
+        cluster.hosts[name].power_off()
+    results = read_cached_revisions(etcdtui.monitor, HOSTS)
+    assert [(result.value, bool(result.error)) for result in results] == [
+        (revision, False),
+        (None, True),
+        (None, True),
+    ]
+
+
+def test_hosts_without_ssh_are_not_checked_and_a_sample_is_added(simulate):
+    _, etcdtui = simulate(ssh=False)
+    *results, sample = read_cached_revisions(etcdtui.monitor, HOSTS)
+    assert [result.value for result in results] == [None] * 3
+    assert sample.is_sample and sample.value
+
+
+def test_watch_is_gone_only_from_before_the_cache_was_filled(simulate):
+    cluster, etcdtui = simulate()
+    for revision, expected in ((5, WatchResult.GONE), (cluster.state.revision + 9999, WatchResult.SILENT)):
+        assert [result.value for result in probe_watches(etcdtui.monitor, HOSTS, revision)] == [expected] * 3
