@@ -413,6 +413,9 @@ def _parse_pod(pod: Mapping[str, Any], name: str) -> PodFacts:
         reason = reason or text_at(state, "terminated", "reason")
         if reason and (not waiting or container.get("name") == "etcd"):
             waiting = reason
+    etcd = next((container for container in statuses if container.get("name") == "etcd"), {})
+    last_run = dict_at(etcd, "state", "terminated") or dict_at(etcd, "lastState", "terminated")
+    awaits_restart = bool(last_run) and "running" not in dict_at(etcd, "state")
     return PodFacts(
         name=name,
         node=text_at(spec, "nodeName") or name.removeprefix("etcd-"),
@@ -422,7 +425,19 @@ def _parse_pod(pod: Mapping[str, Any], name: str) -> PodFacts:
         restarts=sum(count_at(container, "restartCount") for container in statuses),
         waiting=waiting,
         restore_pod=recognize_restore_pod(_join_commands(spec)),
+        etcd_exits=count_at(etcd, "restartCount") + awaits_restart,
+        etcd_error=_describe_failed_run(last_run),
     )
+
+
+def _describe_failed_run(terminated: Mapping[str, Any]) -> str:
+    """Return why a container failed, or "" if it did not. The kubelet's message is the end of its log."""
+    exit_code = count_at(terminated, "exitCode")
+    if not exit_code:
+        return ""
+    from etcdtui.etcd.stderr_causes import find_last_error_line  # slow to import
+
+    return find_last_error_line(str(terminated.get("message") or "")) or f"exit code {exit_code}"
 
 
 def _join_commands(spec: Mapping[str, Any]) -> str:

@@ -123,8 +123,11 @@ class Nodes:
             waiting,
         )
         stored = self._store.find(PODS, name)
-        if stored is None or stored["report"] != report:
-            document = self._describe_etcd_pod(host, is_ready, waiting) | {"report": report}
+        if stored is None or (stored["report"], stored["attempt"]) != (report, etcd.attempt):
+            document = self._describe_etcd_pod(host, is_ready, waiting) | {
+                "report": report,
+                "attempt": etcd.attempt,
+            }
             self._store.delete(PODS, name)
             self._store.create(PODS, document)
 
@@ -136,6 +139,9 @@ class Nodes:
         statuses.append(
             {"name": "etcd", "ready": is_ready, "state": state, "restartCount": host.etcd.attempt}
         )
+        if waiting:
+            last_run = {"exitCode": host.etcd.exit_code, "message": host.etcd.last_line}
+            statuses[-1]["lastState"] = {"terminated": last_run}
         containers = [{"name": name, "command": [restore.value if restore else name]} for name in names]
         return {
             "metadata": {"name": f"etcd-{host.name}"},

@@ -226,6 +226,8 @@ class PodFacts:
     restarts: int = 0
     waiting: str = ""  # why a container is waiting, such as CrashLoopBackOff
     restore_pod: RestorePod | None = None
+    etcd_exits: int = 0  # how often its etcd container has exited
+    etcd_error: str = ""  # the last output or the exit code of that container's last run, if it failed
 
 
 CONTROL_PLANE_OPERATORS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")

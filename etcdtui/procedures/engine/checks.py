@@ -9,6 +9,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.conditions import evaluate_check
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.engine.procedure import (
+    OBSTACLES_FACT,
     Check,
     ClusterAccess,
     Failure,
@@ -184,6 +185,7 @@ class _GoalWaiter:
         self._choices: tuple[UserChoice, ...] = ()
         self._state = StepState.VERIFYING
         self._last_reason = ""
+        self._known_obstacles: set[str] = set()
         self._wait_started = self._session.runtime.monotonic()
 
     def wait(self) -> CheckResult:
@@ -201,7 +203,7 @@ class _GoalWaiter:
             self._last_reason = result.reason
             if result.allowed:
                 return result
-            self._prompt_if_overdue()
+            self._prompt_if_stuck(result)
             self._wait_for_next_poll()
 
     def _start_waiting(self) -> None:
@@ -216,10 +218,12 @@ class _GoalWaiter:
             self._state, self._choices = StepState.VERIFYING, ()
             self._session.set_step_state(step, self._state)
 
-    def _prompt_if_overdue(self) -> None:
-        """Once the goal's timeout has passed, ask the user what to do. Polling continues in the meantime."""
+    def _prompt_if_stuck(self, result: CheckResult) -> None:
+        """After the timeout or a new obstacle, ask the user what to do. Polling continues in the meantime."""
+        new_obstacles = set(result.facts.get(OBSTACLES_FACT, ())) - self._known_obstacles
+        self._known_obstacles |= new_obstacles
         waited = self._session.runtime.monotonic() - self._wait_started
-        if waited < self._goal.timeout:
+        if waited < self._goal.timeout and not new_obstacles:
             return
         step, session = self._step, self._session
         if self._is_manual:

@@ -311,6 +311,10 @@ class ManualTask:
     argv: tuple[str, ...] = ()
 
 
+OBSTACLES_FACT = "obstacles"
+"""The names of what keeps a goal from being reached by waiting. Each new one asks the user at once."""
+
+
 @dataclass(frozen=True, slots=True)
 class Goal:
     """What must hold after a step. After ``timeout`` seconds the user is asked whether to wait longer."""

@@ -34,6 +34,7 @@ from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace.operator_steps import make_disable_guard_step, make_enable_guard_step
 from etcdtui.procedures.restore.decision import RESTORED_OVERRIDES_PLACEHOLDER, RestoreTargets
+from etcdtui.procedures.restore.steps.joining_pods import watch_joining_pods
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
 
@@ -87,17 +88,18 @@ def make_wait_for_members_step(decision: RestoreTargets) -> Step:
             explanation = "It is the only member until the other hosts are rebuilt."
         else:
             explanation = "It is the only member."
+    goal = Goal(
+        OperatorWait(members=make_members_joined_check(decision)),
+        MEMBER_JOIN_TIMEOUT,
+        usual_seconds=300.0,
+        alternatives=f"Keep waiting, or read the operator's log ({LOG_COMMAND}). On a host where etcd "
+        "does not start, the data directory must not contain a member directory.",
+    )
     return Step(
         key="members",
         title=title,
         explanation=explanation,
-        goal=Goal(
-            OperatorWait(members=make_members_joined_check(decision)),
-            MEMBER_JOIN_TIMEOUT,
-            usual_seconds=300.0,
-            alternatives=f"Keep waiting, or read the operator's log ({LOG_COMMAND}). On a host where etcd "
-            "does not start, the data directory must not contain a member directory.",
-        ),
+        goal=watch_joining_pods(decision, goal),
         estimate=120.0 * (1 + len(decision.reachable_others)),
     )
 
@@ -150,6 +152,7 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
     path = operators.OPERATOR_PATHS[operator_name]
     # The redeployment reason contains the previous revision, so that a resumed run knows it.
     displayed_patch = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-REVISION")
+    goal = OperatorWait(partial(_check_redeployed, decision), path=path).as_goal()
     return Step(
         key=f"redeploy {operator_name}",
         title=f"Redeploy {operator_name}",
@@ -158,7 +161,7 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
             _run_redeployment(decision, path),
             argv=oc_command.build_oc_command("patch", path, displayed_patch),
         ),
-        goal=OperatorWait(partial(_check_redeployed, decision), path=path).as_goal(),
+        goal=watch_joining_pods(decision, goal) if operator_name == "etcd" else goal,
         cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=300.0 if operator_name == "etcd" else 240.0 * (1 + len(decision.reachable_others)),
         changes=(make_redeploy_change(operator_name),),
@@ -270,7 +273,8 @@ def make_members_joined_check(decision: RestoreTargets) -> Check:
             if member_health is None:
                 problems.append(f"{name} is not in the member list yet")
             elif member_health.member.learner:
-                problems.append(f"{name} is a learner that is catching up")
+                activity = "is catching up" if member_health.is_running else "is not responding"
+                problems.append(f"{name} is a learner that {activity}")
             else:
                 problems.append(f"{name} {describe_member_state(member_health.state)}")
         return CheckResult(
