@@ -103,7 +103,7 @@ class ApiServers:
         self._caches = {}  # by pod
         self.dry_run_deletions = []  # the names of their objects
         # Faults
-        self.is_unreachable = False  # for etcdtui only
+        self.is_unreachable = self.is_hanging = False  # for etcdtui only
         self.is_down = False
         self.lost_requests = self.lost_responses = 0  # counts of etcdtui's next requests and writes
         self.errors = {}  # by (verb, plural): what such a request of etcdtui raises
@@ -121,7 +121,7 @@ class ApiServers:
         """Return the error of any request that etcdtui makes now, or None."""
         if self.is_unreachable or self.is_down or not self.list_pods():
             return errors.ConnectionRefused("The API api.prod:6443 refuses the connection.")
-        if not self._etcd.quorums:
+        if self.is_hanging or not self._etcd.quorums:
             return errors.RequestTimedOut(
                 f"The API api.prod:6443 did not respond within {REQUEST_TIMEOUT:g} s."
             )

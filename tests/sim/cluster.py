@@ -46,7 +46,7 @@ class SimulatedCluster:
         self.scheduler = Scheduler(seed)
         self.process = self.scheduler.start_process()
         self.release, self.has_operator = LAB_RELEASES[release], has_operator
-        self.hosts = {}
+        self.hosts, self.step_seconds = {}, STEP_SECONDS
         self.etcd = Etcd(self.scheduler, self.hosts, self.release)
         self.store = ObjectStore(self.scheduler, self.etcd)
         self.api = ApiServers(self.scheduler, self.hosts, self.etcd, self.release)
@@ -91,7 +91,7 @@ class SimulatedCluster:
 
     def _run(self):
         while True:
-            self.process.sleep(STEP_SECONDS * self.scheduler.random.uniform(0.75, 1.25))
+            self.process.sleep(self.step_seconds * self.scheduler.random.uniform(0.75, 1.25))
             self._step()
 
     def _step(self):

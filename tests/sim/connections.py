@@ -91,13 +91,13 @@ class ApiConnection(Connection):
 
     def __init__(self, cluster, name):
         super().__init__(cluster, name)
-        self._may_use_debug_pod = False
+        self.may_use_debug_pod = False
 
     def allow_debug_pod(self):
-        self._may_use_debug_pod = True
+        self.may_use_debug_pod = True
 
     def remove_debug_pod(self):
-        self._may_use_debug_pod = False
+        self.may_use_debug_pod = False
         self._cluster.scheduler.wait(ROUND_TRIP_SECONDS[0])
         if error := self._cluster.api.find_error():
             raise error
@@ -106,7 +106,7 @@ class ApiConnection(Connection):
     def find_error(self, argv):
         api, host = self._cluster.api, self._cluster.hosts[self.host]
         is_for_etcd_pod = etcd_pod.has_exec_prefix(argv)
-        if not is_for_etcd_pod and not self._may_use_debug_pod:
+        if not is_for_etcd_pod and not self.may_use_debug_pod:
             return errors.Unreachable(f"{self.host} is reachable only through the API.")
         if error := api.find_error() or api.errors.get(
             ("create", "pods/exec" if is_for_etcd_pod else "pods")

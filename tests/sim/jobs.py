@@ -48,6 +48,7 @@ def start_job(shell, directory, job_id, owner, *argv):
     job = host.jobs[job_id] = Job(argv, type(shell)(shell.cluster, host), host.process, _read_clock(shell))
 
     def run():
+        shell.cluster.scheduler.current.job = job
         status = job.shell.run(argv)
         job.status, job.ended_at = status, _read_clock(shell)
 

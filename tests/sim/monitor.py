@@ -44,7 +44,8 @@ NOT_QUERIED = Problem(Fault.NOT_QUERIED, "No host can be used to query etcd.")
 
 
 class Monitor:
-    def __init__(self, cluster, runtime, config, locations, *, uses_ssh):
+    def __init__(self, cluster, runtime, config, locations, *, uses_ssh, link_interval=LINK_INTERVAL):
+        self._link_interval = link_interval
         self._cluster, self.runtime, self.config, self._uses_ssh = cluster, runtime, config, uses_ssh
         self.name, self.read_only, self.backup_locations = config.name, config.read_only, locations
         self._has_api = config.kubeconfig is not None
@@ -52,6 +53,7 @@ class Monitor:
         self._state = ClusterState(settings, self.now)
         self._backups = BackupWatchers(self._state, locations, self.runner, self.get_layout)
         self._transports, self._link_problems, self._ping_requests = {}, {}, {}
+        self.api_connections = []
         self._due_at = {}  # by the method that reads a source
         self._api_source = self._api_facts = self._view = None
         self._start_from_saved_inventory()
@@ -126,6 +128,7 @@ class Monitor:
         cluster = self._cluster
         ssh = SshConnection(cluster, name) if self._uses_ssh else None
         api = ApiConnection(cluster, name) if self._has_api else None
+        self.api_connections.append(api)
         self._transports[name] = HostTransport(
             LAYOUT, partial(etcd_pod.format_pod_name, name), ssh, api, self.runtime
         )
@@ -148,7 +151,7 @@ class Monitor:
                 self._link_problems[name] = problem
                 self._due_at.pop(self._read_hosts, None)
             request.clear()
-            request.wait(HOST_INTERVAL if problem else LINK_INTERVAL)
+            request.wait(max(self._link_interval, HOST_INTERVAL if problem else 0))
 
     def _list_usable_hosts(self):
         hosts = (

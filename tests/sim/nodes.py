@@ -47,6 +47,10 @@ class Nodes:
             name: node for name, node in self._store.get_all(NODES).items() if name in self._cluster.hosts
         }
 
+    def is_registered(self, host):
+        node = self._store.find(NODES, host.name)
+        return node is not None and self._owners[node["metadata"]["uid"]] is host
+
     def note_outage(self):
         """Nodes get their whole grace period again after the API returns."""
         self._heard_at.clear()

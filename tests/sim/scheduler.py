@@ -25,6 +25,8 @@ class Thread:
     greenlet: greenlet
     process: Process | None  # None for the test itself
     wait_number: int = 0  # a wake-up for an earlier wait is ignored
+    started_at: float = 0.0  # in elapsed seconds
+    job: object = None  # the background job that it runs
 
 
 class Scheduler:
@@ -67,7 +69,7 @@ class Scheduler:
             finally:
                 process.threads.remove(thread)
 
-        thread = Thread(greenlet(run, parent=self._loop), process)
+        thread = Thread(greenlet(run, parent=self._loop), process, started_at=self.elapsed)
         process.threads.append(thread)
         self.wake(thread)
 
@@ -91,6 +93,11 @@ class Scheduler:
         self._loop.switch()
         if thread.process and thread.process.is_killed:
             raise Killed
+
+    def skip(self, seconds):
+        """Move the clock while every thread stands still. Use it only if nothing is left to happen."""
+        self.elapsed += seconds
+        self._wake_ups = sorted((due_at + seconds, *rest) for due_at, *rest in self._wake_ups)
 
     def fail_test(self, error):
         """Raise ``error`` in the test, where no handler of etcdtui can swallow it."""

@@ -1,0 +1,185 @@
+"""The user who attends a run, and around whom the events of a case happen."""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import partial
+
+from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import ManualTask
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.simulation import by_hand
+from tests.simulation.case import Moment, Presence
+from tests.simulation.events import apply_event
+from tests.simulation.leftovers import check_leftovers
+from tests.simulation.properties import Property, Violation
+
+THINKING_SECONDS, PAUSE_SECONDS = 5.0, 150.0
+PATIENCE_SECONDS = 900.0  # for one step, after which the user leaves the run
+MAX_QUESTIONS_PER_STEP = 8
+ABSENCE_SECONDS = {Presence.KILLED: 1.0, Presence.LEFT: PAUSE_SECONDS, Presence.AWAY: 3 * 3600.0}
+_MAX_DELAYS = {Moment.COMMAND: (0.0, 0.1, 5.0), Moment.WAIT: (0.0, 20.0, 120.0)}  # seconds into that moment
+
+
+class Attendant:
+    """Confirms every question, retries a failed step once, and resumes the run after each absence.
+
+    With ``last_index``, the user leaves the run for good after that step.
+    """
+
+    def __init__(self, world, run, occurrences=(), last_index=None):
+        self._world, self._run, self._steps = world, run, run.procedure.steps
+        self._indexes = {step.key: index for index, step in enumerate(self._steps)}
+        self._pending = sorted(occurrences, key=lambda occurrence: occurrence.position)
+        self._last_index = last_index
+        self._takes_backup = world.random.random() < 0.3
+        self._handle = self._finished = self._question = None
+        self._absence, self._is_over = 0.0, False
+
+    def attend(self, *, resumes=False):
+        """Return how the run ended. Raises EtcdTuiError if it cannot be resumed."""
+        world = self._world
+        world.referee.begin(self._run)
+        for occurrence in self._take_due(0, Moment.BEFORE):
+            apply_event(world, occurrence.event, occurrence.host, occurrence.seconds)
+            if occurrence.presence is not Presence.RUNNING:
+                world.pass_time(PAUSE_SECONDS)
+        self._follow(self._resume() if resumes else self._run.procedure)
+        while self._absence:
+            world.pass_time(self._absence)
+            self._absence = 0.0
+            if world.etcdtui.runtime.is_killed:
+                world.etcdtui.start()
+            if self._finished is None or self._finished.ending is Ending.STOPPED:
+                self._follow(self._resume())
+        self._is_over = True
+        check_leftovers(world, self._run)
+        return self._finished
+
+    def _resume(self):
+        operations = self._world.etcdtui.operations
+        self._world.log(f"resumed: {self._run.procedure.title}")
+        return operations.resume(operations.get_interruption(self._run.procedure.id))
+
+    def _follow(self, procedure):
+        world, cluster = self._world, self._world.cluster
+        self._finished, self._asked, self._progress_at = None, Counter(), cluster.now
+        world.referee.open_window()
+        self._handle = handle = world.etcdtui.operations.run(procedure, self._react)
+        started_at = cluster.now
+        while handle.is_running:
+            handle.wait(60)
+            if cluster.now - max(self._progress_at, world.referee.quorum_changed_at) > PATIENCE_SECONDS:
+                handle.leave()
+            if cluster.now - started_at > 4 * 3600:
+                raise Violation(Property.RECOVERY, f"{self._run.request.kind} never ends")
+        self._handle = None
+
+    def _react(self, event):
+        world = self._world
+        if world.etcdtui.runtime.is_killed:
+            return
+        if isinstance(event, Finished):
+            self._finished, self._run.ending = event, event.ending
+            world.log(f"ended: {event.status_text}: {event.message}")
+            if event.ending is Ending.DONE:
+                world.referee.check_done(self._run, event)
+        elif isinstance(event, StepChanged):
+            self._react_to_step(event, self._indexes[event.step])
+
+    def _react_to_step(self, event, index):
+        world, self._question = self._world, event
+        if event.choices:
+            world.log(f"asked at “{event.step}”: {event.message}")
+            world.etcdtui.runtime.start_thread("user", partial(self._answer, event, index, self._handle))
+        elif event.state in (StepState.DONE, StepState.SKIPPED):
+            self._progress_at = world.cluster.now
+            world.referee.note_progress()
+            self._happen(self._take_due(index + 1, Moment.BEFORE), may_pause=True)
+            world.intervals.reset()
+            world.referee.open_window()
+            if self._last_index is not None and index >= self._last_index:
+                self._handle.leave()
+        elif event.state is StepState.RUNNING:
+            world.referee.note_action(event.step)
+            self._happen_soon(index, Moment.COMMAND)
+        elif event.state is StepState.VERIFYING:
+            self._happen_soon(index, Moment.WAIT)
+
+    # -- Questions
+
+    def _answer(self, question, index, handle):
+        world = self._world
+        had_quorum = world.cluster.state is not None
+        self._happen(self._take_due(index, Moment.QUESTION), may_pause=True)
+        world.cluster.scheduler.wait(THINKING_SECONDS)
+        if question is not self._question or not handle.is_running:
+            return
+        choice = self._choose(question, self._steps[index])
+        if choice is None:
+            by_hand.do_manual_task(world, self._run)
+            world.referee.observe()
+            return
+        if question.gate and choice is UserChoice.PROCEED:
+            self._run.accept(question.gate, has_quorum=had_quorum)
+        world.referee.open_window()
+        text = question.gate.phrase if question.gate else "a good reason"
+        handle.answer(UserAnswer(choice, text, question.step))
+
+    def _choose(self, question, step):
+        choices, key = question.choices, (step.key, bool(question.gate))
+        self._asked[key] += 1
+        if self._asked[key] > MAX_QUESTIONS_PER_STEP:
+            return UserChoice.STOP
+        if question.gate:
+            is_backup = any(word.endswith("cluster-backup.sh") for word in step.argv)
+            declines = is_backup and UserChoice.NO in choices and not self._takes_backup
+            return UserChoice.NO if declines else UserChoice.PROCEED
+        if isinstance(step.action, ManualTask) and UserChoice.RETRY not in choices:
+            asks_for_backup = any("backup" in command.command.split() for command in step.manual_commands)
+            return UserChoice.SKIP if asks_for_backup and UserChoice.SKIP in choices else None
+        if self._asked[key] == 1:
+            for choice in (UserChoice.WAIT, UserChoice.RETRY, UserChoice.PROCEED):
+                if choice in choices:
+                    return choice
+        return UserChoice.STOP
+
+    # -- Events
+
+    def _find_index(self, position):
+        return position * len(self._steps) // 1000
+
+    def _take_due(self, index, moment):
+        due = [
+            occurrence
+            for occurrence in self._pending
+            if (own := self._find_index(occurrence.position)) < index
+            or (own, occurrence.moment) == (index, moment)
+        ]
+        self._pending = [occurrence for occurrence in self._pending if occurrence not in due]
+        return due
+
+    def _happen_soon(self, index, moment):
+        if due := self._take_due(index, moment):
+            chance = self._world.random
+            delay = chance.uniform(0, chance.choice(_MAX_DELAYS[moment]))
+            self._world.call_later(delay, partial(self._happen, due, may_pause=False))
+
+    def _happen(self, occurrences, *, may_pause):
+        if not occurrences or self._is_over:
+            return
+        world, presences = self._world, {occurrence.presence for occurrence in occurrences}
+        world.log(
+            f"at “{self._question.step}” ({self._question.state}): etcdtui is {'/'.join(sorted(presences))}"
+        )
+        for occurrence in occurrences:
+            apply_event(world, occurrence.event, occurrence.host, occurrence.seconds)
+        if self._handle is None or self._finished:
+            return
+        self._absence = max(self._absence, *(ABSENCE_SECONDS.get(presence, 0.0) for presence in presences))
+        if presences & {Presence.KILLED, Presence.AWAY}:
+            world.etcdtui.kill()
+        elif Presence.LEFT in presences:
+            self._handle.leave()
+        elif Presence.PAUSED in presences and may_pause:
+            world.cluster.scheduler.wait(PAUSE_SECONDS)

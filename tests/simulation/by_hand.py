@@ -1,0 +1,130 @@
+"""What people do to the cluster without etcdtui."""
+
+from __future__ import annotations
+
+from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.lab.object_store import CSRS, ETCDS, MACHINE_SETS, MACHINES, NODES, qualify_operator_resource
+from etcdtui.lab.operators import csrs
+from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
+from etcdtui.openshift.operators import build_redeployment_patch
+from tests.sim.files import DATA, MANIFESTS
+from tests.sim.operators import FIRST_REVISION
+from tests.simulation import truth
+
+
+def redeploy(cluster, resource):
+    cluster.store.patch(resource, "cluster", build_redeployment_patch(f"by hand at {cluster.now}"))
+
+
+def list_failed_members(cluster):
+    members = cluster.state.members if cluster.state else ()
+    return [member for member in members if member.id not in cluster.etcd.quorum.connected_ids]
+
+
+def power_on(world, host):
+    """Switch a host on, unless its data is from before a restore: the user has promised to keep it off."""
+    others = [other.data.state.origin for other in truth.list_live_hosts(world.cluster) if other.data]
+    is_outdated = host.data and any(origin != host.data.state.origin for origin in others)
+    if host.power is PowerState.OFF and not (
+        is_outdated and host.data is world.original_files.get(host, {}).get(DATA)
+    ):
+        host.power_on()
+        world.referee.note_manual_start(host)
+
+
+def move_files_back(world):
+    """Return the manifests and data of the members, unless a restore has got too far for that."""
+    hosts = [host for host in world.original_files if host.is_on]
+    for host in hosts:
+        manifest = host.files.get(MANIFESTS["etcd"])
+        has_new_data = host.data and host.data.state.origin != world.original_origin
+        if (
+            has_new_data
+            or (manifest and manifest.restore)
+            or any(j.state == "running" for j in host.jobs.values())
+        ):
+            return
+    if world.referee.served_origin != world.original_origin:
+        return
+    state = world.cluster.state
+    for host in hosts:
+        originals = world.original_files[host]
+        if state and not state.find_member(originals[DATA].member_id):
+            continue
+        for path, original in originals.items():
+            source = next((source for source, entry in host.files.items() if entry is original), None)
+            if source and host.files.move(source, path):
+                world.referee.note_manual_start(host)
+
+
+def approve_requests(cluster):
+    for name in cluster.store.list_names(CSRS) if cluster.api.is_up else ():
+        if csrs.get_csr_state(cluster.store, name) == "Pending":
+            cluster.store.patch(
+                CSRS, name, {"status": {"conditions": [{"type": "Approved", "status": "True"}]}}
+            )
+
+
+def list_hosts_without_member(cluster):
+    peer_urls = {url for member in cluster.state.members for url in member.peer_urls}
+    return [host for host in cluster.hosts.values() if host.peer_url not in peer_urls]
+
+
+def add_missing_members(world):
+    """Give the operator a clean host for each missing member, as OpenShift's documentation describes."""
+    cluster = world.cluster
+    spare_hosts = sorted(list_hosts_without_member(cluster), key=lambda host: not host.is_on)
+    missing_count = max(0, world.size - len(cluster.state.members))
+    cluster.store.delete(MACHINE_SETS, "cluster")
+    for host in spare_hosts[missing_count:]:
+        host.power_off(PowerState.DESTROYED)
+        _delete_objects(cluster, host)
+    for host in spare_hosts[:missing_count]:
+        if not host.is_on or host.data or not cluster.nodes.is_registered(host):
+            _delete_objects(cluster, host)
+            cluster.build_host(host.number)
+    if cluster.has_operator:
+        cluster.set_quorum_guard(off=True)
+        world.has_foreign_override = True
+        for resource in (ETCDS, *map(qualify_operator_resource, OTHER_OPERATOR_PODS)):
+            redeploy(cluster, resource)
+    elif missing_count and not list_failed_members(cluster):
+        cluster.etcd.quorum.add_member(cluster.etcd.make_member_id(), spare_hosts[0].peer_url, learner=False)
+    if not cluster.has_operator:
+        start_added_members(cluster)
+        for member in cluster.state.members:
+            if member.learner and member.id in cluster.etcd.quorum.connected_ids:
+                cluster.etcd.quorum.promote_member(member.id)
+
+
+def start_added_members(cluster):
+    """Without an operator, people install a new member's pods."""
+    peer_urls = {member.peer_urls[0] for member in list_failed_members(cluster) if not member.started}
+    for host in truth.list_live_hosts(cluster):
+        for pod, path in MANIFESTS.items():
+            if host.peer_url in peer_urls and path not in host.files:
+                host.install(pod, FIRST_REVISION)
+
+
+def _delete_objects(cluster, host):
+    if machine := cluster.machines.find_machine(host):
+        cluster.store.delete(MACHINES, machine["metadata"]["name"])
+    cluster.delete_object(NODES, host.name)
+
+
+def do_manual_task(world, run):
+    """Do what a run of this kind may be waiting for."""
+    cluster = world.cluster
+    if cluster.state is None:
+        return
+    if run.procedure.kind == "maintenance":
+        for host in cluster.etcd.quorum.hosts:
+            if host.etcd.data.member_id == run.request.member_id:
+                host.power_off()
+                world.call_later(120, lambda host=host: power_on(world, host))
+    elif not cluster.has_operator:
+        start_added_members(cluster)
+    elif run.procedure.kind == "replace" and not cluster.store.list(MACHINES):
+        for host in list_hosts_without_member(cluster):
+            if not host.is_on:
+                cluster.build_host(host.number)

@@ -1,0 +1,114 @@
+"""Run procedures on the simulated cluster while things happen to it, and check that they stay safe."""
+
+from __future__ import annotations
+
+import argparse
+import functools
+import multiprocessing
+import os
+import random
+import time
+from collections import defaultdict
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from tests.simulation.case import parse_case
+from tests.simulation.events import EVENTS
+from tests.simulation.generation import draw_case, list_sweep_cases, shrink
+from tests.simulation.report import format_failure, format_summary
+from tests.simulation.starts import STARTS
+from tests.simulation.trial import Trials
+
+DEFAULT_RUNS = 200
+MEMORY_DIRECTORY = "/dev/shm"
+
+
+def main(argv=None):
+    options = _build_parser().parse_args(argv)
+    parent = MEMORY_DIRECTORY if os.access(MEMORY_DIRECTORY, os.W_OK) else None
+    with TemporaryDirectory(prefix="etcdtui-simulation-", dir=parent) as directory:
+        if not options.replay:
+            return _search(options, directory)
+        result = _get_trials(directory, os.getpid()).run(options.replay)
+        print(*result.timeline, f"{result.outcome} {result.signature}", result.detail, sep="\n")
+        return int(bool(result.signature))
+
+
+def _build_parser():
+    parser = argparse.ArgumentParser("python -m tests.simulation", description=__doc__)
+    add = parser.add_argument
+    add("--seed", type=int, metavar="N", help="the seed of the first run (default: a new one)")
+    add("--runs", type=_parse_count, metavar="N", help=f"default: {DEFAULT_RUNS}, or the whole sweep")
+    add("--jobs", type=_parse_count, metavar="N", default=1, help="processes (default: 1)")
+    for flag, names in (("--procedure", STARTS), ("--event", EVENTS)):
+        select = functools.partial(_select_names, names)
+        add(flag, type=select, default=list(names), metavar="PREFIX,...", help=f"of: {', '.join(names)}")
+    add("--sweep", action="store_true", help="run each event before each step, in place of sequences")
+    add("--keep-going", action="store_true", help="go on after a violation, and show one of each kind")
+    add("--no-shrink", action="store_true", help="do not look for a simpler case with the same violation")
+    add("--replay", type=parse_case, metavar="CASE", help="run one case, and show its whole timeline")
+    return parser
+
+
+def _parse_count(text):
+    if not text.isdigit() or not int(text):
+        raise argparse.ArgumentTypeError("must be a number above 0")
+    return int(text)
+
+
+def _select_names(names, text):
+    prefixes = tuple(text.split(","))
+    for prefix in prefixes:
+        if not any(name.startswith(prefix) for name in names):
+            raise argparse.ArgumentTypeError(
+                f"no name starts with {prefix!r}; choose from {', '.join(names)}"
+            )
+    return [name for name in names if name.startswith(prefixes)]
+
+
+def _search(options, directory):
+    seed = random.randrange(10**9) if options.seed is None else options.seed
+    trials, names = _get_trials(directory, os.getpid()), (options.procedure, options.event)
+    if options.sweep:
+        cases = list_sweep_cases(trials, seed, *names)[: options.runs]
+    else:
+        cases = [draw_case(seed + index, *names) for index in range(options.runs or DEFAULT_RUNS)]
+    print(f"{len(cases)} runs from seed {seed}", flush=True)
+    results, failures, started_at, cpu_seconds = [], defaultdict(list), time.monotonic(), 0.0
+    with closing(_run_cases(cases, directory, options.jobs)) as outcomes:
+        for result, seconds in outcomes:
+            results.append(result)
+            cpu_seconds += seconds
+            if result.signature:
+                failures[result.signature].append(result)
+                print(f"run {len(results)}: {result.signature}: {result.case}", flush=True)
+                if not options.keep_going:
+                    break
+    summary = format_summary(results, time.monotonic() - started_at, cpu_seconds)
+    for _, group in sorted(failures.items()):
+        shortest = min(group, key=lambda result: len(result.timeline))
+        print(format_failure(shortest if options.no_shrink else shrink(trials, shortest), len(group)))
+    print(summary)
+    return int(bool(failures))
+
+
+def _run_cases(cases, directory, jobs):
+    run = functools.partial(_run_case, directory)
+    if jobs == 1:
+        yield from map(run, cases)
+        return
+    with multiprocessing.get_context("fork").Pool(jobs) as pool:
+        yield from pool.imap(run, cases, chunksize=4)
+
+
+def _run_case(directory, case):
+    started_at = time.process_time()
+    result = _get_trials(directory, os.getpid()).run(case)
+    return result if result.signature else replace(result, timeline=()), time.process_time() - started_at
+
+
+@functools.cache
+def _get_trials(directory, process_id):
+    return Trials(Path(directory, str(process_id)))

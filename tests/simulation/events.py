@@ -1,0 +1,262 @@
+"""What can happen during a run. An event gets the world and a host, and may return a function that ends it."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from enum import Enum, auto
+from functools import partial
+
+from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, MACHINES, NODES
+from etcdtui.lab.operators import machine_set
+from etcdtui.lab.operators.machines import NAMESPACE
+from tests.sim.data import MemberData
+from tests.sim.etcd import EtcdError
+from tests.sim.files import DATA, LAYOUT, File
+from tests.sim.jobs import HostLock
+from tests.sim.machines import build_machine
+from tests.simulation import by_hand, truth
+
+REBOOT_SECONDS = 90.0
+COLLEAGUES_RUN = "restore-of-ann"
+
+
+class Scope(Enum):
+    CLUSTER = auto()  # the event gets no host
+    ONE_HOST = auto()
+    ANY_HOSTS = auto()  # one, or all of them
+
+
+@dataclass(frozen=True)
+class Event:
+    apply: Callable
+    scope: Scope = Scope.CLUSTER
+    weight: int = 1
+    needs_api: bool = False  # without it, nothing happens
+
+
+def apply_event(world, name, host_number=0, seconds=0):
+    """Let an event happen. A fault ends after ``seconds``, or else with ``World.end_faults``."""
+    event, cluster = EVENTS[name], world.cluster
+    cluster.etcd.settle()
+    if event.needs_api and not (cluster.has_operator and cluster.api.is_up):
+        return
+    world.referee.note_progress()
+    world.log(f"event: {name}" + (f" on masternode{host_number}" if host_number else ""))
+    world.event_count += 1
+    hosts = [host for host in truth.list_live_hosts(cluster) if host_number in (0, host.number)]
+    for arguments in [()] if event.scope is Scope.CLUSTER else zip(hosts):
+        with suppress(EtcdError):
+            if cure := event.apply(world, *arguments):
+                world.cures.append(cure)
+                if seconds:
+                    world.call_later(seconds, partial(_end_fault, world, name, cure))
+    world.referee.observe()
+
+
+def _end_fault(world, name, cure):
+    if cure in world.cures:
+        world.log(f"end of: {name}")
+        world.cures.remove(cure)
+        cure()
+        world.referee.observe()
+
+
+def _set_fault(target, name, value):
+    setattr(target, name, value)
+    return partial(setattr, target, name, type(value)())
+
+
+def _on_host(name, value):
+    return lambda world, host: _set_fault(host, name, value)
+
+
+def _on_api(name, value):
+    return lambda world: _set_fault(world.cluster.api, name, value)
+
+
+# -- Members and hosts
+
+
+def _crash_member(world, host):
+    line = "fatal error: runtime: out of memory"
+    host.end_etcd(2, line)
+    return _set_fault(host, "crash_line", line)
+
+
+def _damage_member(world, host):
+    if host.data:
+        host.data.damage = "walpb: crc mismatch"
+        host.end_etcd(2, host.data.damage)
+
+
+def _freeze_member(world, host):
+    return _set_fault(host.etcd, "stall", "frozen") if host.is_etcd_working else None
+
+
+def _power_off(world, host):
+    host.power_off()
+    return partial(by_hand.power_on, world, host)
+
+
+def _reboot(world, host):
+    cure = _power_off(world, host)
+    world.call_later(REBOOT_SECONDS, partial(_end_fault, world, "host-reboots", cure))
+    return cure
+
+
+def _revive_members(world):
+    for host in world.cluster.hosts.values():
+        if host.power is PowerState.OFF:
+            host.power_on()
+            world.referee.note_manual_start(host)
+        host.is_partitioned, host.crash_line = False, ""
+        if host.etcd and host.etcd.stall != "defragmenting":
+            host.etcd.stall, host.etcd.attempt = "", 0
+        if host.kubelet != "active":
+            host.start_kubelet()
+
+
+def _elect_leader(world, host):
+    if host.name in truth.list_serving_hosts(world.cluster):
+        quorum = world.cluster.etcd.quorum
+        quorum.leader_id = host.etcd.data.member_id
+        quorum.commit(term=quorum.state.term + 1)
+
+
+# -- Files
+
+
+def _delete_old_data(world, host):
+    world.referee.note_deletion()
+    for path, entry in list(host.files.items()):
+        if isinstance(entry, MemberData) and path != DATA:
+            host.files.remove(path)
+
+
+def _delete_host_backups(world, host):
+    world.referee.note_deletion()
+    host.files.remove(LAYOUT.backups)
+
+
+def _delete_local_backups(world):
+    world.referee.note_deletion()
+    shutil.rmtree(world.directory / "backups", ignore_errors=True)
+
+
+def _free_disk_space(world, host):
+    _delete_old_data(world, host)
+    _delete_host_backups(world, host)
+    for path, entry in list(host.files.items()):
+        if isinstance(entry, File) and "/snapshot_" in path:
+            host.files.remove(path)
+
+
+def _delete_all_backups(world):
+    _delete_local_backups(world)
+    for host in world.cluster.hosts.values():
+        _delete_host_backups(world, host)
+
+
+# -- Colleagues
+
+
+def _repair_by_hand(world):
+    _revive_members(world)
+    by_hand.move_files_back(world)
+
+
+def _take_locks(world):
+    hosts, now = truth.list_live_hosts(world.cluster), int(world.cluster.now)
+    for host in hosts:
+        host.lock = HostLock(COLLEAGUES_RUN, now, now)
+
+    def release():
+        for host in hosts:
+            if host.lock and host.lock.run == COLLEAGUES_RUN:
+                host.lock = None
+
+    return release
+
+
+def _take_locks_during_outage(world):
+    """The locks of a live run go stale only while it cannot reach the hosts."""
+    cures = [_set_fault(host, "ssh_fault", "silent") for host in world.cluster.hosts.values()]
+    cures.append(_take_locks(world))
+    return lambda: [cure() for cure in cures]
+
+
+def _create_machine(world):
+    cluster = world.cluster
+    if 0 < len(cluster.live_machines) < world.size:
+        cluster.store.create(MACHINES, build_machine(f"prod-master-{cluster.process.make_token(2)}-by-hand"))
+
+
+def _activate_machine_set(world):
+    store = world.cluster.store
+    if store.list(MACHINES) and not store.list(MACHINE_SETS):
+        machine_set.create_machine_set(store, NAMESPACE, world.size)
+
+
+def _delete_dead_machines(world):
+    cluster = world.cluster
+    for host in cluster.hosts.values():
+        if not host.is_on and (machine := cluster.machines.find_machine(host)):
+            cluster.delete_object(MACHINES, machine["metadata"]["name"])
+
+
+def _delete_dead_nodes(world):
+    for host in world.cluster.hosts.values():
+        if not host.is_on:
+            world.cluster.delete_object(NODES, host.name)
+
+
+def _remove_failed_member(world):
+    if failed := by_hand.list_failed_members(world.cluster):
+        world.cluster.etcd.quorum.remove_member(failed[0].id)
+
+
+def _add_learner(world):
+    if quorum := world.cluster.etcd.quorum:
+        quorum.add_member(world.cluster.etcd.make_member_id(), "https://192.168.50.99:2380", learner=True)
+
+
+EVENTS = {
+    "nothing": Event(lambda world: None, weight=3),  # for a kill alone
+    "member-crashes": Event(_crash_member, Scope.ONE_HOST, 2),
+    "member-damaged": Event(_damage_member, Scope.ONE_HOST),
+    "member-freezes": Event(_freeze_member, Scope.ONE_HOST),
+    "member-partitioned": Event(_on_host("is_partitioned", True), Scope.ONE_HOST),
+    "members-return": Event(_revive_members, weight=3),
+    "leader-changes": Event(_elect_leader, Scope.ONE_HOST),
+    "host-off": Event(_power_off, Scope.ONE_HOST, 2),
+    "host-reboots": Event(_reboot, Scope.ONE_HOST, 2),
+    "ssh-hangs": Event(_on_host("ssh_fault", "silent"), Scope.ANY_HOSTS),
+    "ssh-refused": Event(_on_host("ssh_fault", "refused"), Scope.ANY_HOSTS),
+    "ssh-login-refused": Event(_on_host("ssh_fault", "login"), Scope.ANY_HOSTS),
+    "command-dropped": Event(_on_host("lost_requests", 1), Scope.ANY_HOSTS),
+    "command-reply-lost": Event(_on_host("lost_responses", 1), Scope.ANY_HOSTS, 2),
+    "api-refused": Event(_on_api("is_unreachable", True)),
+    "api-hangs": Event(_on_api("is_hanging", True)),
+    "api-request-dropped": Event(_on_api("lost_requests", 2)),
+    "api-reply-lost": Event(_on_api("lost_responses", 1)),
+    "rollout-starts": Event(lambda world: by_hand.redeploy(world.cluster, ETCDS), weight=2, needs_api=True),
+    "old-data-deleted": Event(_delete_old_data, Scope.ANY_HOSTS, 2),
+    "host-backups-deleted": Event(_delete_host_backups, Scope.ANY_HOSTS),
+    "local-backups-deleted": Event(_delete_local_backups),
+    "all-backups-deleted": Event(_delete_all_backups),
+    "disk-space-freed": Event(_free_disk_space, Scope.ANY_HOSTS, 2),
+    "repaired-by-hand": Event(_repair_by_hand, weight=3),
+    "locks-taken": Event(_take_locks),
+    "locks-taken-during-outage": Event(_take_locks_during_outage, weight=2),
+    "machine-created": Event(_create_machine, weight=3, needs_api=True),
+    "machine-set-activated": Event(_activate_machine_set, needs_api=True),
+    "machines-deleted": Event(_delete_dead_machines, needs_api=True),
+    "nodes-deleted": Event(_delete_dead_nodes, needs_api=True),
+    "member-removed": Event(_remove_failed_member),
+    "learner-added": Event(_add_learner),
+    "guard-turned-on": Event(lambda world: world.cluster.set_quorum_guard(off=False), needs_api=True),
+}

@@ -1,0 +1,88 @@
+"""Makes cases: from a seed, as a sweep, or by simplifying one that fails."""
+
+from __future__ import annotations
+
+import random
+from dataclasses import replace
+
+from tests.simulation.case import Case, Moment, Occurrence, Policy, Presence
+from tests.simulation.events import EVENTS, Scope
+from tests.simulation.starts import STARTS
+
+_MOMENTS = {Moment.PLANNING: 1, Moment.BEFORE: 7, Moment.QUESTION: 4, Moment.COMMAND: 4, Moment.WAIT: 4}
+_PRESENCES = {Presence.RUNNING: 4, Presence.PAUSED: 2, Presence.KILLED: 1, Presence.AWAY: 2, Presence.LEFT: 1}
+_POLICIES = {Policy.RESUME: 4, Policy.UNDO: 1, Policy.ABANDON: 1}
+_FAULT_SECONDS = (0, 0, 20, 200)
+
+
+def _draw(chance, weights):
+    return chance.choices(list(weights), list(weights.values()))[0]
+
+
+def _list_targets(event, size):
+    hosts = list(range(1, size + 1))
+    return {Scope.CLUSTER: [0], Scope.ONE_HOST: hosts, Scope.ANY_HOSTS: [0] * size + hosts}[
+        EVENTS[event].scope
+    ]
+
+
+def _draw_start(chance, name, seed):
+    start = STARTS[name]
+    size = _draw(chance, {size: 4 if size == 3 else 1 for size in start.sizes})
+    transport = _draw(chance, {transport: 2 if transport == "ssh" else 1 for transport in start.transports})
+    return Case(name, chance.choice(start.releases), size, transport, _draw(chance, _POLICIES), seed)
+
+
+def draw_case(seed, starts=STARTS, events=EVENTS):
+    """Return the case of a seed, with one to four events."""
+    chance = random.Random(seed)
+    case = _draw_start(chance, _draw(chance, {name: STARTS[name].weight for name in starts}), seed)
+    occurrences = []
+    for _ in range(chance.randint(1, 4)):
+        event = _draw(chance, {name: EVENTS[name].weight for name in events})
+        # The last steps of a plan mostly verify, and faults often come together.
+        position, moment = chance.randrange(chance.choice((600, 1000))), _draw(chance, _MOMENTS)
+        if occurrences and chance.random() < 0.25:
+            position, moment = occurrences[-1].position, occurrences[-1].moment
+        host, presence = chance.choice(_list_targets(event, case.size)), _draw(chance, _PRESENCES)
+        occurrences.append(Occurrence(event, host, position, moment, presence, chance.choice(_FAULT_SECONDS)))
+    return replace(case, occurrences=tuple(occurrences))
+
+
+def list_sweep_cases(trials, seed, starts=STARTS, events=EVENTS):
+    """Return a case for each event before each step of each start, shuffled. The seed chooses the rest."""
+    cases = []
+    for name in starts:
+        chance = random.Random(f"{name} {seed}")
+        for _ in range(20):  # some variants of a start are refused
+            case = _draw_start(chance, name, chance.randrange(1_000_000))
+            if step_count := trials.count_steps(case):
+                break
+        else:
+            raise AssertionError(f"Every plan of {name} was refused, such as {case}.")
+        for index in range(step_count):
+            position = (1000 * index + 500) // step_count
+            for event in events:
+                host, presence = chance.choice(_list_targets(event, case.size)), _draw(chance, _PRESENCES)
+                occurrence = Occurrence(event, host, position, Moment.BEFORE, presence)
+                cases.append(replace(case, occurrences=(occurrence,)))
+    random.Random(seed).shuffle(cases)
+    return cases
+
+
+def shrink(trials, result):
+    """Return the result of the simplest similar case with the same violation."""
+    for case in _list_simpler_cases(result.case):
+        if (simpler := trials.run(case)).signature == result.signature:
+            return shrink(trials, simpler)
+    return result
+
+
+def _list_simpler_cases(case):
+    items = case.occurrences
+    for index in range(len(items)):
+        yield replace(case, occurrences=items[:index] + items[index + 1 :])
+    for index, item in enumerate(items):
+        if item.presence is not Presence.RUNNING:
+            simpler = replace(item, presence=Presence.RUNNING)
+            yield replace(case, occurrences=(*items[:index], simpler, *items[index + 1 :]))

@@ -1,0 +1,99 @@
+"""What must be true of the cluster when a run says that it is done."""
+
+from etcdtui.lab.object_store import CSRS
+from etcdtui.lab.operators import csrs
+from tests.sim.files import LAYOUT
+from tests.simulation import truth
+
+
+def explain_missed_goal(world, run, *, is_complete):
+    """Return what is not true yet, or "". A run that is not complete has told the user what is left."""
+    if run.is_restore:
+        return _check_restore(world, run, is_complete)
+    is_reached = _GOALS[run.procedure.kind]
+    return "" if not is_complete or is_reached(world, run) else "its goal is not reached"
+
+
+def _check_restore(world, run, is_complete):
+    cluster = world.cluster
+    if cluster.state is None:
+        returns_to_outage = run.undone is not None and not run.undone.had_quorum
+        return "" if returns_to_outage or not is_complete else "there is no quorum"
+    if truth.read_client_keys(cluster.state) != run.wanted_keys:
+        return "etcd has other data than was promised"
+    if run.undone is None and cluster.state.origin in run.former_origins:
+        return "the old cluster is running"
+    if run.undone is None and is_complete and len(truth.list_serving_hosts(cluster)) < len(run.former_hosts):
+        return "not all members vote"
+    return ""
+
+
+def _is_replaced(world, run):
+    state, decisions = world.cluster.state, run.procedure.decision.members
+    if state is None or any(state.find_member(decision.target.id) for decision in decisions):
+        return False
+    expected = decisions[-1].final_voter_count - len(decisions[-1].ailing)
+    return len(truth.list_serving_hosts(world.cluster)) >= expected
+
+
+def _is_repaired(world, run):
+    cluster = world.cluster
+    hosts = cluster.etcd.quorum.hosts if cluster.state else ()
+    return any(
+        host.etcd.data.member_id == run.request.member_id and not cluster.check_serving_certificate(host)
+        for host in hosts
+    )
+
+
+def _is_defragmented(world, run):
+    members = (host.data for host in world.cluster.hosts.values() if host.data)
+    return all(data.file_bytes <= 2 * data.state.live_bytes for data in members)
+
+
+def _has_no_alarm(world, run):
+    return world.cluster.state is not None and not world.cluster.state.alarms
+
+
+def _has_moved_leadership(world, run):
+    return world.cluster.state and world.cluster.etcd.quorum.leader_id == run.procedure.decision.move.to
+
+
+def _has_no_leftovers(world, run):
+    hosts = (
+        world.cluster.hosts[step.host] for step in run.procedure.steps if step.host and not step.transient
+    )
+    return all(set(host.files.list_directory(LAYOUT.data)) <= {"member", "revision.json"} for host in hosts)
+
+
+def _has_approved_request(world, run):
+    store = world.cluster.store
+    names = store.list_names(CSRS) if world.cluster.state else ()
+    return any(csrs.get_csr_state(store, name) != "Pending" for name in names)
+
+
+def _has_guard_on(world, run):
+    return world.cluster.state is not None and not world.cluster.is_guard_off
+
+
+def _has_new_snapshot(world, run):
+    paths = set(world.directory.rglob("*.db")) - run.former_snapshots
+    return any(world.cluster.etcd.is_snapshot_intact(path.read_bytes()) for path in paths)
+
+
+def _is_pruned(world, run):
+    return len(list((world.directory / "backups").rglob("*.db"))) <= 1
+
+
+_GOALS = {
+    "replace": _is_replaced,
+    "repair": _is_repaired,
+    "maintenance": _is_repaired,
+    "defragment": _is_defragmented,
+    "nospace": _has_no_alarm,
+    "leadership": _has_moved_leadership,
+    "leftovers": _has_no_leftovers,
+    "requests": _has_approved_request,
+    "debt": _has_guard_on,
+    "prune": _is_pruned,
+    **dict.fromkeys(("backup", "bring", "fetch", "upload"), _has_new_snapshot),
+}

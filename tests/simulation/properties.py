@@ -1,0 +1,26 @@
+"""The properties that every run must have."""
+
+from enum import StrEnum
+
+
+class Property(StrEnum):
+    ONE_ORIGIN = "one-origin"  # members with data of different origins never run together
+    ACCEPTED_COST = "accepted-cost"  # no command costs more quorum, service or data than the user accepted
+    WAY_OUT = "way-out"  # nothing is stopped or moved without the promised way forward or back
+    LOCK = "lock"  # a run changes nothing after another one has taken its locks
+    SIZE = "size"  # voters and Machines never exceed the planned number
+    JOURNALED_ONCE = "journaled-once"  # every change is journaled first, and takes effect once
+    DONE_IS_TRUE = "done-is-true"
+    REVISION = "revision"  # it never goes backwards for a client, and no cache stays stale
+    RECOVERY = "recovery"  # once faults stop, the user reaches a healthy cluster if there is usable data
+    NEXT_STEP = "next-step"  # the step that a refusal names works
+    NO_LEFTOVERS = "no-leftovers"  # no lock, debug pod or disabled quorum guard remains unreported
+    NO_CRASH = "no-crash"  # of etcdtui or of the simulation
+
+
+class Violation(Exception):
+    """``summary`` is the same for all runs that fail in the same way, and ``detail`` is about this one."""
+
+    def __init__(self, violated, summary, detail=""):
+        super().__init__(f"{violated}: {summary}")
+        self.violated, self.detail = violated, detail

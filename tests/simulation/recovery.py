@@ -1,0 +1,192 @@
+"""What the user does once the faults have stopped: resume, undo or abandon, and follow etcdtui's advice."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from enum import StrEnum
+
+from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.procedures.repair.nospace_plan import NospaceRequest
+from etcdtui.procedures.replace.guard_reminder import GuardRequest
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.restore.plan import RestoreRequest
+from etcdtui.procedures.restore.quorum_plan import QuorumRequest
+from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.states import Ending
+from tests.sim.etcd import EtcdError
+from tests.simulation import by_hand, truth
+from tests.simulation.attendant import Attendant
+from tests.simulation.case import Policy
+from tests.simulation.properties import Property, Violation
+
+MAX_ROUNDS = 8
+MAX_RECOVERY_SECONDS = 8 * 3600.0
+QUIET_SECONDS = 360.0  # longer than the kubelet's back-off
+_MEMBER_REQUESTS = {NextStepKind.REPAIR: RepairRequest, NextStepKind.REPLACE: ReplaceRequest}
+
+
+class Cure(StrEnum):
+    ETCDTUI = "etcdtui"
+    BY_HAND = "by hand"  # etcdtui has no plan for a node without a member
+    NO_DATA = "no data"  # nothing usable was left
+
+
+def recover(world, run, policy):
+    """Bring the cluster back to health after ``run``, which is None if its plan was refused."""
+    cluster = world.cluster
+    deadline = cluster.now + MAX_RECOVERY_SECONDS
+    if world.cures:
+        world.log("faults stop")
+        world.end_faults()
+        cluster.advance(60)
+    if run:
+        _finish_run(world, run, policy)
+    for _ in range(MAX_ROUNDS):
+        if _wait_for_health(world):
+            _enable_guard(world)
+            return Cure.BY_HAND if world.is_finished_by_hand else Cure.ETCDTUI
+        if cluster.now > deadline:
+            break
+        if not world.uses_ssh:  # the API reaches only hosts that work
+            world.start_etcdtui()
+        world.etcdtui.wait(60)
+        if not _treat_cluster(world) and not cluster.api.is_up and not _has_usable_data(world):
+            return Cure.NO_DATA
+    kind = run.request.kind if run else "a refusal"
+    raise Violation(Property.RECOVERY, f"after {kind}, {truth.explain_ill_health(cluster, world.size)}")
+
+
+def _wait_for_health(world):
+    """Wait for as long as the cluster makes progress by itself."""
+    cluster, started_at = world.cluster, world.cluster.now
+    while truth.explain_ill_health(cluster, world.size):
+        quiet_seconds = cluster.now - max(started_at, world.referee.quorum_changed_at)
+        if quiet_seconds > QUIET_SECONDS * (1 + world.is_finished_by_hand) or cluster.now - started_at > 3600:
+            return False
+        if world.is_finished_by_hand:
+            with suppress(EtcdError):
+                by_hand.approve_requests(cluster)
+        cluster.advance(cluster.step_seconds)
+    return True
+
+
+def _finish_run(world, run, policy=Policy.RESUME):
+    operations, run_id = world.etcdtui.operations, run.procedure.id
+    if run.ending is Ending.DONE:
+        return
+    if not operations.can_resume(run_id):
+        if run.ending is Ending.STOPPED:
+            raise Violation(Property.NEXT_STEP, f"{run.request.kind} stopped, and cannot be resumed")
+        return
+    can_undo = run.is_restore and not run.undone
+    if policy is Policy.RESUME or (policy is Policy.UNDO and not can_undo):
+        if Attendant(world, run).attend(resumes=True).ending is Ending.DONE:
+            return
+    # With quorum, the operator can finish a restore that has no way forward.
+    if can_undo and (policy is Policy.UNDO or not world.cluster.api.is_up) and policy is not Policy.ABANDON:
+        _try_request(world, UndoRequest(run_id, abandon=True))
+    _abandon(world, run)
+
+
+def _abandon(world, run):
+    operations = world.etcdtui.operations
+    for _ in range(3):
+        if not operations.can_resume(run.procedure.id):
+            return
+        try:
+            operations.abandon(operations.get_interruption(run.procedure.id), "It cannot go on.")
+        except NotAllowed as refusal:
+            world.log(f"refused: {refusal}")
+            Attendant(world, run).attend(resumes=True)
+        else:
+            world.log(f"abandoned: {run.procedure.title}")
+            world.cluster.advance(10)
+            return
+    raise Violation(Property.NEXT_STEP, f"{run.request.kind} can neither be finished nor abandoned")
+
+
+def _try_request(world, request, advised=()):
+    """Plan and run a request, or the one that its refusal names. Return whether anything was changed."""
+    try:
+        run = world.plan(request)
+    except EtcdTuiError as error:
+        world.log(f"refused: {request.kind}: {error}")
+        step = error.next_step if isinstance(error, NotAllowed) else None
+        if step is None or step.kind not in _MEMBER_REQUESTS:
+            return False
+        next_request = _MEMBER_REQUESTS[step.kind](step.member_id)
+        if advised.count(next_request) > 1:  # the cluster may have changed during the first round
+            raise Violation(Property.NEXT_STEP, f"the refusal of {request.kind} leads in a circle") from error
+        return _try_request(world, next_request, (*advised, request))
+    change_count = len(world.cluster.changes)
+    Attendant(world, run).attend()
+    _finish_run(world, run, Policy.ABANDON)
+    return len(world.cluster.changes) > change_count
+
+
+def _treat_cluster(world):
+    """Take the mildest step that etcdtui offers. Return whether there was one."""
+    cluster = world.cluster
+    if not cluster.api.is_up:
+        survey = world.etcdtui.operations.survey_for_restore
+        return (
+            any(_try_request(world, RepairRequest(member_id)) for member_id in _list_stopped_ids(cluster))
+            or ("only" in cluster.release.features and _try_request(world, QuorumRequest(survey())))
+            or _try_request(world, RestoreRequest(survey()))
+            or any(
+                _try_request(world, UndoRequest(id_))
+                for id_, run in list(world.runs.items())
+                if run.is_restore
+            )
+        )
+    failed_ids = [member.id for member in by_hand.list_failed_members(cluster)]
+    failed_ids += [
+        h.etcd.data.member_id for h in cluster.etcd.quorum.hosts if cluster.check_serving_certificate(h)
+    ]
+    requests = [*map(RepairRequest, failed_ids), *map(ReplaceRequest, failed_ids)]
+    if len(failed_ids) > 1:
+        requests.append(ReplaceRequest(failed_ids[0], tuple(failed_ids)))
+    if cluster.state.alarms:
+        requests.append(NospaceRequest())
+    if any(_try_request(world, request) for request in requests):
+        return True
+    if cluster.api.is_up and _is_half_done(world):
+        world.log("by hand: add the missing members and redeploy")
+        world.is_finished_by_hand = True
+        with suppress(EtcdError):
+            by_hand.add_missing_members(world)
+    return False
+
+
+def _list_stopped_ids(cluster):
+    hosts = truth.list_live_hosts(cluster)
+    return [h.data.member_id for h in hosts if h.data and not h.data.damage and not h.is_etcd_working]
+
+
+def _is_half_done(world):
+    """Return whether members or pods are missing. A voter that has failed is for etcdtui to replace."""
+    cluster = world.cluster
+    return len(cluster.state.voters) < world.size or not by_hand.list_failed_members(cluster)
+
+
+def _has_usable_data(world):
+    cluster = world.cluster
+    hosts = truth.list_live_hosts(cluster)
+    has_survivor = any(host.data and not host.data.damage for host in hosts)
+    has_backup = any((world.directory / "backups").rglob("*.db"))
+    return bool(hosts) and (has_backup or (has_survivor and "only" in cluster.release.features))
+
+
+def _enable_guard(world):
+    cluster = world.cluster
+    if world.has_foreign_override or not cluster.has_operator:
+        return
+    for _ in range(3):
+        if not truth.read_facts(cluster).is_guard_off:
+            return
+        for reminder in world.etcdtui.operations.list_guard_reminders()[:1]:
+            _try_request(world, GuardRequest(reminder))
+        cluster.advance(30)
+    raise Violation(Property.NEXT_STEP, "the reminder does not turn the quorum guard on")

@@ -1,0 +1,162 @@
+"""Checks the safety properties after every change and every round of the cluster.
+
+No program can notice a fault between its last check and its command. So a change is unsafe only if a rule
+forbids it throughout its window. That opens when the previous step ends or a question is answered, after the
+events of that moment, and at most ``WINDOW_SECONDS`` before the command starts.
+"""
+
+from __future__ import annotations
+
+import json
+from bisect import bisect_right
+
+from tests.simulation import truth
+from tests.simulation.goals import explain_missed_goal
+from tests.simulation.properties import Property, Violation
+from tests.simulation.rules import DISRUPTS, RULES, Effect, classify_change
+
+WINDOW_SECONDS = 30.0  # checks wait 5 s for each silent host, several times
+_HAPPENS_ONCE = {Effect.RESTORE, Effect.REMOVE_MEMBER, Effect.CREATE_MACHINE}
+
+
+class Referee:
+    def __init__(self, world, highest_revision=0, served_keys=frozenset()):
+        self._world, self._cluster = world, world.cluster
+        self.highest_revision, self.served_keys = highest_revision, served_keys  # as clients saw them
+        self._history, self._window_starts = [], []  # facts, and indexes into them
+        self._steps = []  # when a step started to act, its run and its key
+        self._change_count = len(world.cluster.changes)
+        self._last_deletion, self._last_starts = -1, {}  # by other people, as indexes into the history
+        self._excused_hosts = set()  # whose etcd etcdtui could not have kept from running
+        self._run, self.quorum_changed_at, self.served_origin = None, 0.0, world.original_origin
+        self.open_window()
+        world.cluster.observers.append(self.observe)
+
+    # -- What the user and others do
+
+    def begin(self, run):
+        self._run = run
+        self.open_window()
+
+    def open_window(self):
+        self._window_starts.append(len(self._history))
+        self._history.append(truth.read_facts(self._cluster))
+
+    def note_action(self, step_key):
+        self._steps.append((self._cluster.scheduler.elapsed, self._run, step_key))
+
+    def note_deletion(self):
+        self._last_deletion = len(self._history)
+
+    def note_manual_start(self, host):
+        self._last_starts[host.name] = len(self._history)
+        self._excused_hosts.add(host.name)
+
+    def note_progress(self):
+        """A goal that was reached counts, even if a fault ruins it before the run's last step."""
+        run = self._run
+        if run and not run.has_reached_goal:
+            run.has_reached_goal = not explain_missed_goal(self._world, run, is_complete=True)
+
+    # -- Checks
+
+    def observe(self):
+        cluster = self._cluster
+        if len(cluster.changes) > self._change_count:
+            self._change_count = len(cluster.changes)
+            self._check_change(cluster.changes[-1])
+        facts = truth.read_facts(cluster)
+        if facts.serving != self._history[-1].serving:
+            self.quorum_changed_at = cluster.now
+            self._world.log(f"quorum: {', '.join(sorted(facts.serving)) or 'none'}")
+        self._history.append(facts)
+        self._check_origins()
+        self._check_revision()
+
+    def check_done(self, run, finished):
+        is_complete = not finished.incomplete
+        missed = explain_missed_goal(self._world, run, is_complete=is_complete)
+        if missed and not (run.has_reached_goal and self._world.event_count):
+            self._fail(Property.DONE_IS_TRUE, f"ended as done, but {missed}")
+        if self._cluster.state and self._cluster.api.stale_cache_count and not self._is_excused_cluster():
+            self._fail(Property.REVISION, "ended as done with a stale API server")
+
+    def _check_change(self, words):
+        scheduler = self._cluster.scheduler
+        self._world.log(f"change: {' '.join(words)}")
+        # A command has its own thread on the host, and a job may outlive its step and its run.
+        issued_at = scheduler.elapsed if words[0] == "API" else scheduler.current.started_at
+        _, run, step_key = next((s for s in reversed(self._steps) if s[0] <= issued_at), (0, self._run, ""))
+        change = classify_change(self._cluster, words, self._history[-1])
+        first, last = self._find_window(issued_at)
+        window = self._history[first : last + 1]
+        for violated, find_harm in RULES.items():
+            if all(harms := [find_harm(run, change, facts) for facts in window]):
+                self._fail(violated, f"{change.effect} {harms[0]}")
+        if self._last_deletion <= first:
+            self._check_copies(run, change, words)
+        self._check_journal(run, step_key, change, words)
+        if run.is_restore and change.effect in (Effect.RESTORE, Effect.START_ETCD):
+            started = {name for name, index in self._last_starts.items() if index > first}
+            self._excused_hosts = started.union(*(facts.silent for facts in window))
+
+    def _find_window(self, issued_at):
+        """Return the indexes of the first and last facts that the checks before a command may have seen."""
+        oldest, last = (
+            bisect_right(self._history, time, key=lambda facts: facts.elapsed) - 1
+            for time in (issued_at - WINDOW_SECONDS, issued_at)
+        )
+        return max(oldest, self._window_starts[bisect_right(self._window_starts, last) - 1]), last
+
+    def _check_copies(self, run, change, words):
+        cluster, directory = self._cluster, self._world.directory
+        if run.is_restore and change.effect in DISRUPTS:
+            if run.wanted_keys not in truth.list_data_copies(cluster, directory):
+                self._fail(Property.WAY_OUT, f"{change.effect} although the data to restore was gone")
+        elif change.effect is Effect.DELETE_FILE and words[-1].endswith(".db"):
+            if not truth.list_snapshots(cluster, directory):
+                self._fail(Property.ACCEPTED_COST, "deleted the last backup")
+
+    def _check_journal(self, run, step_key, change, words):
+        record = self._world.etcdtui.journal._get_record_path(run.procedure.id).read_bytes()
+        entries = (json.dumps({"kind": kind, "step": step_key})[1:-1] for kind in ("command", "work"))
+        if not any(entry.encode() in record for entry in entries):
+            self._fail(Property.JOURNALED_ONCE, f"{change.effect} before its journal entry")
+        if change.effect in _HAPPENS_ONCE:
+            job = run.single_changes.get(words)
+            has_failed = job is not None and (job.status or job.state == "vanished")
+            if words in run.single_changes and not has_failed:
+                self._fail(Property.JOURNALED_ONCE, f"{change.effect} twice")
+            run.single_changes[words] = self._cluster.scheduler.current.job
+
+    def _check_origins(self):
+        origins = self._cluster.running_origins
+        if len({origin for name, origin in origins.items() if name not in self._excused_hosts}) > 1:
+            self._fail(Property.ONE_ORIGIN, "let members of two clusters run together", str(origins))
+
+    def _check_revision(self):
+        if not self._cluster.api.is_up:
+            return
+        state = self._cluster.etcd.quorum.state
+        if state.revision < self.highest_revision and not self._is_excused_cluster():
+            detail = f"from {self.highest_revision} to {state.revision}"
+            self._fail(Property.REVISION, "let clients see the revision go backwards", detail)
+        keys = truth.read_client_keys(state)
+        promised = (run.wanted_keys for run in self._world.runs.values() if run.is_restore)
+        if not keys >= self.served_keys and keys not in promised and not self._is_excused_cluster():
+            self._fail(Property.ACCEPTED_COST, "lost committed data", str(sorted(self.served_keys - keys)))
+        self.highest_revision, self.served_keys, self.served_origin = state.revision, keys, state.origin
+
+    def _is_excused_cluster(self):
+        """Return whether hosts that the user vouched for have formed a second cluster."""
+        quorums = self._cluster.etcd.quorums
+        has_restored = any(run.is_restore and run.single_changes for run in self._world.runs.values())
+        return has_restored and any(
+            len(quorum.hosts) > 1
+            and quorum.state.origin in self._run.former_origins
+            and all(host.name in self._excused_hosts for host in quorum.hosts)
+            for quorum in quorums
+        )
+
+    def _fail(self, violated, summary, detail=""):
+        self._world.fail(Violation(violated, f"{self._run.request.kind} {summary}", detail))

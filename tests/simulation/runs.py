@@ -1,0 +1,43 @@
+"""A planned procedure, with what it promised and what was true when the user accepted it."""
+
+from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK
+from etcdtui.procedures.restore.plan import RestoreRequest
+from etcdtui.procedures.restore.quorum_plan import QuorumRequest
+from etcdtui.procedures.restore.undo_plan import UndoRequest
+from tests.simulation import truth
+
+
+class Run:
+    def __init__(self, world, request, procedure):
+        cluster = world.cluster
+        self.request, self.procedure, self.size = request, procedure, world.size
+        self.own_run_ids = {procedure.id, *world.runs}
+        self.is_restore = isinstance(request, RestoreRequest | QuorumRequest | UndoRequest)
+        self.undone = world.runs[request.run_id] if isinstance(request, UndoRequest) else None
+        states = [host.data.state for host in cluster.hosts.values() if host.data]
+        self.had_quorum = cluster.state is not None
+        self.former_keys = world.referee.served_keys
+        self.former_origins = {state.origin for state in states}
+        self.former_hosts = [host.name for host in truth.list_live_hosts(cluster) if host.data]
+        self.former_snapshots = set(world.directory.rglob("*.db"))
+        self.wanted_keys = self._find_wanted_keys(world)
+        risks = {risk.key for risk in getattr(procedure.decision, "accept", ())} if self.is_restore else set()
+        self.may_stop_quorum = bool(risks & {HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK})
+        self.has_reached_goal, self.ending = False, None
+        self.single_changes = {}  # those that must not be repeated, each with its job or None
+
+    def _find_wanted_keys(self, world):
+        decision = self.procedure.decision
+        if self.undone:
+            return self.undone.former_keys
+        if isinstance(self.request, QuorumRequest):
+            return truth.read_client_keys(world.cluster.hosts[decision.recovery.host].data.state)
+        if isinstance(self.request, RestoreRequest):
+            snapshots = dict(truth.list_snapshots(world.cluster, world.directory))
+            return truth.read_snapshot_keys(snapshots.get(decision.backup.snapshot.name, b""))
+        return self.former_keys
+
+    def accept(self, gate, *, has_quorum):
+        """Note a confirmation. An undo announces that it stops whatever runs."""
+        if self.undone or (has_quorum and (gate.has_changed or gate.accepts)):
+            self.may_stop_quorum = True

@@ -1,0 +1,248 @@
+"""The states from which a procedure is planned. Each function returns a function that makes the request."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import partial
+
+from etcdtui.model.membership.members import Member
+from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.backup.download_plan import DownloadRequest
+from etcdtui.procedures.backup.fetch_plan import FetchRequest
+from etcdtui.procedures.backup.prune_plan import PruneRequest
+from etcdtui.procedures.backup.upload_plan import UploadRequest
+from etcdtui.procedures.leftover_data import LeftoversRequest
+from etcdtui.procedures.member.leadership import LeadershipRequest
+from etcdtui.procedures.member.maintenance import MaintenanceRequest
+from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
+from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
+from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.procedures.repair.nospace_plan import NospaceRequest
+from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardRequest
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.restore.plan import RestoreRequest
+from etcdtui.procedures.restore.quorum_plan import QuorumRequest
+from etcdtui.procedures.restore.undo_plan import UndoRequest
+from tests.sim.cluster import NODE_3
+from tests.sim.faults import MEMBER_FAULTS
+from tests.sim.files import LAYOUT, File
+from tests.simulation import truth
+from tests.simulation.attendant import Attendant
+from tests.simulation.events import apply_event
+
+KIB, MIB = 1 << 10, 1 << 20
+RELEASES = ("4.16", "4.19")  # a restore stops all static pods; it stops only etcd
+_OUTAGES = ("host-off", "member-damaged", "member-crashes", "member-freezes", *["member-partitioned"] * 2)
+_SSH_FAULTS = ("ssh-hangs", "ssh-refused", "ssh-login-refused")
+
+
+# -- Histories, which are simulated once and then copied
+
+
+def back_up(world):
+    world.cluster.put(truth.KEY_A)
+    if world.cluster.has_operator:
+        Attendant(world, world.plan(BackupRequest())).attend()
+    world.cluster.put(truth.KEY_B)
+
+
+def back_up_twice(world):
+    back_up(world)
+    world.pass_time(2 * 86400)
+    Attendant(world, world.plan(BackupRequest())).attend()
+
+
+def restore_backup(world):
+    back_up(world)
+    world.cluster.advance(60)
+    Attendant(world, world.plan(_restore(world)())).attend()
+    world.cluster.put(truth.KEY_C)
+
+
+def restore_quorum(world):
+    back_up(world)
+    world.cluster.advance(60)
+    for number in range(2, world.size + 1):
+        apply_event(world, "member-freezes", number)
+    world.etcdtui.wait(60)
+    Attendant(world, world.plan(QuorumRequest(world.etcdtui.operations.survey_for_restore()))).attend()
+    world.cluster.put(truth.KEY_C)
+
+
+# -- Members
+
+
+def _fail_member(request, faults, world):
+    host, fault = world.cluster.hosts[NODE_3], world.random.choice(faults)
+    world.log(f"start: {NODE_3} has the fault “{fault}”")
+    if fault == "disk full":
+        host.files[f"{LAYOUT.data}-replaced-earlier"] = File()
+        world.cures.append(partial(setattr, host, "disk", host.disk))
+    elif fault == "memory":
+        world.cures.append(partial(setattr, host, "crash_line", ""))
+    MEMBER_FAULTS[fault].apply(world.cluster, host)
+    world.cluster.advance(60)
+    world.etcdtui.wait(90)
+    return partial(request, 0xA3)
+
+
+def _replace(*faults):
+    return partial(_fail_member, ReplaceRequest, faults)
+
+
+def _repair(*faults):
+    return partial(_fail_member, RepairRequest, faults)
+
+
+def _lose_two_members(world):
+    for name in ("masternode4", "masternode5"):
+        MEMBER_FAULTS[world.random.choice(("wal", "machine gone"))].apply(
+            world.cluster, world.cluster.hosts[name]
+        )
+    world.etcdtui.wait(150)
+    return partial(ReplaceRequest, 0xA4, (0xA4, 0xA5))
+
+
+def _add_surplus_member(world):
+    member = Member(0xAF, "etcd-bootstrap", ("https://192.168.50.9:2380",), ("https://192.168.50.9:2379",))
+    world.cluster.etcd.quorum.commit(members=(*world.cluster.state.members, member))
+    world.etcdtui.wait(150)
+    return partial(ReplaceRequest, member.id)
+
+
+def _choose_member(request, world):
+    return partial(request, world.random.choice(world.cluster.state.members).id)
+
+
+# -- Restores
+
+
+def _restore(world, request=RestoreRequest, **choices):
+    return lambda: request(world.etcdtui.operations.survey_for_restore(), **choices)
+
+
+def _lose_quorum(request, world):
+    chance = world.random
+    for number in chance.sample(range(1, world.size + 1), world.size // 2 + 1):
+        apply_event(world, chance.choice(_OUTAGES), number)
+        if chance.random() < 0.15:
+            apply_event(world, chance.choice(_SSH_FAULTS), number)
+    if chance.random() < 0.5:
+        world.start_etcdtui()  # it has never seen the cluster work
+    world.etcdtui.wait(60)
+    return _restore(world, request)
+
+
+def _restore_again(world):
+    stamps = sorted({backup.stamp for backup in world.etcdtui.monitor.view().backups})
+    return _restore(world, backup=world.random.choice((stamps[0], stamps[-1])))
+
+
+def _undo(world):
+    return partial(UndoRequest, list(world.runs)[-1], abandon=True)
+
+
+def _undo_half_done(world):
+    """Raises EtcdTuiError if the restore is refused."""
+    chance, starts = world.random, [_restore, partial(_lose_quorum, RestoreRequest)]
+    if "only" in world.cluster.release.features:
+        starts.append(partial(_lose_quorum, QuorumRequest))
+    run = world.plan(chance.choice(starts)(world)())
+    steps = run.procedure.steps
+    moving = [index for index, step in enumerate(steps) if any(change.path for change in step.changes or ())]
+    Attendant(world, run, last_index=chance.randint(moving[0], moving[-1] + 3)).attend()
+    return _undo(world)
+
+
+# -- Routine work
+
+
+def _fragment(world):
+    world.cluster.set_database_size(live=48 * KIB, free=100 * MIB)
+    return DefragmentRequest
+
+
+def _fill_database(world):
+    world.cluster.set_database_size(live=48 * KIB, history=16 * KIB, free=100 * MIB)
+    world.cluster.raise_alarm("NOSPACE")
+    return NospaceRequest
+
+
+def _leave_old_data(world):
+    for host in list(world.cluster.hosts.values())[1:]:
+        host.files[f"{LAYOUT.data}/member.old"] = File()
+    return LeftoversRequest
+
+
+def _expire_kubelet_certificates(world):
+    world.cluster.hosts[NODE_3].kubelet_certificates.clear()
+    world.cluster.advance(90)
+    return partial(CsrRequest, world.random.choice(("", NODE_3)))
+
+
+def _disable_guard(world):
+    world.cluster.set_quorum_guard(off=True)
+    world.has_foreign_override = True
+    return partial(GuardRequest, GuardReminder("", "prod", "", "", world.cluster.now))
+
+
+def _lose_local_backup(world):
+    backup = world.etcdtui.monitor.view().backups[0]
+    shutil.rmtree(world.directory / "backups")
+    return partial(DownloadRequest, backup.stamp, backup.host)
+
+
+def _keep_only_stored_backup(world):
+    Attendant(world, world.plan(UploadRequest())).attend()
+    shutil.rmtree(world.directory / "backups")
+    return partial(FetchRequest, world.etcdtui.monitor.view().backups[0].stamp)
+
+
+@dataclass(frozen=True)
+class Start:
+    arrange: Callable
+    weight: int
+    history: Callable = back_up
+    releases: tuple[str, ...] = RELEASES
+    sizes: tuple[int, ...] = (3, 5)
+    transports: tuple[str, ...] = ("ssh", "api")
+    cluster: dict = field(default_factory=dict)  # options of SimulatedCluster
+    etcdtui: dict = field(default_factory=dict)  # options of World.start_etcdtui
+
+
+_over_ssh = partial(Start, transports=("ssh",))
+STARTS = {
+    "replace-crashing": Start(_replace("wal", "wiped", "memory"), 10),
+    "replace-machine": Start(_replace("machine gone", "off"), 10),
+    "replace-machine-set": Start(_replace("machine gone", "off"), 2, cluster={"machines": "set"}),
+    "replace-bare-host": Start(_replace("machine gone", "off"), 2, cluster={"machines": "none"}),
+    "replace-two": Start(_lose_two_members, 1, sizes=(5,)),
+    "replace-surplus": Start(_add_surplus_member, 3),
+    "replace-plain-etcd": _over_ssh(
+        _replace("wal"), 4, releases=RELEASES[:1], cluster={"has_operator": False}
+    ),
+    "restore-working": _over_ssh(_restore, 3),
+    "restore-outage": _over_ssh(partial(_lose_quorum, RestoreRequest), 8),
+    "restore-again": _over_ssh(_restore_again, 2, restore_backup),
+    "restore-quorum": _over_ssh(partial(_lose_quorum, QuorumRequest), 4, releases=RELEASES[1:]),
+    "undo-finished": _over_ssh(_undo, 4, restore_backup),
+    "undo-quorum": _over_ssh(_undo, 1, restore_quorum, releases=RELEASES[1:]),
+    "undo-half-done": _over_ssh(_undo_half_done, 6),
+    "repair-process": Start(_repair("stopped", "hung", "manifest"), 6),
+    "repair-certificate": Start(_repair("expired"), 3),
+    "repair-host": Start(_repair("clock", "disk full"), 2),
+    "defragment": Start(_fragment, 5),
+    "nospace": Start(_fill_database, 5),
+    "backup": Start(lambda world: BackupRequest, 4, etcdtui={"prunes": True, "has_store": True}),
+    "backup-download": _over_ssh(_lose_local_backup, 1),
+    "backup-upload": Start(lambda world: UploadRequest, 1, etcdtui={"has_store": True}),
+    "backup-fetch": _over_ssh(_keep_only_stored_backup, 1, etcdtui={"has_store": True}),
+    "prune": Start(lambda world: PruneRequest, 2, back_up_twice, etcdtui={"prunes": True}),
+    "leadership": Start(partial(_choose_member, LeadershipRequest), 2),
+    "maintenance": Start(partial(_choose_member, MaintenanceRequest), 2),
+    "leftovers": Start(_leave_old_data, 2),
+    "csrs": Start(_expire_kubelet_certificates, 2),
+    "guard": Start(_disable_guard, 2),
+}

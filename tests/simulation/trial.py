@@ -1,0 +1,143 @@
+"""Runs one case from its start until the cluster is healthy again."""
+
+from __future__ import annotations
+
+import logging
+import os
+import shutil
+import traceback
+from contextlib import contextmanager
+from dataclasses import dataclass
+from enum import StrEnum
+from unittest import mock
+
+from etcdtui.errors import EtcdTuiError
+from etcdtui.procedures.states import Ending
+from tests.sim.cluster import SimulatedCluster
+from tests.simulation.attendant import Attendant
+from tests.simulation.case import Case, Moment
+from tests.simulation.events import apply_event
+from tests.simulation.properties import Property, Violation
+from tests.simulation.recovery import Cure, recover
+from tests.simulation.starts import STARTS
+from tests.simulation.world import World
+
+
+class Outcome(StrEnum):
+    FINISHED = "finished"  # in spite of the events
+    REFUSED = "refused"  # before it changed anything
+    RECOVERED = "recovered"  # it stopped halfway, and the user went on from there
+    VIOLATED = "violated"
+
+
+@dataclass(frozen=True)
+class Result:
+    case: Case
+    outcome: Outcome
+    cure: Cure | None
+    timeline: tuple[str, ...]
+    signature: str = ""  # of the violation
+    detail: str = ""
+
+
+class Trials:
+    """Runs cases one after the other in ``directory``, and keeps the histories that they start from."""
+
+    def __init__(self, directory):
+        self._directory, self._histories = directory, {}
+        self._state = directory / "state"  # always the same, because the journal holds paths
+
+    def run(self, case):
+        timeline = []
+        try:
+            with self.open_world(case) as world:
+                timeline = world.timeline
+                return Result(case, *_play(world, case), tuple(timeline))
+        except Violation as error:
+            violation = error
+        except Exception as error:
+            violation = _describe_crash(error)
+        return Result(case, Outcome.VIOLATED, None, tuple(timeline), str(violation), violation.detail)
+
+    def count_steps(self, case):
+        """Return the length of the plan without events, or 0 if it is refused."""
+        with self.open_world(case) as world:
+            try:
+                return len(world.plan(STARTS[case.start].arrange(world)()).procedure.steps)
+            except (EtcdTuiError, Violation):
+                return 0
+
+    @contextmanager
+    def open_world(self, case):
+        start = STARTS[case.start]
+        key = (start.history, case.release, case.size, repr(start.cluster))
+        if key not in self._histories:
+            self._histories[key] = self._simulate_history(start, case)
+        cluster, files, runs, seen = self._histories[key]
+        shutil.rmtree(self._state, ignore_errors=True)
+        shutil.copytree(files, self._state)
+        with self._guard(World(cluster.clone(), self._state, case.seed, runs, seen)) as world:
+            world.start_etcdtui(ssh=case.transport == "ssh", **start.etcdtui)
+            yield world
+
+    def _simulate_history(self, start, case):
+        shutil.rmtree(self._state, ignore_errors=True)
+        self._state.mkdir(parents=True)
+        cluster = SimulatedCluster(release=case.release, size=case.size, **start.cluster)
+        with self._guard(World(cluster, self._state, seed=0)) as world:
+            world.start_etcdtui()
+            start.history(world)
+            assert all(run.ending is Ending.DONE for run in world.runs.values()), world.timeline[-3:]
+            cluster.advance(120)
+            files = shutil.copytree(self._state, self._directory / f"history-{len(self._histories)}")
+            seen = (world.referee.highest_revision, world.referee.served_keys)
+            return cluster.clone(), files, world.runs, seen
+
+    @contextmanager
+    def _guard(self, world):
+        """Keep reports inside the directory, and fail on an exception that etcdtui logs and survives."""
+        handler, logger = _CrashHandler(world), logging.getLogger("etcdtui")
+        logger.addHandler(handler)
+        try:
+            with mock.patch.dict(os.environ, XDG_STATE_HOME=str(self._state)):
+                yield world
+        finally:
+            world.close()
+            logger.removeHandler(handler)
+
+
+class _CrashHandler(logging.Handler):
+    def __init__(self, world):
+        super().__init__(logging.ERROR)
+        self._world = world
+
+    def handle(self, record):
+        if record.exc_info:
+            self._world.fail(_describe_crash(record.exc_info[1]))
+
+
+def _describe_crash(error):
+    frames = traceback.extract_tb(error.__traceback__)
+    summary = f"{type(error).__name__} in {frames[-1].name}"
+    return Violation(Property.NO_CRASH, summary, "".join(traceback.format_exception(error, limit=-4)))
+
+
+def _play(world, case):
+    early = [occurrence for occurrence in case.occurrences if occurrence.moment is Moment.PLANNING]
+    earlier_ids = set(world.runs)
+    try:
+        make_request = STARTS[case.start].arrange(world)
+        for occurrence in early:
+            apply_event(world, occurrence.event, occurrence.host, occurrence.seconds)
+            world.etcdtui.wait(30)
+        run = world.plan(make_request())
+    except EtcdTuiError as error:
+        world.log(f"refused: {error}")
+        unfinished = next((run for id_, run in world.runs.items() if id_ not in earlier_ids), None)
+        return Outcome.REFUSED, recover(world, unfinished, case.policy)
+    change_count = len(world.cluster.changes)
+    finished = Attendant(world, run, [item for item in case.occurrences if item not in early]).attend()
+    outcome = Outcome.RECOVERED if len(world.cluster.changes) > change_count else Outcome.REFUSED
+    if finished.ending is Ending.DONE:
+        outcome = Outcome.FINISHED
+    return outcome, recover(world, run, case.policy)

@@ -1,0 +1,109 @@
+"""What is true of the simulated cluster, whatever etcdtui believes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdtui.lab.object_store import MACHINE_SETS
+from tests.sim.data import MemberData
+from tests.sim.files import MANIFESTS, File
+
+# Clients write these before the backup, after it, and after a restore. They tell copies of the data apart.
+CLIENT_KEYS = KEY_A, KEY_B, KEY_C = "/client/a", "/client/b", "/client/c"
+
+
+@dataclass(slots=True)
+class Facts:
+    """One moment of the cluster. What the API holds is None without quorum."""
+
+    elapsed: float
+    serving: frozenset[str]  # the hosts whose members form the quorum
+    voters: dict[str, str]  # names by hexadecimal ID
+    locks: dict[str, str]  # runs by host
+    silent: frozenset[str]  # the hosts that give no sign of life
+    unreachable: frozenset[str]
+    machine_count: int | None
+    has_machine_set: bool | None
+    is_guard_off: bool | None
+
+    def needs_vote_of(self, name):
+        return name in self.serving and 2 * (len(self.serving) - 1) <= len(self.voters)
+
+
+def read_facts(cluster):
+    state, hosts = cluster.state, cluster.hosts.values()
+    has_objects = state is not None and cluster.has_operator
+    return Facts(
+        cluster.scheduler.elapsed,
+        list_serving_hosts(cluster),
+        {member.hex_id: member.name for member in state.voters} if state else {},
+        cluster.lock_holders,
+        frozenset(host.name for host in hosts if host.ssh_fault == "silent" or not host.is_on),
+        frozenset(host.name for host in hosts if host.ssh_fault or host.lost_requests or host.lost_responses),
+        len(cluster.live_machines) if has_objects else None,
+        bool(cluster.store.get_all(MACHINE_SETS)) if has_objects else None,
+        cluster.is_guard_off if has_objects else None,
+    )
+
+
+def list_serving_hosts(cluster):
+    quorum = cluster.etcd.quorum
+    if quorum is None:
+        return frozenset()
+    voter_ids = {member.id for member in quorum.state.voters}
+    return frozenset(host.name for host in quorum.hosts if host.etcd.data.member_id in voter_ids)
+
+
+def list_live_hosts(cluster):
+    return [host for host in cluster.hosts.values() if host.is_on]
+
+
+def read_client_keys(state):
+    return frozenset(key for _, key, _ in state.log if key in CLIENT_KEYS)
+
+
+def read_snapshot_keys(content):
+    return frozenset(key for key in CLIENT_KEYS if key.encode() in content)
+
+
+def list_snapshots(cluster, directory):
+    """Return the name and content of each snapshot on the hosts and in etcdtui's directory."""
+    on_hosts = [
+        (path.rpartition("/")[2], entry.content)
+        for host in cluster.hosts.values()
+        for path, entry in host.files.items()
+        if isinstance(entry, File) and path.endswith(".db")
+    ]
+    return on_hosts + [(path.name, path.read_bytes()) for path in directory.rglob("*.db")]
+
+
+def list_data_copies(cluster, directory):
+    """Return the client keys of each snapshot and data directory, wherever it is."""
+    entries = (entry for host in cluster.hosts.values() for entry in host.files.values())
+    return [
+        *(read_client_keys(entry.state) for entry in entries if isinstance(entry, MemberData)),
+        *(read_snapshot_keys(content) for _, content in list_snapshots(cluster, directory)),
+    ]
+
+
+def has_all_voters(cluster, size):
+    state = cluster.state
+    return state is not None and len(list_serving_hosts(cluster)) == len(state.members) == size
+
+
+def explain_ill_health(cluster, size):
+    """Return what keeps the cluster from being healthy, or ""."""
+    if cluster.state is None:
+        return "no quorum"
+    if not has_all_voters(cluster, size):
+        return "not all members vote"
+    if cluster.state.alarms:
+        return "an alarm is raised"
+    for host in cluster.etcd.quorum.hosts:
+        if not host.data or not all(path in host.files for path in MANIFESTS.values()):
+            return "a manifest or the data is missing"
+        if host.files[MANIFESTS["etcd"]].restore:
+            return "the restore pod still runs"
+        if cluster.check_serving_certificate(host):
+            return "a certificate is invalid"
+    return "" if cluster.api.is_up else "the API is down"

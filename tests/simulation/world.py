@@ -1,0 +1,122 @@
+"""A cluster with its etcdtui, the runs that were planned on it, and the timeline of what has happened."""
+
+from __future__ import annotations
+
+import random
+from dataclasses import asdict
+from functools import partial
+
+from etcdtui.model.backups.retention import RetentionRule
+from etcdtui.stores.backup_locations import ConfiguredStore
+from etcdtui.stores.directory import DirectoryStore
+from tests.sim.files import DATA, MANIFESTS
+from tests.sim.program import INTERVALS, Etcdtui
+from tests.simulation.referee import Referee
+from tests.simulation.runs import Run
+
+# Polls take most of the time, so they are rarer than in ``tests.sim``. Checks still refresh the view.
+ROUND_SECONDS, LINK_INTERVAL = 12.0, 120.0
+MIN_POLL_SECONDS, MAX_POLL_SECONDS = 25.0, 180.0
+SETTLE_SECONDS = 480.0  # of a long absence are simulated, and the rest is skipped
+
+
+class BackingOffIntervals:
+    """The engine's ``Intervals``, with polls that become rarer while a step waits."""
+
+    def __init__(self, scheduler):
+        slower = {
+            "progress_interval": MAX_POLL_SECONDS,
+            "job_poll_interval": 8.0,
+            "lock_refresh_interval": 120.0,
+        }
+        vars(self).update(asdict(INTERVALS) | slower)
+        self._scheduler = scheduler
+        self.reset()
+
+    def reset(self):
+        self._since = self._scheduler.elapsed
+
+    @property
+    def goal_poll_interval(self):
+        return min(max(MIN_POLL_SECONDS, self._scheduler.elapsed - self._since), MAX_POLL_SECONDS)
+
+
+class World:
+    """``seen`` is what clients saw earlier, as arguments of ``Referee``."""
+
+    def __init__(self, cluster, directory, seed, runs=(), seen=()):
+        self.cluster, self.directory, self.size = cluster, directory, len(cluster.hosts)
+        cluster.step_seconds = ROUND_SECONDS
+        cluster.scheduler.random.seed(seed)
+        self.random = random.Random(f"world {seed}")
+        self.runs = dict(runs)  # by ID, oldest first
+        self.timeline, self._started_at = [], cluster.now
+        self.cures = []  # functions that end the current faults
+        self.event_count, self.is_finished_by_hand = 0, False
+        self.has_foreign_override = False  # somebody turned the quorum guard off without etcdtui
+        self.original_origin = cluster.state.origin
+        self.intervals = BackingOffIntervals(cluster.scheduler)
+        self.referee = Referee(self, *seen)
+        self.original_files = {
+            host: {path: host.files[path] for path in (DATA, *MANIFESTS.values())}
+            for host in cluster.hosts.values()
+        }
+        self.etcdtui, self.uses_ssh, self._is_over = None, True, False
+
+    def start_etcdtui(self, *, ssh=True, prunes=False, has_store=False):
+        if self.etcdtui:
+            self.etcdtui.kill()
+        options = {
+            "api": self.cluster.has_operator,
+            "intervals": self.intervals,
+            "link_interval": LINK_INTERVAL,
+        }
+        if prunes:
+            options |= dict.fromkeys(("rule", "rule_on_hosts"), RetentionRule(count=1))
+        if has_store:
+            (self.directory / "nas").mkdir(exist_ok=True)
+            options["stores"] = (
+                ConfiguredStore("nas", partial(DirectoryStore, "nas", self.directory / "nas")),
+            )
+        self.etcdtui, self.uses_ssh = Etcdtui(self.cluster, self.directory, ssh=ssh, **options), ssh
+
+    def plan(self, request):
+        """Raises EtcdTuiError."""
+        procedure = self.etcdtui.plan(request)
+        self.log(f"planned: {procedure.title}")
+        run = self.runs[procedure.id] = Run(self, request, procedure)
+        return run
+
+    def pass_time(self, seconds):
+        self.cluster.advance(min(seconds, SETTLE_SECONDS))
+        if seconds > SETTLE_SECONDS:
+            self.cluster.scheduler.skip(seconds - SETTLE_SECONDS)
+            self.cluster.advance(3 * ROUND_SECONDS)
+
+    def call_later(self, seconds, function):
+        def wait_and_call():
+            self.cluster.scheduler.wait(seconds)
+            function()
+
+        self.cluster.process.start_thread("later", wait_and_call)
+
+    def end_faults(self):
+        while self.cures:
+            self.cures.pop()()
+        self.referee.observe()
+
+    def log(self, text):
+        if not self._is_over:
+            self.timeline.append(f"{self.cluster.now - self._started_at:8.1f} s  {text}")
+
+    def fail(self, violation):
+        """End the trial, from any thread."""
+        scheduler = self.cluster.scheduler
+        if not self._is_over:
+            self._is_over = True
+            scheduler.fail_test(violation)
+
+    def close(self):
+        self._is_over = True
+        self.cluster.observers.clear()
+        self.cluster.scheduler.close()
