@@ -72,6 +72,10 @@ class ConnectionRefused(Unreachable):
     """The host responded that nothing is listening on that port."""
 
 
+class ForwardingRefused(ConnectionRefused):
+    """A jump host or a port of this machine refused the connection, so the target itself may be off."""
+
+
 class NameNotResolved(Unreachable):
     """The host name could not be resolved."""
 

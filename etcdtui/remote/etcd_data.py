@@ -61,14 +61,23 @@ class RemotePages(PageReader):
 
 
 def read_database_position(runner: Runner, sudo: Sequence[str], data_dir: str) -> DatabaseOnDisk:
-    """Return the position of the database in etcd's data directory.
+    """Return the position of the database in etcd's data directory. Raises like ``read_database_file``."""
+    return read_database_file(runner, sudo, f"{data_dir}/member/snap/db")
+
+
+def read_database_file(runner: Runner, sudo: Sequence[str], path: str) -> DatabaseOnDisk:
+    """Return the position of a database or a snapshot.
 
     Raises NotFound if there is no database, and also DamagedDatabase, UnreadableDatabase and the Runner's
     errors.
     """
     for attempts_left in reversed(range(MAX_READ_ATTEMPTS)):
-        size, modified_at = _stat_database(runner, sudo, data_dir)
-        pages = RemotePages(runner, sudo, f"{data_dir}/member/snap/db", size)
+        size_and_mtime = stat_file(runner, sudo, path)
+        if size_and_mtime is None:
+            directory = path.removesuffix("/member/snap/db")
+            raise NotFound(f"There is no etcd database in {directory} on {runner.host}.")
+        size, modified_at = size_and_mtime
+        pages = RemotePages(runner, sudo, path, size)
         try:
             return DatabaseOnDisk(read_position(pages), size, modified_at)
         except ConcurrentWrite as exc:
@@ -82,18 +91,16 @@ def read_database_position(runner: Runner, sudo: Sequence[str], data_dir: str) -
     raise AssertionError("unreachable")
 
 
-def _stat_database(runner: Runner, sudo: Sequence[str], data_dir: str) -> tuple[int, float]:
-    """Return the size and the mtime of the database. Raises CommandFailed, or NotFound if there is none."""
+def stat_file(runner: Runner, sudo: Sequence[str], path: str) -> tuple[int, float] | None:
+    """Return the size and the mtime of a file, or None if it does not exist. Raises CommandFailed."""
     result = runner.run(
-        (*sudo, "sh", "-c", _STAT_DATABASE_SCRIPT, "etcdtui-database", data_dir), timeout=READ_TIMEOUT
+        (*sudo, "sh", "-c", _STAT_DATABASE_SCRIPT, "etcdtui-database", path), timeout=READ_TIMEOUT
     )
     output = result.stdout_text()
     if not result.ok or not output.startswith("etcdtui database\n") or not output.endswith("end\n"):
-        raise CommandFailed(
-            f"{data_dir} on {runner.host} cannot be read: {result.reason}.", status=result.status
-        )
+        raise CommandFailed(f"{path} on {runner.host} cannot be read: {result.reason}.", status=result.status)
     database = _DATABASE_LINE_PATTERN.search(output)
     if database is None:
-        raise NotFound(f"There is no etcd database in {data_dir} on {runner.host}.")
+        return None
     size, modified_at = database.groups()
     return int(size), float(modified_at)

@@ -106,7 +106,7 @@ def encode_database(state):
         (b"meta", pack_inline_bucket(_add_sizes(meta))),
     ]
     pages = [
-        *(pack_meta_page(number, root=2, page_count=FILE_PAGES) for number in (0, 1)),
+        *(pack_meta_page(number, root=2, page_count=FILE_PAGES, transaction=10) for number in (0, 1)),
         pack_leaf(2, _add_sizes(buckets), bucket=True),
         pack_leaf(3, _add_sizes(keys)),
     ]

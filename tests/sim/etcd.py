@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.membership.members import Member
-from tests.sim.data import EtcdState, MemberData, encode_database
+from tests.sim.data import FILE_PAGES, PAGE_BYTES, EtcdState, MemberData, encode_database
 from tests.sim.files import DATA, LAYOUT, OLD_DATA_DIRECTORY, File
 from tests.sim.hosts import Host
 
@@ -97,7 +97,7 @@ class Etcd:
         self.quota = 8 << 30
         self.quorums = []  # more than one only if the hosts run separate clusters
         self._last_member_id, self._restore_count = 0xB3, 0
-        self._states_by_snapshot = {}
+        self._databases, self._states_by_database = {}, {}
 
     @property
     def quorum(self):
@@ -173,16 +173,30 @@ class Etcd:
 
     # -- Snapshots
 
+    def encode_state(self, state):
+        """Return the state as a database file, and remember it: the file has only part of the state."""
+        state = state.with_heartbeat()
+        key = (state.origin, state.index, state.revision, state.term, state.members)
+        if key not in self._databases:
+            self._databases[key] = encode_database(state)
+            self._states_by_database[self._databases[key]] = state
+        return self._databases[key]
+
     def take_snapshot(self, host):
         """Return a snapshot of the host's member, as etcdctl saves it."""
-        state = host.etcd.data.state.with_heartbeat()
-        database = encode_database(state)
-        snapshot = database + hashlib.sha256(database).digest()
-        self._states_by_snapshot[snapshot] = state
-        return snapshot
+        return _append_digest(self.encode_state(host.etcd.data.state))
+
+    def read_snapshot(self, snapshot):
+        """Return the state in a snapshot, or None if it is damaged or lacks its digest."""
+        if snapshot != _append_digest(snapshot[:-32]):
+            return None
+        return self._states_by_database.get(snapshot[: FILE_PAGES * PAGE_BYTES])
 
     def is_snapshot_intact(self, snapshot):
-        return snapshot in self._states_by_snapshot
+        return self.read_snapshot(snapshot) is not None
+
+    def raise_snapshot(self, snapshot, amount):
+        return _append_digest(self.encode_state(_bump_revision(self.read_snapshot(snapshot), amount)))
 
     # -- Starting
 
@@ -232,7 +246,7 @@ class Etcd:
         if host.files.list_directory(LAYOUT.data):
             host.end_etcd(1, "please delete the contents of data directory before restoring")
             return
-        state = self._states_by_snapshot[host.files[f"{OLD_DATA_DIRECTORY}/snapshot.db"].content]
+        state = self.read_snapshot(host.files[f"{OLD_DATA_DIRECTORY}/snapshot.db"].content)
         bump = DEFAULT_REVISION_BUMP if host.pods["etcd"].manifest.bumps_revision else 0
         if "only" in self._release.features:
             raft_index = read_raft_index(host, OLD_DATA_DIRECTORY)
@@ -261,6 +275,10 @@ class Etcd:
 def read_raft_index(host, directory):
     file = host.files.get(f"{directory}/{REVISION_FILE}")
     return json.loads(file.content)["maxRaftIndex"] if file else None
+
+
+def _append_digest(database):
+    return database + hashlib.sha256(database).digest()
 
 
 def _bump_revision(state, amount):

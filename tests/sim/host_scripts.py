@@ -7,14 +7,15 @@ import io
 import posixpath
 import tarfile
 
+from etcdtui.model.cluster.etcd_versions import supports_revision_bump
 from etcdtui.procedures import move_aside
 from etcdtui.procedures.restore.steps import move_back, run_script
 from etcdtui.remote import host_download, upload
 from etcdtui.shell import load_script
 from tests.sim import openshift_scripts
-from tests.sim.data import MemberData, encode_database
+from tests.sim.data import MemberData
 from tests.sim.etcd import read_raft_index
-from tests.sim.files import LAYOUT, OLD_DATA_DIRECTORY, File, Manifest
+from tests.sim.files import LAYOUT, OLD_DATA_DIRECTORY, STATIC_PODS, File, Manifest
 
 COPY_SECONDS = 3.0  # for a member's data
 SCRIPTS = {}
@@ -51,7 +52,7 @@ def _read(shell, path):
     """Return the content of a file, or None. A member's database is encoded when it is read."""
     data = shell.files.get(path.removesuffix("/snap/db"))
     if isinstance(data, MemberData):
-        return encode_database(data.state.with_heartbeat())
+        return shell.cluster.etcd.encode_state(data.state)
     file = shell.files.get(path)
     return file.content if isinstance(file, File) else None
 
@@ -186,11 +187,64 @@ def print_restore_state(shell, data, moved_data, safety_copy, old_data, *rest):
 
 
 @imitates("restore/data")
-def stat_database(shell, directory):
+def stat_database(shell, path):
     shell.print("etcdtui database")
-    if member := shell.files.get(f"{directory}/member"):
-        shell.print(f"db {len(_read(shell, f'{directory}/member/snap/db'))} {member.modified:.0f}")
+    if (content := _read(shell, path)) is not None:
+        shell.print(f"db {len(content)} {shell.files[path.removesuffix('/snap/db')].modified:.0f}")
     shell.print("end")
+
+
+@imitates("restore/databases")
+def list_databases(shell, data):
+    paths = [
+        path for path, entry in shell.files.items() if isinstance(entry, MemberData) and path.startswith(data)
+    ]
+    paths.sort(key=lambda path: -shell.files[path].modified)
+    _print_state(shell, [f"{path}/snap/db" for path in paths])
+
+
+@imitates("restore/set_raft_index")
+def set_raft_index(shell, path, index):
+    shell.files[path] = File(b'{"maxRaftIndex":%d}' % int(index))
+
+
+@imitates("restore/raise_snapshot")
+def raise_snapshot(shell, path, target, amount, *tools):
+    etcd, snapshot = shell.cluster.etcd, _read(shell, path)
+    if "bump" not in shell.cluster.release.features or not supports_revision_bump(etcd.version):
+        return 3
+    if snapshot is None or not etcd.is_snapshot_intact(snapshot):
+        return shell.fail("Error: snapshot missing hash but --skip-hash-check=false")
+    shell.sleep(COPY_SECONDS)
+    shell.files[target] = File(etcd.raise_snapshot(snapshot, int(amount)), shell.cluster.now)
+    return 0
+
+
+@imitates("restore/pack_resources")
+def pack_resources(shell, archive, resources, *manifests):
+    files, revisions = shell.files, []
+    for pod in () if archive in files else STATIC_PODS:
+        installed = [
+            entry.revision
+            for path, entry in files.items()
+            if path.startswith(f"{resources}/{pod}-pod-") and isinstance(entry, Manifest)
+        ]
+        if not installed:
+            return shell.fail(f"{resources} has no revision of {pod}")
+        named = (files[path].revision for path in manifests if f"/{pod}-pod." in path and path in files)
+        revisions.append((pod, next((number for number in named if number in installed), max(installed))))
+    if revisions:
+        files[archive] = File(openshift_scripts.pack_resources(tuple(revisions)), shell.cluster.now)
+    return 0
+
+
+@imitates("restore/returning_manifest")
+def print_returning_manifest(shell, resources, pod, *paths):
+    manifest = next((shell.files[path] for path in paths if path in shell.files), None)
+    if manifest is None:
+        return _print_state(shell, [])
+    has_files = manifest.restore or shell.files.exists(f"{resources}/{pod}-pod-{manifest.revision}")
+    return _print_state(shell, ["manifest"] if has_files else ["manifest", "pruned"])
 
 
 @imitates("restore/page")
@@ -356,8 +410,8 @@ def remove_orphan_manifest(shell, manifest, *paths):
 
 @imitates(host_download._STAT_SCRIPT)
 def stat_file(shell, path):
-    file = shell.files.get(path)
-    return shell.print(f"{len(file.content)} {file.modified}/1") if file else _fail_to_read(shell, path)
+    file = shell.files.get(path.removesuffix("/snap/db"))
+    return shell.print(f"{len(_read(shell, path))} {file.modified}/1") if file else _fail_to_read(shell, path)
 
 
 @imitates(host_download._SHA256_SCRIPT)

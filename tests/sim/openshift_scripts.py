@@ -90,7 +90,7 @@ def _take_backup(shell, *args):
     stamp = time.strftime("%Y-%m-%d_%H%M%S", time.gmtime(cluster.now + host.clock_offset))
     stamp += "__POSSIBLY_DIRTY__" * is_forced
     archive, snapshot = f"{directory}/static_kuberesources_{stamp}.tar.gz", f"{directory}/snapshot_{stamp}.db"
-    shell.files[archive] = File(_pack_resources(revisions), cluster.now)
+    shell.files[archive] = File(pack_resources(revisions), cluster.now)
     content = cluster.etcd.take_snapshot(host) if host.is_etcd_working else b""
     shell.files[f"{snapshot}.part"] = File(content[: len(content) // 2], cluster.now)
     shell.sleep(SNAPSHOT_SECONDS)
@@ -117,7 +117,7 @@ def _find_installed_revision(shell, pod):
 
 
 @functools.cache
-def _pack_resources(revisions):
+def pack_resources(revisions):
     names = [f"static-pod-resources/{pod}-pod-{revision}/{pod}-pod.yaml" for pod, revision in revisions]
     names.append(names[0].replace("etcd-pod.yaml", "configmaps/restore-etcd-pod/pod.yaml"))
     buffer, content = io.BytesIO(), b"kind: Pod\n"

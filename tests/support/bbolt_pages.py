@@ -21,8 +21,8 @@ PAGE_BYTES = 4096
 Entry = tuple[bytes, bytes, int]  # name, beginning of the value, its whole size; the rest is zeros
 
 
-def pack_meta_page(number: int, root: int, page_count: int) -> bytes:
-    fields = (MAGIC, VERSION, PAGE_BYTES, 0, root, 0, NO_FREELIST, page_count, 9 - number)
+def pack_meta_page(number: int, root: int, page_count: int, transaction: int = 9) -> bytes:
+    fields = (MAGIC, VERSION, PAGE_BYTES, 0, root, 0, NO_FREELIST, page_count, transaction - number)
     body = META_FORMAT.pack(*fields, 0)[:-8]
     return PAGE_FORMAT.pack(number, META, 0, 0) + body + struct.pack("<Q", fnv64a(body))
 

@@ -69,20 +69,20 @@ def adopt_backup(path: str, view: ClusterView, backups_directory: Path) -> tuple
                 padding = 0
                 if verification.facts and verification.kind is FileKind.COPY_OR_TRUNCATED:
                     padding = verification.facts.page_size
-                _copy_file(
+                copy_backup_file(
                     snapshot,
                     directory / f"snapshot_{file_stamp}.db",
                     append_digest=verification.lacks_only_digest,
                     padding=padding,
                 )
-                _copy_file(resources, directory / f"static_kuberesources_{file_stamp}.tar.gz")
+                copy_backup_file(resources, directory / f"static_kuberesources_{file_stamp}.tar.gz")
                 if (
                     is_new_directory
                     and verification.is_good
                     and source.manifest_path
                     and source.manifest_path.exists()
                 ):
-                    _copy_file(source.manifest_path, directory / source.manifest_path.name)
+                    copy_backup_file(source.manifest_path, directory / source.manifest_path.name)
                 _verify_copy(sanitize(path), view, directory)
             except BaseException:
                 if is_new_directory:
@@ -139,7 +139,7 @@ def _find_backup_files(source: LocalBackupMatch) -> tuple[Path, Path]:
     return snapshot, resources[0]
 
 
-def _copy_file(source: Path, target: Path, *, append_digest: bool = False, padding: int = 0) -> None:
+def copy_backup_file(source: Path, target: Path, *, append_digest: bool = False, padding: int = 0) -> None:
     """Copy a file and preserve its modification time. An identical file at ``target`` is left as it is.
 
     With ``append_digest``, append ``padding`` zero bytes and the SHA-256 digest of the contents.

@@ -114,6 +114,7 @@ def find_guard_reminders(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]
         ):
             continue
         decision = read_decision(run)
+        decision = getattr(decision, "second_restore", None) or decision  # of an undo
         overrides = getattr(decision, "overrides", None)
         awaited_voters = _count_awaited_voters(decision) if run.ending is Ending.DONE else 0
         reminders.append(

@@ -18,6 +18,7 @@ from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.registry import rebuild_procedure
 from etcdtui.procedures.restore.decision import UNDO_KIND
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
 from etcdtui.procedures.states import Ending
 from etcdtui.text import join_with_and
 
@@ -50,8 +51,9 @@ def format_change_report(run: RunRecord, *, read_only: bool = False) -> list[str
     changes = _read_changes(run)
     if not changes:
         return [UNKNOWN_CHANGES_MESSAGE if changes is None else NO_CHANGES_MESSAGE]
-    # While the restored cluster runs, its files must not be moved by hand.
-    by_hand = run.ending is not Ending.DONE
+    # Once clients may have seen a restored etcd, moving files back would make its revision go backwards.
+    script = build_history(run.entries).get_step(SCRIPT_STEP_KEY)
+    by_hand = run.ending is not Ending.DONE and not may_have_started_etcd(script)
     undo_hint = get_hint_style().format_write_key(WriteKey.UNDO_RESTORE, read_only)
     report = ["What it changed, and how to undo it:" if by_hand else "What it changed:"]
     for host, host_changes in _group_by_host(changes):
@@ -125,4 +127,4 @@ def advise_undoing() -> str:
 
 
 def advise_resuming() -> str:
-    return f"Resume it to move the remaining files back ({format_key(WriteKey.RESUME)})."
+    return f"Resume it to finish the undo ({format_key(WriteKey.RESUME)})."

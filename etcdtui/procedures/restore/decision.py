@@ -23,6 +23,9 @@ STATIC_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-schedu
 HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK = "answers", "may answer"
 """The keys of the risks to accept when the cluster has quorum, and when that is unknown."""
 
+QUORUM_ACCEPTED = "may_have_quorum"
+"""In ``Gate.accepts`` of an undo: the user agreed to stop a cluster that may be working."""
+
 RESTORED_OVERRIDES_PLACEHOLDER = {"others": "as they are in the backup"}
 """The operator's overrides after a restore cannot be known in advance, so only the guard's is changed."""
 
@@ -102,13 +105,35 @@ class FreshBackup:
     why: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class OldFile:
+    """A database or a resources archive from before a restore. Size and revision are those of a database."""
+
+    host: str
+    path: str
+    size: int = 0
+    revision: int = 0
+    is_backup: bool = False  # the restore's fresh backup, not a member's own file
+
+
+@dataclass(frozen=True, slots=True)
+class OldData:
+    """What an undo can restore, the best files first, and what is known of the cluster they are from."""
+
+    databases: tuple[OldFile, ...]
+    archives: tuple[OldFile, ...]
+    last_revision: int
+    had_quorum: bool
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoreTargets:
     """The hosts and paths that every kind of restore needs.
 
     ``stamp`` is part of the names of moved files. ``moved_manifests`` and ``moved_data`` are the directories
     to which cluster-restore.sh moves manifests and old data. ``lost`` describes the data that is lost.
-    ``highest_revision`` is the highest revision ever seen.
+    ``highest_revision`` is the highest revision of the members, and ``earlier_revision`` the highest in the
+    journal and the backups.
 
     With ``etcd_only``, only etcd is stopped and restarted, as in OpenShift 4.18 and later. ``beside`` lists
     the hosts whose old data is kept next to etcd's directory instead of inside it, as it is in older records.
@@ -124,6 +149,7 @@ class RestoreTargets:
     lost: str
     data_size: int
     highest_revision: int = 0
+    earlier_revision: int = 0
     accept: tuple[AcceptableRisk, ...] = ()
     api: bool = True  # whether the API can be used to request and watch rollouts
     guard: bool = False  # the quorum guard has to be turned off
@@ -138,6 +164,20 @@ class RestoreTargets:
     def reachable_others(self) -> tuple[ControlPlaneNode, ...]:
         """The other hosts that the restore stops."""
         return tuple(node for node in self.others if node.reached)
+
+    @property
+    def stopped_nodes(self) -> tuple[ControlPlaneNode, ...]:
+        """All hosts that the restore stops, in that order."""
+        return (*self.reachable_others, self.recovery)
+
+    @property
+    def had_quorum(self) -> bool:
+        """Whether the cluster had quorum at planning time, which the user then had to accept."""
+        return any(risk.key == HAS_QUORUM_RISK for risk in self.accept)
+
+    @property
+    def may_have_had_quorum(self) -> bool:
+        return any(risk.key in (HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK) for risk in self.accept)
 
     @property
     def powered_off_others(self) -> tuple[ControlPlaneNode, ...]:
@@ -171,6 +211,16 @@ class RestoreTargets:
         """The path on the recovery host of the copy of its current data, next to the data directory."""
         layout = self.recovery.layout
         return f"{layout.resolve(layout.data)}-before-{self.stamp}"
+
+    @property
+    def saved_resources(self) -> str:
+        """The path on the recovery host of the archive with the static pods' current files."""
+        return f"{self.safety_copy}/static-pod-resources.tar.gz"
+
+    @property
+    def revision_file(self) -> str:
+        layout = self.recovery.layout
+        return f"{layout.resolve(layout.data)}/revision.json"
 
     @property
     def copied_data(self) -> str:
@@ -247,6 +297,7 @@ class RestoreDecision(RestoreTargets):
     raising: str = ""
     ovn: str = ""
     counted: bool = True  # whether the loss can be counted in revisions
+    old_data: OldData | None = None  # set in an undo, which makes its backup from these files
 
     @property
     def fresh_backup_directory(self) -> str:
@@ -258,9 +309,14 @@ class RestoreDecision(RestoreTargets):
 
     @property
     def restore_directory(self) -> str:
-        """The directory on the recovery host that holds exactly the two files to restore."""
+        """The directory on the recovery host that holds only the files to restore."""
         layout = self.recovery.layout
         return f"{layout.resolve(layout.backups)}/restore-{self.stamp}"
+
+    @property
+    def raised_snapshot(self) -> str:
+        """The path of the snapshot's copy with a higher revision. The script takes the last name in order."""
+        return f"{self.restore_directory}/snapshot_raised.db"
 
     @property
     def description(self) -> str:

@@ -8,11 +8,13 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
 from etcdtui.procedures.restore.decision import UNDO_KIND
+from etcdtui.procedures.restore.steps.raise_revision import RAISE_STEP_KEY, START_FACT
 from etcdtui.procedures.states import Ending
 from etcdtui.text import format_duration, sanitize
 
@@ -34,6 +36,17 @@ def refuse_if_restore_unfinished(runs: Iterable[RunRecord]) -> None:
             "Resume it, undo it, or abandon it with a reason.",
             code=Refusal.UNFINISHED_RUN,
         )
+
+
+def find_highest_recorded_revision(runs: Iterable[RunRecord]) -> int:
+    """Return the highest revision that any restore or undo found, set or saw its etcd at, or 0."""
+    histories = [build_history(run.entries) for run in runs if run.kind in RESTORE_AND_UNDO_KINDS]
+    revisions = (
+        history.get_step(step).facts.get(fact)
+        for history in histories
+        for step, fact in (("safe", "revision"), (RAISE_STEP_KEY, START_FACT), ("etcd", "revision"))
+    )
+    return max((revision for revision in revisions if isinstance(revision, int)), default=0)
 
 
 def find_newest_restore_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:
@@ -80,12 +93,14 @@ def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now:
             ago = format_duration(now - run.updated_at)
             raise NotAllowed(
                 f"That restore was undone {ago} ago, so there is nothing left to undo.",
+                "If clients still show the undone objects, take a backup and restore it, or restore the "
+                f"pre-restore backup: {format_key(WriteKey.RESTORE)}.",
                 code=Refusal.NOTHING_TO_DO,
             )
         if run.is_alive or run.is_resumable or run.is_retriable:
             raise NotAllowed(
                 f"“{sanitize(run.title)}” was started and has not finished.",
-                "Resume that run instead.",
+                "Resume that run, or abandon it first.",
                 code=Refusal.UNFINISHED_RUN,
             )
     newest = find_newest_restore_to_undo(all_runs)

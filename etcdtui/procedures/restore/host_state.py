@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift.containers import RunningContainer, parse_containers
 from etcdtui.openshift.host.printed_values import group_by_keyword
+from etcdtui.procedures.engine.conditions import CheckState, get_check_state
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, StepContext
 from etcdtui.procedures.host_query import check_host_identity, describe_unreadable_host, query_host_state
@@ -21,13 +21,6 @@ from etcdtui.text import join_with_and, sanitize
 
 HOST_QUERY_TIMEOUT = 20.0  # seconds for one request to a host
 NO_MANIFEST_CLAUSE = "there was no manifest to be moved."
-RESPONDING_FAULTS = frozenset(
-    {Fault.TLS, Fault.DROPPED, Fault.NO_LEADER, Fault.NO_QUORUM_READ, Fault.UNEXPECTED_RESPONSE}
-)
-"""Faults which show that something is listening: it accepted the connection, or sent data."""
-QUERY_HOST_FAULTS = frozenset({Fault.NOT_QUERIED, Fault.NO_TOOLS, Fault.LOGIN, Fault.PERMISSION})
-"""Faults of the querying host, not of the queried one."""
-
 _HOST_STATE_SCRIPT = load_script("restore/host_state")
 
 
@@ -173,21 +166,31 @@ def _check_pod_stopped_in_state(
 
 
 @precheck(Refusal.CLUSTER_RUNS)
-def check_other_hosts_stopped(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    """Check that the old cluster is stopped, and its data moved away, on all other reachable hosts."""
-    for node in decision.reachable_others:
+def check_hosts_as_left(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that every host answers, and that what this run has stopped or moved away there still is."""
+    for node in decision.stopped_nodes:
         # Query the host only once, so that all facts are from the same moment.
         state = read_restore_host_state(decision, node, context)
-        pod_checks = [
-            _check_pod_stopped_in_state(decision, node, pod, state) for pod in decision.pods_to_stop
+        verdicts = [
+            _check_pod_stopped_in_state(decision, node, pod, state)
+            for pod in decision.pods_to_stop
+            if context.get_step_history(f"stop {pod} {node.host}").is_settled
         ]
-        for verdict in (*pod_checks, _check_data_moved_in_state(decision, node, state)):
+        moving_back = context.get_step_history(f"data {node.host}")  # only in an undo
+        is_data_away = not moving_back.has_started and not moving_back.is_settled
+        if context.get_step_history(f"aside {node.host}").is_settled and is_data_away:
+            verdicts.append(_check_data_moved_in_state(decision, node, state))
+        for verdict in verdicts:
+            if get_check_state(verdict) is CheckState.BROKEN:
+                advice = (
+                    "If somebody has repaired the cluster, abandon this run. Otherwise fix that and retry."
+                )
+                return replace(
+                    verdict, reason=f"{node.host} has changed since it was stopped. {verdict.reason} {advice}"
+                )
             if not verdict.allowed:
                 return verdict
-    names = join_with_and([node.host for node in decision.reachable_others])
-    return CheckResult(
-        True, f"etcd is no longer running on {names}." if names else "There are no other hosts."
-    )
+    return CheckResult(True, "Every host responds, and is as this run left it.")
 
 
 @precheck(Refusal.OWN_MOUNT)
@@ -226,53 +229,3 @@ def _check_data_moved_in_state(
     if state.has_moved_data:
         return CheckResult(True, f"The data of {node.host} is kept as {moved_path}.", {"paths": [moved_path]})
     return CheckResult(True, f"There is no etcd data on {node.host}.", {"no_data": True})
-
-
-@precheck(Refusal.CLUSTER_RUNS)
-def check_host_is_off(context: StepContext, decision: RestoreTargets, node: ControlPlaneNode) -> CheckResult:
-    """Check that a host that should be off does not respond over SSH.
-
-    As far as it can be checked, its etcd must not respond either.
-    """
-    try:
-        context.runner(node.host).run(("true",), timeout=HOST_QUERY_TIMEOUT)
-    except Unreachable:
-        pass
-    except EtcdTuiError as exc:
-        return CheckResult(
-            False, f"{node.host} is not off; it responded: {exc.message} Stop its etcd, then plan again."
-        )
-    else:
-        return CheckResult(False, f"{node.host} responds over SSH again. Plan again to include it.")
-    view = context.view()
-    endpoint = next((candidate for candidate in view.endpoints if candidate.url == node.client_url), None)
-    if endpoint is not None and endpoint.status.get_if_fresh(view.now, endpoint.max_age) is not None:
-        return CheckResult(
-            False,
-            f"etcd on {node.host} is responding, so the host is not off. Power it off first, or it will "
-            "form a second cluster.",
-        )
-    problem = endpoint.status.problem if endpoint is not None else None
-    if problem is None or _is_query_host_problem(problem):
-        return CheckResult(
-            True,
-            f"{node.host} does not respond over SSH. Its etcd could not be checked, so only you can "
-            "confirm that it is off.",
-        )
-    if problem.fault in RESPONDING_FAULTS:
-        return CheckResult(
-            False,
-            f"Something is responding at the client URL of {node.host}: {problem.message.rstrip('.')}. "
-            "Power the host off first, or it will form a second cluster.",
-        )
-    if problem.fault is Fault.REFUSED:
-        return CheckResult(
-            True,
-            f"{node.host} does not respond over SSH, and refuses connections to etcd. Only you can confirm "
-            "that it is off.",
-        )
-    return CheckResult(True, f"Nothing on {node.host} responds.")
-
-
-def _is_query_host_problem(problem: Problem) -> bool:
-    return problem.fault in QUERY_HOST_FAULTS or problem.caused_by_query_host

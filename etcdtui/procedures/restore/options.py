@@ -100,14 +100,13 @@ def _make_backup_option(survey: Survey, backup: Backup, gap: BackupGap, proposed
 
 def list_host_options(survey: Survey, backup: Backup) -> tuple[HostOption, ...]:
     """Return an option for every known host, the proposed one first."""
-    assessment = selection.assess_hosts(survey, backup, survey.view.hosts)
+    sizes, hosts_with_copy = selection.get_backup_file_sizes(backup), selection.find_hosts_with_copy(backup)
+    assessment = selection.assess_hosts(survey, sizes, hosts_with_copy, survey.view.hosts)
     suitable = [
         HostOption(
             candidate.host.name,
             candidate.survivor,
-            checks=selection.list_host_advantages(
-                candidate, assessment.newest_survivor, selection.find_hosts_with_copy(backup)
-            ),
+            checks=selection.list_host_advantages(candidate, assessment.newest_survivor, hosts_with_copy),
             proposed=index == 0,
         )
         for index, candidate in enumerate(assessment.suitable)

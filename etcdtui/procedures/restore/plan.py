@@ -11,6 +11,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import RestoreAdvice, advise_restore, describe_missing_ssh
 from etcdtui.model.advice.surviving_data import find_newest_survivor, has_comparable_revisions
 from etcdtui.model.backups.host_files import group_files_into_sets
+from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.topology import PACEMAKER, find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift import releases
@@ -22,8 +23,16 @@ from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import revision_bump, selection
 from etcdtui.procedures.restore.acceptance import list_restore_risks
-from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.earlier_runs import refuse_if_restore_unfinished
+from etcdtui.procedures.restore.decision import (
+    ChosenBackup,
+    ControlPlaneNode,
+    RestoreDecision,
+    RestoreTargets,
+)
+from etcdtui.procedures.restore.earlier_runs import (
+    find_highest_recorded_revision,
+    refuse_if_restore_unfinished,
+)
 from etcdtui.procedures.restore.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_restore_procedure
 from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
@@ -57,6 +66,7 @@ class RestoreRequest:
             backup=self.backup,
             host=self.host,
             stores=[store.name for store in context.cluster.backup_locations.stores],
+            earlier_revision=find_highest_recorded_revision(context.list_runs()),
         )
 
 
@@ -69,6 +79,7 @@ def plan_restore(
     backup: str | None = None,
     host: str | None = None,
     stores: Sequence[str] = (),
+    earlier_revision: int = 0,
 ) -> Procedure:
     """Plan the restore of the backup with the time stamp ``backup`` on ``host``.
 
@@ -80,25 +91,58 @@ def plan_restore(
     selected_backup = selection.find_backup(view, backup)
     # Refuse an unsuitable backup before hosts are considered; the copy to use depends on the host.
     selection.choose_backup_files(view, selected_backup, recovery_host="")
-    candidate, reasons = selection.choose_recovery_host(survey, selected_backup, host)
+    candidate, reasons = selection.choose_recovery_host(
+        survey,
+        selection.get_backup_file_sizes(selected_backup),
+        selection.find_hosts_with_copy(selected_backup),
+        host,
+    )
     backup_files = selection.choose_backup_files(view, selected_backup, candidate.host.name)
     backup_files = selection.add_snapshot_version(view, selected_backup, backup_files)
-    lost, highest_revision = selection.describe_data_loss(selected_backup, survey)
-    version = view.openshift.version or backup_files.version
-    require_known_member_hosts(survey)
-    require_client_url(survey, candidate.host)
-    stops_only_etcd = not candidate.script.traits.stops_all_pods
-    backup_etcd_version = selected_backup.manifest.etcd_version if selected_backup.manifest else ""
-    etcd_version = revision_bump.find_restore_etcd_version(view, backup_etcd_version)
-    bump_amount = revision_bump.compute_bump_amount(candidate.script.traits.bump, candidate.report.raft_index)
-    bump, bump_message = revision_bump.decide_revision_bump(
-        candidate.script.traits.bump,
-        candidate.host.name,
-        etcd_version,
-        backup_files.revision + bump_amount,
-        highest_revision,
+    decision = make_restore_decision(
+        survey,
+        layout_of,
+        candidate,
+        backup_files,
+        stamp=stamp,
+        stores=stores,
+        earlier_revision=earlier_revision,
+        backup_etcd_version=selected_backup.manifest.etcd_version if selected_backup.manifest else "",
     )
-    decision = RestoreDecision(
+    require_client_url(decision.recovery)
+    decision = replace(
+        decision,
+        lost=selection.describe_data_loss(selected_backup, survey),
+        accept=list_restore_risks(view, selected_backup, backup_files, survey.survivors),
+        counted=has_comparable_revisions(selected_backup, find_newest_survivor(survey.survivors)),
+    )
+    advice = advise_restore(view, survey.survivors, (selected_backup,), survey.hosts_with_quorum_restore)
+    warning = format_restore_warning(survey, decision, advice)
+    return replace(build(procedure_id, view.name, decision, (*reasons, decision.raising)), warning=warning)
+
+
+def make_restore_decision(
+    survey: Survey,
+    layout_of: LayoutLookup,
+    candidate: selection.RecoveryHostCandidate,
+    backup_files: ChosenBackup,
+    *,
+    stamp: str,
+    stores: Sequence[str],
+    earlier_revision: int,
+    backup_etcd_version: str = "",
+) -> RestoreDecision:
+    """Return the decision to restore these files, still without its loss and risks. Raises NotAllowed."""
+    view = survey.view
+    require_known_member_hosts(survey)
+    version = view.openshift.version or backup_files.version
+    stops_only_etcd = not candidate.script.traits.stops_all_pods
+    etcd_version = revision_bump.find_restore_etcd_version(view, backup_etcd_version)
+    bump, bump_message = revision_bump.decide_revision_bump(
+        candidate.script.traits.bump, candidate.host.name, etcd_version
+    )
+    own_backups = (backup for backup in view.known_backups if not is_from_other_cluster(view, backup))
+    return RestoreDecision(
         cluster=view.name,
         stamp=stamp,
         recovery=make_control_plane_node(survey, candidate.host, layout_of),
@@ -111,10 +155,10 @@ def plan_restore(
         waiting_pods=candidate.script.traits.containers,
         moved_manifests=candidate.script.stopped_manifests_directory,
         moved_data=candidate.script.old_data_directory,
-        lost=lost,
+        lost="",
         data_size=candidate.report.data_size or 0,
-        highest_revision=highest_revision,
-        accept=list_restore_risks(view, selected_backup, backup_files, survey.survivors),
+        highest_revision=survey.highest_revision,
+        earlier_revision=max([earlier_revision, *(backup.revision or 0 for backup in own_backups)]),
         api=view.api_configured,
         guard=len(view.hosts) > 1 and releases.get_release_features(version).has_quorum_guard is not False,
         etcd_only=stops_only_etcd,
@@ -124,12 +168,8 @@ def plan_restore(
         bump=bump,
         raising=bump_message,
         ovn=releases.choose_ovn_cleanup(version, candidate.script.traits.variant) or "",
-        counted=has_comparable_revisions(selected_backup, find_newest_survivor(survey.survivors)),
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
     )
-    advice = advise_restore(view, survey.survivors, (selected_backup,), survey.hosts_with_quorum_restore)
-    warning = format_restore_warning(survey, decision, advice)
-    return replace(build(procedure_id, view.name, decision, (*reasons, bump_message)), warning=warning)
 
 
 def format_restore_warning(survey: Survey, decision: RestoreTargets, advice: RestoreAdvice) -> str:
@@ -212,12 +252,13 @@ def require_known_member_hosts(survey: Survey) -> None:
         )
 
 
-def require_client_url(survey: Survey, host: HostView) -> None:
+def require_client_url(recovery: ControlPlaneNode) -> None:
     """Raise NotAllowed if the client URL of the recovery host's etcd is unknown."""
-    if not find_client_url(survey.view, host):
+    if not recovery.client_url:
         raise NotAllowed(
-            f"The client URL of etcd on {host.name} is unknown, because it is in no member list.",
-            f"In clusters.toml, give {host.name} the name or address of its member, or choose another host.",
+            f"The client URL of etcd on {recovery.host} is unknown, because it is in no member list.",
+            f"In clusters.toml, give {recovery.host} the name or address of its member, "
+            "or choose another host.",
             code=Refusal.NO_HOST,
         )
 

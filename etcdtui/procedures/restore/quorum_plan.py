@@ -24,7 +24,10 @@ from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import selection
 from etcdtui.procedures.restore.decision import QUORUM_RESTORE_KIND, QuorumDecision
-from etcdtui.procedures.restore.earlier_runs import refuse_if_restore_unfinished
+from etcdtui.procedures.restore.earlier_runs import (
+    find_highest_recorded_revision,
+    refuse_if_restore_unfinished,
+)
 from etcdtui.procedures.restore.plan import (
     LayoutLookup,
     format_restore_warning,
@@ -59,11 +62,18 @@ class QuorumRequest:
             procedure_id=context.make_run_id(KIND),
             stamp=format_name_timestamp(context.now),
             host=self.host,
+            earlier_revision=find_highest_recorded_revision(context.list_runs()),
         )
 
 
 def plan_quorum_restore(
-    survey: Survey, layout_of: LayoutLookup, *, procedure_id: str, stamp: str, host: str | None = None
+    survey: Survey,
+    layout_of: LayoutLookup,
+    *,
+    procedure_id: str,
+    stamp: str,
+    host: str | None = None,
+    earlier_revision: int = 0,
 ) -> Procedure:
     """Plan the quorum restore on ``host``, by default on the one with the newest data.
 
@@ -90,16 +100,7 @@ def plan_quorum_restore(
     survivor, host_report = candidate.survivor, candidate.report
     assert survivor is not None and survivor.position is not None
     require_known_member_hosts(survey)
-    require_client_url(survey, candidate.host)
     lost, risks = _assess_data_loss(survey, survivor)
-    survivor_revisions = [
-        member_data.position.revision
-        for member_data in survey.survivors
-        if member_data.is_usable and member_data.position
-    ]
-    endpoint_revisions = [
-        endpoint.status.value.revision for endpoint in view.endpoints if endpoint.status.value
-    ]
     decision = QuorumDecision(
         cluster=view.name,
         stamp=stamp,
@@ -114,7 +115,8 @@ def plan_quorum_restore(
         moved_data=candidate.script.old_data_directory,
         lost=lost,
         data_size=host_report.data_size or 0,
-        highest_revision=max(endpoint_revisions + survivor_revisions),
+        highest_revision=survey.highest_revision,
+        earlier_revision=earlier_revision,
         accept=risks,
         api=view.api_configured,
         guard=len(view.hosts) > 1,
@@ -122,6 +124,7 @@ def plan_quorum_restore(
         revision=survivor.position.revision,
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
     )
+    require_client_url(decision.recovery)
     advice = advise_restore(view, survey.survivors, view.known_backups, survey.hosts_with_quorum_restore)
     warning = format_restore_warning(survey, decision, advice)
     return replace(build(procedure_id, view.name, decision, reasons), warning=warning)

@@ -6,7 +6,9 @@ flags would never start.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
+from fractions import Fraction
 from typing import Final
 
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
@@ -14,12 +16,16 @@ from etcdtui.model.cluster.etcd_versions import format_min_bump_version, parse_v
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.releases import RESTORE_SCRIPT_NAME, RevisionBump, parse_restore_script
 from etcdtui.openshift.restore_scripts import HostReport
-from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.text import format_number, sanitize
+from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
+from etcdtui.text import sanitize
+
+MIN_REVISION_MARGIN: Final = DEFAULT_REVISION_BUMP // 2
+"""How far above the highest known revision etcd must start. A host that is off may have got further."""
 
 ENABLE_BUMP_VARIABLE: Final = "ETCD_ETCDCTL_RESTORE_ENABLE_BUMP"
 
 _RESTART_CLIENTS_ADVICE: Final = "Afterwards, restart the clients that watch the API"
+_RAISE_SNAPSHOT_NOTE: Final = "Unless the host's etcdutl can raise it, restart the API's clients afterwards"
 _CLIENTS_RELIST_NOTE: Final = "API clients will relist automatically"
 
 
@@ -37,30 +43,31 @@ def _find_oldest_version(versions: Iterable[str]) -> str:
     return min(versions, key=lambda version: parse_version(version) or (0, 0, 0), default="")
 
 
-def compute_bump_amount(bump: RevisionBump, raft_index: int | None) -> int:
-    """Return the amount by which a restore raises the revision.
-
-    A script that always raises it uses 1.2 times the highest raft index in the host's revision.json, if that
-    file exists.
-    """
-    if bump is RevisionBump.ALWAYS and raft_index is not None:
-        return raft_index * 6 // 5
-    return DEFAULT_REVISION_BUMP
+def compute_script_bump(decision: RestoreTargets, raft_index: int | None) -> int:
+    """Return what the restore pod adds to the revision. ``raft_index`` is from revision.json, if it exists."""
+    if isinstance(decision, RestoreDecision) and not decision.etcd_only:
+        return DEFAULT_REVISION_BUMP if decision.bump else 0
+    if raft_index is None:
+        return DEFAULT_REVISION_BUMP
+    return math.floor(raft_index * _get_bump_factor(decision))
 
 
-def decide_revision_bump(
-    bump: RevisionBump, host: str, etcd_version: str, bumped_revision: int, highest_revision: int
-) -> tuple[bool, str]:
+def compute_raft_index(decision: RestoreTargets, bump: int) -> int:
+    """Return the number in revision.json with which the restore pod adds at least ``bump``."""
+    return math.ceil(bump / _get_bump_factor(decision))
+
+
+def _get_bump_factor(decision: RestoreTargets) -> Fraction:
+    return Fraction("1.2") if isinstance(decision, RestoreDecision) else Fraction("0.2")
+
+
+def decide_revision_bump(bump: RevisionBump, host: str, etcd_version: str) -> tuple[bool, str]:
     """Return whether to ask the host's script to raise the revision, and a sentence about the result.
 
-    ``etcd_version`` is that of the etcd which the script will start, or empty if unknown. ``bumped_revision``
-    is the revision after the bump. ``highest_revision`` is the highest ever seen, which an earlier restore
-    may have raised.
+    ``etcd_version`` is that of the etcd which the script will start, or empty if unknown.
     """
     script = f"{RESTORE_SCRIPT_NAME} on {host}"
     etcd_supports_bump = supports_revision_bump(etcd_version)
-    if bump is RevisionBump.NEVER:
-        return False, f"{script} does not raise the revision. {_RESTART_CLIENTS_ADVICE}."
     if etcd_supports_bump is False:
         min_version = format_min_bump_version(etcd_version)
         return False, (
@@ -68,18 +75,14 @@ def decide_revision_bump(
             f"etcd {sanitize(etcd_version)} has no --bump-revision (added in "
             f"{min_version}). {_RESTART_CLIENTS_ADVICE}."
         )
-    if highest_revision >= bumped_revision:
-        return False, (
-            f"{script} does not raise the revision above {format_number(highest_revision)}, "
-            "which etcd reached after this "
-            f"backup. {_RESTART_CLIENTS_ADVICE}."
-        )
+    if bump is RevisionBump.NEVER:
+        return False, f"{script} does not raise the revision. {_RAISE_SNAPSHOT_NOTE}."
     if bump is RevisionBump.ALWAYS:
         return False, f"{script} raises the revision by itself, so {_CLIENTS_RELIST_NOTE}."
     if etcd_supports_bump is None:
         return False, (
             f"{script} is not asked to raise the revision: its etcd version is unknown, and an etcd "
-            f"without --bump-revision would never start. {_RESTART_CLIENTS_ADVICE}."
+            f"without --bump-revision would never start. {_RAISE_SNAPSHOT_NOTE}."
         )
     return (
         True,

@@ -8,6 +8,8 @@ from typing import Final
 
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.procedures.engine.history import StepHistory
+from etcdtui.procedures.journal.reader import OUTPUT_TAIL_CHARS
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.text import join_with_and, sanitize
 
@@ -117,6 +119,25 @@ def parse_script_progress(output: str) -> ScriptProgress:
     )
 
 
+def may_have_started_etcd(script: StepHistory) -> bool:
+    """Return whether the script may have started the restored etcd.
+
+    It has not if it never ran, or if every attempt failed with an exit code and with output that shows that
+    it did not get that far.
+    """
+    if script.succeeded:
+        return True
+    attempt_count = script.attempt if script.announced else script.attempt - 1
+    if len(script.statuses) < attempt_count or any(status < 0 for status in script.statuses):
+        return True
+    if attempt_count == 0:
+        return False
+    progress = parse_script_progress(script.all_output)
+    is_output_complete = 0 < len(script.all_output) < OUTPUT_TAIL_CHARS
+    # What comes after the move of the data differs between releases, and may not be announced.
+    return progress.old_data_moved or bool(progress.started_pods) or not is_output_complete
+
+
 def describe_script_exit(decision: RestoreTargets, script: str, exit_code: int, output: str) -> str:
     """Describe how the script exited and why: a known error, or its last line if that is not progress."""
     lines = [line for line in output.splitlines() if line.strip()]
@@ -128,6 +149,12 @@ def describe_script_exit(decision: RestoreTargets, script: str, exit_code: int, 
     if exit_code < 0:
         return f"{script} on {decision.recovery.host} disappeared without an exit code{cause_text}."
     return f"{script} on {decision.recovery.host} exited with code {exit_code}{cause_text}."
+
+
+def advise_new_plan() -> str:
+    return (
+        f"Abandon this run, then plan again, or return to the old data: {format_key(WriteKey.UNDO_RESTORE)}."
+    )
 
 
 def advise_undo() -> str:

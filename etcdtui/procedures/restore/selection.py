@@ -263,18 +263,19 @@ class HostAssessment:
         return find_newest_survivor(candidate.survivor for candidate in self.suitable if candidate.survivor)
 
 
-def assess_hosts(survey: Survey, backup: Backup, hosts: Iterable[HostView]) -> HostAssessment:
-    """Determine which of these hosts can restore ``backup``."""
+def assess_hosts(
+    survey: Survey, sizes: tuple[int, int], hosts_with_copy: frozenset[str], hosts: Iterable[HostView]
+) -> HostAssessment:
+    """Determine which of these hosts can restore a backup whose two files have these ``sizes``."""
     suitable: list[RecoveryHostCandidate] = []
     unsuitable: dict[str, str] = {}
     for host in hosts:
-        assessment = assess_host(survey, host, get_backup_file_sizes(backup))
+        assessment = assess_host(survey, host, sizes)
         if isinstance(assessment, RecoveryHostCandidate):
             suitable.append(assessment)
         else:
             unsuitable[host.name] = assessment
     newest_survivor = HostAssessment(tuple(suitable), unsuitable).newest_survivor
-    hosts_with_copy = find_hosts_with_copy(backup)
 
     def rank_candidate(candidate: RecoveryHostCandidate) -> tuple[bool, int, int, int, str]:
         """Rank a host, lowest first: not an arbiter, etcd running, newest data, has the backup, name."""
@@ -307,11 +308,11 @@ def find_hosts_by_name(view: ClusterView, name: str | None) -> list[HostView]:
 
 
 def choose_recovery_host(
-    survey: Survey, backup: Backup, requested_host: str | None
+    survey: Survey, sizes: tuple[int, int], hosts_with_copy: frozenset[str], requested_host: str | None
 ) -> tuple[RecoveryHostCandidate, tuple[str, ...]]:
     """Return the recovery host and the reasons for choosing it. Raises NotAllowed."""
     view = survey.view
-    assessment = assess_hosts(survey, backup, find_hosts_by_name(view, requested_host))
+    assessment = assess_hosts(survey, sizes, hosts_with_copy, find_hosts_by_name(view, requested_host))
     rejections = [f"{name}: {reason}" for name, reason in assessment.unsuitable.items()]
     if not assessment.suitable:
         raise NotAllowed(
@@ -321,7 +322,7 @@ def choose_recovery_host(
         )
     best_candidate = assessment.suitable[0]
     passed_checks = " · ".join(
-        list_host_advantages(best_candidate, assessment.newest_survivor, find_hosts_with_copy(backup))
+        list_host_advantages(best_candidate, assessment.newest_survivor, hosts_with_copy)
     )
     script_note = f"Its cluster-restore.sh is from OpenShift {best_candidate.script.traits.variant}."
     return best_candidate, (
@@ -443,37 +444,32 @@ def list_host_advantages(
     return tuple(advantages)
 
 
-def describe_data_loss(backup: Backup, survey: Survey) -> tuple[str, int]:
-    """Return a description of what the restore would lose, and the highest revision ever seen.
+def describe_data_loss(backup: Backup, survey: Survey) -> str:
+    """Return a description of what the restore would lose.
 
     Revisions that only an unavailable member had are counted separately from those in the newest data.
     """
-    view = survey.view
     backup_time = time.strftime("%Y-%m-%d %H:%M", time.localtime(backup.taken_at or 0.0))
     period_text = f"everything written since {backup_time}" if backup.taken_at else "everything written later"
     newest_survivor = find_newest_survivor(survey.survivors)
-    endpoint_revisions = [
-        endpoint.status.value.revision for endpoint in view.endpoints if endpoint.status.value
-    ]
     survivor_revision = (
         newest_survivor.position.revision if newest_survivor and newest_survivor.position else 0
     )
-    highest_revision = max([*endpoint_revisions, survivor_revision])
+    highest_revision = survey.highest_revision
     if (
         backup.revision is None
         or highest_revision <= backup.revision
         or not has_comparable_revisions(backup, newest_survivor)
     ):
-        return period_text, highest_revision
+        return period_text
     survivor_has_only_part = backup.revision < survivor_revision < highest_revision
     if newest_survivor is None or not survivor_has_only_part:
         lost_text = format_revision_count(highest_revision - backup.revision)
-        return f"{lost_text}: {period_text}", highest_revision
+        return f"{lost_text}: {period_text}"
     survivor_text = (
         f"{format_revision_count(survivor_revision - backup.revision)} that {newest_survivor.name} has"
     )
     return (
         f"{survivor_text}, and {format_number(highest_revision - survivor_revision)} more seen earlier: "
-        f"{period_text}",
-        highest_revision,
+        f"{period_text}"
     )

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from itertools import chain
 
-from etcdtui.openshift.restore_scripts import can_restore_quorum
 from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.restore.change_report import add_change_report
+from etcdtui.procedures.restore.conditions import iter_restore_conditions
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.phases import (
     BRING_UP_PHASE,
@@ -24,9 +24,7 @@ from etcdtui.procedures.restore.phases import (
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
 from etcdtui.procedures.restore.steps.check_hosts import (
-    check_recovery_host_unchanged,
     make_host_check_step,
-    make_recovery_host_check,
 )
 from etcdtui.procedures.restore.steps.final_checks import describe_missing_nodes, make_final_check_steps
 from etcdtui.procedures.restore.steps.quorum_script import make_quorum_script_steps
@@ -56,11 +54,11 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
     phases = (
         assign_phase(
             CHECK_PHASE,
-            make_host_check_step(decision, make_recovery_host_check(decision)),
+            make_host_check_step(decision),
             *map(make_accept_risk_step, decision.accept),
         ),
         assign_phase(
-            f"Copy the backup to {recovery_host}",
+            f"Copy the {'old data' if decision.old_data else 'backup'} to {recovery_host}",
             *make_copy_to_host_steps(decision),
             *make_fresh_backup_steps(decision),
         ),
@@ -81,14 +79,10 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
 
 def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     """Return the steps that restore from one member's data. The script was added in OpenShift 4.18."""
-    backup_sizes = (0, 0)  # no backup is copied to the host
-    host_check = check_recovery_host_unchanged(
-        decision, backup_sizes, "quorum-restore.sh, certificates and disk space", can_restore_quorum
-    )
     phases = (
         assign_phase(
             CHECK_PHASE,
-            make_host_check_step(decision, host_check),
+            make_host_check_step(decision),
             *map(make_accept_risk_step, decision.accept),
         ),
         assign_phase(
@@ -134,6 +128,7 @@ def make_restore_procedure(
             steps,
             reasons,
             summary=(("Lost", decision.lost), source_row, ("Down", downtime_text)),
+            conditions=tuple(iter_restore_conditions(decision, steps)),
             incomplete=describe_missing_nodes(decision),
             action="Start",
             noun="restore",

@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from functools import partial
 from urllib.parse import urlsplit
 
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift.host.host_output import make_script_error
@@ -41,6 +43,15 @@ class Survey:
     view: ClusterView
     survivors: tuple[Survivor, ...]
     reports: Mapping[str, HostReport | str]
+
+    @property
+    def highest_revision(self) -> int:
+        """The highest revision that any member has reported, or that its usable data has."""
+        reported = [
+            endpoint.status.value.revision for endpoint in self.view.endpoints if endpoint.status.value
+        ]
+        on_disk = [data.position.revision for data in self.survivors if data.is_usable and data.position]
+        return max([*reported, *on_disk], default=0)
 
     @property
     def has_pacemaker(self) -> bool:
@@ -101,6 +112,14 @@ def _get_report_or_reason(host: HostView, outcome: Outcome[HostReport]) -> HostR
     if isinstance(outcome, Failure):
         return describe_read_failure(host, outcome.error)
     return outcome.value
+
+
+def find_host_view(view: ClusterView, name: str) -> HostView:
+    """Return the host with this name. Raises NotAllowed."""
+    for host in view.hosts:
+        if host.name == name:
+            return host
+    raise NotAllowed(f"{name} is not a known host.", "Add it to clusters.toml.", code=Refusal.NO_HOST)
 
 
 def fetch_host_report(cluster: ClusterAccess, host: HostView) -> HostReport:

@@ -1,6 +1,7 @@
-"""Plans an undo, which moves the data and manifests from before a restore back on every host.
+"""Plans the undo of a restore, however far that got.
 
-An undo is offered for as long as those files exist, however far the restore got.
+If the restored etcd never started, the old files are moved back. Otherwise clients may have seen its higher
+revision, so the old data is restored like a backup.
 """
 
 from __future__ import annotations
@@ -9,40 +10,52 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
-from etcdtui.errors import NotAllowed
+from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.history import RunHistory, build_history
-from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Gate, Procedure, Step
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.engine.unfinished_jobs import (
-    RunnerLookup,
+    check_no_job_running,
     describe_known_running_job,
     list_unfinished_jobs,
 )
-from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.registry import rebuild_procedure
-from etcdtui.procedures.restore.change_report import add_change_report
+from etcdtui.procedures.registry import read_decision, rebuild_procedure
+from etcdtui.procedures.restore.change_report import add_change_report, has_changes_to_undo
+from etcdtui.procedures.restore.conditions import iter_restore_conditions
 from etcdtui.procedures.restore.decision import UNDO_KIND, QuorumDecision, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.earlier_runs import require_undoable_restore
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
-from etcdtui.procedures.restore.step_order import make_steps_for_decision
-from etcdtui.procedures.restore.undo_steps import (
+from etcdtui.procedures.restore.earlier_runs import list_related_runs, require_undoable_restore
+from etcdtui.procedures.restore.foreign_pods import warn_about_foreign_pods
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
+from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_steps_for_decision
+from etcdtui.procedures.restore.steps.final_checks import describe_missing_nodes
+from etcdtui.procedures.restore.survey import survey_hosts
+from etcdtui.procedures.restore.undo_by_restore import decide_second_restore, find_old_data
+from etcdtui.procedures.restore.undo_files import (
     UndoParameters,
-    check_no_second_cluster,
-    list_stopped_hosts,
-    make_undo_steps,
+    check_data_is_of_one_cluster,
+    locate_moved_files,
 )
-from etcdtui.procedures.states import StepState
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.procedures.restore.undo_gate import (
+    UndoOutlook,
+    describe_move_back,
+    describe_undo_by_restore,
+    make_undo_by_restore_gate,
+    make_undo_gate,
+)
+from etcdtui.procedures.restore.undo_steps import list_move_back_conditions, make_move_back_steps
+from etcdtui.text import sanitize
 
 KIND = UNDO_KIND
 ABANDON_REASON = "It is being undone."  # recorded when an unfinished restore is abandoned for its undo
 _WAIT_FOR_SCRIPT_HINT = "Resume that run until its result is known, then undo it."
-_SECOND_CLUSTER_HINT = "Stop etcd there and remove the member, then plan the undo again."
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +65,7 @@ class UndoDecision:
     undo: UndoParameters
     restore: RestoreDecision | None = None
     quorum: QuorumDecision | None = None
+    second_restore: RestoreDecision | None = None  # None if the files are moved back
 
     @property
     def undone_restore(self) -> RestoreTargets:
@@ -78,41 +92,19 @@ class UndoRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         """Plan the undo. Raises JournalError or NotAllowed."""
-        cluster, journal, now = context.cluster, context.journal, context.now
-        run = journal.read_run(self.run_id)
-        require_undoable_restore(run, context.list_runs(), now)
+        run = context.journal.read_run(self.run_id)
+        require_undoable_restore(run, context.list_runs(), context.now)
         must_abandon = self.abandon and (run.is_resumable or run.is_retriable)
-        recorded_run = run
-        # Plan as if it were already abandoned, because a refused plan must not abandon it.
+        _require_ended_restore(run, will_be_abandoned=must_abandon)
+        procedure = _plan_undo(context, run)
+        # Only now, because a refused plan must not abandon the run. It keeps its lock until the undo takes
+        # that over, so that nobody else can get in between.
         if must_abandon:
-            entry = JournalEntry(run.id, now, "abandoned", "", {"reason": ABANDON_REASON})
-            recorded_run = replace(run, entries=(*run.entries, entry))
-        procedure = plan_undo(
-            recorded_run,
-            procedure_id=context.make_run_id(KIND),
-            stamp=format_name_timestamp(now),
-            view=context.view,
-            get_runner=cluster.runner,
-        )
-        if must_abandon:
-            # The run keeps its lock until the undo takes it over, so that nobody else can get in between.
-            journal.abandon(run.id, ABANDON_REASON, now)
+            context.journal.abandon(run.id, ABANDON_REASON, context.now)
         return procedure
 
 
-def plan_undo(
-    run: RunRecord,
-    *,
-    procedure_id: str,
-    stamp: str,
-    view: ClusterView | None = None,
-    get_runner: RunnerLookup | None = None,
-) -> Procedure:
-    """Plan the undo of ``run``, a restore that has finished, stopped or been interrupted.
-
-    ``view`` is the current view. With ``get_runner``, the hosts are checked for running jobs. Raises
-    NotAllowed.
-    """
+def _require_ended_restore(run: RunRecord, *, will_be_abandoned: bool) -> None:
     if run.kind not in RESTORE_KINDS:
         raise NotAllowed(
             f"“{sanitize(run.title)}” is not a restore.",
@@ -125,41 +117,44 @@ def plan_undo(
             "Stop it first.",
             code=Refusal.BUSY,
         )
-    if run.is_resumable or run.is_retriable:
+    if (run.is_resumable or run.is_retriable) and not will_be_abandoned:
         raise NotAllowed(
             f"“{sanitize(run.title)}” has not finished, and holds the cluster's lock.",
             "Abandon it first, giving the undo as the reason.",
             code=Refusal.UNFINISHED_RUN,
         )
-    decision: RestoreDecision | QuorumDecision = rebuild_procedure(run).decision
-    steps = make_steps_for_decision(decision)
+
+
+def _plan_undo(context: PlanContext, run: RunRecord) -> Procedure:
+    cluster, procedure_id = context.cluster, context.make_run_id(KIND)
+    restore: RestoreDecision | QuorumDecision = rebuild_procedure(run).decision
     history = build_history(run.entries)
-    if not _has_started_moving_files(steps, history):
+    if not _has_started_moving_files(make_steps_for_decision(restore), history):
         raise NotAllowed(
             f"“{sanitize(run.title)}” did not stop or move anything, so there is nothing to undo.",
             code=Refusal.NOTHING_TO_DO,
         )
-    undo = _make_undo_parameters(run, decision, steps, history, stamp, view)
-    script_history = history.get_step(SCRIPT_STEP_KEY)
-    script_job_tracked = any(job.step == SCRIPT_STEP_KEY for job in undo.open)
-    script_was_started = script_history.announced or script_history.job_started
-    # A tracked job is checked on its host below. Without one, there is no way to tell.
-    if script_was_started and script_history.status is None and not script_job_tracked:
-        raise NotAllowed(
-            f"The script of “{sanitize(run.title)}” may still be running on {decision.recovery.host}.",
-            _WAIT_FOR_SCRIPT_HINT,
-            code=Refusal.BUSY,
-        )
-    running_jobs_message = describe_known_running_job(get_runner, undo.open) if get_runner else ""
-    if running_jobs_message:
+    earlier_undos = list_related_runs(run, context.list_runs())
+    undo = _make_undo_parameters(context, run, restore, earlier_undos)
+    if running_jobs_message := describe_known_running_job(cluster.runner, undo.open):
         raise NotAllowed(running_jobs_message, _WAIT_FOR_SCRIPT_HINT, code=Refusal.BUSY)
-    if view is not None:
-        second_cluster_check = check_no_second_cluster(decision, undo, view)
-        if not second_cluster_check.allowed:
-            raise NotAllowed(second_cluster_check.reason, _SECOND_CLUSTER_HINT, code=Refusal.CLUSTER_RUNS)
-    if isinstance(decision, QuorumDecision):
-        return build(procedure_id, run.cluster, UndoDecision(undo, quorum=decision))
-    return build(procedure_id, run.cluster, UndoDecision(undo, restore=decision))
+    decision = (
+        UndoDecision(undo, quorum=restore)
+        if isinstance(restore, QuorumDecision)
+        else UndoDecision(undo, restore)
+    )
+    if move_back := _find_files_to_move_back(cluster, restore, undo, earlier_undos):
+        return build(procedure_id, run.cluster, replace(decision, undo=move_back))
+    survey = survey_hosts(cluster)
+    old_data = find_old_data(
+        cluster, restore, history, _list_hosts_with_returned_data(restore, earlier_undos)
+    )
+    second_restore, reasons = decide_second_restore(
+        context, survey, restore, old_data, undo.since or run.started_at
+    )
+    procedure = build(procedure_id, run.cluster, replace(decision, second_restore=second_restore))
+    warning = f"{procedure.warning} {warn_about_foreign_pods(survey, second_restore)}".strip()
+    return replace(procedure, reasons=(*procedure.reasons, *reasons), warning=warning)
 
 
 def _has_started_moving_files(steps: Sequence[Step], history: RunHistory) -> bool:
@@ -169,46 +164,115 @@ def _has_started_moving_files(steps: Sequence[Step], history: RunHistory) -> boo
 
 
 def _make_undo_parameters(
-    run: RunRecord,
-    decision: RestoreTargets,
-    steps: Sequence[Step],
-    history: RunHistory,
-    stamp: str,
-    view: ClusterView | None,
+    context: PlanContext, run: RunRecord, restore: RestoreTargets, earlier_undos: Sequence[RunRecord]
 ) -> UndoParameters:
-    """Collect what the undo needs to know from the restore's record."""
-    nodes = list_stopped_hosts(decision)
+    """Collect what the undo needs to know from the records of the restore and of its abandoned undos."""
+    script = build_history(run.entries).get_step(SCRIPT_STEP_KEY)
     script_start_times = [
         entry.at for entry in run.entries if entry.step == SCRIPT_STEP_KEY and entry.kind == "command"
     ]
-    # If a host had no data when it was stopped, any data on it now belongs to the restored cluster.
-    finished_steps = (step for step in steps if history.get_step(step.key).state is StepState.DONE)
-    hosts_without_data = {
-        step.host for step in finished_steps if history.get_step(step.key).facts.get("no_data") is True
-    }
-    return UndoParameters(
-        stamp=stamp,
-        ran=history.get_step(SCRIPT_STEP_KEY).has_started,
+    undo = UndoParameters(
+        stamp=format_name_timestamp(context.now),
+        ran=script.has_started,
         since=max(script_start_times, default=0.0),
-        open=list_unfinished_jobs(run.entries),
-        bare=tuple(node.host for node in nodes if node.host in hosts_without_data),
-        beside=tuple(node.host for node in nodes if view is None or can_move_data_out(view, node.host)),
+        open=tuple(job for record in (run, *earlier_undos) for job in list_unfinished_jobs(record.entries)),
+        beside=tuple(
+            node.host for node in restore.stopped_nodes if can_move_data_out(context.view, node.host)
+        ),
+        failed_before_etcd=script.has_started and not may_have_started_etcd(script),
     )
+    # With the same paths, this undo finds the files that an abandoned one has moved away.
+    for earlier in filter(None, map(read_decision, earlier_undos)):
+        return replace(undo, stamp=earlier.undo.stamp, beside=earlier.undo.beside)
+    return undo
+
+
+def _find_files_to_move_back(
+    cluster: ClusterAccess, restore: RestoreTargets, undo: UndoParameters, earlier_undos: Sequence[RunRecord]
+) -> UndoParameters | None:
+    """Return the parameters for moving the old files back, or None if that is not safe. Raises NotAllowed."""
+    has_begun_second_restore = any(
+        (earlier := read_decision(run)) and earlier.second_restore and has_changes_to_undo(run)
+        for run in earlier_undos
+    )
+    if undo.may_have_started_etcd or has_begun_second_restore:
+        return None
+    files = locate_moved_files(restore, undo)
+    try:
+        bare_hosts = tuple(node.host for node in restore.stopped_nodes if not files.find_data(cluster, node))
+        files = replace(files, undo=replace(undo, bare=bare_hosts))
+        is_one_cluster = check_data_is_of_one_cluster(files, cluster).allowed
+    except EtcdTuiError as error:
+        raise NotAllowed(
+            f"The undo needs every host that the restore reached. {error.message}",
+            f"Restore access, or abandon the run and restore a backup: {format_key(WriteKey.RESTORE)}.",
+            code=Refusal.NEEDS_SSH,
+        ) from error
+    needed_count = (1 + len(restore.others)) // 2 + 1 if restore.had_quorum else 1
+    return files.undo if is_one_cluster and len(files.nodes_with_data) >= needed_count else None
+
+
+def _list_hosts_with_returned_data(restore: RestoreTargets, earlier_undos: Sequence[RunRecord]) -> set[str]:
+    """List the hosts on which the last undo that did anything has moved the old data back, but not started it."""
+    histories = (build_history(run.entries) for run in earlier_undos if has_changes_to_undo(run))
+    history = next(histories, RunHistory())
+    return {
+        node.host
+        for node in restore.stopped_nodes
+        if history.get_step(f"data {node.host}").has_started
+        and not history.get_step(f"manifest etcd {node.host}").has_started
+    }
 
 
 def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
-    restore, undo = decision.undone_restore, decision.undo
-    reasons = (
-        "Files that the restore created are moved away, not deleted.",
-        "Files that the script unpacked for the static pods are kept, as they are from the same release.",
+    restore, second_restore = decision.undone_restore, decision.second_restore
+    if second_restore is None:
+        files = locate_moved_files(restore, decision.undo)
+        steps = make_move_back_steps(files)
+        conditions = list_move_back_conditions(files, steps)
+        outlook = describe_move_back(restore, decision.undo.bare)
+        reason = "The restored etcd never started, so the old files are moved back. Nothing is deleted."
+    else:
+        outlook = describe_undo_by_restore(second_restore)
+        steps = _make_second_restore_steps(procedure_id, second_restore, outlook)
+        conditions = tuple(iter_restore_conditions(second_restore, steps))
+        reason = "The old data is restored like a backup, so that etcd's revision does not go backwards."
+    hosts = [node.host for node in (second_restore or restore).stopped_nodes]
+    if jobs := [job for job in decision.undo.open if job.host in hosts]:
+        conditions = (
+            Condition("no job running", check_no_job_running(jobs), select_steps(steps, last="begin")),
+            *conditions,
+        )
+    procedure = Procedure(
+        KIND,
+        procedure_id,
+        cluster,
+        f"Undo {restore.description}",
+        decision,
+        steps,
+        (reason,),
+        summary=outlook.summary,
+        conditions=conditions,
+        incomplete=describe_missing_nodes(second_restore) if second_restore else "",
+        warning=outlook.warning,
+        noun="undo",
     )
-    summary = (
-        ("Hosts", join_with_and([node.host for node in list_stopped_hosts(restore)])),
-        ("Lost", "what was written since the restore; it is kept on the hosts"),
-        ("Result", f"{restore.cluster} as it was before {restore.description}"),
-    )
-    steps = make_undo_steps(restore, undo)
-    title = f"Undo {restore.description}"
-    return add_change_report(
-        Procedure(KIND, procedure_id, cluster, title, decision, steps, reasons, summary=summary)
-    )
+    return add_change_report(procedure)
+
+
+def _make_second_restore_steps(
+    procedure_id: str, decision: RestoreDecision, outlook: UndoOutlook
+) -> tuple[Step, ...]:
+    """Return the steps of a restore, with one question about both the stop and the loss."""
+
+    def adapt_gate(step: Step) -> Step:
+        if step.key == "begin":
+            return replace(
+                step,
+                explanation="The current data is moved away and kept on the hosts.",
+                gate=make_undo_gate(decision, outlook),
+                make_gate=make_undo_by_restore_gate(decision),
+            )
+        return replace(step, gate=Gate(), make_gate=None) if step.key == SCRIPT_STEP_KEY else step
+
+    return tuple(map(adapt_gate, make_backup_restore_steps(procedure_id, decision)))

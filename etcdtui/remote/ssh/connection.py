@@ -18,6 +18,7 @@ from etcdtui.errors import (
     AuthFailed,
     ConnectionRefused,
     EtcdTuiError,
+    ForwardingRefused,
     HostKeyUnknown,
     NameNotResolved,
     TimedOut,
@@ -164,7 +165,7 @@ def _open_socket(
                     f"The jump host {jump_name} does not forward to {hop.address}:{hop.port}: {exc.text}.",
                     "Its sshd needs AllowTcpForwarding.",
                 ) from exc
-            raise ConnectionRefused(
+            raise ForwardingRefused(
                 f"The jump host {jump_name} cannot reach {hop.address}:{hop.port}: {exc.text}.",
                 f"Check that {hop.name} is running and that {jump_name} is allowed to reach it.",
             ) from exc
@@ -209,7 +210,9 @@ def _connect_tcp(hop: SshTarget, timeout: float) -> socket.socket:
             "The machine may be down, or a firewall may be dropping the packets.",
         ) from failure
     if isinstance(failure, ConnectionRefusedError):
-        raise ConnectionRefused(
+        is_tunnel = all(ipaddress.ip_address(address[0]).is_loopback for _, address in addresses)
+        refusal = ForwardingRefused if is_tunnel else ConnectionRefused
+        raise refusal(
             f"{label} refuses the connection: nothing is listening on that port.",
             "The machine is up. Check that sshd is running and that the port is correct.",
         ) from failure

@@ -1,10 +1,9 @@
 # shellcheck shell=sh
-# Argument: etcd's data directory.
+# Argument: a database or another file. Prints its size and mtime, if it exists.
 
 LC_ALL=C; export LC_ALL
 printf 'etcdtui database\n'
-f=$1/member/snap/db
-if [ -f "$f" ]; then
-  printf 'db '; stat -L -c '%s %Y' "$f" 2>/dev/null || stat -L -f '%z %m' "$f"
+if [ -f "$1" ]; then
+  printf 'db '; stat -L -c '%s %Y' "$1" 2>/dev/null || stat -L -f '%z %m' "$1"
 fi
 printf 'end\n'

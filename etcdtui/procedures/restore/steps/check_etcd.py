@@ -16,17 +16,27 @@ from etcdtui.etcd.commands import (
     make_etcdctl_command,
 )
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
 from etcdtui.model.membership.members import EndpointStatus
 from etcdtui.openshift.host.host_output import make_script_error, parse_access
 from etcdtui.openshift.host.host_scripts import build_access_script
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import StepContext
+from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.steps.raise_revision import (
+    RAISE_STEP_KEY,
+    START_FACT,
+    get_highest_seen_revision,
+)
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_number, join_with_and
 
 REQUEST_TIMEOUT = 20.0  # seconds
+_REPAIR_ADVICE = "Start its failed members and try again, or abandon this run and restore again."
+
 _COMPACT_REVISION_PATTERN = re.compile(r'"CompactRevision":\s*(\d{1,19})\b')
 
 
@@ -48,9 +58,9 @@ def check_backup_restored(context: StepContext, decision: RestoreDecision) -> Ch
 
     The number of keys at the backup's revision, or at the raised one, must match the verified backup.
     """
-    host, backup = decision.recovery.host, decision.backup
+    host, backup = decision.recovery.host, get_backup(decision, context)
     access = find_recovery_etcd_access(decision, context)
-    status = read_single_member_status(decision, context, access)
+    status = read_restored_status(decision, context, access)
     if isinstance(status, CheckResult):
         return status
     if status.revision < backup.revision:
@@ -69,24 +79,23 @@ def check_backup_restored(context: StepContext, decision: RestoreDecision) -> Ch
             f"backup has {format_number(backup.live_keys)}. This is not the backup's data.",
         )
     details = f", with all {format_number(backup.live_keys)} keys of the backup" if keys_match else ""
-    highest_revision = get_highest_revision_before_restore(decision, context)
+    highest_revision = get_highest_seen_revision(decision, context)
     if highest_revision < status.revision:
         details += f"; the highest revision seen before was {format_number(highest_revision)}"
     return CheckResult(
         True,
-        f"etcd on {host} is healthy as the only member, "
+        f"etcd on {host} is healthy without the old members, "
         f"at revision {format_number(status.revision)}{details}.",
-        {"revision": status.revision},
+        make_start_facts(status),
     )
 
 
-def read_single_member_status(
+def read_restored_status(
     decision: RestoreTargets, context: StepContext, access: ClientAccess
 ) -> EndpointStatus | CheckResult:
-    """Return the status of etcd if it is the only member and has a leader.
+    """Return the status of etcd if it has a leader and none of the old cluster's other members.
 
-    Otherwise return a check result that says why not. That result passes if other members have already
-    joined.
+    Otherwise return a refusal that says why not. New members may have joined by the time a run is resumed.
     """
     host, url = decision.recovery.host, decision.recovery.client_url
     etcdctl = EtcdctlClient(context.runner(host), access)
@@ -94,10 +103,9 @@ def read_single_member_status(
         members = etcdctl.list_members(url).members
     except EtcdctlFailed as error:
         return CheckResult(False, f"etcd on {host} is not responding yet. {error.message}")
-    member_names = [member.name for member in members]
-    if member_names != [decision.recovery.node]:
-        if len(members) > 1 and decision.recovery.node in member_names:
-            return _pass_with_joined_members(decision, len(members))
+    old_ids = context.get_fact("safe", "members") or ()
+    others = [member for member in members if member.name != decision.recovery.node]
+    if len(others) == len(members) or any(member.id in old_ids for member in others):
         return CheckResult(
             False,
             f"{host} should be the only member, but its list has "
@@ -107,15 +115,43 @@ def read_single_member_status(
         status = etcdctl.read_status(url)
     except EtcdctlFailed as error:
         return CheckResult(False, f"etcd on {host} is not responding yet. {error.message}")
-    if not status.is_leader:
+    if not status.leader_id:
         return CheckResult(False, f"etcd on {host} has no leader yet.")
     return status
 
 
-def _pass_with_joined_members(decision: RestoreTargets, count: int) -> CheckResult:
-    return CheckResult(
-        True, f"etcd on {decision.recovery.host} is responding and already has {count} members."
-    )
+def make_start_facts(status: EndpointStatus) -> dict[str, int]:
+    """Return the facts of the step "etcd", by which later steps recognise the restored cluster."""
+    return {"revision": status.revision, "cluster_id": status.cluster_id}
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_restored_etcd_runs(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that the cluster which this run started has a leader, and has not been replaced by another."""
+    cluster_id, revision = context.get_fact("etcd", "cluster_id"), context.get_fact("etcd", "revision") or 0
+
+    def is_restored(status: EndpointStatus) -> bool:
+        return cluster_id in (None, status.cluster_id) and status.revision >= revision
+
+    view, recovery = context.view(), decision.recovery
+    statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
+    if not any(status and status.leader_id and is_restored(status) for status in statuses):
+        # The view takes a while to find a new etcd container.
+        try:
+            etcdctl = EtcdctlClient(
+                context.runner(recovery.host), find_recovery_etcd_access(decision, context)
+            )
+            status = etcdctl.read_status(recovery.client_url)
+        except (EtcdctlFailed, Unreachable) as error:
+            return refuse_as_unknown(f"The restored etcd is not responding. {error.message} {_REPAIR_ADVICE}")
+        if not is_restored(status):
+            message = f"etcd on {recovery.host} no longer has the data that this run restored."
+            return CheckResult(False, f"{message} Abandon this run, and check the cluster.")
+        if not status.leader_id:
+            return CheckResult(
+                False, f"The restored etcd has lost quorum. {_REPAIR_ADVICE}", code=Refusal.NO_QUORUM
+            )
+    return CheckResult(True, "The restored etcd is running, and has a leader.")
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,11 +174,14 @@ def count_restored_keys(
 
     A bump leaves the keys unchanged. Return None if the raised revision is compacted too.
     """
-    backup_revision = decision.backup.revision
+    backup_revision = get_backup(decision, context).revision
     key_count = _count_keys_at_revision(decision, context, access, backup_revision)
     if key_count is not None:
         return KeyCount(backup_revision, key_count, is_conclusive=True)
-    may_be_bumped = decision.bump or decision.etcd_only
+    planned_start = context.get_fact(RAISE_STEP_KEY, START_FACT)
+    if planned_start is None and decision.bump:
+        planned_start = backup_revision + DEFAULT_REVISION_BUMP
+    may_be_bumped = planned_start is not None or decision.etcd_only
     if not may_be_bumped:
         return None
     compacted_revision = _read_compact_revision(decision, context, access)
@@ -152,7 +191,7 @@ def count_restored_keys(
     if key_count is None:
         return None
     # Other scripts may raise the revision by any amount, or this may be a later compaction.
-    is_conclusive = decision.bump and compacted_revision == backup_revision + DEFAULT_REVISION_BUMP
+    is_conclusive = compacted_revision == planned_start
     return KeyCount(compacted_revision, key_count, is_conclusive)
 
 
@@ -177,15 +216,10 @@ def _count_keys_at_revision(
 def _read_compact_revision(decision: RestoreDecision, context: StepContext, access: ClientAccess) -> int:
     """Return the revision up to which etcd is compacted, or 0 if it is unknown."""
     # Only a watch from a compacted revision reports it. Such a watch ends immediately.
-    args = ("watch", "etcdtui", f"--rev={decision.backup.revision}")
+    args = ("watch", "etcdtui", f"--rev={get_backup(decision, context).revision}")
     argv = make_etcdctl_command(
         access, *args, endpoints=(decision.recovery.client_url,), json=True, timeout="15s"
     )
     result = EtcdctlClient(context.runner(decision.recovery.host)).run_unchecked(argv)
     match = _COMPACT_REVISION_PATTERN.search(result.stdout_text())
     return int(match[1]) if match else 0
-
-
-def get_highest_revision_before_restore(decision: RestoreTargets, context: StepContext) -> int:
-    """Return the highest revision before the restore. Writes made after planning are in the safety copy."""
-    return max(decision.highest_revision, context.get_fact("safe", "revision") or 0)

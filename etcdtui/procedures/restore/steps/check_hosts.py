@@ -2,29 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.openshift.restore_scripts import HostReport
+from etcdtui.openshift.restore_scripts import HostReport, can_restore_quorum
 from etcdtui.procedures.engine.deferred import precheck
-from etcdtui.procedures.engine.procedure import Check, Step, StepContext
+from etcdtui.procedures.engine.procedure import Step, StepContext
 from etcdtui.procedures.restore import revision_bump, selection
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.steps.stop_hosts import check_quorum_still_lost
-from etcdtui.procedures.restore.survey import fetch_host_report
-from etcdtui.text import format_size, join_with_and
+from etcdtui.procedures.restore.survey import fetch_host_report, find_host_view
+from etcdtui.text import join_with_and
 
 
-def make_host_check_step(decision: RestoreTargets, recovery_host_check: Check) -> Step:
+def make_host_check_step(decision: RestoreTargets) -> Step:
     hosts = join_with_and([node.host for node in (decision.recovery, *decision.reachable_others)])
     return Step(
         key="check",
         title="Check hosts and scripts",
         explanation=f"While the API is down, {hosts} must be reachable by SSH.",
         host=decision.recovery.host,
-        prechecks=(_check_hosts_reachable(decision), check_quorum_still_lost(decision), recovery_host_check),
+        prechecks=(_check_hosts_reachable(decision), check_recovery_host_ready(decision)),
         skippable=False,
         estimate=5.0,
     )
@@ -48,46 +47,38 @@ def _check_hosts_reachable(context: StepContext, decision: RestoreTargets) -> Ch
     return CheckResult(True, message)
 
 
-def make_recovery_host_check(decision: RestoreDecision) -> Check:
-    sizes = (decision.backup.snapshot.size, decision.backup.resources.size)
-    requirements_text = f"the script, certificates and space for {format_size(sum(sizes))}"
-    return check_recovery_host_unchanged(
-        decision,
-        sizes,
-        requirements_text,
-        lambda host_report: revision_bump.is_bump_still_supported(decision, host_report),
-    )
-
-
 @precheck(Refusal.STATE_CHANGED)
-def check_recovery_host_unchanged(
-    context: StepContext,
-    decision: RestoreTargets,
-    sizes: tuple[int, int],
-    requirements_text: str,
-    extra_condition: Callable[[HostReport], bool] = lambda report: True,
-) -> CheckResult:
-    """Check that the recovery host has space for files of these ``sizes``, and that its scripts are as
-    planned.
-
-    ``extra_condition`` must hold too. ``requirements_text`` is used in the success message.
-    """
-    host = next(
-        (candidate for candidate in context.view().hosts if candidate.name == decision.recovery.host), None
-    )
-    if host is None:
-        return CheckResult(False, f"{decision.recovery.host} is not a known host.")
+def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that the recovery host has the planned scripts, valid certificates and enough disk space."""
+    host = find_host_view(context.view(), decision.recovery.host)
     host_report = fetch_host_report(context, host)
+    if isinstance(decision, RestoreDecision):
+        sizes = (decision.backup.snapshot.size, decision.backup.resources.size)
+        has_script = revision_bump.is_bump_still_supported(decision, host_report)
+        if context.get_step_history("deliver").is_settled:
+            host_report = _count_as_free(host_report, sum(sizes))
+    else:
+        sizes, has_script = (0, 0), can_restore_quorum(host_report)
     try:
         script = selection.require_restorable_host(context.view(), host, host_report, sizes)
     except NotAllowed as exc:
-        return CheckResult(False, f"{host.name}: {exc.message}")
+        return CheckResult(False, f"{host.name}: {exc.message} Fix that, or plan again with another host.")
     current_settings = (
         script.traits.containers,
         script.stopped_manifests_directory,
         script.old_data_directory,
     )
     planned_settings = (decision.waiting_pods, decision.moved_manifests, decision.moved_data)
-    if current_settings != planned_settings or not extra_condition(host_report):
+    if current_settings != planned_settings or not has_script:
         return CheckResult(False, f"The scripts on {host.name} have changed since planning. Plan again.")
-    return CheckResult(True, f"{host.name} has {requirements_text}.")
+    return CheckResult(True, f"{host.name} has the script, certificates and enough disk space.")
+
+
+def _count_as_free(report: HostReport, backup_bytes: int) -> HostReport:
+    """Return the report as it would be without the backup that this run has copied to the host."""
+    _, backup_device = report.disks.get("folder", (0, ""))
+    disks = {
+        location: (free_bytes + backup_bytes if device == backup_device else free_bytes, device)
+        for location, (free_bytes, device) in report.disks.items()
+    }
+    return replace(report, disks=disks)

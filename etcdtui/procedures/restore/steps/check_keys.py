@@ -8,12 +8,12 @@ from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.check_etcd import (
     count_restored_keys,
     find_recovery_etcd_access,
 )
-from etcdtui.procedures.restore.steps.run_script import locate_local_backup
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_number, sanitize
 
@@ -56,7 +56,7 @@ def pick_sample_entries(
 @deferred_work
 def _compare_sample_keys(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
     """Check that sample keys have the same revision in the restored etcd as in the backup."""
-    backup, host = decision.backup, decision.recovery.host
+    backup, host = get_backup(decision, context), decision.recovery.host
     directory = locate_local_backup(decision, context)
     with SnapshotReader(directory / backup.snapshot.name, cancelled=report.cancelled.is_set) as contents:
         sample_entries = pick_sample_entries(contents.iter_live_keys(), total=backup.live_keys)

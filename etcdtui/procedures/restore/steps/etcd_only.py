@@ -51,11 +51,11 @@ from etcdtui.procedures.restore.steps.rollout import (
     request_redeployment,
     wrap_with_guard_steps,
 )
+from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
 from etcdtui.procedures.restore.steps.stop_hosts import (
     ESTIMATED_STOP_SECONDS_BY_POD,
     SLOW_STOP_ADVICE,
     get_usual_stop_seconds,
-    list_stop_checks,
     make_confirm_stop_step,
     make_move_data_step,
     make_stop_pod_step,
@@ -84,7 +84,7 @@ def make_stop_etcd_steps(decision: RestoreTargets) -> tuple[Step, ...]:
 def _make_stop_etcd_step(decision: RestoreTargets, node: ControlPlaneNode) -> Step:
     """Return the step that stops etcd with the host's script, or else by moving the manifest."""
     if not node.disabled:
-        return make_stop_pod_step(decision, node, "etcd", *list_stop_checks(decision, node))
+        return make_stop_pod_step(decision, node, "etcd")
     stopped_check = check_pod_stopped(decision, node, "etcd")
     moved_manifest = decision.get_moved_manifest_path(node, "etcd")
     layout = node.layout
@@ -100,7 +100,7 @@ def _make_stop_etcd_step(decision: RestoreTargets, node: ControlPlaneNode) -> St
             watch=make_script_watcher(decision, node, DISABLE_SCRIPT_NAME, f"To undo it: {undo_command}"),
         ),
         host=node.host,
-        prechecks=(make_host_identity_check(node), *list_stop_checks(decision, node)),
+        prechecks=(make_host_identity_check(node), check_no_installer(decision, node)),
         already_done=stopped_check,
         goal=Goal(
             stopped_check,

@@ -12,6 +12,7 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
     Check,
+    ClusterAccess,
     Goal,
     HostCommand,
     HostJob,
@@ -19,7 +20,7 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
-from etcdtui.procedures.host_query import describe_unreadable_host
+from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
 from etcdtui.procedures.restore.decision import ControlPlaneNode
 from etcdtui.shell import load_script
 
@@ -127,6 +128,30 @@ def check_path_complete(context: StepContext, node: ControlPlaneNode, path: str)
 
 
 @deferred
+def check_manifest_unusable(
+    context: StepContext, node: ControlPlaneNode, pod: str, locations: tuple[str, ...]
+) -> CheckResult:
+    """Pass if the pod's old manifest is gone, or the files that it names. The other hosts must still start."""
+    layout = node.layout
+    script = ("sh", "-c", load_script("restore/returning_manifest"), "etcdtui-returning-manifest")
+    argv = (
+        *layout.sudo,
+        *script,
+        layout.resolve(layout.resources),
+        pod,
+        node.get_manifest_path(pod),
+        *locations,
+    )
+    lines = query_host_state(context, node.host, argv, timeout=HOST_QUERY_TIMEOUT)
+    if lines is None:
+        raise Unreachable(describe_unreadable_host(node.host))
+    if lines == ("manifest",):
+        return CheckResult(False, f"{node.host} has a manifest of {pod}, and the files of its revision.")
+    problem = "the files of its revision were pruned" if "pruned" in lines else "there is no manifest"
+    return CheckResult(True, f"{problem}. When the API is up, force a redeployment of {pod}.")
+
+
+@deferred
 def _check_file_returned(
     context: StepContext, node: ControlPlaneNode, path: str, locations: tuple[str, ...]
 ) -> CheckResult:
@@ -140,7 +165,7 @@ def _check_file_returned(
     return CheckResult(True, f"{path} on {node.host} is as it was before the restore.")
 
 
-def _read_path_state(node: ControlPlaneNode, path: str, context: StepContext) -> str:
+def _read_path_state(node: ControlPlaneNode, path: str, context: ClusterAccess) -> str:
     """Return a key of ``_TEXT_BY_PATH_STATE``, or "" if the host does not report one."""
     argv = (
         *node.layout.sudo,
@@ -160,7 +185,7 @@ def _fail_with_unknown_state(node: ControlPlaneNode, path: str) -> CheckResult:
     return CheckResult(False, f"Could not check whether {path} exists on {node.host}. Does sudo work?")
 
 
-def find_first_complete_path(node: ControlPlaneNode, locations: Iterable[str], context: StepContext) -> str:
+def find_first_complete_path(node: ControlPlaneNode, locations: Iterable[str], context: ClusterAccess) -> str:
     """Return the first of ``locations`` that exists and is complete, or "" if there is none.
 
     Raises Unreachable, including when the host does not report a path's state.

@@ -4,38 +4,40 @@ from __future__ import annotations
 
 import shlex
 
-from etcdtui.errors import EtcdTuiError
+from etcdtui.errors import NotFound
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.openshift import releases
-from etcdtui.procedures.engine.deferred import precheck
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
+from etcdtui.procedures.restore.databases import get_database_path, read_database
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.host_state import (
-    check_host_is_off,
-    check_other_hosts_stopped,
-    check_pod_stopped,
-    make_host_identity_check,
     read_restore_host_state,
 )
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan
 from etcdtui.procedures.restore.script_progress import make_script_watcher
 from etcdtui.procedures.restore.steps.bring_up_api import ETCD_START_TIMEOUT
-from etcdtui.procedures.restore.steps.check_etcd import find_recovery_etcd_access, read_single_member_status
+from etcdtui.procedures.restore.steps.check_etcd import (
+    find_recovery_etcd_access,
+    make_start_facts,
+    read_restored_status,
+)
 from etcdtui.procedures.restore.steps.failed_script import (
     check_restored_etcd_started,
     make_failure_diagnoser,
     report_state_after_cancel,
 )
+from etcdtui.procedures.restore.steps.raise_revision import make_raise_revision_step
 from etcdtui.procedures.restore.steps.run_script import (
-    advise_new_plan,
-    check_safety_copy,
     check_script_completed,
+    list_script_checks,
     make_safety_copy_steps,
 )
-from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
 from etcdtui.procedures.restore.steps.script_changes import (
     describe_script_cancellation,
     estimate_script_seconds,
@@ -46,10 +48,13 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcd_data import read_database_position
 from etcdtui.text import format_number
 
+LOST_REVISIONS = "lost_revisions"  # in ``Gate.accepts``
+
 
 def make_quorum_script_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     return (
         *make_safety_copy_steps(decision),
+        make_raise_revision_step(decision),
         _make_run_script_step(decision),
         _make_wait_for_etcd_step(decision),
     )
@@ -69,26 +74,9 @@ def _make_run_script_step(decision: QuorumDecision) -> Step:
             after_cancel=report_state_after_cancel(decision),
         ),
         host=host,
-        gate=Gate(
-            GateKind.PHRASE,
-            decision.phrase,
-            f"Continue {decision.cluster} with only the data on {host}? Lost: {decision.lost.rstrip('.')}.",
-            facts=(
-                ("Data", f"revision {format_number(decision.revision)}"),
-                ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
-            ),
-            command=shlex.join((*recovery.layout.sudo, decision.script_path)),
-            action="Restore",
-        ),
-        prechecks=(
-            make_host_identity_check(recovery),
-            check_no_installer(decision),
-            check_other_hosts_stopped(decision),
-            *(check_host_is_off(decision, node) for node in decision.powered_off_others),
-            check_safety_copy(decision),
-            check_pod_stopped(decision, recovery, "etcd"),
-            _check_survivor_data(decision),
-        ),
+        gate=_make_script_gate(decision, decision.lost),
+        make_gate=lambda context: _make_script_gate(decision, _describe_accepted_loss(decision, context)),
+        prechecks=(*list_script_checks(decision), _check_survivor_revision(decision)),
         goal=Goal(check_script_completed(decision, releases.QUORUM_RESTORE_SCRIPT_NAME), timeout=1.0),
         already_done=check_restored_etcd_started(decision),
         cancel_note=describe_script_cancellation(),
@@ -99,12 +87,65 @@ def _make_run_script_step(decision: QuorumDecision) -> Step:
     )
 
 
-@precheck(Refusal.DATA_MISSING)
-def _check_survivor_data(context: StepContext, decision: QuorumDecision) -> CheckResult:
-    """Check that the data directory exists and is readable.
+def _make_script_gate(decision: QuorumDecision, lost: str) -> Gate:
+    recovery = decision.recovery
+    return Gate(
+        GateKind.PHRASE,
+        decision.phrase,
+        f"Continue {decision.cluster} with only the data on {recovery.host}? Lost: {lost.rstrip('.')}.",
+        facts=(
+            ("Data", f"revision {format_number(decision.revision)}"),
+            ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
+        ),
+        command=shlex.join((*recovery.layout.sudo, decision.script_path)),
+        action="Restore",
+    )
 
-    Without it, the pod would start an empty cluster.
-    """
+
+def _describe_accepted_loss(decision: QuorumDecision, context: StepContext) -> str:
+    count = context.get_accepted(LOST_REVISIONS)
+    return f"at least {format_revision_count(count)} of other members" if count else decision.lost
+
+
+def _count_lost_revisions(decision: QuorumDecision, context: StepContext) -> int:
+    """Return how far the survivor is behind the newest data, now that all hosts are stopped."""
+    recovery = decision.recovery
+    survivor = read_database(context, recovery, get_database_path(recovery.member_directory))
+    if survivor is None:
+        return 0  # the step's own check refuses that
+    others = (
+        read_database(context, node, get_database_path(decision.get_moved_data_path(node)))
+        for node in decision.reachable_others
+    )
+    revisions = [other.position.revision for other in others if other]
+    return max(0, max(revisions, default=0) - survivor.position.revision)
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_loss_accepted(context: StepContext, decision: QuorumDecision) -> CheckResult:
+    """Check that the others have not got further ahead, as they do if they had quorum for a while."""
+    accepted = context.get_accepted(LOST_REVISIONS) or decision.highest_revision - decision.revision
+    count = _count_lost_revisions(decision, context)
+    message = f"{decision.recovery.host} lacks {format_revision_count(count)} of the stopped members."
+    return CheckResult(count <= max(0, accepted), message)
+
+
+@deferred
+def make_larger_loss_gate(context: StepContext, decision: QuorumDecision) -> Gate:
+    count = _count_lost_revisions(decision, context)
+    return Gate(
+        GateKind.PHRASE,
+        f"lose {count} revisions",
+        f"You will lose more than planned: another member has {format_revision_count(count)} that "
+        f"{decision.recovery.host} lacks. To keep them, stop here, then {format_key(WriteKey.UNDO_RESTORE)}.",
+        action="Accept",
+        accepts={LOST_REVISIONS: count},
+    )
+
+
+@precheck(Refusal.DATA_MISSING)
+def check_survivor_has_data(context: StepContext, decision: QuorumDecision) -> CheckResult:
+    """Check that the data directory exists. Without it, the pod would start an empty cluster."""
     recovery = decision.recovery
     if not read_restore_host_state(decision, recovery, context).has_data:
         return CheckResult(
@@ -113,11 +154,17 @@ def _check_survivor_data(context: StepContext, decision: QuorumDecision) -> Chec
             f"{advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
+    return CheckResult(True, f"{recovery.host} still has its data.")
+
+
+@precheck(Refusal.DATA_MISSING)
+def _check_survivor_revision(context: StepContext, decision: QuorumDecision) -> CheckResult:
+    recovery = decision.recovery
     runner, sudo = context.runner(recovery.host), recovery.layout.sudo
     data_directory = recovery.layout.resolve(recovery.layout.data)
     try:
         position = read_database_position(runner, sudo, data_directory).position
-    except EtcdTuiError as exc:
+    except (NotFound, DamagedDatabase, UnreadableDatabase) as exc:
         return CheckResult(
             False,
             f"The data on {recovery.host} cannot be read: {exc.message} {advise_new_plan()}",
@@ -139,7 +186,7 @@ def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
     host = decision.recovery.host
 
     def check_etcd_has_data(context: StepContext) -> CheckResult:
-        status = read_single_member_status(decision, context, find_recovery_etcd_access(decision, context))
+        status = read_restored_status(decision, context, find_recovery_etcd_access(decision, context))
         if isinstance(status, CheckResult):
             return status
         if status.revision < decision.revision:
@@ -149,13 +196,15 @@ def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
                 f"{format_number(decision.revision)}. This is not the same data.",
             )
         # Every risk of a quorum restore is a loss of data.
-        loss_message = f"Lost: {decision.lost.rstrip('.')}." if decision.accept else "No data is lost."
+        loss_message = "No data is lost."
+        if decision.accept or context.get_accepted(LOST_REVISIONS):
+            loss_message = f"Lost: {_describe_accepted_loss(decision, context).rstrip('.')}."
         return CheckResult(
             True,
-            f"etcd on {host} is healthy and the only member, "
+            f"etcd on {host} is healthy without the old members, "
             f"at revision {format_number(status.revision)} (before: "
             f"{format_number(decision.revision)}). {loss_message}",
-            {"revision": status.revision},
+            make_start_facts(status),
         )
 
     return Step(

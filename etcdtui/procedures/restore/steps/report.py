@@ -18,6 +18,7 @@ from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.replace import backup_steps
+from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.final_checks import list_remaining_tasks, report_remaining_tasks
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
@@ -114,10 +115,11 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
         saved_message = f"The report is in {path}."
     except EtcdTuiError as exc:
         saved_message = f"The report could not be saved: {exc.message}"
-    owner_advice = f"Have application owners check what was written after the backup. {saved_message}"
-    message = (
-        f"{decision.cluster} is restored to {decision.backup.when}. {assess_cluster_health(view).summary}"
-    )
+    result, lost_writes = f"is restored to {decision.backup.when}", "after the backup"
+    if decision.old_data:
+        result, lost_writes = "has the data from before the restore again", "since the restore"
+    owner_advice = f"Have application owners check what was written {lost_writes}. {saved_message}"
+    message = f"{decision.cluster} {result}. {assess_cluster_health(view).summary}"
     return CheckResult(True, message, report_remaining_tasks(decision, view, owner_advice))
 
 
@@ -128,7 +130,7 @@ def _format_time_with_zone(timestamp: float) -> str:
 
 def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: StepContext) -> Iterator[str]:
     """Yield the lines of the report, in Markdown."""
-    backup, recovery = decision.backup, decision.recovery
+    backup, recovery = get_backup(decision, context), decision.recovery
     yield f"# {sanitize(decision.cluster)} was restored to {backup.when}"
     yield ""
     yield f"- written {_format_time_with_zone(context.now())}"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable
-from pathlib import Path
 
 from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
@@ -23,6 +22,7 @@ from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import (
+    Check,
     Gate,
     Goal,
     HostJob,
@@ -33,23 +33,29 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     keep_ages_current,
 )
+from etcdtui.procedures.restore.chosen_backup import VERIFY_STEP_KEY, get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import (
-    check_host_is_off,
-    check_other_hosts_stopped,
-    check_pod_stopped,
     make_host_identity_check,
     read_restore_host_state,
 )
 from etcdtui.procedures.restore.revision_bump import build_restore_command
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, parse_script_progress
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan, parse_script_progress
 from etcdtui.procedures.restore.script_progress import make_script_watcher
+from etcdtui.procedures.restore.steps.collect_old_data import make_collect_old_data_step
 from etcdtui.procedures.restore.steps.failed_script import (
     check_restored_etcd_started,
     make_failure_diagnoser,
     report_state_after_cancel,
 )
+from etcdtui.procedures.restore.steps.raise_revision import (
+    RAISE_STEP_KEY,
+    RAISED_DIGEST_FACT,
+    check_revision_file,
+    make_raise_revision_step,
+)
 from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
+from etcdtui.procedures.restore.steps.save_resources import make_save_resources_step
 from etcdtui.procedures.restore.steps.script_changes import (
     COPY_BYTES_PER_SECOND,
     describe_script_cancellation,
@@ -58,12 +64,12 @@ from etcdtui.procedures.restore.steps.script_changes import (
     make_script_change_reporter,
 )
 from etcdtui.procedures.restore.steps.stale_watches import describe_current_loss, describe_loss
-from etcdtui.procedures.restore.steps.stop_hosts import list_stop_checks, make_stop_pod_step
+from etcdtui.procedures.restore.steps.stop_hosts import make_stop_pod_step
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcd_data import read_database_position
 from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
 from etcdtui.shell import load_script
-from etcdtui.text import format_duration, format_number, format_size
+from etcdtui.text import format_duration, format_number, format_size, sanitize
 
 HOST_COMMAND_TIMEOUT = 60.0  # seconds
 HOST_COPY_TIMEOUT = 900.0
@@ -80,16 +86,19 @@ def make_copy_to_host_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that verify the backup and copy it to the host, before anything is stopped."""
     recovery, host = decision.recovery, decision.recovery.host
     upload_seconds = decision.upload_bytes / UPLOAD_BYTES_PER_SECOND
+    verify_step = Step(
+        key=VERIFY_STEP_KEY,
+        title="Verify the backup again",
+        explanation="Its files may have changed since they were last verified.",
+        action=LocalWork(_verify_backup_again(decision)),
+        skippable=False,
+        estimate=5.0 + upload_seconds + decision.upload_bytes / READ_BYTES_PER_SECOND,
+        changes=(),
+    )
+    if decision.old_data:
+        verify_step = make_collect_old_data_step(decision, decision.old_data, verify_step.estimate)
     return (
-        Step(
-            key="prove",
-            title="Verify the backup again",
-            explanation="Its files may have changed since they were last verified.",
-            action=LocalWork(_verify_backup_again(decision)),
-            skippable=False,
-            estimate=5.0 + upload_seconds + decision.upload_bytes / READ_BYTES_PER_SECOND,
-            changes=(),
-        ),
+        verify_step,
         Step(
             key="deliver",
             title=f"Copy the backup to {host}",
@@ -123,7 +132,8 @@ def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         decision.file_left_in_data_dir,
     )
     return (
-        make_stop_pod_step(decision, recovery, "etcd", *list_stop_checks(decision, recovery)),
+        make_stop_pod_step(decision, recovery, "etcd"),
+        make_save_resources_step(decision),
         Step(
             key="safe",
             title=f"Copy the data of {host}",
@@ -136,7 +146,7 @@ def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
                 expected_bytes=decision.data_size or None,
             ),
             host=host,
-            prechecks=(make_host_identity_check(recovery), check_pod_stopped(decision, recovery, "etcd")),
+            prechecks=(make_host_identity_check(recovery),),
             already_done=check_safety_copy(decision),
             goal=Goal(check_safety_copy(decision), timeout=10.0),
             cancel_note=f"The copy stops; {data_directory} stays as it is.",
@@ -148,11 +158,22 @@ def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     )
 
 
+def list_script_checks(decision: RestoreTargets) -> tuple[Check, ...]:
+    """List the prechecks that the scripts of both kinds of restore share."""
+    checks = (
+        make_host_identity_check(decision.recovery),
+        check_no_installer(decision),
+        check_safety_copy(decision),
+    )
+    return (*checks, check_revision_file(decision)) if decision.etcd_only else checks
+
+
 def make_restore_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that run once the other hosts have been stopped."""
     recovery, host = decision.recovery, decision.recovery.host
     return (
         *make_safety_copy_steps(decision),
+        make_raise_revision_step(decision),
         Step(
             key=SCRIPT_STEP_KEY,
             title=f"Restore etcd on {host}",
@@ -167,15 +188,7 @@ def make_restore_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
             host=host,
             gate=_make_restore_gate(decision, describe_loss(decision, decision.highest_revision)),
             make_gate=_make_current_restore_gate(decision),
-            prechecks=(
-                make_host_identity_check(recovery),
-                check_no_installer(decision),
-                check_other_hosts_stopped(decision),
-                *(check_host_is_off(decision, node) for node in decision.powered_off_others),
-                check_safety_copy(decision),
-                check_pod_stopped(decision, recovery, "etcd"),
-                check_restore_directory(decision),
-            ),
+            prechecks=(*list_script_checks(decision), check_backup_digests(decision)),
             already_done=check_restored_etcd_started(decision),
             cancel_note=describe_script_cancellation(),
             goal=Goal(check_script_completed(decision, "cluster-restore.sh"), timeout=1.0),
@@ -212,14 +225,6 @@ def _make_restore_gate(decision: RestoreDecision, lost: str, now: float | None =
 
 
 # -- backup
-
-
-def locate_local_backup(decision: RestoreDecision, context: StepContext) -> Path:
-    """Return the local directory of the backup's files, where they are now or will be after the download."""
-    backup = decision.backup
-    if backup.host:
-        return context.backup_locations.get_backup_directory(backup.local_directory_name)
-    return Path(backup.directory)
 
 
 @deferred_work
@@ -272,11 +277,12 @@ def _copy_backup_to_recovery_host(
     context: StepContext, report: Reporter, decision: RestoreDecision
 ) -> CheckResult:
     """Copy the backup's two files into the restore directory on the recovery host, and check them."""
-    backup, recovery = decision.backup, decision.recovery
+    backup, recovery = get_backup(decision, context), decision.recovery
     runner = context.runner(recovery.host)
     sudo = recovery.layout.sudo
     directory = locate_local_backup(decision, context)
-    if backup.host == recovery.host:  # the files are on that host already, so copy them there first
+    report.check_before_change()
+    if backup.host == recovery.host and not decision.old_data:  # the files are on that host already
         for file in backup.files:
             args = (
                 "sh",
@@ -288,36 +294,47 @@ def _copy_backup_to_recovery_host(
             )
             runner.run((*sudo, *args), timeout=HOST_COPY_TIMEOUT)
     copy_to_host(runner, sudo, backup.files, directory, decision.restore_directory, report)
-    return check_restore_directory(decision)(context)
+    return check_backup_digests(decision)(context)
 
 
 @precheck(Refusal.FILE_CHANGED)
 def check_restore_directory(context: StepContext, decision: RestoreDecision) -> CheckResult:
-    """Check that the restore directory holds the two verified files, unchanged, and nothing else."""
-    recovery, host = decision.recovery, decision.recovery.host
-    runner, sudo = context.runner(host), recovery.layout.sudo
-    result = runner.run(
-        (*sudo, "sh", "-c", _LIST_DIRECTORY_SCRIPT, "etcdtui-list", decision.restore_directory),
-        timeout=HOST_COMMAND_TIMEOUT,
-    )
-    present_names = set(result.stdout_text().splitlines())
-    expected_names = {file.name for file in decision.backup.files}
-    if not result.ok or present_names != expected_names:
+    """Check that the restore directory holds the files to restore, and nothing else."""
+    recovery, directory = decision.recovery, decision.restore_directory
+    argv = (*recovery.layout.sudo, "sh", "-c", _LIST_DIRECTORY_SCRIPT, "etcdtui-list", directory)
+    result = context.runner(recovery.host).run(argv, timeout=HOST_COMMAND_TIMEOUT)
+    paths = {f"{directory}/{name}" for name in result.stdout_text().splitlines()}
+    if not context.get_step_history(RAISE_STEP_KEY).is_settled:
+        paths.discard(decision.raised_snapshot)  # from an interrupted attempt at that step
+    expected_paths = _list_expected_digests(decision, context).keys()
+    if missing_paths := sorted(expected_paths - paths):
+        return CheckResult(False, f"{missing_paths[0]} is missing on {recovery.host}. {advise_new_plan()}")
+    if other_paths := sorted(paths - expected_paths):
         return CheckResult(
             False,
-            f"{decision.restore_directory} on {host} must hold exactly the two files of the backup. "
-            "Fix that, then try again.",
-            code=Refusal.FILE_CHANGED,
+            f"{sanitize(other_paths[0], 300)} on {recovery.host} is not part of the backup. "
+            "Move it elsewhere, then try again.",
         )
-    for file in decision.backup.files:
-        if compute_digest_on_host(runner, sudo, f"{decision.restore_directory}/{file.name}") != file.sha256:
-            return CheckResult(
-                False,
-                f"{decision.restore_directory}/{file.name} on {host} is not the verified file. "
-                "Copy it there again.",
-                code=Refusal.FILE_CHANGED,
-            )
+    return CheckResult(True, f"The backup is in {directory} on {recovery.host}.")
+
+
+@precheck(Refusal.FILE_CHANGED)
+def check_backup_digests(context: StepContext, decision: RestoreDecision) -> CheckResult:
+    """Check that the files to restore are unchanged. This reads them completely."""
+    host, sudo = decision.recovery.host, decision.recovery.layout.sudo
+    for path, sha256 in _list_expected_digests(decision, context).items():
+        if compute_digest_on_host(context.runner(host), sudo, path) != sha256:
+            return CheckResult(False, f"{path} on {host} is not the verified file. {advise_new_plan()}")
     return CheckResult(True, f"The verified backup is in {decision.restore_directory} on {host}.")
+
+
+def _list_expected_digests(decision: RestoreDecision, context: StepContext) -> dict[str, str]:
+    """Return the SHA-256 of each file in the restore directory, by its path."""
+    files = get_backup(decision, context).files
+    digests = {f"{decision.restore_directory}/{file.name}": file.sha256 for file in files}
+    if raised_digest := context.get_fact(RAISE_STEP_KEY, RAISED_DIGEST_FACT):
+        digests[decision.raised_snapshot] = raised_digest
+    return digests
 
 
 # -- current data
@@ -398,7 +415,7 @@ def check_safety_copy(context: StepContext, decision: RestoreTargets) -> CheckRe
         True,
         f"The data of {host} is kept in {decision.safety_copy}, "
         f"revision {format_number(copy.position.revision)}.",
-        {"revision": copy.position.revision},
+        {"revision": copy.position.revision, "members": list(copy.position.members)},
     )
 
 
@@ -411,7 +428,3 @@ def check_script_completed(context: StepContext, decision: RestoreTargets, scrip
         problem = progress.error or "it never started the restore pod"
         return CheckResult(False, f"{script} on {host} exited with code 0, but {problem}. {progress.message}")
     return CheckResult(True, f"{script} on {host} is done. {progress.message} etcd is not responding yet.")
-
-
-def advise_new_plan() -> str:
-    return f"Stop here, then {format_key(WriteKey.UNDO_RESTORE)}, and plan again."

@@ -41,17 +41,9 @@ def make_wait_for_rollout_step(decision: RestoreTargets) -> Step:
     )
 
 
-def _list_hosts_in_stop_order(decision: RestoreTargets) -> list[ControlPlaneNode]:
-    """List the hosts in the order in which they are stopped.
-
-    Each is listed once, although in an undo the other hosts include the recovery host.
-    """
-    return list(dict.fromkeys((*decision.reachable_others, decision.recovery)))
-
-
 @deferred
 def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    hosts = _list_hosts_in_stop_order(decision)
+    hosts = decision.stopped_nodes
     try:
         pending = _describe_rollout(context.view(), hosts) or _describe_installers(context, decision, hosts)
     except Unreachable as error:
@@ -72,7 +64,7 @@ def check_no_installer(
 
     This runs right before etcd on ``host`` is stopped or, without a host, for all hosts before the script.
     """
-    hosts = _list_hosts_in_stop_order(decision)
+    hosts = decision.stopped_nodes
     if host is not None and context.get_fact(WAIT_STEP_KEY, WAS_IDLE_FACT):
         # A rollout that waits for an already stopped host would never finish.
         hosts_still_to_stop = hosts[hosts.index(host) :]

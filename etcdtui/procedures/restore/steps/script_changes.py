@@ -31,7 +31,7 @@ def list_script_changes(decision: RestoreTargets) -> tuple[StepChange, ...]:
         description = (
             f"etcd keeps using the old data; a copy from before the restore is in {decision.previous_data}"
         )
-        undo = f"only {format_key(WriteKey.UNDO_RESTORE)} can move the copy back"
+        undo = f"only {format_key(WriteKey.UNDO_RESTORE)} can restore the copy"
         recovery = decision.recovery
         locations = (decision.previous_data,)
         return (
@@ -45,7 +45,9 @@ def list_script_changes(decision: RestoreTargets) -> tuple[StepChange, ...]:
             ),
         )
     manifest_changes = [_make_old_manifest_change(decision, pod) for pod in decision.non_etcd_pods_to_stop]
-    return (_make_old_data_change(decision), *manifest_changes)
+    # Once the script has completed, moving files back by hand would make the revision go backwards.
+    changes = (_make_old_data_change(decision), *manifest_changes)
+    return tuple(replace(change, undo=format_key(WriteKey.UNDO_RESTORE)) for change in changes)
 
 
 def _make_old_data_change(decision: RestoreTargets) -> StepChange:

@@ -12,8 +12,9 @@ from etcdtui.openshift import watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.steps.check_etcd import get_highest_revision_before_restore
+from etcdtui.procedures.restore.steps.raise_revision import get_highest_seen_revision
 from etcdtui.text import format_number
 
 MIN_BUMP_REVISIONS = 200  # more than the restored etcd can write by itself before it is checked
@@ -73,9 +74,9 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
     """
     start_revision = context.get_fact("etcd", "revision") or 0
     copied_revision = context.get_fact("safe", "revision") or 0  # of the safety copy
-    highest_revision = get_highest_revision_before_restore(decision, context)
+    highest_revision = get_highest_seen_revision(decision, context)
     if isinstance(decision, RestoreDecision):
-        restored_revision = decision.backup.revision
+        restored_revision = get_backup(decision, context).revision
         nothing_lost = False
     else:  # A survivor's data is complete if it is the newest.
         restored_revision = copied_revision or decision.highest_revision
@@ -101,7 +102,7 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
 
 def describe_current_loss(decision: RestoreDecision, context: StepContext) -> str:
     """Describe what is lost, including anything written between planning and stopping etcd."""
-    return describe_loss(decision, get_highest_revision_before_restore(decision, context))
+    return describe_loss(decision, max(decision.highest_revision, context.get_fact("safe", "revision") or 0))
 
 
 def describe_loss(decision: RestoreDecision, last_revision: int) -> str:

@@ -1,0 +1,144 @@
+"""What must hold during which steps of a restore. The engine checks it before every question and change."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from urllib.parse import urlsplit
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.hostnames import is_same_host
+from etcdtui.model.membership.members import Member
+from etcdtui.procedures.engine.conditions import refuse_as_unknown, select_steps
+from etcdtui.procedures.engine.deferred import precheck
+from etcdtui.procedures.engine.procedure import Condition, Step, StepContext
+from etcdtui.procedures.restore.decision import (
+    QUORUM_ACCEPTED,
+    ControlPlaneNode,
+    QuorumDecision,
+    RestoreDecision,
+    RestoreTargets,
+)
+from etcdtui.procedures.restore.host_state import check_hosts_as_left, read_restore_host_state
+from etcdtui.procedures.restore.off_hosts import check_hosts_are_off
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
+from etcdtui.procedures.restore.steps.check_etcd import check_restored_etcd_runs
+from etcdtui.procedures.restore.steps.check_hosts import check_recovery_host_ready
+from etcdtui.procedures.restore.steps.quorum_script import (
+    check_loss_accepted,
+    check_survivor_has_data,
+    make_larger_loss_gate,
+)
+from etcdtui.procedures.restore.steps.run_script import check_restore_directory
+from etcdtui.procedures.restore.survey_data import is_host_reachable
+from etcdtui.procedures.restore.undo_gate import make_undo_by_restore_gate
+from etcdtui.text import join_with_and, sanitize
+
+
+def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> Iterator[Condition]:
+    """Yield the conditions. Those that read the view come first, while it is fresh."""
+    until_script = select_steps(steps, last=SCRIPT_STEP_KEY)
+    stopping = select_steps(steps, first="begin", last=SCRIPT_STEP_KEY)
+    if isinstance(decision, RestoreDecision) and decision.old_data:
+        reconfirm = make_undo_by_restore_gate(decision)
+        yield Condition(
+            "quorum", check_quorum_as_accepted(decision), stopping - {"begin"}, reconfirm=reconfirm
+        )
+    elif not decision.may_have_had_quorum:
+        yield Condition("quorum", check_quorum_as_accepted(decision), until_script)
+    yield Condition("all members planned", _check_all_members_planned(decision), until_script)
+    if decision.powered_off_others:
+        first_question = f"off {decision.powered_off_others[0].host}"
+        from_question = select_steps(steps, first=first_question, last=SCRIPT_STEP_KEY)
+        yield Condition("hosts off", check_hosts_are_off(decision), from_question)
+    yield Condition("hosts as left", check_hosts_as_left(decision), stopping)
+    # Later, the run's own copies take up the disk space that this asks for.
+    etcd_stops = frozenset(f"stop etcd {node.host}" for node in decision.stopped_nodes)
+    yield Condition("recovery host ready", check_recovery_host_ready(decision), etcd_stops)
+    if isinstance(decision, RestoreDecision):
+        yield Condition("backup on host", check_restore_directory(decision), stopping)
+    if isinstance(decision, QuorumDecision):
+        yield Condition("survivor has data", check_survivor_has_data(decision), stopping)
+        reconfirm = make_larger_loss_gate(decision)
+        yield Condition(
+            "loss", check_loss_accepted(decision), frozenset({SCRIPT_STEP_KEY}), reconfirm=reconfirm
+        )
+    after_script = select_steps(steps, after=SCRIPT_STEP_KEY)
+    yield Condition("restored etcd runs", check_restored_etcd_runs(decision), after_script, may_recover=True)
+    yield Condition("one cluster", _check_no_second_cluster(decision), after_script, may_recover=True)
+
+
+@precheck(Refusal.CLUSTER_RUNS)
+def check_quorum_as_accepted(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that the cluster has no quorum, unless the user agreed to stop a working one."""
+    health = assess_cluster_health(context.view())
+    if health.level is HealthLevel.NO_QUORUM:
+        return CheckResult(True, f"etcd has no quorum. {health.summary}")
+    if context.get_accepted(QUORUM_ACCEPTED):
+        return CheckResult(True, f"You accepted that {decision.cluster} may have quorum. {health.summary}")
+    if health.level is not HealthLevel.UNKNOWN:
+        return CheckResult(
+            False,
+            f"Quorum has returned, so this run changes nothing more. {health.summary} Abandon it, and plan "
+            "again if a restore is still needed.",
+        )
+    # With etcd stopped on the query host, only the hosts themselves can tell.
+    states = [read_restore_host_state(decision, node, context) for node in decision.stopped_nodes]
+    running_count = sum("etcd" in state.running_containers or not state.runtime_responded for state in states)
+    if 2 * running_count <= 1 + len(decision.others):
+        return CheckResult(True, "etcd is running on too few hosts to have quorum.")
+    return refuse_as_unknown(
+        f"Quorum was lost when this was planned, but its state is unknown now. {health.summary} "
+        "Try again, or abandon this run and plan again."
+    )
+
+
+@precheck(Refusal.STATE_CHANGED)
+def _check_all_members_planned(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that no member has joined on a host that the restore neither stops nor takes to be off."""
+    member_list, nodes = context.view().members.value, (decision.recovery, *decision.others)
+    names = [
+        sanitize(member.label, 100)
+        for member in (member_list.members if member_list else ())
+        if member.started and not any(_is_member_on_node(member, node) for node in nodes)
+    ]
+    if not names:
+        return CheckResult(True, "No member is known on any other host.")
+    return CheckResult(
+        False,
+        f"{join_with_and(names)} joined after this was planned, and would keep running with the old data. "
+        "Abandon this run and plan again.",
+    )
+
+
+@precheck(Refusal.CLUSTER_RUNS)
+def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that no reachable host outside the restored cluster runs etcd on data of its own."""
+    view = context.view()
+    members = view.members.value.members if view.members.value else ()
+    reachable_hosts = {
+        host.name for host in view.hosts if is_host_reachable(host) and host.access_method.has_host_access
+    }
+    for node in decision.others:
+        if node.host not in reachable_hosts or any(_is_member_on_node(member, node) for member in members):
+            continue
+        state = read_restore_host_state(decision, node, context)
+        if state.has_data and "etcd" in state.running_containers:
+            return CheckResult(
+                False,
+                f"etcd is running on {node.host} with data that is not from the restored cluster. Power the "
+                f"host off, or move {node.get_manifest_path('etcd')} and then {node.member_directory} away.",
+            )
+    return CheckResult(True, "No reachable host runs etcd with other data.")
+
+
+def _is_member_on_node(member: Member, node: ControlPlaneNode) -> bool:
+    """Return whether the member runs on the node.
+
+    OpenShift names a member after its node, but a member that never started has only its URL.
+    """
+    if any(is_same_host(member.name, name) for name in (node.node, node.host)):
+        return True
+    address = urlsplit(node.client_url).hostname
+    return address is not None and address in {urlsplit(url).hostname for url in member.peer_urls}

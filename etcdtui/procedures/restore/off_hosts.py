@@ -1,0 +1,101 @@
+"""Looks for signs of life on the hosts that a restore takes to be powered off."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from etcdtui.errors import ConnectionRefused, EtcdTuiError, ForwardingRefused, TimedOut, Unreachable
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.problems import Fault
+from etcdtui.monitoring.hosts.host_transport import HostTransport
+from etcdtui.parallel import Value, call_for_each
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
+from etcdtui.procedures.engine.deferred import precheck
+from etcdtui.procedures.engine.procedure import StepContext
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.host_state import HOST_QUERY_TIMEOUT
+
+RESPONDING_FAULTS = frozenset(
+    {Fault.TLS, Fault.DROPPED, Fault.NO_LEADER, Fault.NO_QUORUM_READ, Fault.UNEXPECTED_RESPONSE}
+)
+"""Faults which show that something is listening: it accepted the connection, or sent data."""
+
+QUERY_HOST_FAULTS = frozenset({Fault.NOT_QUERIED, Fault.NO_TOOLS, Fault.LOGIN, Fault.PERMISSION})
+"""Faults of the querying host, not of the queried one."""
+
+_POWER_OFF_ADVICE = "Power the host off first, or it will form a second cluster."
+
+
+@precheck(Refusal.CLUSTER_RUNS)
+def check_hosts_are_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check all hosts that are meant to be off, in parallel, because silence takes seconds."""
+    check = partial(_check_host_is_off, context, context.view())
+    outcomes = call_for_each("checking a host", check, decision.powered_off_others, runtime=context.runtime)
+    reasons = []
+    for node, outcome in outcomes.items():
+        if not isinstance(outcome, Value):
+            return refuse_as_unknown(f"It could not be checked whether {node.host} is off. Try again.")
+        if not outcome.value.allowed:
+            return outcome.value
+        reasons.append(outcome.value.reason)
+    return CheckResult(True, " ".join(reasons))
+
+
+def _check_host_is_off(context: StepContext, view: ClusterView, node: ControlPlaneNode) -> CheckResult:
+    host = next((host for host in view.hosts if host.name == node.host), None)
+    if host is None:  # its Node and its member are gone, and with them its address
+        return CheckResult(True, f"{node.host} is no longer known, so only you can confirm that it is off.")
+    error = _try_ssh(context, node.host)
+    if error is None:
+        return CheckResult(
+            False,
+            f"{node.host} responds over SSH again. Power it off, or abandon this run and plan again to "
+            "include it.",
+        )
+    refused_by_host = isinstance(error, ConnectionRefused) and not isinstance(error, ForwardingRefused)
+    if refused_by_host or not isinstance(error, Unreachable):
+        return CheckResult(
+            False,
+            f"{node.host} is not off; it responded: {error.message} Power it off, or repair SSH and plan "
+            "again. If another machine answers for its address, give it an unused one in clusters.toml.",
+        )
+    return _check_etcd_is_silent(view, node, is_ssh_silent=isinstance(error, TimedOut))
+
+
+def _try_ssh(context: StepContext, host: str) -> EtcdTuiError | None:
+    """Return the error of a login, or None if it works."""
+    runner = context.runner(host)
+    # The transport may have fallen back to the API, whose errors say nothing about the host.
+    if isinstance(runner, HostTransport) and runner.ssh is not None:
+        runner = runner.ssh
+    try:
+        runner.run(("true",), timeout=HOST_QUERY_TIMEOUT)
+    except EtcdTuiError as error:
+        return error
+    return None
+
+
+def _check_etcd_is_silent(view: ClusterView, node: ControlPlaneNode, *, is_ssh_silent: bool) -> CheckResult:
+    endpoint = next((candidate for candidate in view.endpoints if candidate.url == node.client_url), None)
+    if endpoint is not None and endpoint.status.get_if_fresh(view.now, endpoint.max_age) is not None:
+        return CheckResult(False, f"etcd on {node.host} is responding, so it is not off. {_POWER_OFF_ADVICE}")
+    problem = endpoint.status.problem if endpoint is not None else None
+    if problem is None or problem.fault in QUERY_HOST_FAULTS or problem.caused_by_query_host:
+        etcd_state = "its etcd could not be checked"
+    elif problem.fault in RESPONDING_FAULTS:
+        return CheckResult(
+            False,
+            f"Something is responding at the client URL of {node.host}: {problem.message.rstrip('.')}. "
+            f"{_POWER_OFF_ADVICE}",
+        )
+    elif problem.fault is Fault.REFUSED:
+        etcd_state = "connections to its etcd are refused"
+    elif is_ssh_silent:
+        return CheckResult(True, f"Nothing on {node.host} responds.")
+    else:
+        etcd_state = "its etcd does not respond"
+    return CheckResult(
+        True, f"SSH does not reach {node.host}, and {etcd_state}. Only you can confirm that it is off."
+    )

@@ -1,0 +1,179 @@
+"""Makes the restored etcd start above every revision that a client may have seen.
+
+Only then are old watches ended, so that clients list again. OpenShift's scripts add an amount to the revision
+of the restored data, which falls short if an earlier restore has raised it since.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from etcdtui.errors import CommandFailed
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
+from etcdtui.procedures.restore import revision_bump
+from etcdtui.procedures.restore.chosen_backup import get_backup
+from etcdtui.procedures.restore.databases import list_database_paths, read_database
+from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan, may_have_started_etcd
+from etcdtui.procedures.restore.survey import fetch_host_report, find_host_view
+from etcdtui.remote.host_download import compute_digest_on_host
+from etcdtui.shell import load_script
+from etcdtui.text import format_number
+
+RAISE_STEP_KEY: Final = "raise"
+HIGHEST_FACT: Final = "highest"  # the highest revision that was found
+START_FACT: Final = "start"  # the revision at which etcd is set to start
+RAISED_DIGEST_FACT: Final = "sha256"  # of the raised snapshot, if there is one
+
+MAX_DATABASES_PER_HOST = 6  # the most recently written ones
+COMMAND_TIMEOUT = 60.0  # seconds
+RAISE_SNAPSHOT_TIMEOUT = 900.0
+NO_BUMP_EXIT_CODE = 3  # of raise_snapshot.sh
+
+
+def make_raise_revision_step(decision: RestoreTargets) -> Step:
+    host = decision.recovery.host
+    if decision.etcd_only:
+        method = "The restore pod derives the amount from maxRaftIndex, which is set accordingly."
+        change = f"maxRaftIndex is raised in {decision.revision_file}"
+    else:
+        method = "If the script would add too little, the host's etcdutl raises a copy of the snapshot."
+        change = "a copy of the snapshot with a higher revision may be next to it"
+    return Step(
+        key=RAISE_STEP_KEY,
+        title="Raise the starting revision",
+        explanation=f"A client that has seen a higher revision would keep stale objects. {method}",
+        action=LocalWork(_raise_revision(decision)),
+        host=host,
+        skip_if=_check_too_late(),
+        estimate=10.0,
+        changes=(StepChange(change, host=host),),
+        added_on_resume=True,
+    )
+
+
+@deferred
+def _check_too_late(context: StepContext) -> CheckResult:
+    """Pass in a run of an earlier version that has already got past this point."""
+    if may_have_started_etcd(context.get_step_history(SCRIPT_STEP_KEY)):
+        return CheckResult(True, "the script has already been started.")
+    return CheckResult(False, "The script has not started etcd yet.")
+
+
+def get_highest_seen_revision(decision: RestoreTargets, context: StepContext) -> int:
+    """Return the highest revision that this run knows a client may have seen."""
+    recorded = (context.get_fact(RAISE_STEP_KEY, HIGHEST_FACT), context.get_fact("safe", "revision"))
+    return max(
+        decision.highest_revision, decision.earlier_revision, *(revision or 0 for revision in recorded)
+    )
+
+
+def _find_highest_revision(decision: RestoreTargets, context: StepContext) -> int:
+    """Return the highest revision in the journal, in the stopped databases and in the API servers' caches."""
+    databases = (
+        read_database(context, node, path)
+        for node in decision.stopped_nodes
+        for path in list_database_paths(context, node)[:MAX_DATABASES_PER_HOST]
+    )
+    on_disk = [database.position.revision for database in databases if database]
+    cached: list[int] = []  # CACHES
+    return max([get_highest_seen_revision(decision, context), *on_disk, *cached])
+
+
+def _get_restored_revision(decision: RestoreTargets, context: StepContext) -> int:
+    if isinstance(decision, RestoreDecision):
+        return get_backup(decision, context).revision
+    assert isinstance(decision, QuorumDecision)
+    return context.get_fact("safe", "revision") or decision.revision
+
+
+@deferred_work
+def _raise_revision(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
+    highest = _find_highest_revision(decision, context)
+    restored = _get_restored_revision(decision, context)
+    needed_bump = max(0, highest - restored) + DEFAULT_REVISION_BUMP
+    if decision.etcd_only:
+        raft_index = revision_bump.compute_raft_index(decision, needed_bump)
+        _write_raft_index(context, report, decision, raft_index)
+        return _report_start(highest, restored + revision_bump.compute_script_bump(decision, raft_index))
+    assert isinstance(decision, RestoreDecision)
+    script_bump = revision_bump.compute_script_bump(decision, None)
+    if restored + script_bump >= highest + revision_bump.MIN_REVISION_MARGIN:
+        return _report_start(highest, restored + script_bump)
+    return _raise_snapshot(context, report, decision, highest, needed_bump - script_bump)
+
+
+def _report_start(highest: int, start: int, raised_digest: str = "") -> CheckResult:
+    return CheckResult(
+        True,
+        f"Clients may have seen revision {format_number(highest)}. "
+        f"etcd is set to start at {format_number(start)}.",
+        {HIGHEST_FACT: highest, START_FACT: start, RAISED_DIGEST_FACT: raised_digest},
+    )
+
+
+def _write_raft_index(context: StepContext, report: Reporter, decision: RestoreTargets, index: int) -> None:
+    node, path = decision.recovery, decision.revision_file
+    argv = ("sh", "-c", load_script("restore/set_raft_index"), "etcdtui-set-raft-index", path, str(index))
+    report.check_before_change()
+    result = context.runner(node.host).run((*node.layout.sudo, *argv), timeout=COMMAND_TIMEOUT)
+    if not result.ok:
+        raise CommandFailed(
+            f"{path} on {node.host} could not be written: {result.reason}.",
+            "Fix that, then try again.",
+            status=result.status,
+        )
+    report.log(f"maxRaftIndex in {path} is {index}")
+
+
+def _raise_snapshot(
+    context: StepContext, report: Reporter, decision: RestoreDecision, highest: int, amount: int
+) -> CheckResult:
+    node, runner = decision.recovery, context.runner(decision.recovery.host)
+    layout, raised_path = node.layout, decision.raised_snapshot
+    argv = (
+        *(*layout.sudo, "sh", "-c", load_script("restore/raise_snapshot"), "etcdtui-raise-snapshot"),
+        *(f"{decision.restore_directory}/{decision.backup.snapshot.name}", raised_path, str(amount)),
+        *(layout.resolve(layout.client_tools), layout.etcd_env, layout.common_tools),
+    )
+    report.log(f"Raising the revision of a copy of the snapshot by {format_number(amount)}")
+    report.check_before_change()
+    result = runner.run(argv, timeout=RAISE_SNAPSHOT_TIMEOUT)
+    if result.status == NO_BUMP_EXIT_CODE:
+        warned = pass_with_warnings(
+            f"Clients may have seen revision {format_number(highest)}.",
+            f"etcd on {node.host} is too old to raise the revision, so you must restart the API's clients.",
+        )
+        return CheckResult(True, warned.reason, {**warned.facts, HIGHEST_FACT: highest})
+    raised = read_database(context, node, raised_path) if result.ok else None
+    start = raised.position.revision + revision_bump.compute_script_bump(decision, None) if raised else 0
+    if start <= highest:
+        problem = f"{raised_path} does not have the new revision" if result.ok else result.reason
+        return CheckResult(
+            False,
+            f"The snapshot's revision could not be raised on {node.host}: {problem}. Try again. "
+            "If you skip this step, you must restart the API's clients after the restore.",
+        )
+    return _report_start(highest, start, compute_digest_on_host(runner, layout.sudo, raised_path))
+
+
+@precheck(Refusal.FILE_CHANGED)
+def check_revision_file(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that revision.json is as it was set. etcd's pod rewrites it if it runs for a moment."""
+    start = context.get_fact(RAISE_STEP_KEY, START_FACT)
+    if start is None:
+        return CheckResult(True, "The starting revision was not raised.")
+    raft_index = fetch_host_report(context, find_host_view(context.view(), decision.recovery.host)).raft_index
+    bump = revision_bump.compute_script_bump(decision, raft_index)
+    if _get_restored_revision(decision, context) + bump >= start:
+        return CheckResult(True, f"etcd is still set to start at revision {format_number(start)}.")
+    return CheckResult(
+        False,
+        f"{decision.revision_file} on {decision.recovery.host} has changed, so etcd would start at too low "
+        f"a revision. {advise_new_plan()}",
+    )

@@ -1,0 +1,149 @@
+"""Where the files from before a restore are now, and whether it is safe to move them back."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from itertools import combinations
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.surviving_data import DataPosition
+from etcdtui.procedures.engine.procedure import ClusterAccess
+from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob
+from etcdtui.procedures.restore.databases import get_database_path, is_same_cluster, read_database
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
+from etcdtui.procedures.restore.steps.move_back import find_first_complete_path
+from etcdtui.text import join_with_and
+
+
+@dataclass(frozen=True, slots=True)
+class UndoParameters:
+    """What an undo needs to know besides the restore's decision.
+
+    ``stamp`` becomes part of the names of newly moved files. ``ran`` is whether the restore's script started,
+    and ``since`` when, in epoch seconds. ``open`` lists the restore's jobs without a recorded end, and
+    ``bare`` the hosts that have no old data. ``beside`` is as in RestoreTargets, or None in older records.
+    """
+
+    stamp: str
+    ran: bool
+    since: float = 0.0
+    open: tuple[UnfinishedJob, ...] = ()
+    bare: tuple[str, ...] = ()
+    beside: tuple[str, ...] | None = None
+    failed_before_etcd: bool = False  # every attempt of the script ended before it could start etcd
+
+    @property
+    def may_have_started_etcd(self) -> bool:
+        return self.ran and not self.failed_before_etcd
+
+
+@dataclass(frozen=True, slots=True)
+class MovedFiles:
+    """The files that ``restore`` moved. ``targets`` names the paths to which the undo moves files itself."""
+
+    restore: RestoreTargets
+    undo: UndoParameters
+    targets: RestoreTargets
+    # Maps a host and an original path to where the file may be now, the most likely location first.
+    locations: Mapping[tuple[str, str], tuple[str, ...]]
+
+    @property
+    def nodes_with_data(self) -> tuple[ControlPlaneNode, ...]:
+        return tuple(node for node in self.restore.stopped_nodes if node.host not in self.undo.bare)
+
+    def list_data_locations(self, node: ControlPlaneNode) -> tuple[str, ...]:
+        """List where the restore may have put a host's data."""
+        data_locations = self.locations.get((node.host, node.member_directory), ())
+        is_older_record = self.undo.beside is None  # those know only the first location
+        return data_locations[:1] if is_older_record else data_locations
+
+    def list_data_sources(self, node: ControlPlaneNode) -> tuple[str, ...]:
+        """List from where a host's data is moved back, in the order in which they are tried."""
+        # If the restore never moved the data, the undo has just moved it away itself. That cannot be the
+        # case on the other hosts once the script has run, because their data is moved before it starts.
+        if not self.undo.ran or node == self.restore.recovery:
+            return (*self.list_data_locations(node), self.targets.get_moved_data_path(node))
+        return self.list_data_locations(node)
+
+    def find_data(self, cluster: ClusterAccess, node: ControlPlaneNode) -> str:
+        """Return the directory with the data that the host would start with, or "". Raises Unreachable."""
+        return find_first_complete_path(node, (*self.list_data_sources(node), node.member_directory), cluster)
+
+
+def locate_moved_files(restore: RestoreTargets, undo: UndoParameters) -> MovedFiles:
+    """Return where each file may be now, according to the moves that the restore's steps declare."""
+    locations: dict[tuple[str, str], tuple[str, ...]] = {}
+    for step in make_steps_for_decision(restore):
+        if step.key == SCRIPT_STEP_KEY and not undo.ran:
+            continue  # its directories may hold files from an earlier restore
+        for change in step.changes or ():
+            if change.path:
+                host_and_path = (change.host, change.path)
+                locations[host_and_path] = (*locations.get(host_and_path, ()), *change.undo_sources)
+    targets = replace(restore, stamp=undo.stamp, beside=undo.beside or ())
+    return MovedFiles(restore, undo, targets, locations)
+
+
+def check_old_data_exists(files: MovedFiles, cluster: ClusterAccess) -> CheckResult:
+    """Check that the restored etcd never started, and that every host still has data to return to."""
+    if files.undo.may_have_started_etcd:  # only earlier versions planned that
+        return CheckResult(
+            False,
+            "Clients may have seen the restored etcd. With the old files, its revision would go backwards, "
+            f"and they would keep stale objects. {_advise_new_undo()}",
+            code=Refusal.STATE_CHANGED,
+        )
+    for node in files.nodes_with_data:
+        if not files.find_data(cluster, node):
+            return CheckResult(
+                False,
+                f"The old data of {node.host} is gone: nothing was found at "
+                f"{join_with_and(files.list_data_sources(node))}. {_advise_new_undo()}",
+                code=Refusal.DATA_MISSING,
+            )
+    return CheckResult(True, "Every host still has its old data.")
+
+
+def check_data_is_of_one_cluster(files: MovedFiles, cluster: ClusterAccess) -> CheckResult:
+    """Check that nobody has restored or continued the cluster in another way.
+
+    All data that is moved back or away must be from one cluster, and the newest of it must come back. A busy
+    member's data may be unreadable, but it is read again after the member has stopped, before any is started.
+    """
+    positions: dict[str, DataPosition] = {}
+    returning_revision = 0
+    for node in files.restore.stopped_nodes:
+        returning = files.find_data(cluster, node) if node in files.nodes_with_data else ""
+        directories = (returning, node.member_directory, files.targets.get_moved_data_path(node))
+        for directory in filter(None, dict.fromkeys(directories)):
+            database = read_database(cluster, node, get_database_path(directory))
+            if database is None:
+                continue
+            positions[f"{directory} on {node.host}"] = database.position
+            # The safety copy remains after the data itself has been moved back and has been written to.
+            is_back = returning == files.restore.copied_data and directory == node.member_directory
+            if directory == returning or is_back:
+                returning_revision = max(returning_revision, database.position.revision)
+    problems = [
+        f"{name} and {other_name} are from different clusters."
+        for (name, position), (other_name, other) in combinations(positions.items(), 2)
+        if not is_same_cluster(position.members, other.members)
+    ]
+    problems += [
+        f"{name} is newer than the data that would be moved back."
+        for name, position in positions.items()
+        if position.revision > returning_revision
+    ]
+    if problems:
+        return CheckResult(False, f"{problems[0]} {_advise_new_undo()}", code=Refusal.STATE_CHANGED)
+    return CheckResult(True, "All readable data is from the cluster as it was before the restore.")
+
+
+def _advise_new_undo() -> str:
+    return f"Abandon this run, then {format_key(WriteKey.UNDO_RESTORE)} plans the undo for the current state."

@@ -1,0 +1,99 @@
+"""What an undo says before it stops anything: what is lost, how long the API is down, and the result."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import WARNING_FACT, Gate, LabelledLines, StepContext
+from etcdtui.procedures.restore.chosen_backup import VERIFY_STEP_KEY, get_backup
+from etcdtui.procedures.restore.decision import QUORUM_ACCEPTED, OldFile, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.steps.collect_old_data import SOURCE_FACT
+from etcdtui.procedures.restore.steps.script_changes import estimate_script_seconds
+from etcdtui.procedures.restore.steps.stop_hosts import estimate_stop_seconds, format_affected_hosts
+from etcdtui.procedures.states import GateKind
+from etcdtui.text import format_number, join_with_and
+
+USUAL_START_SECONDS = 240.0  # for etcd, and then for the API
+
+
+@dataclass(frozen=True, slots=True)
+class UndoOutlook:
+    """What to expect of an undo. ``warning`` is said before anything else."""
+
+    lost: str
+    down: str
+    result: str
+    warning: str = ""
+
+    @property
+    def summary(self) -> LabelledLines:
+        return ("Lost", self.lost), ("Down", self.down), ("Result", self.result)
+
+
+def describe_move_back(restore: RestoreTargets, hosts_without_data: tuple[str, ...]) -> UndoOutlook:
+    lost, result = "nothing: the restored etcd never started", "the old members with their own data"
+    if hosts_without_data:
+        result += f"; there is none on {join_with_and(hosts_without_data)}"
+    if restore.had_quorum:
+        return UndoOutlook(lost, _describe_downtime(estimate_stop_seconds(restore)), result)
+    state = "that may have no quorum" if restore.may_have_had_quorum else "without quorum"
+    return UndoOutlook(
+        lost, "the API, until quorum is repaired", result, f"This returns to a cluster {state}."
+    )
+
+
+def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None = None) -> UndoOutlook:
+    """Describe the undo. ``source`` is the database that was verified, once that is known."""
+    assert decision.old_data is not None
+    source = source or decision.old_data.databases[0]
+    origin = "the pre-restore backup on" if source.is_backup else "the old data of"
+    warning = ""
+    if not decision.old_data.had_quorum:
+        warning = "The old cluster had no known quorum, and its data may be the reason."
+    return UndoOutlook(
+        decision.lost,
+        _describe_downtime(estimate_stop_seconds(decision) + estimate_script_seconds(decision)),
+        f"new members with {origin} {source.host}, revision {format_number(source.revision)}",
+        warning,
+    )
+
+
+def _describe_downtime(seconds_until_start: float) -> str:
+    return f"etcd and the API, for about {round((seconds_until_start + USUAL_START_SECONDS) / 60)} min"
+
+
+def make_undo_gate(targets: RestoreTargets, outlook: UndoOutlook) -> Gate:
+    question = (
+        f"Stop {targets.cluster_label} on {format_affected_hosts(targets)}, "
+        "and return to the data from before the restore?"
+    )
+    prompt = f"{outlook.warning} {question}".strip()
+    return Gate(
+        GateKind.PHRASE, f"put {targets.cluster_label} back", prompt, facts=outlook.summary, action="Stop"
+    )
+
+
+@deferred
+def make_current_undo_gate(context: StepContext, targets: RestoreTargets, outlook: UndoOutlook) -> Gate:
+    """Return the gate with the cluster's state. It is asked again if a cluster that was down recovers."""
+    gate, health = make_undo_gate(targets, outlook), assess_cluster_health(context.view())
+    gate = replace(gate, facts=(*gate.facts, ("Now", health.summary)))
+    if health.level is HealthLevel.NO_QUORUM:
+        return gate
+    return replace(gate, accepts={QUORUM_ACCEPTED: True})
+
+
+@deferred
+def make_undo_by_restore_gate(context: StepContext, decision: RestoreDecision) -> Gate:
+    """Return the gate for the data that was verified, which may not be the planned one."""
+    assert decision.old_data is not None
+    source = decision.old_data.databases[context.get_fact(VERIFY_STEP_KEY, SOURCE_FACT) or 0]
+    outlook = describe_undo_by_restore(
+        decision, replace(source, revision=get_backup(decision, context).revision)
+    )
+    warnings = (outlook.warning, context.get_fact(VERIFY_STEP_KEY, WARNING_FACT))
+    return make_current_undo_gate(decision, replace(outlook, warning=" ".join(filter(None, warnings))))(
+        context
+    )

@@ -1,0 +1,26 @@
+# shellcheck shell=sh
+# Arguments: snapshot, new snapshot, amount, directory of etcd's tools, etcd.env, etcd-common-tools.
+# Writes a copy of the snapshot whose revision is higher by that amount, and marked as compacted. Exits with
+# code 3 if the host's etcd cannot do that. Safe to repeat: only a complete copy gets its final name.
+
+umask 077
+snapshot=$1 raised=$2 amount=$3 work=${2%/*}.raising
+PATH=$4:$PATH
+if ! command -v etcdctl >/dev/null; then
+  # As cluster-restore.sh does, take the tools out of etcd's image.
+  bash -c '. "$1" && . "$2" && dl_etcdctl' bash "$5" "$6" >&2 || exit 1
+fi
+tool=
+for name in etcdctl etcdutl; do
+  "$name" snapshot restore --help 2>&1 | grep -q -e --bump-revision && tool=$name
+done
+[ -n "$tool" ] || exit 3
+set -e
+rm -rf -- "$work"
+trap 'rm -rf -- "$work"' EXIT
+"$tool" snapshot restore "$snapshot" --data-dir "$work" --bump-revision "$amount" --mark-compacted >&2
+database=$work/member/snap/db
+openssl dgst -sha256 -binary "$database" >"$work/digest"
+cat -- "$work/digest" >>"$database"
+sync
+mv -f -- "$database" "$raised"
