@@ -64,7 +64,7 @@ class EtcdState:
 
     def with_heartbeat(self):
         """Return the state with a key at its last revision, from which a database file takes its revision."""
-        if self.log[-1][0] == self.revision:
+        if self.revision in (self.log[-1][0], self.compacted):
             return self
         return replace(self, log=(*self.log, (self.revision, HEARTBEAT_KEY, "alive")))
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.procedures.engine.conditions import evaluate_check
+from etcdtui.procedures.engine.conditions import CheckState, evaluate_check, get_check_state
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.engine.procedure import (
     OBSTACLES_FACT,
@@ -63,6 +63,8 @@ class Checker:
         self._session, self.context = session, context
         # The step for which all sources were last polled, and the time since then.
         self._last_refresh: tuple[str, Stopwatch] | None = None
+        # The step that was last found not to be done, and the time since then; None if that was unknown.
+        self._last_not_done: tuple[str, Stopwatch | None] = ("", None)
 
     def check_already_done(self, step: Step) -> CheckResult | None:
         """Return the result if the step's goal is known to be reached already, and None otherwise."""
@@ -70,8 +72,22 @@ class Checker:
             return None
         self.refresh_view(step)
         self._last_refresh = (step.key, Stopwatch(self._session.runtime))
-        result = self.run_check(step, step.already_done, "Checking if this is already done")
+        return self._run_already_done(step, step.already_done)
+
+    def recheck_already_done(self, step: Step) -> CheckResult | None:
+        """Repeat ``check_already_done`` if its answer was unknown, or may be outdated after a wait."""
+        checked_step, since_answer = self._last_not_done
+        if step.already_done is None or checked_step != step.key:
+            return None
+        if since_answer and since_answer.seconds <= self._session.intervals.max_precheck_age:
+            return None
+        return self._run_already_done(step, step.already_done)
+
+    def _run_already_done(self, step: Step, check: Check) -> CheckResult | None:
+        result = self.run_check(step, check, "Checking if this is already done")
         self.record_result(step, "done", result)
+        is_known = get_check_state(result) is not CheckState.UNKNOWN
+        self._last_not_done = (step.key, Stopwatch(self._session.runtime) if is_known else None)
         return result if result.allowed else None
 
     def skip_if_unneeded(self, step: Step) -> None:

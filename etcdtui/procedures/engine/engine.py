@@ -42,6 +42,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.engine.session import CancelRequested, Intervals, LeftRunning, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_guard import StepGuard
 from etcdtui.procedures.engine.step_outcome import (
+    AlreadyDone,
     EndRun,
     Retry,
     SameAttempt,
@@ -260,6 +261,10 @@ class _StepSequence:
                 )
                 if command_may_have_run:  # then the next try is a new attempt, with a new job ID
                     self._session.write_entry("attempt", step, number=step_history.attempt + 1)
+            except AlreadyDone as done:
+                facts = {**done.result.facts, ALREADY_DONE_FACT: not step_history.has_started}
+                self._session.set_step_state(step, StepState.DONE, done.result.reason, facts=facts)
+                return
             except Skipped as skipped:
                 self._session.set_step_state(step, StepState.SKIPPED, skipped.message, facts=skipped.facts)
                 return
@@ -350,6 +355,9 @@ class _StepSequence:
     def _enforce_checks(self, step: Step, step_history: StepHistory) -> None:
         """Check the locks, the conditions and the prechecks. On a refusal, raise Retry or EndRun."""
         refusal = self._guard.find_refusal(step)
+        tracks_itself = step_history.announced and isinstance(step.action, HostJob | LocalWork)
+        if not tracks_itself and (result := self._checker.recheck_already_done(step)):
+            raise AlreadyDone(result)
         if refusal is None:
             return
         reason, code = refusal.reason, refusal.code

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar, NoReturn
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.events import Finished, UserAnswer
 from etcdtui.procedures.engine.procedure import Failure, HostJob, Step
@@ -47,6 +48,14 @@ class NotNeeded(Skipped):
     """The step has nothing to do, or can do nothing. The exception's text says why."""
 
     facts: ClassVar[Mapping[str, Any]] = {"not_needed": True}
+
+
+class AlreadyDone(StepOutcome):
+    """The step's goal turned out to be reached just before its action would have run."""
+
+    def __init__(self, result: CheckResult) -> None:
+        super().__init__(result.reason)
+        self.result = result
 
 
 class EndRun(StepOutcome):

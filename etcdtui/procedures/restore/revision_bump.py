@@ -44,7 +44,7 @@ def _find_oldest_version(versions: Iterable[str]) -> str:
 
 
 def compute_script_bump(decision: RestoreTargets, raft_index: int | None) -> int:
-    """Return what the restore pod adds to the revision. ``raft_index`` is from revision.json, if it exists."""
+    """Return what the restore pod adds to the revision. ``raft_index`` is from revision.json, or None."""
     if isinstance(decision, RestoreDecision) and not decision.etcd_only:
         return DEFAULT_REVISION_BUMP if decision.bump else 0
     if raft_index is None:

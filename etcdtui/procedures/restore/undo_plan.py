@@ -213,7 +213,7 @@ def _find_files_to_move_back(
 
 
 def _list_hosts_with_returned_data(restore: RestoreTargets, earlier_undos: Sequence[RunRecord]) -> set[str]:
-    """List the hosts on which the last undo that did anything has moved the old data back, but not started it."""
+    """List the hosts on which the last undo has moved the old data back, but has not started etcd."""
     histories = (build_history(run.entries) for run in earlier_undos if has_changes_to_undo(run))
     history = next(histories, RunHistory())
     return {

@@ -210,7 +210,7 @@ def _connect_tcp(hop: SshTarget, timeout: float) -> socket.socket:
             "The machine may be down, or a firewall may be dropping the packets.",
         ) from failure
     if isinstance(failure, ConnectionRefusedError):
-        is_tunnel = all(ipaddress.ip_address(address[0]).is_loopback for _, address in addresses)
+        is_tunnel = all(ipaddress.ip_address(str(address[0])).is_loopback for _, address in addresses)
         refusal = ForwardingRefused if is_tunnel else ConnectionRefused
         raise refusal(
             f"{label} refuses the connection: nothing is listening on that port.",

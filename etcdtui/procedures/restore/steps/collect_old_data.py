@@ -163,7 +163,7 @@ def _list_data_warnings(context: StepContext, facts: SnapshotFacts, last_revisio
     warnings = [f"The alarm {alarm} returns with this data." for alarm in facts.alarm_descriptions]
     if facts.revision < last_revision:
         warnings.append(
-            f"The old cluster had reached revision {format_number(last_revision)}, so its last writes are lost."
+            f"The old cluster's last writes, up to revision {format_number(last_revision)}, are lost."
         )
     old_version, version = facts.openshift.version, context.view().openshift.version
     if old_version and version and old_version != version:

@@ -44,7 +44,7 @@ from etcdtui.procedures.restore.steps.check_etcd import (
 from etcdtui.procedures.restore.steps.nodes_ready import make_late_approval_steps
 from etcdtui.procedures.restore.steps.restart_ovn import was_ovn_restarted
 from etcdtui.procedures.restore.steps.rollout import describe_operator_problem, get_expected_node_names
-from etcdtui.procedures.restore.steps.stale_watches import assess_stale_watches, make_test_watch_steps
+from etcdtui.procedures.restore.steps.stale_watches import assess_stale_watches, make_test_watch_step
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.remote.runner import Runner
@@ -88,7 +88,7 @@ def make_final_check_steps(decision: RestoreTargets, *, ends_run: bool = False) 
             estimate=5.0,
             changes=(),
         ),
-        *make_test_watch_steps(decision),
+        make_test_watch_step(decision),
         Step(
             key="watchers",
             title="Restart clients with stale watches",

@@ -131,7 +131,7 @@ def check_path_complete(context: StepContext, node: ControlPlaneNode, path: str)
 def check_manifest_unusable(
     context: StepContext, node: ControlPlaneNode, pod: str, locations: tuple[str, ...]
 ) -> CheckResult:
-    """Pass if the pod's old manifest is gone, or the files that it names. The other hosts must still start."""
+    """Pass if the pod's old manifest is gone, or the files that it names. Other pods must still start."""
     layout = node.layout
     script = ("sh", "-c", load_script("restore/returning_manifest"), "etcdtui-returning-manifest")
     argv = (

@@ -12,6 +12,7 @@ from etcdtui.errors import CommandFailed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
+from etcdtui.monitoring.api_servers import read_cached_revisions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
@@ -73,6 +74,13 @@ def get_highest_seen_revision(decision: RestoreTargets, context: StepContext) ->
     )
 
 
+def list_api_server_hosts(decision: RestoreTargets, context: StepContext) -> list[str]:
+    arbiters = {
+        host.name for host in context.view().hosts if host.facts.value and host.facts.value.is_arbiter
+    }
+    return sorted({node.host for node in decision.stopped_nodes} - arbiters)
+
+
 def _find_highest_revision(decision: RestoreTargets, context: StepContext) -> int:
     """Return the highest revision in the journal, in the stopped databases and in the API servers' caches."""
     databases = (
@@ -81,7 +89,8 @@ def _find_highest_revision(decision: RestoreTargets, context: StepContext) -> in
         for path in list_database_paths(context, node)[:MAX_DATABASES_PER_HOST]
     )
     on_disk = [database.position.revision for database in databases if database]
-    cached: list[int] = []  # CACHES
+    servers = read_cached_revisions(context, list_api_server_hosts(decision, context))
+    cached = [server.value or 0 for server in servers]
     return max([get_highest_seen_revision(decision, context), *on_disk, *cached])
 
 

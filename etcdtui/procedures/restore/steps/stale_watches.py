@@ -5,20 +5,23 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.backups.revision_bump import format_revision_count
-from etcdtui.openshift import watches
+from etcdtui.monitoring.api_servers import probe_watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.deferred import deferred_work
-from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import WARNING_FACT, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.steps.raise_revision import get_highest_seen_revision
-from etcdtui.text import format_number
+from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
+from etcdtui.procedures.restore.steps.raise_revision import (
+    RAISE_STEP_KEY,
+    get_highest_seen_revision,
+    list_api_server_hosts,
+)
+from etcdtui.text import format_number, join_with_and
 
 MIN_BUMP_REVISIONS = 200  # more than the restored etcd can write by itself before it is checked
-TEST_WATCH_SECONDS = 3  # how long to wait for the API to respond
 WATCH_STEP_KEY: Final = "past"
 
 CLIENTS_UP_TO_DATE_NOTE = "clients relist automatically, or have missed nothing"
@@ -84,6 +87,9 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
     was_bumped = (
         start_revision > highest_revision and start_revision - restored_revision >= MIN_BUMP_REVISIONS
     )
+    if context.get_step_history(RAISE_STEP_KEY).has_started:
+        # Writes alone may have passed the old revisions by the time a resumed run first sees etcd.
+        was_bumped = start_revision >= highest_revision + MIN_REVISION_MARGIN
     recorded_result = context.get_fact(WATCH_STEP_KEY, "answer")
     watch_result = WatchResult[recorded_result] if recorded_result else None
     step_message = context.get_step_message(WATCH_STEP_KEY)
@@ -113,50 +119,31 @@ def describe_loss(decision: RestoreDecision, last_revision: int) -> str:
     return f"{format_revision_count(last_revision - decision.backup.revision)}: {period_text}"
 
 
-def make_test_watch_steps(decision: RestoreTargets) -> tuple[Step, ...]:
-    """Return the step that tests a watch from before the restore, or no step without an API."""
-    if not decision.api:
-        return ()
-    step = Step(
+def make_test_watch_step(decision: RestoreTargets) -> Step:
+    return Step(
         key=WATCH_STEP_KEY,
-        title="Test a pre-restore watch",
+        title="Test an old watch on each API server",
         explanation="410 Gone makes clients relist. Silence leaves them with stale objects.",
         action=LocalWork(_test_old_watch(decision)),
         estimate=5.0,
         changes=(),
-        added_later=True,
+        added_on_resume=True,
     )
-    return (step,)
-
-
-def _make_watch_result_facts(result: WatchResult) -> dict[str, str]:
-    return {"answer": result.name}
 
 
 @deferred_work
 def _test_old_watch(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
-    """Start a watch from the highest revision before the restore, and record how the API responds."""
-    highest_revision = assess_stale_watches(decision, context).highest_revision
+    """Start a watch from the highest revision before the restore, and record the worst response."""
+    highest_revision = get_highest_seen_revision(decision, context)
     if not highest_revision:
-        reason = "no earlier revision is known"
-        return CheckResult(
-            True,
-            f"A watch from before {WatchResult.UNTRIED}: {reason}.",
-            _make_watch_result_facts(WatchResult.UNTRIED),
-        )
-    subject = f"A watch from revision {format_number(highest_revision)}"
-    try:
-        events = context.get_api_client().watch(watches.TEST_WATCH_PATH, highest_revision, TEST_WATCH_SECONDS)
-        result, detail = watches.classify_watch_events(events)
-    except EtcdTuiError as exc:
-        return CheckResult(
-            True,
-            f"{subject} {WatchResult.UNTRIED}: {exc.message}",
-            _make_watch_result_facts(WatchResult.UNTRIED),
-        )
-    suffix = ""
-    if result is WatchResult.SILENT:
-        suffix = f" for {TEST_WATCH_SECONDS} s"
-    elif detail:
-        suffix = f" ({detail})"
-    return CheckResult(True, f"{subject} {result}{suffix}.", _make_watch_result_facts(result))
+        message = f"A watch from before {WatchResult.UNTRIED}: no earlier revision is known."
+        return CheckResult(True, message, {"answer": WatchResult.UNTRIED.name})
+    servers = probe_watches(context, list_api_server_hosts(decision, context), highest_revision)
+    results = [server.value or WatchResult.UNTRIED for server in servers]
+    worst = max(results, key=lambda result: (result.missed_relist, result is WatchResult.UNTRIED))
+    affected = [server for server, result in zip(servers, results, strict=True) if result is worst]
+    names = join_with_and([server.host or "the load balancer" for server in affected])
+    ending = f": {affected[0].error}" if affected[0].error else "."
+    message = f"A watch from revision {format_number(highest_revision)} {worst} on {names}{ending}"
+    warning = {} if worst is WatchResult.GONE else {WARNING_FACT: message}
+    return CheckResult(True, message, {"answer": worst.name, **warning})
