@@ -45,7 +45,12 @@ def format_rsh_command(args: Sequence[str]) -> str:
 def drop_host_only_facts(facts: HostFacts) -> HostFacts:
     """Remove the facts that are misleading in a pod, which sees few of the host's disks and files."""
     return replace(
-        facts, backup_directory="", searched_directories=(), backup_disk=None, has_host_access=False
+        facts,
+        backup_directory="",
+        searched_directories=(),
+        backup_disk=None,
+        data_is_mount_point=None,
+        has_host_access=False,
     )
 
 

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.host_query import describe_unreadable_host
 
 MOVE_SCRIPT_NAME = "etcdtui-move"  # the script's name, which distinguishes it from others
@@ -24,6 +25,11 @@ def can_move_data_out(view: ClusterView, host: str) -> bool:
     return facts is None or not facts.data_is_mount_point
 
 
+def is_data_mount_unknown(view: ClusterView, host: str) -> bool:
+    facts = next((host_view.facts.value for host_view in view.hosts if host_view.name == host), None)
+    return facts is None or facts.data_is_mount_point is None
+
+
 def describe_mounted_data(host: str, layout: Layout) -> str:
     """Explain what follows when old data cannot be moved out of etcd's data directory."""
     directory = layout.resolve(layout.data)
@@ -37,7 +43,7 @@ def describe_mounted_data(host: str, layout: Layout) -> str:
 def check_move_is_rename(host: str, source: str, target: str, *, crosses_mounts: bool | None) -> CheckResult:
     """Check that a planned move is a plain rename. ``crosses_mounts`` is None if the host did not answer."""
     if crosses_mounts is None:
-        return CheckResult(False, describe_unreadable_host(host))
+        return refuse_as_unknown(describe_unreadable_host(host))
     if crosses_mounts:
         message = (
             f"{source} on {host} and {target} are on different mounts, so the data would be copied. "

@@ -35,6 +35,7 @@ from tests.support.procedures.replacements import (
     planned,
     with_facts,
 )
+from tests.support.procedures.step_checks import find_step_refusals
 from tests.support.records import record_plan
 
 DELETION = "oc delete node masternode3"
@@ -157,8 +158,8 @@ def test_member_down_during_a_rollout_is_reported_as_a_rollout_not_a_quorum_risk
     distort_views(etcdtui, lambda view: with_facts(view, conditions=conditions))
     cluster.hosts[NODE_2].end_etcd(0)
     etcdtui.wait(5)
-    results = [check(etcdtui.monitor) for check in etcdtui.prepared.get_step("secrets").prechecks]
-    assert [result.code for result in results if not result.allowed][:1] == [code]
+    results = find_step_refusals(etcdtui.prepared, "secrets", etcdtui.monitor).values()
+    assert [result.code for result in results][:1] == [code]
 
 
 @pytest.mark.parametrize(

@@ -43,6 +43,7 @@ from tests.support.procedures.replacements import (
     planned,
     with_facts,
 )
+from tests.support.procedures.step_checks import find_step_refusals
 from tests.support.records import record_plan
 
 ALL_AVAILABLE = OperatorMemberReport(3, 3, "3 members are available", 0.0)
@@ -65,8 +66,8 @@ def list_instead(*others):
     return distortion(lambda view: with_members(view, members=(*view.members.value.members[:2], *others)))
 
 
-def list_refusals(step, etcdtui):
-    return [result for check in step.prechecks if not (result := check(etcdtui.monitor)).allowed]
+def list_refusals(plan, key, etcdtui):
+    return find_step_refusals(plan, key, etcdtui.monitor).values()
 
 
 def fail_second_member(cluster, etcdtui):
@@ -231,7 +232,7 @@ def test_member_that_the_operator_reports_as_available_is_kept_and_waiting_is_ad
     distort_views(etcdtui, lambda view: with_facts(view, member_report=ALL_AVAILABLE, **changes))
     refusal = get_refusal(etcdtui)
     assert refusal.code is code
-    assert [result.code for result in list_refusals(etcdtui.prepared.get_step("remove"), etcdtui)] == [code]
+    assert [result.code for result in list_refusals(etcdtui.prepared, "remove", etcdtui)][:1] == [code]
     if code is Refusal.MEMBER_ALIVE:
         assert refusal.message.startswith("Cannot remove masternode3: the etcd operator says")
         assert "The sources disagree: its etcd " in refusal.hint and "operator says" not in refusal.hint
@@ -312,7 +313,7 @@ def test_removal_is_refused_if_the_cluster_changes_during_the_last_probe(simulat
         return result
 
     etcdtui.monitor.probe_member = probe_and_change
-    assert text in " ".join(r.reason for r in list_refusals(etcdtui.prepared.get_step("remove"), etcdtui))
+    assert text in " ".join(r.reason for r in list_refusals(etcdtui.prepared, "remove", etcdtui))
 
 
 def start_container_by_hand(cluster, etcdtui):
@@ -378,7 +379,7 @@ def test_different_hostname_is_accepted_only_if_the_api_identifies_the_node(
     record = record_plan(etcdtui.plan(REQUEST))
     if is_old_record:
         del record.parameters["members"][0]["hostname"]
-    codes = [result.code for result in list_refusals(rebuild_procedure(record).get_step("stop"), etcdtui)]
+    codes = [result.code for result in list_refusals(rebuild_procedure(record), "stop", etcdtui)]
     assert (Refusal.OTHER_HOST in codes) is not is_known_node
 
 

@@ -133,6 +133,11 @@ def print_etcd_state(shell, manifest, moved_manifest, data, moved_data):
     _print_state(shell, lines)
 
 
+@imitates("replace/move_data")
+def move_data_within_its_mount(shell, data, beside, inside):
+    return shell.run(("mv", "-n", "-T", "--", data, inside if _check_filesystems(shell, beside) else beside))
+
+
 @imitates(move_aside._MOVE_SCRIPT)
 def move_if_present(shell, source, target):
     if shell.files.exists(source) and not shell.files.is_directory(posixpath.dirname(target)):

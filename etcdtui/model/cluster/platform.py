@@ -114,7 +114,8 @@ class HostFacts:
     data_disk: DiskSpace | None = None
     data_directory: str = ""  # etcd's data directory
     # If etcd's data directory is a mount point, moving data out of it requires a copy.
-    data_is_mount_point: bool = False
+    # None if only etcd's pod was read, where it always is one.
+    data_is_mount_point: bool | None = False
     has_pacemaker: bool = False  # whether pacemaker is configured on this host
     # Files in the data directory that are not etcd's. A restore needs the directory to be empty.
     leftover_files: tuple[str, ...] = ()

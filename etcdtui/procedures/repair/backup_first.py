@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.backup.recent_backup import check_fresh_backup
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.replace.backup_steps import make_optional_backup_steps
-from etcdtui.procedures.replace.checks import check_fresh_backup
 
 PHASE = "Take a backup first"
 

@@ -23,13 +23,13 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import ACCESS_FAULTS
 from etcdtui.openshift.operators import DISABLE_DEFRAG_PATH
 from etcdtui.procedures.accept_steps import check_no_new_disturbance, make_accept_risk_step, summarise_risks
+from etcdtui.procedures.backup.recent_backup import check_fresh_backup
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, LabelledLines, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps
 from etcdtui.procedures.repair.defragment_steps import DefragmentTarget
 from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
-from etcdtui.procedures.replace.checks import check_fresh_backup
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, format_size, join_with_and
 

@@ -12,6 +12,7 @@ from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.backup.recent_backup import MAX_BACKUP_AGE_SECONDS, check_fresh_backup
 from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
@@ -21,7 +22,6 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
-from etcdtui.procedures.replace.checks import MAX_BACKUP_AGE_SECONDS, check_fresh_backup
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration
 

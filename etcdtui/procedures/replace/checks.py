@@ -7,13 +7,12 @@ lists it any more.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import stderr_causes
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import (
-    choose_wording,
-    format_cli_command,
     format_diagnosis_hint,
     format_key,
 )
@@ -21,14 +20,21 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import MAX_VIEW_AGE_SECONDS, assess_member_removal
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel, MemberState, assess_cluster_health
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
+from etcdtui.procedures.cluster_checks import (
+    CONNECTION_ADVICE,
+    advise_new_plan,
+    refuse_if_only_unknown,
+    refuse_unconfirmed_member_list,
+)
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
-    ClusterAccess,
+    TEMPORARY_REFUSAL_FACT,
     Gate,
     Reporter,
     StepContext,
@@ -47,7 +53,6 @@ from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 QUERY_TIMEOUT = 15.0  # seconds for one request to a host
-MAX_BACKUP_AGE_SECONDS = 3600.0  # up to this age, a verified backup off the cluster counts as fresh
 
 
 @precheck(Refusal.QUORUM_AT_RISK)
@@ -84,7 +89,8 @@ def check_still_surplus(context: StepContext, decision: ReplaceDecision) -> Chec
         return CheckResult(True, f"No control plane node needs {decision.name}.")
     return CheckResult(
         False,
-        f"A control plane node may need {decision.name} now, and would be left without a member. Plan again.",
+        f"A control plane node may need {decision.name} now, and would be left without a member. "
+        f"{advise_new_plan()}",
     )
 
 
@@ -95,12 +101,14 @@ def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> Che
         row for row in assess_cluster_health(context.view()).members if row.member.id != decision.target.id
     ]
     if not rows:
-        return CheckResult(
-            False, "The state of the other members is unknown right now. Try again.", code=Refusal.STALE_DATA
-        )
-    failed = [row for row in rows if not row.member.learner and not row.is_voting]
+        return refuse_unconfirmed_member_list(context.view())
     # The members in decision.ailing had already failed when the plan was made.
-    unhealthy = [row.member.label for row in failed if row.member.id not in decision.ailing]
+    voters = [row for row in rows if not row.member.learner and row.member.id not in decision.ailing]
+    if unknown := refuse_if_only_unknown(voters):
+        return _wait_longer_during_rollout(unknown, decision, context.view())
+    unhealthy = [
+        row.member.label for row in voters if not row.is_voting and row.state is not MemberState.UNKNOWN
+    ]
     if unhealthy and _is_rolling_out_after_removal(context.view(), decision):
         return refuse_during_rollout(
             f"{join_with_and(unhealthy)} is unhealthy "
@@ -113,7 +121,8 @@ def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> Che
             False,
             f"{join_with_and(unhealthy)} is unhealthy too, "
             f"so the replacement of {decision.name} cannot continue. "
-            f"Bring it back ({format_diagnosis_hint('its row')} shows how), then try again.",
+            f"Bring it back ({format_diagnosis_hint('its row')} shows how), then try again. "
+            f"To repair or replace it with etcdtui, first abandon this run ({format_key(WriteKey.ABANDON)}).",
             code=Refusal.QUORUM_AT_RISK,
         )
     return CheckResult(True, "All other members are healthy.")
@@ -126,11 +135,20 @@ def _is_rolling_out_after_removal(view: ClusterView, decision: ReplaceDecision) 
     """
     facts = view.api.value
     rollout = facts.find_condition("NodeInstallerProgressing") if facts else None
+    first_removed = (*decision.together, decision.target)[0]
     return (
         rollout is not None
         and rollout.status == "True"
-        and assess_cluster_health(view).find_member(decision.target.id) is None
+        and assess_cluster_health(view).find_member(first_removed.id) is None
     )
+
+
+def _wait_longer_during_rollout(
+    refusal: CheckResult, decision: ReplaceDecision, view: ClusterView
+) -> CheckResult:
+    if not _is_rolling_out_after_removal(view, decision):
+        return refusal
+    return replace(refusal, facts={**refusal.facts, TEMPORARY_REFUSAL_FACT: True})
 
 
 def advise_abandoning() -> str:
@@ -146,18 +164,14 @@ def check_member_list_matches_plan(decision: ReplaceDecision, view: ClusterView)
     member_list, target = view.members.value, decision.target
     list_age = view.members.age(view.now)
     if member_list is None or list_age is None or list_age > MAX_VIEW_AGE_SECONDS:
-        return CheckResult(
-            False,
+        if assess_cluster_health(view).level is HealthLevel.NO_QUORUM:
+            return refuse_unconfirmed_member_list(view)
+        return refuse_as_unknown(
             f"The member list is {format_duration(list_age)} old. Another member may have failed since, "
-            "and the removal could cost quorum. Refresh and try again.",
+            f"and the removal could cost quorum. {CONNECTION_ADVICE}",
         )
-    if decision.cluster_id and member_list.cluster_id and member_list.cluster_id != decision.cluster_id:
-        return CheckResult(
-            False,
-            f"This is not the cluster that the plan was made for: its ID is {member_list.cluster_id:x}, not "
-            f"{decision.cluster_id:x}. It has been restored or rebuilt since. Nothing is removed from a "
-            "cluster that was not checked. Plan again.",
-        )
+    if other_cluster := _refuse_other_cluster(decision, member_list.cluster_id):
+        return other_cluster
     current = next((member for member in member_list.members if member.id == target.id), None)
     # Members that already shared the target's name at planning time are no conflict.
     same_name_ids = {member.id for member in decision.members if member.name == target.name}
@@ -167,33 +181,40 @@ def check_member_list_matches_plan(decision: ReplaceDecision, view: ClusterView)
             conflict = (
                 f"The address {shared_urls[0]} now belongs to the member {other.label} ({other.hex_id})"
             )
-            consequence = "The address was reused, so the removal could affect the wrong member. Plan again."
-            return CheckResult(False, f"{conflict}, not to {target.hex_id}. {consequence}")
+            consequence = "The address was reused, so the removal could affect the wrong member."
+            return CheckResult(
+                False, f"{conflict}, not to {target.hex_id}. {consequence} {advise_new_plan()}"
+            )
         if other.id not in same_name_ids and target.name and other.name == target.name:
             conflict = f"The name {target.name} now belongs to the member {other.hex_id}"
-            consequence = "The removal could affect the wrong member. Plan again."
+            consequence = f"The removal could affect the wrong member. {advise_new_plan()}"
             return CheckResult(False, f"{conflict}, but the plan was for {target.hex_id}. {consequence}")
     if current is None:
-        return CheckResult(False, f"{decision.name} ({target.hex_id}) is no longer in the member list.")
+        return refuse_as_unknown(
+            f"{decision.name} ({target.hex_id}) is no longer in the member list. Try again when the "
+            "remaining members have quorum.",
+            Refusal.STATE_CHANGED,
+        )
     if current.name != target.name:
         return CheckResult(
             False,
             f"The member {target.hex_id} is now called {current.label}, "
             f"but the plan was for {decision.name}. "
-            f"Continuing would remove {current.label}. Plan again.",
+            f"Continuing would remove {current.label}. {advise_new_plan()}",
         )
     if set(current.peer_urls) != set(target.peer_urls):
         return CheckResult(
             False,
             f"The addresses of {decision.name} have changed from {join_with_and(target.peer_urls)} to "
-            f"{join_with_and(current.peer_urls)}. It may have come back at the new address. Plan again.",
+            f"{join_with_and(current.peer_urls)}. It may have come back at the new address. "
+            f"{advise_new_plan()}",
         )
     changed = _describe_membership_changes(decision, member_list.members)
     if changed:
         return CheckResult(
             False,
             f"The member list has changed since the plan was made: {changed}. The effect on quorum was "
-            "calculated for the old list. Plan again.",
+            f"calculated for the old list. {advise_new_plan()}",
         )
     return CheckResult(
         True,
@@ -227,13 +248,57 @@ def check_member_removed(context: StepContext, decision: ReplaceDecision) -> Che
         or list_age > MAX_VIEW_AGE_SECONDS
         or not assess_cluster_health(view).quorum.has_majority
     ):
-        return CheckResult(False, "The member list cannot be confirmed now. Try again when quorum is back.")
+        return _wait_longer_during_rollout(refuse_unconfirmed_member_list(view), decision, view)
+    if other_cluster := _refuse_other_cluster(decision, member_list.cluster_id):
+        return other_cluster
+    label = f"{decision.name} ({decision.target.hex_id})"
     if any(member.id == decision.target.id for member in member_list.members):
-        return CheckResult(False, f"{decision.name} ({decision.target.hex_id}) is still in the member list.")
-    if decision.cluster_id and member_list.cluster_id and member_list.cluster_id != decision.cluster_id:
-        other_id = f"{member_list.cluster_id:x}"
-        return CheckResult(False, f"The member list now comes from another cluster, {other_id}.")
-    return CheckResult(True, f"{decision.name} ({decision.target.hex_id}) is no longer in the member list.")
+        return CheckResult(False, f"{label} is still in the member list. {advise_new_plan()}")
+    return CheckResult(True, f"{label} is no longer in the member list.")
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_still_listed(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    if check_member_removed(decision)(context).allowed:
+        return CheckResult(False, f"{decision.name} has just been removed. Try again to continue.")
+    return CheckResult(True, f"{decision.name} has not been removed yet.")
+
+
+def check_not_rejoined(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
+    """Check that no new member has the old one's name or address. One that has not started has no name."""
+    if view.members.value is None:
+        return refuse_unconfirmed_member_list(view)
+    target, planned_ids = decision.target, {member.id for member in decision.members}
+    for member in view.members.value.members:
+        is_same_host = member.name == target.name or set(member.peer_urls) & set(target.peer_urls)
+        if is_same_host and member.id not in planned_ids:
+            return CheckResult(
+                False,
+                f"{decision.name} is a member again, so its host is left alone. {advise_abandoning()}",
+                code=Refusal.NOTHING_TO_DO,
+            )
+    return CheckResult(True, f"No new member runs on the host of {decision.name}.")
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_same_cluster(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    view = context.view()
+    member_list = view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS)
+    if member_list is None:
+        return refuse_unconfirmed_member_list(view)
+    other_cluster = _refuse_other_cluster(decision, member_list.cluster_id)
+    return other_cluster or CheckResult(True, "This is the cluster that the plan was made for.")
+
+
+def _refuse_other_cluster(decision: ReplaceDecision, cluster_id: int) -> CheckResult | None:
+    if not decision.cluster_id or cluster_id in (0, decision.cluster_id):
+        return None
+    return CheckResult(
+        False,
+        f"This is not the cluster that the plan was made for: its ID is {cluster_id:x}, not "
+        f"{decision.cluster_id:x}. It has been restored or rebuilt since. Nothing is removed from a "
+        f"cluster that was not checked. {advise_new_plan()}",
+    )
 
 
 @deferred
@@ -330,27 +395,6 @@ def make_removal_error_explainer(decision: ReplaceDecision) -> Callable[[int, st
     return explain_error
 
 
-def check_fresh_backup(cluster: ClusterAccess) -> CheckResult:
-    """Check that a verified backup exists off the cluster and is at most ``MAX_BACKUP_AGE_SECONDS`` old."""
-    view = cluster.refresh_backup_listings(QUERY_TIMEOUT)
-    backup = find_latest_verified_backup(view, off_cluster=True)
-    hint = f"To take one, {choose_wording('press b or ', '')}run {format_cli_command('backup')}"
-    if backup is None:
-        return CheckResult(
-            False, f"There is no verified backup off the cluster. {hint}", code=Refusal.NO_BACKUP
-        )
-    backup_age = cluster.now() - backup.taken_at if backup.taken_at is not None else None
-    if backup_age is None or backup_age > MAX_BACKUP_AGE_SECONDS:
-        stale = (
-            f"The last verified backup off the cluster is {format_duration(backup_age)} old; "
-            f"the limit is {format_duration(MAX_BACKUP_AGE_SECONDS)}."
-        )
-        return CheckResult(False, f"{stale} {hint}", code=Refusal.NO_BACKUP)
-    return CheckResult(
-        True, f"A verified backup off the cluster is {format_duration(backup_age)} old ({backup.stamp})."
-    )
-
-
 def do_nothing(context: StepContext, report: Reporter) -> CheckResult:
     """Serve as the action of a step that only waits. A run that is stopped at such a step can be resumed."""
     return CheckResult(True, "")
@@ -362,11 +406,11 @@ def check_host_reachable(context: StepContext, host: str) -> CheckResult:
     try:
         result = context.runner(host).run(("true",), timeout=QUERY_TIMEOUT)
     except EtcdTuiError as exc:
-        return CheckResult(
-            False,
+        return refuse_as_unknown(
             f"This step runs on {host}, which does not answer: {exc.message} Nothing was done. Try again "
             "when it is back. "
             f"To use another host, stop, abandon this run ({format_key(WriteKey.ABANDON)}) and "
             "start again.",
+            Refusal.NO_HOST,
         )
     return CheckResult(result.ok, f"{host} answers." if result.ok else f"{host} cannot run commands.")

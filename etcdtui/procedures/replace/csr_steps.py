@@ -59,9 +59,12 @@ def list_expected_nodes(decision: ReplaceDecision, api: KubernetesApi) -> dict[s
     names_by_node: dict[str, set[str]] = {}
     successor_metadata = decision.platform.successor.get("metadata")
     successor_names = {str(successor_metadata.get("name"))} if isinstance(successor_metadata, dict) else set()
-    for document in _list_if_supported(api, MACHINES_PATH):
+    machine_documents = _list_if_supported(api, MACHINES_PATH)
+    # If the planned Machine was not needed, the host belongs to the one that took its place.
+    successor_names &= {_get_name(document) for document in machine_documents}
+    for document in machine_documents:
         machine = parse_machine(document)
-        if machine is None or not machine.control_plane or machine.name == decision.platform.machine:
+        if machine is None or not machine.control_plane or machine.uid == decision.platform.machine_uid:
             continue
         if successor_names and machine.name not in successor_names:
             continue

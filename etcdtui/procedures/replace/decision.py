@@ -92,6 +92,12 @@ class ReplaceDecision:
     beside: bool = False
     # The host's name as resolved at planning time; older records have none
     hostname: str | None = None
+    # Only etcd's pod was read, so the host itself decides whether the old data can be kept ``beside``.
+    is_mount_unknown: bool = False
+
+    def format_step_key(self, key: str) -> str:
+        """Return the key of this member's step. The steps of all members but the first are numbered."""
+        return f"{key} {len(self.replaced_earlier) + 1}" if self.replaced_earlier else key
 
     @property
     def name(self) -> str:

@@ -23,6 +23,7 @@ from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Po
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.text import join_with_and
 
 MIN_SOURCES = 2
@@ -94,10 +95,10 @@ def weigh_evidence(name: str, observations: Sequence[FailureEvidence]) -> CheckR
     sources = list(dict.fromkeys(observation.source for observation in supporting))
     if len(sources) < MIN_SOURCES:
         shortfall = f"Only one source says so: {supporting_text}" if supporting else "No source says so"
-        return CheckResult(
-            False,
+        return refuse_as_unknown(
             f"It is not certain that {name} is down. {shortfall}. If this is only a network fault, "
             "removing it would cost a healthy voter. Check it from a second host or through the API.",
+            Refusal.MEMBER_ALIVE,
         )
     return CheckResult(True, f"{name} is down according to {len(sources)} sources: {supporting_text}.")
 

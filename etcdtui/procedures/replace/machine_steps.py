@@ -5,19 +5,16 @@ from __future__ import annotations
 import shlex
 from dataclasses import replace
 
-from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.machine_api import MACHINES_PATH, build_machine_path, format_yaml
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
     Goal,
-    KubernetesApi,
     LocalWork,
     ManualTask,
     Reporter,
@@ -25,14 +22,13 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.engine.retry import retry_while_unreachable
-from etcdtui.procedures.replace import csr_steps, node_steps
-from etcdtui.procedures.replace.checks import advise_abandoning, check_member_removed, do_nothing
+from etcdtui.procedures.replace import csr_steps, machine_checks, node_steps
+from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import (
     NEW_MEMBER_PHASE,
     confirm_unless_done,
     delete_by_uid,
-    fetch_uid,
 )
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import sanitize
@@ -95,20 +91,13 @@ def _make_delete_machine_step(decision: ReplaceDecision) -> Step:
         else "The next step creates a new one."
     )
 
-    def check_deleted(context: StepContext) -> CheckResult:
-        return _check_machine_deleted(context.get_api_client(), name, uid)
-
-    check_deletable = _check_machine_still_deletable(decision)
+    check_deleted = machine_checks.check_deleted(decision)
 
     def delete_machine(context: StepContext, report: Reporter) -> CheckResult:
-        api = retry_while_unreachable(report, lambda: context.get_api_client())
-        if not retry_while_unreachable(report, lambda: _check_machine_deleted(api, name, uid)).allowed:
-            # The API may have been down for a long time, and the member may have returned in the meantime.
-            deletable = retry_while_unreachable(report, lambda: check_deletable(context))
-            if not deletable.allowed:
-                return deletable
+        api = retry_while_unreachable(report, context.get_api_client)
+        if not retry_while_unreachable(report, lambda: check_deleted(context)).allowed:
             delete_by_uid(api, build_machine_path(name), uid, report)
-        return retry_while_unreachable(report, lambda: _check_machine_deleted(api, name, uid))
+        return retry_while_unreachable(report, lambda: check_deleted(context))
 
     gate = Gate(
         GateKind.PHRASE,
@@ -126,53 +115,10 @@ def _make_delete_machine_step(decision: ReplaceDecision) -> Step:
         ),
         gate=gate,
         make_gate=confirm_unless_done(check_deleted, gate),
-        prechecks=(check_member_removed(decision), check_deletable),
         already_done=check_deleted,
         cancel_note="A deletion that has started continues.",
         changes=(StepChange(f"the machine {name} is deleted, with its host and disk", "cannot be undone"),),
     )
-
-
-def _check_machine_deleted(api: KubernetesApi, name: str, uid: str) -> CheckResult:
-    """Check that the Machine with this UID is gone or is being deleted."""
-    try:
-        meta = api.get(build_machine_path(name)).get("metadata")
-    except NotFound:
-        return CheckResult(True, f"The machine {name} is gone.")
-    meta = meta if isinstance(meta, dict) else {}
-    if meta.get("uid") != uid:
-        return CheckResult(True, f"The old machine {name} is gone; a new one has its name.")
-    if meta.get("deletionTimestamp"):
-        return CheckResult(True, f"The machine {name} is being deleted.")
-    return CheckResult(False, f"The machine {name} still exists.")
-
-
-@precheck(Refusal.STATE_CHANGED)
-def _check_machine_still_deletable(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    """Check that the host has not returned, and that the machine still belongs to the node."""
-    name = decision.platform.machine
-    api = context.get_api_client()
-    deleted = _check_machine_deleted(api, name, decision.platform.machine_uid)
-    if deleted.allowed:
-        return deleted
-    machine = api.get(build_machine_path(name))
-    status = machine.get("status")
-    node_ref = status.get("nodeRef") if isinstance(status, dict) else None
-    node = str(node_ref.get("name") or "") if isinstance(node_ref, dict) else ""
-    if node and node != decision.target.name:
-        return CheckResult(
-            False,
-            f"The machine {name} now belongs to {node}, not to {decision.name}. {advise_abandoning()}",
-            code=Refusal.OTHER_HOST,
-        )
-    member_list = context.view().members.value
-    if member_list and any(member.name == decision.target.name for member in member_list.members):
-        return CheckResult(
-            False,
-            f"{decision.name} is a member again, so its machine will not be deleted. {advise_abandoning()}",
-            code=Refusal.NOTHING_TO_DO,
-        )
-    return CheckResult(True, f"{name} is the machine of {decision.name}.")
 
 
 def _make_show_machine_step(decision: ReplaceDecision) -> Step:
@@ -192,21 +138,20 @@ def _make_show_machine_step(decision: ReplaceDecision) -> Step:
 
 
 def _make_create_machine_step(decision: ReplaceDecision) -> Step:
-    """Build the step that creates the new Machine from the planned manifest, unless it already exists."""
+    """Build the step that creates the new Machine from the planned manifest, unless there is a new one."""
     body = decision.platform.successor
     name = str(body["metadata"]["name"])
-
-    def check_exists(context: StepContext) -> CheckResult:
-        if fetch_uid(context.get_api_client(), build_machine_path(name)):
-            return CheckResult(True, f"The machine {name} exists.")
-        return CheckResult(False, f"There is no machine {name} yet.")
+    check_exists = machine_checks.check_replacement_exists(decision)
 
     def create_machine(context: StepContext, report: Reporter) -> CheckResult:
         api = retry_while_unreachable(report, lambda: context.get_api_client())
 
         def create_if_missing() -> None:
+            if check_exists(context).allowed:
+                return
+            report.check_before_change()
+            # That can take a while, and the API would not reject a second Machine with another name.
             if not check_exists(context).allowed:
-                report.check_before_change()
                 api.create(MACHINES_PATH, body)
 
         retry_while_unreachable(report, create_if_missing)

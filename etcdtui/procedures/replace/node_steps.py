@@ -10,16 +10,14 @@ import re
 from collections.abc import Collection, Sequence
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.open_items import advise_on_unready_node
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
-    Check,
     Gate,
     Goal,
     LocalWork,
@@ -29,7 +27,10 @@ from etcdtui.procedures.engine.procedure import (
     pass_with_warnings,
 )
 from etcdtui.procedures.engine.retry import retry_while_unreachable
-from etcdtui.procedures.replace.checks import advise_abandoning, check_member_removed, do_nothing
+from etcdtui.procedures.replace.checks import (
+    check_not_rejoined,
+    do_nothing,
+)
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import (
     FINAL_PHASE,
@@ -55,8 +56,7 @@ def make_early_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...
         "Every rollout waits for it, and a new host cannot take it over. The operator may then restart the "
         "other members one by one, which can interrupt the API for a short time."
     )
-    prechecks = (check_member_removed(decision), _check_name_not_reused(decision))
-    return (_make_node_deletion_step(decision, explanation, prechecks),)
+    return (_make_node_deletion_step(decision, explanation),)
 
 
 def make_late_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
@@ -64,12 +64,10 @@ def make_late_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]
     if decision.platform.node_uid is not None:
         return ()
     explanation = "If the new host has another name, every rollout waits for the old node."
-    return (_make_node_deletion_step(decision, explanation, ()),)
+    return (_make_node_deletion_step(decision, explanation),)
 
 
-def _make_node_deletion_step(
-    decision: ReplaceDecision, explanation: str, prechecks: tuple[Check, ...]
-) -> Step:
+def _make_node_deletion_step(decision: ReplaceDecision, explanation: str) -> Step:
     """Build the step that deletes the old Node by its UID. A node that is Ready is kept."""
     name = decision.target.name
     path = f"{NODES_PATH}/{name}"
@@ -90,7 +88,6 @@ def _make_node_deletion_step(
         action=LocalWork(delete, argv=oc_command.build_oc_command("delete", path)),
         gate=gate,
         make_gate=confirm_unless_done(check_gone, gate),
-        prechecks=prechecks,
         already_done=check_gone,
         changes=(StepChange(f"the node {name} is deleted from the cluster"),),
     )
@@ -119,16 +116,17 @@ def _advise_on_ready_node(decision: ReplaceDecision) -> str:
     return f"If you rebuild its host, power it off first and run: oc delete node {decision.target.name}"
 
 
-@precheck(Refusal.NOTHING_TO_DO)
-def _check_name_not_reused(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    member_list = context.view().members.value
-    members = member_list.members if member_list else ()
-    if any(member.name == decision.target.name and member.id != decision.target.id for member in members):
-        return CheckResult(
-            False,
-            f"{decision.name} is a member again, so its node will not be deleted. {advise_abandoning()}",
-        )
-    return CheckResult(True, f"No new member is called {decision.name}.")
+@deferred
+def check_node_unused(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that no new member runs on the old Node, if that is still to be deleted."""
+    # Older runs delete it after the new host has joined, which may have the old address.
+    if decision.platform.node_uid is None:
+        return CheckResult(True, "The old node is deleted only if it is not Ready.")
+    unused = check_not_rejoined(decision, context.view())
+    if unused.allowed:
+        return unused
+    gone = _check_old_node_gone(decision)(context)
+    return gone if gone.allowed else unused
 
 
 def describe_unready_nodes(view: ClusterView, ignored: Collection[str] = ()) -> str:

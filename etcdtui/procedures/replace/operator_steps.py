@@ -6,12 +6,14 @@ so, because nothing here is urgent.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
 from typing import Any
 
 from etcdtui.errors import Conflict, EtcdTuiError, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.openshift import oc_command, operators, quorum_guard
 from etcdtui.openshift.api_objects import ETCD_PATH, NAMESPACE
@@ -27,7 +29,6 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.engine.retry import retry_while_unreachable
-from etcdtui.procedures.replace.checks import check_others_healthy
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, join_with_and, sanitize
@@ -101,6 +102,20 @@ def make_enable_guard_step(overrides: Any) -> Step:
         estimate=5.0,
         changes=(),
         undoes=GUARD_OFF_KEY,
+        is_protective=True,
+    )
+
+
+def check_guard_still_off(context: StepContext) -> CheckResult:
+    """Check that nobody has turned the quorum guard on since this run turned it off."""
+    state = _check_guard_state(off=True)(context)
+    if state.allowed:
+        return state
+    command = shlex.join(oc_command.build_oc_command("patch", ETCD_PATH, quorum_guard.build_disable_patch()))
+    return CheckResult(
+        False,
+        f"The quorum guard is on again, and would block the rollout. Turn it off, then try again: {command}",
+        code=Refusal.STATE_CHANGED,
     )
 
 
@@ -152,7 +167,6 @@ def make_delete_secrets_step(decision: ReplaceDecision) -> Step:
         ),
         gate=gate,
         make_gate=confirm_unless_done(check_secrets_deleted(old_secrets), gate),
-        prechecks=(check_others_healthy(decision),),
         already_done=check_secrets_deleted(old_secrets),
         changes=(StepChange(f"{description} are deleted; the operator issues new ones"),),
     )
@@ -253,7 +267,6 @@ def make_redeploy_step(decision: ReplaceDecision) -> Step:
         action=LocalWork(request_redeployment, argv=oc_command.build_oc_command("patch", ETCD_PATH, body)),
         gate=gate,
         make_gate=confirm_unless_done(check_requested, gate),
-        prechecks=(check_others_healthy(decision),),
         already_done=check_requested,
         skip_if=check_not_needed,
         cancel_note="A redeployment that has started continues.",

@@ -100,11 +100,7 @@ def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
                 facts=(("Address", join_with_and(decision.target.peer_urls)),),
                 action="Add",
             ),
-            prechecks=(
-                checks.check_member_removed(decision),
-                checks.check_others_healthy(decision),
-                _check_addition_allowed(decision),
-            ),
+            prechecks=(_check_addition_allowed(decision),),
             already_done=check_added,
             goal=Goal(check_added),
             cancel_note=f"Once added, {decision.name} must be started, or removed again.",
@@ -135,7 +131,6 @@ def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
                 title=f"Promote {decision.name} to voting member",
                 explanation="A learner has no vote. It is promoted once it has caught up with the leader.",
                 action=LocalWork(_promote_learner(decision)),
-                prechecks=(checks.check_others_healthy(decision),),
                 already_done=check_new_voter(decision),
                 goal=Goal(check_new_voter(decision), PROMOTION_TIMEOUT),
                 cancel_note="It stays a learner.",
@@ -323,6 +318,7 @@ def _promote_learner(context: StepContext, report: Reporter, decision: ReplaceDe
         try:
             host, access = context.find_etcdctl(decision.host)
             argv = make_member_promote_command(access, member.id)
+            report.check_before_change()
             EtcdctlClient(context.runner(host), access).run(f"promote {member.label}", argv)
         except Unreachable as exc:
             message = f"{exc.message} Waiting for a host that can run etcdctl."

@@ -22,6 +22,7 @@ from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.cluster_checks import distinguish_unknown_members
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, list_reachable_hosts
 from etcdtui.procedures.engine.procedure import (
@@ -33,7 +34,7 @@ from etcdtui.procedures.engine.procedure import (
     Procedure,
     Step,
 )
-from etcdtui.procedures.move_aside import can_move_data_out
+from etcdtui.procedures.move_aside import can_move_data_out, is_data_mount_unknown
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.replace import (
     backup_steps,
@@ -43,6 +44,7 @@ from etcdtui.procedures.replace import (
     operator_steps,
     rejoin_steps,
 )
+from etcdtui.procedures.replace.conditions import make_conditions
 from etcdtui.procedures.replace.decision import (
     MachineReplacement,
     PlannedCommand,
@@ -282,6 +284,7 @@ def _build_decision(
             other.member.id for other in other_members if not other.is_voting and not other.member.learner
         ),
         beside=can_move_data_out(view, member_host),
+        is_mount_unknown=is_data_mount_unknown(view, member_host),
         hostname=find_alias(view, member_host, row.member.name),
     )
 
@@ -333,24 +336,19 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
     ]
     guard_steps: tuple[Step, ...] = ()
     if toggles_guard:
-        guard_steps = (operator_steps.make_disable_guard_step(checks.check_others_healthy(first)),)
-    steps += _label_steps_for_member(0, first, _make_removal_steps(first, guard_steps), REMOVAL_PHASE)
-    for index, member_decision in enumerate(decisions[1:], 1):
-        steps += _label_steps_for_member(
-            index, member_decision, _make_removal_steps(member_decision), REMOVAL_PHASE
-        )
+        guard_steps = (operator_steps.make_disable_guard_step(),)
+    steps += _label_steps_for_member(first, _make_removal_steps(first, guard_steps), REMOVAL_PHASE)
+    for member_decision in decisions[1:]:
+        steps += _label_steps_for_member(member_decision, _make_removal_steps(member_decision), REMOVAL_PHASE)
     # Delete all old nodes before adding any member, whose rollout would otherwise wait for the next old node.
-    for index, member_decision in enumerate(decisions):
+    for member_decision in decisions:
         steps += _label_steps_for_member(
-            index,
             member_decision,
             node_steps.make_early_node_deletion_steps(member_decision),
             NODE_DELETION_PHASE,
         )
-    for index, member_decision in enumerate(decisions):
-        steps += _label_steps_for_member(
-            index, member_decision, _make_rejoin_steps(member_decision), ADDITION_PHASE
-        )
+    for member_decision in decisions:
+        steps += _label_steps_for_member(member_decision, _make_rejoin_steps(member_decision), ADDITION_PHASE)
     if toggles_guard:
         steps.append(operator_steps.make_enable_guard_step(first.platform.overrides))
     deleted_secrets = {name for decision in decisions for name in decision.platform.secrets}
@@ -367,13 +365,10 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         decision,
         tuple(steps),
         reasons,
+        conditions=make_conditions(decisions, steps),
         action=verb,
         noun="removal" if first.is_removal_only else "replacement",
     )
-
-
-def _number_step_key(key: str, index: int) -> str:
-    return f"{key} {index + 1}" if index else key
 
 
 # The phases when several members are replaced. {} stands for the member's name.
@@ -382,12 +377,10 @@ ADDITION_PHASE = "Add a new member for {}"
 NODE_DELETION_PHASE = "Delete the old nodes"
 
 
-def _label_steps_for_member(
-    index: int, decision: ReplaceDecision, steps: Iterable[Step], phase: str
-) -> tuple[Step, ...]:
+def _label_steps_for_member(decision: ReplaceDecision, steps: Iterable[Step], phase: str) -> tuple[Step, ...]:
     """Give a member's steps unique keys and, if several members are replaced, its name in titles and phases.
 
-    ``index`` is the member's position in the procedure. ``phase`` may contain ``{}`` for its name.
+    ``phase`` may contain ``{}`` for its name.
     """
 
     def format_title(step: Step) -> str:
@@ -401,7 +394,7 @@ def _label_steps_for_member(
 
     return tuple(
         replace(
-            step, key=_number_step_key(step.key, index), title=format_title(step), phase=format_phase(step)
+            step, key=decision.format_step_key(step.key), title=format_title(step), phase=format_phase(step)
         )
         for step in steps
     )
@@ -447,7 +440,7 @@ def _make_quorum_check_step(decision: ReplaceDecision) -> Step:
         key="state",
         title="Verify that quorum is kept",
         explanation="Members, quorum and alarms are read again.",
-        prechecks=(checks.check_removal_allowed(decision),),
+        prechecks=(distinguish_unknown_members(checks.check_removal_allowed(decision)),),
         already_done=checks.check_member_removed(decision),
         skippable=False,
     )
@@ -466,7 +459,7 @@ def _make_verify_down_step(decision: ReplaceDecision) -> Step:
         prechecks=(
             checks.check_same_member(decision),
             checks.check_member_down(decision),
-            checks.check_removal_allowed(decision),
+            distinguish_unknown_members(checks.check_removal_allowed(decision)),
             *surplus_checks,
         ),
         already_done=checks.check_member_removed(decision),
@@ -475,10 +468,7 @@ def _make_verify_down_step(decision: ReplaceDecision) -> Step:
 
 
 def _make_remove_member_step(decision: ReplaceDecision) -> Step:
-    """Build the step that removes the member. It repeats all checks, and the user must type the name."""
-    surplus_checks = (
-        (checks.check_still_surplus(decision),) if decision.case is ReplacementCase.SURPLUS else ()
-    )
+    """Build the step that removes the member, after the user has typed its name."""
     return Step(
         key="remove",
         title=f"Remove {decision.name} from the member list",
@@ -487,14 +477,7 @@ def _make_remove_member_step(decision: ReplaceDecision) -> Step:
         host=decision.remove.host,
         gate=Gate(GateKind.PHRASE, decision.confirmation_phrase, f"Remove {decision.name} from the cluster?"),
         make_gate=checks.build_name_gate(decision),
-        prechecks=(
-            checks.check_host_reachable(decision.remove.host),
-            checks.check_same_member(decision),
-            checks.check_member_down(decision),
-            # This comes after the probe, which takes long enough for another member to fail.
-            checks.check_removal_allowed(decision),
-            *surplus_checks,
-        ),
+        prechecks=(checks.check_host_reachable(decision.remove.host), checks.check_still_listed(decision)),
         already_done=checks.check_member_removed(decision),
         goal=Goal(checks.check_removed_everywhere(decision), REMOVAL_VISIBLE_TIMEOUT),
         cancel_note="Once removed, it can only return as a new member.",

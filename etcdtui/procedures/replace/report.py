@@ -13,8 +13,10 @@ from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepC
 from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import build_open_item_facts
 from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.machine_checks import OTHER_MACHINE_FACT
 from etcdtui.procedures.replace.operator_steps import FINAL_PHASE
 from etcdtui.procedures.replace.rejoin_steps import list_new_members
+from etcdtui.procedures.replace.stop_etcd import apply_recorded_move
 from etcdtui.text import format_count, join_with_and
 
 REFRESH_TIMEOUT = 20.0  # seconds for querying the final state from every source
@@ -60,7 +62,8 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
 
 def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepContext) -> Iterator[str]:
     """Yield the report in Markdown: what was removed, kept and created, the new members, and the health."""
-    for decision in decisions:
+    for planned in decisions:
+        decision = apply_recorded_move(planned, context.get_step_history(planned.format_step_key("aside")))
         target = decision.target
         verb = "removed" if decision.is_removal_only else "replaced"
         yield f"# {decision.name} was {verb}: {decision.case.value}"
@@ -72,7 +75,8 @@ def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepCont
                 yield f"- {describe_mounted_data(decision.host, decision.layout)}"
         if decision.platform.machine:
             yield f"- machine deleted: {decision.platform.machine}"
-        if decision.platform.successor:
+        has_other_machine = context.get_fact(decision.format_step_key("machine new"), OTHER_MACHINE_FACT)
+        if decision.platform.successor and not has_other_machine:
             yield f"- machine created: {decision.platform.successor['metadata']['name']}"
     for row in list_new_members(decisions[0], context.view()):
         yield f"- new: {row.member.label}, ID {row.member.hex_id}, {join_with_and(row.member.peer_urls)}"

@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from functools import partial
+
+from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.changes import StepChange, filter_recorded_changes
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.host_query import check_host_identity, describe_unreadable_host, query_host_state
 from etcdtui.procedures.move_aside import build_move_command, check_move_is_rename, describe_mounted_data
@@ -18,7 +27,9 @@ from etcdtui.shell import load_script
 
 STOP_TIMEOUT = 90.0  # seconds for the kubelet to end the containers
 
+_BESIDE_FACT = "beside"
 _STATE_SCRIPT = load_script("replace/etcd_state")
+_MOVE_DATA_SCRIPT = load_script("replace/move_data")
 
 
 def find_alias(view: ClusterView, host: str, node: str) -> str:
@@ -34,10 +45,20 @@ def find_alias(view: ClusterView, host: str, node: str) -> str:
 
 
 @deferred
-def _check_host_identity(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+def check_same_host(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     host, node = decision.host, decision.target.name
     alias = find_alias(context.view(), host, node) if decision.hostname is None else decision.hostname
-    return check_host_identity(host, node, alias)(context)
+    try:
+        return check_host_identity(host, node, alias)(context)
+    except Unreachable as exc:
+        return _refuse_unreachable_host(decision, exc)
+
+
+def _refuse_unreachable_host(decision: ReplaceDecision, error: Unreachable) -> CheckResult:
+    return refuse_as_unknown(
+        f"{error.message} Try again when {decision.host} is back. If it is gone for good, abandon this run "
+        f"({format_key(WriteKey.ABANDON)}) and plan again."
+    )
 
 
 def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
@@ -47,8 +68,6 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     """
     host, sudo = decision.host, decision.layout.sudo
     mount_note = "" if decision.beside else f" {describe_mounted_data(host, decision.layout)}"
-    check_host = _check_host_identity(decision)
-    prechecks = (checks.check_same_member(decision), checks.check_member_down(decision), check_host)
     return (
         Step(
             key="stop",
@@ -73,7 +92,6 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
                 command=f"mv {decision.manifest_path} {decision.moved_manifest_path}",
                 action="Stop etcd",
             ),
-            prechecks=(*prechecks, checks.check_removal_allowed(decision)),
             already_done=_check_etcd_stopped(decision),
             goal=Goal(_check_etcd_stopped(decision), STOP_TIMEOUT),
             skippable=False,
@@ -83,22 +101,58 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             title="Move its old data away",
             explanation=f"A new member must start with an empty directory. The old data is kept.{mount_note}",
             phase="Stop etcd, keep its data",
-            changes=(
-                StepChange(
-                    "the data of etcd",
-                    f"sudo mv -T {decision.moved_data_path} {decision.data_path}",
-                    host,
-                    moved_to=decision.moved_data_path,
-                ),
-            ),
-            action=HostCommand((*sudo, "mv", "-n", "-T", "--", decision.data_path, decision.moved_data_path)),
+            changes=(_make_data_change(decision, decision.moved_data_path),),
+            derive_changes=partial(_derive_data_changes, decision),
+            action=HostCommand(_build_move_data_command(decision)),
             host=host,
-            prechecks=(check_host, _check_etcd_stopped(decision), _check_same_filesystem(decision)),
+            prechecks=(_check_etcd_stopped(decision), _check_same_filesystem(decision)),
             already_done=_check_data_moved(decision),
             goal=Goal(_check_data_moved(decision)),
             skippable=False,
         ),
     )
+
+
+def _build_move_data_command(decision: ReplaceDecision) -> tuple[str, ...]:
+    sudo, paths = decision.layout.sudo, (decision.data_path, decision.moved_data_path)
+    if not decision.is_mount_unknown:
+        return (*sudo, "mv", "-n", "-T", "--", *paths)
+    path_inside = replace(decision, beside=False).moved_data_path
+    return (*sudo, "sh", "-c", _MOVE_DATA_SCRIPT, "etcdtui-move-data", *paths, path_inside)
+
+
+def _make_data_change(decision: ReplaceDecision, moved_path: str) -> StepChange:
+    undo = f"sudo mv -T {moved_path} {decision.data_path}"
+    return StepChange("the data of etcd", undo, decision.host, moved_to=moved_path)
+
+
+def _derive_data_changes(decision: ReplaceDecision, history: StepHistory) -> tuple[StepChange, ...]:
+    change = _make_data_change(decision, apply_recorded_move(decision, history).moved_data_path)
+    return tuple(filter_recorded_changes((change,), history))
+
+
+def apply_recorded_move(decision: ReplaceDecision, history: StepHistory) -> ReplaceDecision:
+    """Return the decision with the location in which the step "aside" has actually kept the old data."""
+    return replace(decision, beside=history.facts.get(_BESIDE_FACT, decision.beside))
+
+
+def _resolve_mount(decision: ReplaceDecision, context: StepContext) -> ReplaceDecision:
+    """Return the decision with the location for the old data, if the plan left that to the host."""
+    if decision.is_mount_unknown and "apart" in (read_host_state(decision, context) or ()):
+        return replace(decision, beside=False)
+    return decision
+
+
+def advise_restart(decision: ReplaceDecision, context: StepContext) -> str:
+    """Say how to start the old member again if this run has stopped it and quorum is lost. May be empty."""
+    stop, aside = (context.get_step_history(decision.format_step_key(key)) for key in ("stop", "aside"))
+    if not stop.has_started or assess_cluster_health(context.view()).quorum.has_majority:
+        return ""
+    command = f"sudo mv -n {decision.moved_manifest_path} {decision.manifest_path}"
+    if aside.succeeded:
+        moved_path = apply_recorded_move(decision, aside).moved_data_path
+        command = f"sudo mv -T {moved_path} {decision.data_path} && {command}"
+    return f"If quorum needs {decision.name}, start its etcd again on that host: {command}"
 
 
 def read_host_state(decision: ReplaceDecision, context: StepContext) -> frozenset[str] | None:
@@ -122,18 +176,18 @@ def _check_etcd_stopped(context: StepContext, decision: ReplaceDecision) -> Chec
     """Check that the manifest has been moved away and that no container is running."""
     state = read_host_state(decision, context)
     if state is None:
-        return CheckResult(False, describe_unreadable_host(decision.host))
+        return refuse_as_unknown(describe_unreadable_host(decision.host))
     if "manifest" in state:
         return CheckResult(
             False,
             f"{decision.manifest_path} is still on {decision.host}, so the kubelet will start etcd. "
-            "Move it away.",
+            f"Move it away: sudo mv {decision.manifest_path} {decision.moved_manifest_path}",
         )
     if "no-runtime" in state:
-        return CheckResult(
-            False,
+        return refuse_as_unknown(
             f"crictl on {decision.host} cannot tell whether etcd is still running. "
             "Start CRI-O there: sudo systemctl start crio",
+            Refusal.MEMBER_ALIVE,
         )
     if "running" in state:
         return CheckResult(False, f"etcd's container on {decision.host} is still running.")
@@ -145,6 +199,7 @@ def _check_etcd_stopped(context: StepContext, decision: ReplaceDecision) -> Chec
 
 @precheck(Refusal.OWN_MOUNT)
 def _check_same_filesystem(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    decision = _resolve_mount(decision, context)
     state = read_host_state(decision, context)
     # The script prints "apart" if the data and its destination are on different filesystems.
     different_filesystems = None if state is None else {"data", "apart"} <= state
@@ -156,18 +211,36 @@ def _check_same_filesystem(context: StepContext, decision: ReplaceDecision) -> C
 @deferred
 def _check_data_moved(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that the member's data is no longer in etcd's data directory."""
+    decision = _resolve_mount(decision, context)
     state = read_host_state(decision, context)
     if state is None:
-        return CheckResult(False, describe_unreadable_host(decision.host))
+        return refuse_as_unknown(describe_unreadable_host(decision.host))
     if "data" in state:
         if "data-kept" in state:
             return CheckResult(
                 False,
                 f"Both {decision.moved_data_path} and {decision.data_path} exist, "
                 f"so etcd was started again on {decision.host}. "
-                "Move the second directory elsewhere, then try again.",
+                "Stop it, move the second directory elsewhere, then try again.",
             )
-        return CheckResult(False, f"{decision.data_path} is still on {decision.host}.")
+        return CheckResult(
+            False,
+            f"{decision.data_path} is still on {decision.host}. "
+            f"Stop etcd there, then run: sudo mv -T {decision.data_path} {decision.moved_data_path}",
+        )
     if "data-kept" in state:
-        return CheckResult(True, f"The old data is kept as {decision.moved_data_path} on {decision.host}.")
+        return CheckResult(
+            True,
+            f"The old data is kept as {decision.moved_data_path} on {decision.host}.",
+            {_BESIDE_FACT: decision.beside},
+        )
     return CheckResult(True, f"There is no etcd data on {decision.host}.")
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_data_still_moved(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that the host can take the new member: it answers, and the old data has not been moved back."""
+    try:
+        return _check_data_moved(decision)(context)
+    except Unreachable as exc:
+        return _refuse_unreachable_host(decision, exc)

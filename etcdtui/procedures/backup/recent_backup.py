@@ -1,0 +1,78 @@
+"""The recent backup that a risky procedure relies on: the check for one, and the condition that it stays."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import choose_wording, format_cli_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Gate, StepContext
+from etcdtui.procedures.states import GateKind
+from etcdtui.text import format_duration
+
+LISTING_TIMEOUT = 15.0  # seconds
+MAX_BACKUP_AGE_SECONDS = 3600.0  # up to this age, a verified backup off the cluster counts as fresh
+# A backup that was only just fresh at the start of a run must last for its remaining steps.
+MAX_AGE_DURING_RUN_SECONDS = 2 * MAX_BACKUP_AGE_SECONDS
+_NO_BACKUP_ACCEPTED = "no_recent_backup"
+
+
+def drop_unavailable_locations(view: ClusterView) -> ClusterView:
+    """Return the view without the copies off the cluster that are known only from an earlier listing."""
+    available = (listing for listing in view.locations if listing.location.is_host or listing.is_listed)
+    return replace(view, locations=tuple(available))
+
+
+def check_fresh_backup(cluster: ClusterAccess, max_age: float = MAX_BACKUP_AGE_SECONDS) -> CheckResult:
+    """Check that a verified backup is available off the cluster and is at most ``max_age`` seconds old."""
+    view = drop_unavailable_locations(cluster.refresh_backup_listings(LISTING_TIMEOUT))
+    backup = find_latest_verified_backup(view, off_cluster=True)
+    hint = f"To take one, {choose_wording('press b or ', '')}run {format_cli_command('backup')}"
+    if backup is None:
+        return CheckResult(
+            False, f"There is no verified backup off the cluster. {hint}", code=Refusal.NO_BACKUP
+        )
+    backup_age = cluster.now() - backup.taken_at if backup.taken_at is not None else None
+    if backup_age is None or backup_age > max_age:
+        stale = (
+            f"The last verified backup off the cluster is {format_duration(backup_age)} old; "
+            f"the limit is {format_duration(max_age)}."
+        )
+        return CheckResult(False, f"{stale} {hint}", code=Refusal.NO_BACKUP)
+    return CheckResult(
+        True, f"A verified backup off the cluster is {format_duration(backup_age)} old ({backup.stamp})."
+    )
+
+
+def check_backup_still_recent(cluster: ClusterAccess) -> CheckResult:
+    return check_fresh_backup(cluster, MAX_AGE_DURING_RUN_SECONDS)
+
+
+def make_recent_backup_condition(
+    steps: frozenset[str], had_backup: Callable[[StepContext], bool]
+) -> Condition:
+    """Return the condition that a run that started with a recent backup still has one.
+
+    The user may go on without it, because a half-changed cluster often cannot be backed up.
+    """
+
+    def check(context: StepContext) -> CheckResult:
+        if context.get_accepted(_NO_BACKUP_ACCEPTED) or not had_backup(context):
+            return CheckResult(True, "This run does not rely on a backup.")
+        return check_backup_still_recent(context)
+
+    return Condition("recent backup", check, steps, reconfirm=_make_no_backup_gate)
+
+
+def _make_no_backup_gate(context: StepContext) -> Gate:
+    return Gate(
+        GateKind.CONFIRM,
+        prompt="The backup that this run relied on is unavailable or outdated. Continue without it?",
+        facts=(("Backup", check_backup_still_recent(context).reason),),
+        action="Continue without",
+        accepts={_NO_BACKUP_ACCEPTED: True},
+    )

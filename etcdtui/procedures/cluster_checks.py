@@ -1,0 +1,74 @@
+"""Checks of the members that several procedures share. They tell missing data from a failure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState, assess_cluster_health
+from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
+from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.procedure import Check, StepContext
+from etcdtui.text import join_with_and
+
+CONNECTION_ADVICE = "Check the connection to the hosts, then try again."
+
+
+def advise_new_plan() -> str:
+    return f"Plan again. If this run is unfinished, abandon it first ({format_key(WriteKey.ABANDON)})."
+
+
+def refuse_if_only_unknown(members: Iterable[MemberHealth]) -> CheckResult | None:
+    """Return an unknown result if some of these members could not be queried, and none has failed."""
+    doubtful = [row for row in members if not row.is_voting and row.state is not MemberState.LEARNER]
+    if not doubtful or any(row.state is not MemberState.UNKNOWN for row in doubtful):
+        return None
+    names = join_with_and([row.member.label for row in doubtful])
+    return refuse_as_unknown(f"The state of {names} is unknown. {CONNECTION_ADVICE}")
+
+
+def refuse_unconfirmed_member_list(view: ClusterView) -> CheckResult:
+    """Return the refusal for a member list that no quorum has confirmed just now."""
+    if assess_cluster_health(view).level is HealthLevel.NO_QUORUM:
+        return refuse_as_unknown(
+            "The member list cannot be confirmed, because the cluster has no quorum. "
+            f"Diagnose a failed member ({format_diagnosis_hint('its row')}), then try again.",
+            Refusal.NO_QUORUM,
+        )
+    return refuse_as_unknown(f"The member list cannot be confirmed now. {CONNECTION_ADVICE}")
+
+
+@deferred
+def distinguish_unknown_members(context: StepContext, check: Check) -> CheckResult:
+    """Run a check of the members' health. Its refusal counts as unknown if it may rest on missing data."""
+    before = context.view()  # a reading may arrive or expire during the check
+    result = check(context)
+    if result.allowed:
+        return result
+    for view in (before, context.view()):
+        members = assess_cluster_health(view).members
+        if not members:
+            return refuse_unconfirmed_member_list(view)
+        if unknown := refuse_if_only_unknown(members):
+            return unknown
+    return result
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_members_listed(context: StepContext, names_by_id: Mapping[int, str]) -> CheckResult:
+    """Check that these members still exist, so that none was replaced and the cluster was not rebuilt."""
+    view = context.view()
+    member_list = view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS)
+    if member_list is None:
+        return refuse_unconfirmed_member_list(view)
+    listed_ids = {member.id for member in member_list.members}
+    missing = [f"{name} ({id_:x})" for id_, name in names_by_id.items() if id_ not in listed_ids]
+    if missing:
+        return CheckResult(
+            False, f"The member list no longer has {join_with_and(missing)}. {advise_new_plan()}"
+        )
+    return CheckResult(True, "The planned members are in the member list.")

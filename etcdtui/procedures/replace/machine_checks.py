@@ -1,0 +1,117 @@
+"""Checks of the control plane's Machines, which other people and a machine set may change at any time."""
+
+from __future__ import annotations
+
+from etcdtui.errors import NotFound
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.openshift import machine_api
+from etcdtui.openshift.machine_api import Machine, MachinePhase
+from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.procedure import KubernetesApi, StepContext
+from etcdtui.procedures.replace.checks import advise_abandoning, check_not_rejoined
+from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
+from etcdtui.text import join_with_and, sanitize
+
+OTHER_MACHINE_FACT = "other_machine"  # the planned Machine was not created, because another takes its place
+
+
+@deferred
+def check_deleted(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that the old Machine is gone or is being deleted."""
+    name = decision.platform.machine
+    machine = _fetch_machine(context.get_api_client(), name)
+    if machine is None:
+        return CheckResult(True, f"The machine {name} is gone.")
+    if machine.uid != decision.platform.machine_uid:
+        return CheckResult(True, f"The old machine {name} is gone; a new one has its name.")
+    if machine.deleting:
+        return CheckResult(True, f"The machine {name} is being deleted.")
+    return CheckResult(False, f"The machine {name} still exists.")
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_deletable(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that no member runs on the old Machine, and that it will be replaced as planned."""
+    name, api = decision.platform.machine, context.get_api_client()
+    machine = _fetch_machine(api, name)
+    if machine is None or machine.uid != decision.platform.machine_uid or machine.deleting:
+        return CheckResult(True, f"The machine {name} is already deleted.")
+    if machine.node and machine.node != decision.target.name:
+        return CheckResult(
+            False,
+            f"The machine {name} now belongs to {sanitize(machine.node)}, not to {decision.name}. "
+            f"{advise_abandoning()}",
+            code=Refusal.OTHER_HOST,
+        )
+    if decision.platform.rebuild is MachineReplacement.MACHINE_SET and not _is_machine_set_active(api):
+        return CheckResult(
+            False,
+            f"The control plane machine set is no longer active, so nothing would replace {name}. Set its "
+            f"state to Active, then try again: oc edit controlplanemachineset -n {machine_api.NAMESPACE}",
+        )
+    return check_not_rejoined(decision, context.view())
+
+
+@deferred
+def check_replacement_exists(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that no Machine has to be created, whoever has provided the new one."""
+    name, api = decision.platform.successor["metadata"]["name"], context.get_api_client()
+    if _fetch_machine(api, name):
+        return CheckResult(True, f"The machine {name} exists.")
+    usable = [machine.name for machine in _list_live_machines(api) if not _is_unusable(decision, machine)]
+    if len(usable) >= _count_planned_machines(decision, context):
+        reason = f"the control plane already has {sanitize(join_with_and(usable), 400)}"
+    elif _is_machine_set_active(api):
+        reason = "the control plane machine set is now active, and creates the new machine"
+    else:
+        return CheckResult(False, f"There is no machine {name} yet.")
+    return CheckResult(True, f"{name} is not needed: {reason}.", {OTHER_MACHINE_FACT: True})
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_machine_count(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that the Machine that is still to be created would not be one too many."""
+    machines = _list_live_machines(context.get_api_client())
+    planned_count = _count_planned_machines(decision, context)
+    if len(machines) < planned_count:
+        return CheckResult(True, f"The control plane has {len(machines)} of {planned_count} machines.")
+    replacement = check_replacement_exists(decision)(context)
+    if replacement.allowed:
+        return replacement
+    unusable = " ".join(sanitize(machine.name) for machine in machines if _is_unusable(decision, machine))
+    return CheckResult(
+        False,
+        f"The control plane already has {len(machines)} machines. Delete the failed one, then try again: "
+        f"oc delete machine -n {machine_api.NAMESPACE} {unusable}",
+    )
+
+
+def _count_planned_machines(decision: ReplaceDecision, context: StepContext) -> int:
+    facts = context.view().api.value  # another member may have been missing when the plan was made
+    return max(decision.final_voter_count, facts.replicas if facts else 0)
+
+
+def _is_unusable(decision: ReplaceDecision, machine: Machine) -> bool:
+    """Return whether this is the old Machine, or one whose host could not be created."""
+    never_started = machine.phase is MachinePhase.FAILED and not machine.node
+    return never_started or machine.uid == decision.platform.machine_uid
+
+
+def _list_live_machines(api: KubernetesApi) -> list[Machine]:
+    machines = map(machine_api.parse_machine, api.get_list(machine_api.MACHINES_PATH))
+    return [machine for machine in machines if machine and machine.control_plane and not machine.deleting]
+
+
+def _fetch_machine(api: KubernetesApi, name: str) -> Machine | None:
+    try:
+        return machine_api.parse_machine(api.get(machine_api.build_machine_path(name)))
+    except NotFound:
+        return None
+
+
+def _is_machine_set_active(api: KubernetesApi) -> bool:
+    try:
+        return machine_api.has_active_machine_set(api.get_list(machine_api.MACHINE_SETS_PATH))
+    except NotFound:  # before OpenShift 4.12
+        return False

@@ -1,0 +1,81 @@
+"""A replacement goes on, asks again or stops when the cluster changes between its steps."""
+
+import shutil
+
+import pytest
+
+from etcdtui.lab.object_store import MACHINES
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.data import MemberData
+from tests.sim.files import DATA, MANIFESTS
+from tests.sim.machines import build_machine
+from tests.sim.user import User
+from tests.support.procedures.replacements import (
+    CRASHING,
+    GONE,
+    assert_replaced,
+    list_removed_ids,
+    list_written,
+    make_user,
+    planned,
+)
+
+CI = pytest.mark.tier("ci")
+
+
+@pytest.mark.parametrize(
+    ("is_mount_point", "prefix"),
+    [(False, "/var/lib/etcd-replaced-"), pytest.param(True, "/var/lib/etcd/member-replaced-", marks=CI)],
+)
+def test_without_ssh_old_data_stays_in_the_data_directory_only_if_that_is_a_mount(
+    simulate, is_mount_point, prefix
+):
+    cluster, etcdtui = simulate(planned(CRASHING), ssh=False)
+    host = cluster.hosts[NODE_3]
+    host.data_is_mount_point = is_mount_point
+    etcdtui.complete(etcdtui.prepared, make_user())
+    (kept,) = (path for path, entry in host.files.items() if isinstance(entry, MemberData) and path != DATA)
+    assert kept.startswith(prefix) and kept in etcdtui.user.output
+
+
+@CI
+@pytest.mark.parametrize(
+    ("step", "state"), [("machine old", StepState.DONE), ("machine new", StepState.WAITING)]
+)
+def test_replacement_finishes_with_the_machine_that_a_colleague_has_created(simulate, step, state):
+    cluster, etcdtui = simulate(planned(GONE))
+    user = make_user().at(step, state, lambda: cluster.store.create(MACHINES, build_machine("by-hand")))
+    etcdtui.complete(etcdtui.prepared, user)
+    assert_replaced(cluster, etcdtui)
+    assert not list_written(cluster, "create") and "machine created" not in user.output
+
+
+@CI
+def test_replacement_finishes_if_a_colleague_removes_the_stopped_member(simulate):
+    cluster, etcdtui = simulate(planned(CRASHING, "stop"))
+    cluster.remove_member(NODE_3)
+    assert etcdtui.resume(etcdtui.prepared, make_user()).ending is Ending.DONE
+    assert_replaced(cluster, etcdtui, removed_ids=())
+
+
+def test_replacement_that_loses_quorum_says_how_to_start_the_stopped_member(simulate):
+    cluster, etcdtui = simulate(planned(CRASHING, "stop"))
+    cluster.hosts[NODE_2].power_off()
+    *_, source, target = etcdtui.resume(etcdtui.prepared, make_user()).message.split()
+    assert source in cluster.hosts[NODE_3].files and target == MANIFESTS["etcd"]
+
+
+@CI
+@pytest.mark.parametrize(("choice", "removed_ids"), [(UserChoice.STOP, []), (UserChoice.PROCEED, ["a3"])])
+def test_removal_is_confirmed_again_if_the_backup_is_deleted_during_its_question(
+    simulate, choice, removed_ids
+):
+    cluster, etcdtui = simulate(planned(GONE))
+    user = User().answers("remove", UserChoice.PROCEED, choice)
+    user.at("remove", StepState.WAITING, lambda: shutil.rmtree(etcdtui.monitor.backup_locations.directory))
+    etcdtui.run(etcdtui.prepared, user)
+    assert [question.step for question in user.questions if question.gate and question.gate.has_changed] == [
+        "remove"
+    ]
+    assert list_removed_ids(cluster) == removed_ids
