@@ -36,6 +36,9 @@ def test_member_with_damaged_data_is_replaced_through_the_api_and_has_a_new_id(t
     after = read_member_ids()
     assert [name for name in before if before[name] != after[name]] == [NODE.name]
     assert list_debug_pods() == []
+    # The data directory is a mount point only inside etcd's pod, and a restore needs it to be empty.
+    assert "etcd-replaced-" in run_as_root(NODE, "ls /var/lib")
+    assert "replaced" not in run_as_root(NODE, "ls /var/lib/etcd")
 
 
 def test_restore_plan_warns_about_the_etcd_of_another_pod(tmp_path):

@@ -14,13 +14,13 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.conditions import evaluate_check
 from tests.sim.checkpoints import Situation, record_checkpoints
 from tests.sim.user import User
-from tests.support.prechecks import recovery, repair
+from tests.support.prechecks import recovery, repair, replacement
 from tests.support.procedures.precheck_scenarios import ALL_SCENARIOS, SIMULATED_SCENARIOS
 from tests.support.source_calls import find_calls
 
 REPORTING = {"watchers", "ovn by hand", "next", "report"}  # run nothing: their precheck makes a report
 # After these, the step is already done. Only one that is waiting at its gate runs its prechecks again.
-REACH_THE_GOAL = {repair.heal_member}
+REACH_THE_GOAL = {replacement.remove_member, repair.heal_member}
 TESTED_ELSEWHERE = ("repair/defragment_*", "repair/nospace_*")
 
 
@@ -69,7 +69,7 @@ def find_gaps(plan, step, faults, make_situation):
 )
 def test_each_fault_blocks_its_step_and_each_precheck_alone_detects_one(simulate, scenario):
     cluster, etcdtui, plan = scenario.start(simulate)
-    user = User(takes_backup=plan.kind != "replace")
+    user = User(takes_backup=plan.kind != "replace" or "manifest" in scenario.faults)
     scenario.guide_user(user, cluster)
     checkpoints = record_checkpoints(etcdtui, plan, list_checked_steps(scenario, plan), user)
     gaps = [

@@ -351,15 +351,17 @@ def test_replacement_fails_if_the_key_hashes_differ(simulate):
 def test_replacement_completes_although_the_leader_moves_and_later_crashes(simulate):
     cluster, etcdtui = simulate(planned(GONE))
     user = make_user().at("guard off", DONE, lambda: setattr(cluster.etcd.quorum, "leader_id", 0xA2))
+    crashed = []
 
-    def crash_leader():
-        (leader,) = [
-            h for h in cluster.etcd.quorum.hosts if h.data.member_id == cluster.etcd.quorum.leader_id
-        ]
-        leader.end_etcd(137)
+    def crash_leader_beside_learner():
+        quorum = cluster.etcd.quorum
+        if not crashed and quorum and any(member.learner for member in quorum.state.members):
+            crashed.extend(host for host in quorum.hosts if host.data.member_id == quorum.leader_id)
+            crashed[0].end_etcd(137)
 
-    user.when(lambda _: cluster.state and any(m.learner for m in cluster.state.members), crash_leader)
+    cluster.observers.append(crash_leader_beside_learner)
     etcdtui.complete(etcdtui.prepared, user)
+    assert crashed
     assert_replaced(cluster, etcdtui)
 
 

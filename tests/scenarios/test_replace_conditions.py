@@ -62,7 +62,8 @@ def test_replacement_finishes_if_a_colleague_removes_the_stopped_member(simulate
 def test_replacement_that_loses_quorum_says_how_to_start_the_stopped_member(simulate):
     cluster, etcdtui = simulate(planned(CRASHING, "stop"))
     cluster.hosts[NODE_2].power_off()
-    *_, source, target = etcdtui.resume(etcdtui.prepared, make_user()).message.split()
+    etcdtui.resume(etcdtui.prepared, make_user())
+    *_, source, target = etcdtui.user.questions[-1].message.split()
     assert source in cluster.hosts[NODE_3].files and target == MANIFESTS["etcd"]
 
 

@@ -1,7 +1,6 @@
 """The Nodes of a replacement: deleting the old one, its Machine and secrets, and letting the new one in."""
 
 from dataclasses import replace
-from math import inf
 
 import pytest
 
@@ -114,12 +113,13 @@ def test_plan_has_no_deletion_step_for_a_node_that_is_gone_and_warns_about_anoth
         ("machine old", recreate(MACHINES, "prod-master-2"), []),
     ],
 )
-def test_object_is_not_deleted_if_it_changed_during_the_prompt(simulate, step, change, deleted):
-    """The engine does not repeat the prechecks here, as after a quick answer."""
+def test_object_is_not_deleted_if_it_changed_after_its_step_started(simulate, step, change, deleted):
     previous = {"old node": "remove", "secrets": "old node", "machine old": "secrets"}[step]
-    cluster, etcdtui = simulate(planned(OFF, previous), intervals=replace(INTERVALS, max_precheck_age=inf))
+    cluster, etcdtui = simulate(planned(OFF, previous))
     cluster.changes.clear()
-    user = make_user().at(step, StepState.RUNNING, lambda: (change(cluster), etcdtui.wait(1)))
+    user = make_user().at(
+        step, StepState.RUNNING, lambda: (change(cluster), etcdtui.wait(INTERVALS.max_precheck_age))
+    )
     user.when(lambda _: (step, StepState.DONE) in user.states, lambda: user.run.leave(), required=False)
     etcdtui.resume(etcdtui.prepared, user)
     assert user.questions[0].step == step and user.questions[0].gate

@@ -9,11 +9,13 @@ from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
-from tests.sim.files import MANIFESTS, Manifest
+from tests.sim.files import DATA, MANIFESTS, Manifest
+from tests.sim.machines import build_machine
 from tests.support.prechecks.tables import (
     Scenario,
     change_state,
     fail_second_member,
+    lose_backups,
     make_read_only,
     mount_data_directory,
     run_pod,
@@ -74,28 +76,61 @@ def expect_more_nodes(situation):
     situation.cluster.store.patch(ETCDS, "cluster", {"spec": spec})
 
 
+def remove_member(situation):
+    change_state(situation, members=situation.decision.members[0].remaining_members)
+
+
+def turn_guard_on(situation):
+    situation.cluster.set_quorum_guard(off=False)
+
+
+def move_data_back(situation):
+    situation.hosts[NODE_3].files.move(situation.decision.members[0].moved_data_path, DATA)
+
+
+def add_failed_machine(situation):
+    situation.cluster.store.create(MACHINES, build_machine("by-hand"))
+    situation.cluster.store.patch(MACHINES, "by-hand", {"status": {"phase": "Failed"}})
+
+
 REMOVAL_BLOCKERS = (swap_cluster, answer_probe, make_read_only, fail_second_member)
 OTHER_MACHINE = (swap_machine, swap_machine_and_node)
 REMOVAL = {
     "state": (make_read_only, fail_second_member),
     "right one": REMOVAL_BLOCKERS,
-    "remove": (*REMOVAL_BLOCKERS, break_etcdctl_host),
+    "remove": (*REMOVAL_BLOCKERS, break_etcdctl_host, remove_member),
 }
-WITH_OPERATOR = REMOVAL | dict.fromkeys(("guard off", "secrets"), (fail_second_member,))
+WITH_OPERATOR = REMOVAL | {
+    "guard off": REMOVAL_BLOCKERS,
+    "remove": (*REMOVAL["remove"], turn_guard_on),
+    "secrets": (fail_second_member, swap_cluster),
+}
 LOST_MACHINE = WITH_OPERATOR | {
     "old node": (swap_cluster, rejoin_member),
     "machine old": (swap_cluster, reassign_machine, rejoin_member),
+    "machine new": (swap_cluster, add_failed_machine),
 }
 CRASHING = WITH_OPERATOR | {
     "redeploy": (fail_second_member,),
     "stop": (*REMOVAL_BLOCKERS, *OTHER_MACHINE),
-    "aside": (*OTHER_MACHINE, restart_etcd, restore_manifest, silence_crictl, mount_data_directory),
+    "aside": (
+        *OTHER_MACHINE,
+        restart_etcd,
+        restore_manifest,
+        silence_crictl,
+        mount_data_directory,
+        swap_cluster,
+    ),
 }
-SURPLUS = REMOVAL | {key: (*REMOVAL[key], expect_more_nodes) for key in ("right one", "remove")}
+SURPLUS = REMOVAL | {
+    "manifest": (swap_cluster,),
+    "right one": (*REMOVAL["right one"], expect_more_nodes),
+    "remove": (*REMOVAL["remove"], expect_more_nodes, lose_backups),
+}
 WITHOUT_OPERATOR = {
     "state": (make_read_only,),
     "right one": (swap_cluster, answer_probe, make_read_only),
-    "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host),
+    "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host, remove_member, move_data_back),
     "stop": (swap_cluster, answer_probe, make_read_only, *OTHER_MACHINE),
     "aside": CRASHING["aside"],
     "add": (swap_cluster, fail_second_member, add_other_learner),

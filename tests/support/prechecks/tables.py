@@ -93,3 +93,7 @@ def silence_crictl(situation):
 
 def mount_data_directory(situation):
     situation.host.data_is_mount_point = True
+
+
+def lose_backups(situation):
+    situation.alter_view(locations=())
