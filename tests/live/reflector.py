@@ -26,7 +26,7 @@ def get_object_key(item: Any) -> str:
 
 
 def get_version_and_digest(item: Any) -> Item:
-    return item["metadata"]["resourceVersion"], json.dumps(item["data"], sort_keys=True)
+    return item["metadata"]["resourceVersion"], json.dumps(item.get("data"), sort_keys=True)
 
 
 class ApiConnection:
@@ -34,7 +34,7 @@ class ApiConnection:
 
     def __init__(self, lab: Lab) -> None:
         kubeconfig = json.loads((lab.directory / "kubeconfig").read_text())
-        self._token = kubeconfig["users"][0]["user"]["token"]
+        self._headers = {"Authorization": f"Bearer {kubeconfig['users'][0]['user']['token']}"}
         context = ssl.create_default_context(cafile=str(lab.directory / "api" / "ca.crt"))
         url = urlsplit(kubeconfig["clusters"][0]["cluster"]["server"])
         assert url.hostname
@@ -44,8 +44,7 @@ class ApiConnection:
 
     def get(self, path: str, **query: str | int) -> http.client.HTTPResponse:
         """Raises OSError or HTTPException."""
-        headers = {"Authorization": f"Bearer {self._token}"}
-        self._connection.request("GET", f"{path}?{urlencode(query)}", headers=headers)
+        self._connection.request("GET", f"{path}?{urlencode(query)}", headers=self._headers)
         return self._connection.getresponse()
 
     def get_json(self, path: str, **query: str | int) -> tuple[int, Any]:
@@ -76,8 +75,8 @@ class Reflector:
     started watches. ``last_revision``: start of the next watch.
     """
 
-    def __init__(self, lab: Lab, path: str = CONFIGMAPS) -> None:
-        self._lab, self._path = lab, path
+    def __init__(self, server, path: str = CONFIGMAPS, connect=ApiConnection) -> None:
+        self._server, self._path, self._connect = server, path, connect
         self.items: dict[str, Item] = {}
         self.relists, self.watches = -1, 0
         self.last_revision = ""
@@ -116,7 +115,7 @@ class Reflector:
         listing, since = True, ""
         while not self._closing.is_set():
             try:
-                self._api = ApiConnection(self._lab)
+                self._api = self._connect(self._server)
                 if listing and self._list(since):
                     listing = False
                 elif listing:

@@ -92,9 +92,7 @@ def test_restore_killed_during_the_newest_script_completes_and_makes_watchers_re
         assert len(jobs) == len(set(jobs)) and {"safe", "restore"} <= set(jobs), jobs
         monitor.wait_until_healthy()
         assert read_wanted_keys(monitor) == {"/wanted/before"}
-        # If a second member joins before the first poll, the initial revision is unknown, and the restore
-        # rightly asks for the watchers to be restarted.
-        assert was_prompted(run, "watchers") == ("and already has" in run.get_last_message("etcd"))
+        assert not was_prompted(run, "watchers")
         poll_until(lambda: reflector.items == list_current_objects(lab))
         assert reflector.items and LAST_WRITTEN_KEY not in reflector.items and reflector.relists > 0
 

@@ -72,12 +72,16 @@ def install_objects(kubectl):
     )
 
 
-@functools.cache
-def make_opener():
+def make_ssl_context():
     context = ssl.create_default_context(cafile=UP / "pki/ca.crt")
     context.load_cert_chain(UP / "pki/api.crt", UP / "pki/api.key")
+    return context
+
+
+@functools.cache
+def make_opener():
     return urllib.request.build_opener(
-        urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
+        urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=make_ssl_context())
     )
 
 

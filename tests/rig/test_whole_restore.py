@@ -1,44 +1,99 @@
-"""The restore, with its questions answered."""
+"""A restore, its undo and a second restore, as the clients of real API servers see them."""
 
+import http.client
 from functools import partial
 
 import pytest
 
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.plan import RestoreRequest
+from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState
+from tests.live.reflector import ApiConnection, Reflector
 from tests.live.replacement_runs import AutoAnsweredRun, assert_settled
-from tests.rig.driving import kubectl, monitor_rig, read_member_ids, run_as_root, run_etcdtui, wait_until
-from tests.rig.layout import NODES
+from tests.rig.driving import (
+    PROCEDURE_TIMEOUT,
+    kubectl,
+    monitor_rig,
+    read_member_ids,
+    read_statuses,
+    run_as_root,
+    run_etcdtui,
+    wait_until,
+)
+from tests.rig.layout import BALANCER, NODES
+from tests.rig.openshift import make_ssl_context, try_request
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 
+CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
+NAMES = {"a", "b", "c"}
 
-def test_restore_makes_the_api_serve_the_objects_of_the_backup(tmp_path):
-    kubectl("create", "configmap", "in-backup")
-    run_etcdtui("api", "backup")
-    kubectl("delete", "configmap", "in-backup")
-    kubectl("create", "configmap", "after-backup")
 
+class BalancerConnection(ApiConnection):
+    def __init__(self, address):
+        self._headers = {}
+        self._connection = http.client.HTTPSConnection(
+            address, 6443, timeout=PROCEDURE_TIMEOUT, context=make_ssl_context()
+        )
+
+
+def write(name):
+    kubectl("create", "configmap", name, "--from-literal=key=value")
+
+
+def is_cached_on(node, expected_names):
+    listing = try_request(f"https://{node.address}:6443{CONFIGMAPS}?resourceVersion=0")
+    return {item["metadata"]["name"] for item in listing.get("items", ())} & NAMES == expected_names
+
+
+def wait_until_all_clients_see(informer, names):
+    for node in NODES:
+        wait_until(partial(is_cached_on, node, names))
+    wait_until(lambda: {key.partition("/")[2] for key in list(informer.items)} & NAMES == names)
+
+
+def read_revision():
+    return max(status["header"]["revision"] for status in read_statuses())
+
+
+def complete(monitor, plan, journal):
     def restart_kubelet():
         """Through an old connection it may wait six minutes for an API server, before it starts the pod."""
-        host = plan.decision.recovery.host
+        host = plan.get_step("restore").host
         run_as_root(next(node for node in NODES if node.name == host), "systemctl restart kubelet")
 
-    with monitor_rig("ssh", tmp_path) as monitor:
-        operations = Operations(monitor.cluster, tmp_path)
-        plan = operations.plan(RestoreRequest(operations.survey_for_restore()))
-        run = AutoAnsweredRun(
-            monitor, plan, Journal(tmp_path / "journal"), {("restore", StepState.DONE): restart_kubelet}
-        )
-        finished = run.run()
-        assert finished.ending is Ending.DONE, run.all_messages
-        assert finished.incomplete == ""
-        assert_settled(monitor)
-    for node in NODES:
-        names = wait_until(
-            partial(kubectl, f"--server=https://{node.address}:6443", "get", "cm", check=False)
-        )
-        assert "in-backup" in names and "after-backup" not in names
-    assert len(read_member_ids()) == 3
+    revision = read_revision()
+    run = AutoAnsweredRun(monitor, plan, journal, {("restore", StepState.DONE): restart_kubelet})
+    finished = run.run()
+    assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), run.all_messages
+    assert "410 Gone on master-0, master-1 and master-2" in run.all_messages
+    assert_settled(monitor)
+    assert read_revision() > revision and len(read_member_ids()) == 3
+    print(f"{plan.title}: from revision {revision} to {read_revision()}")
+
+
+def test_caches_and_an_informer_follow_a_restore_its_undo_and_a_second_restore(tmp_path):
+    with (
+        Reflector(BALANCER, CONFIGMAPS, BalancerConnection) as informer,
+        monitor_rig("ssh", tmp_path) as monitor,
+    ):
+        operations, journal = Operations(monitor.cluster, tmp_path), Journal(tmp_path / "journal")
+        write("a")
+        run_etcdtui("api", "backup")
+        write("b")
+        restore = operations.plan(RestoreRequest(operations.survey_for_restore()))
+        complete(monitor, restore, journal)
+        write("c")
+        wait_until_all_clients_see(informer, {"a", "c"})
+
+        complete(monitor, operations.plan(UndoRequest(restore.id)), journal)
+        wait_until_all_clients_see(informer, {"a", "b"})
+        assert "HEALTHY" in run_etcdtui("ssh", "status")
+        run_etcdtui("ssh", "backup")
+
+        # The first backup is now two raised revisions behind.
+        request = RestoreRequest(operations.survey_for_restore(), restore.decision.backup.stamp)
+        complete(monitor, operations.plan(request), journal)
+        wait_until_all_clients_see(informer, {"a"})
