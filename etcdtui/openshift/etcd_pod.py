@@ -50,6 +50,7 @@ def drop_host_only_facts(facts: HostFacts) -> HostFacts:
         searched_directories=(),
         backup_disk=None,
         data_is_mount_point=None,
+        pods_without_resources=(),
         has_host_access=False,
     )
 

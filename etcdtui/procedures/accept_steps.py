@@ -42,4 +42,4 @@ def check_no_new_disturbance(
                 "Try again when it has finished. If it is stuck, end this run and accept it in a new plan."
             )
             return CheckResult(False, f"{risk.sentence} {advice}", code=Refusal(risk.key))
-    return CheckResult(True, "No other update, deletion or rollout is in progress.")
+    return CheckResult(True, "No other update, deletion or rollout is known to be in progress.")

@@ -13,11 +13,20 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext
-from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
-from etcdtui.procedures.move_aside import check_move_is_rename, describe_mounted_data
+from etcdtui.procedures.engine.procedure import (
+    Condition,
+    Gate,
+    Goal,
+    HostCommand,
+    Procedure,
+    Step,
+    StepContext,
+)
+from etcdtui.procedures.host_query import check_host_identity, describe_unreadable_host, query_host_state
+from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
 from etcdtui.shell import load_script
@@ -38,6 +47,7 @@ class HostLeftovers:
     host: str
     layout: Layout
     names: tuple[str, ...]
+    hostname: str = ""  # of the machine on which they were found; older records have none
 
     @property
     def data_directory(self) -> str:
@@ -95,7 +105,7 @@ def plan_leftover_move(
         host_names = join_with_and(sorted(facts_by_host))
         raise NothingToDo(f"No old data was found in etcd's directory on {host_names}.")
     movable = tuple(
-        HostLeftovers(name, get_layout(name), facts.leftover_files)
+        HostLeftovers(name, get_layout(name), facts.leftover_files, facts.hostname)
         for name, facts in with_leftovers.items()
         if not facts.data_is_mount_point
     )
@@ -119,7 +129,14 @@ def build(
     host_names = join_with_and([leftovers.host for leftovers in decision.hosts])
     title = f"Move old data out of etcd's directory on {host_names}"
     steps = tuple(map(_make_move_step, decision.hosts))
-    return Procedure(KIND, procedure_id, cluster, title, decision, steps, reasons)
+    conditions = tuple(
+        Condition(
+            "same host", check_host_identity(leftovers.host, leftovers.hostname, ""), frozenset({step.key})
+        )
+        for leftovers, step in zip(decision.hosts, steps, strict=True)
+        if leftovers.hostname
+    )
+    return Procedure(KIND, procedure_id, cluster, title, decision, steps, reasons, conditions=conditions)
 
 
 def _make_move_step(leftovers: HostLeftovers) -> Step:
@@ -172,12 +189,12 @@ def _query_state(leftovers: HostLeftovers, context: StepContext) -> tuple[str, .
 @precheck(Refusal.OWN_MOUNT)
 def _check_same_mount(context: StepContext, leftovers: HostLeftovers) -> CheckResult:
     state = _query_state(leftovers, context)
-    crosses_mounts = None if state is None else "apart" in state
-    return check_move_is_rename(
-        leftovers.host,
-        leftovers.data_directory,
-        f"{leftovers.data_directory}-…",
-        crosses_mounts=crosses_mounts,
+    if state is None:
+        return refuse_as_unknown(describe_unreadable_host(leftovers.host))
+    if "apart" in state:  # a plan that was made through etcd's pod cannot know this
+        return CheckResult(False, describe_mounted_data(leftovers.host, leftovers.layout))
+    return CheckResult(
+        True, f"The old data in {leftovers.data_directory} on {leftovers.host} can be renamed."
     )
 
 

@@ -5,9 +5,11 @@ from fnmatch import fnmatch
 
 import pytest
 
+from etcdtui.errors import NotAllowed
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.faults import inject
+from tests.sim.files import LAYOUT
 from tests.sim.sweeps import complete_with_kills
 from tests.sim.user import User
 
@@ -71,3 +73,13 @@ def test_backup_is_refused_if_its_member_goes_down_after_planning(simulate):
     finished = etcdtui.run(plan)
     assert finished.ending is Ending.REFUSED and "is unhealthy" in finished.message
     assert not (cluster.changes or list_snapshots(cluster) or any(etcdtui.directory.rglob("snapshot_*")))
+
+
+def test_backup_avoids_a_host_whose_revision_is_pruned_and_advises_a_redeployment(simulate):
+    cluster, etcdtui = simulate()
+    host = etcdtui.plan(BackupRequest()).decision.host
+    cluster.hosts[host].files.remove(f"{LAYOUT.resources}/etcd-pod-7")
+    assert etcdtui.plan(BackupRequest()).decision.host != host
+    with pytest.raises(NotAllowed) as refusal:
+        etcdtui.plan(BackupRequest(host))
+    assert "oc patch etcd cluster" in refusal.value.hint

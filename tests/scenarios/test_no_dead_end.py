@@ -26,11 +26,13 @@ from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.repair import backup_first
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore import survey_data
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import MEMBER_FAULTS, start_node_update
+from tests.support.procedures.step_checks import find_step_refusals, list_checks
 
 SEED = 25
 ALARMS = ("", "NOSPACE", "CORRUPT")
@@ -230,10 +232,13 @@ class Commands:
         if plan.kind != "replace":
             for host in plan.debug_pods:  # its first steps start them
                 self._has_debug_pods = bool(self.monitor.open_host(host))
-            checks = [step.prechecks for step in plan.steps if step.prechecks and "backup" not in step.key]
-            for check in checks[0] if checks else ():
-                result = check(self.monitor)
-                assert result.allowed, f"its plan cannot begin: {result.reason}"
+            checked_keys = [
+                step.key
+                for step in plan.steps
+                if list_checks(plan, step) and step.phase != backup_first.PHASE
+            ]
+            refusals = checked_keys and find_step_refusals(plan, checked_keys[0], self.monitor)
+            assert not refusals, f"its plan cannot begin: {refusals}"
             if self._has_debug_pods:
                 self.monitor.delete_debug_pods()
                 self.monitor.refresh_view(10)

@@ -1,6 +1,6 @@
-"""Every precheck has a fault that only it detects, so that dropping the precheck fails a test.
+"""A condition covers every change, and every condition and precheck has a fault that only it detects.
 
-The tables of faults are in ``tests/support/prechecks``. A new precheck needs a fault there. A new plan, or a
+The tables of faults are in ``tests/support/prechecks``. A new check needs a fault there. A new plan, or a
 step that no plan there has, needs a scenario.
 """
 
@@ -11,17 +11,22 @@ from functools import partial
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.backup import fetch_plan, prune_plan, upload_plan
 from etcdtui.procedures.engine.conditions import evaluate_check
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork
+from etcdtui.procedures.kinds import KINDS
+from etcdtui.procedures.replace import guard_reminder
 from tests.sim.checkpoints import Situation, record_checkpoints
 from tests.sim.user import User
 from tests.support.prechecks import recovery, repair, replacement
-from tests.support.procedures.precheck_scenarios import ALL_SCENARIOS, SIMULATED_SCENARIOS
+from tests.support.procedures.precheck_scenarios import ALL_SCENARIOS
+from tests.support.procedures.step_checks import evaluate_step_checks
 from tests.support.source_calls import find_calls
 
 REPORTING = {"watchers", "ovn by hand", "next", "report"}  # run nothing: their precheck makes a report
 # After these, the step is already done. Only one that is waiting at its gate runs its prechecks again.
 REACH_THE_GOAL = {replacement.remove_member, repair.heal_member}
-TESTED_ELSEWHERE = ("repair/defragment_*", "repair/nospace_*")
+DETECTIONS = {}  # by scenario, because two tests need them
 
 
 def list_checked_steps(scenario, plan):
@@ -32,12 +37,6 @@ def list_checked_steps(scenario, plan):
     ]
 
 
-def list_checks(plan, step):
-    """Return the step's checks: conditions by name, and prechecks by position."""
-    conditions = {condition.name: condition.check for condition in plan.list_conditions(step)}
-    return conditions | dict(enumerate(step.prechecks))
-
-
 def find_refusals(plan, make_situation, fault):
     """Return the refusals of all checks. The engine would stop at the first."""
     with closing(make_situation()) as situation:
@@ -46,14 +45,33 @@ def find_refusals(plan, make_situation, fault):
         shortcuts = () if fault in REACH_THE_GOAL else filter(None, (step.skip_if, step.already_done))
         if any(evaluate_check(check, context).allowed for check in shortcuts):
             return {}
-        results = {name: evaluate_check(check, context) for name, check in list_checks(plan, step).items()}
-        return {name: result for name, result in results.items() if not result.allowed}
+        return evaluate_step_checks(plan, step, context)
 
 
-def find_gaps(plan, step, faults, make_situation):
-    if refusals := find_refusals(plan, make_situation, lambda _: None):
-        yield f"{step.key} is refused without a fault: {refusals}"
-    detected = {fault.__name__: find_refusals(plan, make_situation, fault) for fault in faults}
+def detect_faults(simulate, scenario):
+    """Return the plan, and its refusals by step and by the name of the fault."""
+    if scenario in DETECTIONS:
+        return DETECTIONS[scenario]
+    if scenario is recovery.SCENARIO:
+        plan = recovery.RecoverySituation().plan
+        situations = {
+            key: partial(recovery.RecoverySituation, key) for key in list_checked_steps(scenario, plan)
+        }
+    else:
+        cluster, etcdtui, plan = scenario.start(simulate)
+        user = User(takes_backup=plan.kind != "replace" or "manifest" in scenario.faults)
+        scenario.guide_user(user, cluster)
+        checkpoints = record_checkpoints(etcdtui, plan, list_checked_steps(scenario, plan), user)
+        situations = {key: partial(Situation, checkpoint) for key, checkpoint in checkpoints.items()}
+    detected = {}
+    for key, make_situation in situations.items():
+        assert not find_refusals(plan, make_situation, lambda _: None), f"{key} is refused without a fault"
+        faults = scenario.list_faults(key)
+        detected[key] = {fault.__name__: find_refusals(plan, make_situation, fault) for fault in faults}
+    return DETECTIONS.setdefault(scenario, (plan, detected))
+
+
+def find_gaps(step, detected):
     for name, refusals in detected.items():
         if not refusals:
             yield f"{step.key} is not refused after {name}"
@@ -65,26 +83,56 @@ def find_gaps(plan, step, faults, make_situation):
 
 
 @pytest.mark.parametrize(
-    "scenario", [pytest.param(s, id=s.name, marks=pytest.mark.tier(s.tier)) for s in SIMULATED_SCENARIOS]
+    "scenario", [pytest.param(s, id=s.name, marks=pytest.mark.tier(s.tier)) for s in ALL_SCENARIOS]
 )
 def test_each_fault_blocks_its_step_and_each_precheck_alone_detects_one(simulate, scenario):
-    cluster, etcdtui, plan = scenario.start(simulate)
-    user = User(takes_backup=plan.kind != "replace" or "manifest" in scenario.faults)
-    scenario.guide_user(user, cluster)
-    checkpoints = record_checkpoints(etcdtui, plan, list_checked_steps(scenario, plan), user)
-    gaps = [
-        gap
-        for key, checkpoint in checkpoints.items()
-        for gap in find_gaps(plan, checkpoint.step, scenario.list_faults(key), partial(Situation, checkpoint))
-    ]
+    plan, detected = detect_faults(simulate, scenario)
+    gaps = [gap for key in detected for gap in find_gaps(plan.get_step(key), detected[key])]
     assert not gaps, "\n".join(gaps)
 
 
-def test_each_fault_blocks_its_step_of_a_recovery_and_each_precheck_alone_detects_one():
-    scenario, plan = recovery.SCENARIO, recovery.RecoverySituation().plan
-    for key in list_checked_steps(scenario, plan):
-        make_situation = partial(recovery.RecoverySituation, key)
-        assert not list(find_gaps(plan, plan.get_step(key), scenario.list_faults(key), make_situation))
+def list_scenarios(simulate, kind):
+    return [scenario for scenario in ALL_SCENARIOS if scenario.make_plan_once(simulate).kind == kind]
+
+
+# These only work on local files and stores, or have no conditions. Their faults are in the unit tests.
+UNSIMULATED_PLANS = {
+    plan.kind: plan
+    for plan in (
+        fetch_plan.build("id", "prod", fetch_plan.FetchDecision("stamp", "nas", "a", "b", "c", False, "")),
+        upload_plan.build("id", "prod", upload_plan.UploadDecision("a", "stamp", ("nas",))),
+        prune_plan.build("id", "prod", prune_plan.PruneDecision(None)),
+        guard_reminder.build("id", "prod", guard_reminder.GuardDecision(None)),
+    )
+}
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("kind", [kind for kind in KINDS if kind not in UNSIMULATED_PLANS])
+def test_each_condition_alone_detects_a_fault_at_some_step(simulate, kind):
+    declared, detected_alone = set(), set()
+    for scenario in list_scenarios(simulate, kind):
+        plan, detected = detect_faults(simulate, scenario)
+        declared.update(condition.name for step in plan.steps for condition in plan.list_conditions(step))
+        for by_fault in detected.values():
+            detected_alone.update(*(refusals for refusals in by_fault.values() if len(refusals) == 1))
+    assert declared and declared - detected_alone == set()
+
+
+def needs_condition(step):
+    """Local work counts as a change unless it declares that it makes none."""
+    is_changing_work = isinstance(step.action, LocalWork) and step.changes != ()
+    is_change = is_changing_work or isinstance(step.action, HostCommand | HostJob)
+    return is_change and not (step.is_protective or step.transient)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_every_changing_step_is_covered_by_a_condition(simulate, kind):
+    plans = [scenario.make_plan_once(simulate) for scenario in list_scenarios(simulate, kind)]
+    for plan in plans or [UNSIMULATED_PLANS[kind]]:
+        assert [
+            step.key for step in plan.steps if needs_condition(step) and not plan.list_conditions(step)
+        ] == []
 
 
 def test_scenarios_plan_every_step_that_has_prechecks_or_a_row_in_their_table(simulate):
@@ -92,7 +140,7 @@ def test_scenarios_plan_every_step_that_has_prechecks_or_a_row_in_their_table(si
     calls = {
         (str(path), call.lineno)
         for path, call, keywords in find_calls("prechecks=", "procedures")
-        if "prechecks" in keywords and not any(map(path.match, TESTED_ELSEWHERE))
+        if "prechecks" in keywords
     }
     assert calls and not calls.difference(*(scenario.callers for scenario in plans))
     for scenario in plans:

@@ -13,6 +13,7 @@ from etcdtui.model.cluster.platform import TimeSource
 from etcdtui.model.diagnosis.causes import CAUSES_NEEDING_SSH, REPAIRABLE_CAUSES, Cause
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.operators import list_node_secret_names
+from etcdtui.procedures.engine.conditions import CheckState, get_check_state
 from etcdtui.procedures.repair.member_checks import check_can_stop_etcd
 from etcdtui.procedures.repair.member_plan import REPAIR_BY_CAUSE, RepairRequest
 from etcdtui.procedures.states import Ending, GateKind, StepState
@@ -20,10 +21,11 @@ from tests.live.repair_runs import is_temporary
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.console import YesFlag
 from tests.sim.faults import MEMBER_FAULTS, inject, start_node_deletion, start_node_update, start_rollout
-from tests.sim.files import LAYOUT, MANIFESTS, File
+from tests.sim.files import LAYOUT, MANIFESTS, File, Manifest
 from tests.sim.jobs import HostLock
 from tests.sim.sweeps import MORE_SEEDS, complete_with_kills
 from tests.sim.user import User
+from tests.support.procedures.step_checks import find_step_refusals
 
 ALL_NODES = [NODE_1, NODE_2, NODE_3]
 REQUEST = RepairRequest(0xA3)
@@ -97,8 +99,8 @@ def free_disk_with_old_data(cluster):
 
 def list_refusals(plan, etcdtui):
     etcdtui.wait(0)
-    results = [check(etcdtui.monitor) for step in plan.steps for check in step.prechecks]
-    return {result.code for result in results if not result.allowed}
+    step = next(step for step in plan.steps if step.changes)
+    return {result.code for result in find_step_refusals(plan, step.key, etcdtui.monitor).values()}
 
 
 def assert_repaired(cluster, etcdtui, fault):
@@ -425,3 +427,20 @@ def test_certificate_renewal_on_the_newest_release_completes_after_a_rollout(bro
     etcdtui.wait(60)
     etcdtui.complete(etcdtui.plan(REQUEST))
     assert_repaired(cluster, etcdtui, "expiring")
+
+
+def test_manifest_is_not_returned_if_its_revision_is_pruned(simulate):
+    cluster, etcdtui = simulate()
+    inject(cluster, "manifest", NODE_3)
+    files = cluster.hosts[NODE_3].files
+    files["/root/etcd-pod.yaml"] = Manifest(7)
+    files.remove(f"{LAYOUT.resources}/etcd-pod-7")
+    etcdtui.wait(60)
+    with pytest.raises(NotAllowed) as refusal:
+        etcdtui.plan(RepairRequest(0xA3))
+    assert refusal.value.code is Refusal.NO_REPAIR and "oc patch etcd cluster" in refusal.value.hint
+
+
+def test_hung_member_is_not_stopped_while_the_state_of_the_others_is_unknown(simulate):
+    view = replace(simulate()[1].monitor.view(), endpoints=())
+    assert get_check_state(check_can_stop_etcd(view, 0xA3, Cause.HUNG)) is CheckState.UNKNOWN

@@ -96,6 +96,7 @@ def read_host_facts(cluster, host, *, has_host_access):
         facts,
         backup_disk=host.disk,
         manifests=tuple(posixpath.basename(path) for path in MANIFESTS.values() if path in host.files),
+        pods_without_resources=tuple(_list_pods_without_resources(host.files)),
         backup_directory=LAYOUT.backups,
         searched_directories=LAYOUT.backup_search_paths,
         backups=tuple(_list_backup_files(host)),
@@ -105,6 +106,15 @@ def read_host_facts(cluster, host, *, has_host_access):
         time_source=host.time_source,
         restore_pod=manifest and manifest.restore,
     )
+
+
+def _list_pods_without_resources(files):
+    for pod, path in MANIFESTS.items():
+        if (
+            path in files
+            and f"{LAYOUT.resources}/{pod}-pod-{files[path].revision}/{pod}-pod.yaml" not in files
+        ):
+            yield pod
 
 
 def _list_backup_files(host):

@@ -121,6 +121,8 @@ class HostFacts:
     leftover_files: tuple[str, ...] = ()
     backup_disk: DiskSpace | None = None
     manifests: tuple[str, ...] = ()
+    # Static pods whose manifest names a revision directory that is missing or empty.
+    pods_without_resources: tuple[str, ...] = ()
     certificates: tuple[Certificate, ...] = ()  # the member's own and the two CA bundles
     backup_directory: str = ""
     searched_directories: tuple[str, ...] = ()  # where backups were looked for

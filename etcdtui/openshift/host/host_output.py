@@ -153,6 +153,7 @@ def parse_full_probe(
         leftover_files=tuple(sections.get("leftover", ())),
         backup_disk=_parse_disk(sections, "backups"),
         manifests=tuple(sorted(sections.get("manifest", ()))),
+        pods_without_resources=tuple(sections.get("pruned", ())),
         certificates=_parse_certificates(sections.get("certificate", ())),
         backup_directory=backups,
         searched_directories=tuple(directory for directory in sections.get("searched", ()) if directory),

@@ -90,6 +90,7 @@ def build_full_probe_script(layout: Layout, node: str = "") -> tuple[str, ...]:
         str(MAX_BACKUP_FILES),
         *other_backups,
         layout.resolve(COROSYNC_CONFIG_PATH),
+        layout.resolve(layout.resources),
     )
 
 

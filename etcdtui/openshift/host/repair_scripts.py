@@ -46,6 +46,13 @@ class StaticPodState:
         """The newest revision; among equal ones the moved manifest, because it ran last."""
         return max(self.candidates, key=lambda candidate: (candidate.revision, candidate.moved), default=None)
 
+    def has_resources(self, path: str) -> bool:
+        """Return whether this manifest exists, and so do the files of the revision that it mounts."""
+        installed = {candidate.revision for candidate in self.candidates if not candidate.moved}
+        return any(
+            candidate.path == path and candidate.revision in installed for candidate in self.candidates
+        )
+
 
 def build_state_script(layout: Layout) -> tuple[str, ...]:
     """Return the command whose output ``parse_state`` reads."""

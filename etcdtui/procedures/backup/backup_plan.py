@@ -23,6 +23,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import checks, download, host_selection, verified_copies
 from etcdtui.procedures.backup.decision import BackupDecision, Retention
+from etcdtui.procedures.backup.local_copy import make_local_copy_condition
 from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, LISTING_TIMEOUT, Pruner
 from etcdtui.procedures.backup.script_errors import make_error_explainer
 from etcdtui.procedures.backup.second_node import (
@@ -37,6 +38,7 @@ from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, get_debug_
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import (
     NEXT_STEPS_FACT,
+    Condition,
     Gate,
     Goal,
     HostJob,
@@ -237,7 +239,7 @@ def _choose_host(
     candidates: list[host_selection.BackupCandidate] = []
     unsuitable: list[host_selection.UnsuitableHost] = []
     for host in hosts:
-        assessment = host_selection.assess_host(view, host, get_layout(host.name), required_bytes)
+        assessment = host_selection.assess_backup_source(view, host, get_layout(host.name), required_bytes)
         if isinstance(assessment, host_selection.UnsuitableHost):
             unsuitable.append(assessment)
         else:
@@ -245,9 +247,9 @@ def _choose_host(
     if not candidates:
         host_names = join_with_and([host.name for host in hosts])
         explanation = "; ".join(dict.fromkeys(rejected.reason for rejected in unsuitable))
-        main_obstacle = min(rejected.obstacle for rejected in unsuitable)  # the one with the best hint
-        hint = _suggest_remedy(main_obstacle, get_layout(hosts[0].name))
-        has_different_data = main_obstacle is host_selection.HostObstacle.DIFFERENT_DATA
+        main = min(unsuitable, key=lambda rejected: rejected.obstacle)  # the one with the best hint
+        hint = main.remedy or _suggest_remedy(main.obstacle, get_layout(hosts[0].name))
+        has_different_data = main.obstacle is host_selection.HostObstacle.DIFFERENT_DATA
         code = Refusal.MEMBER_UNHEALTHY if has_different_data else Refusal.NO_HOST
         raise NotAllowed(f"No backup can be taken now. Checked {host_names}: {explanation}.", hint, code=code)
     best = min(candidates, key=lambda candidate: candidate.rank)
@@ -275,18 +277,21 @@ def _suggest_remedy(obstacle: host_selection.HostObstacle, layout: Layout) -> st
         case host_selection.HostObstacle.SCRIPT:
             script = layout.backup_script
             return f"The etcd operator installs {script}. On other platforms, set layout.backup_script."
-        case host_selection.HostObstacle.OTHER:
+        case _:
             return "Fix one of these problems first, then try again."
 
 
 def build(
     procedure_id: str, cluster: str, decision: BackupDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    steps = (
-        *_make_host_steps(cluster, decision),
-        *make_copy_steps(decision),
-        *_make_final_steps(cluster, decision),
-    )
+    copy_steps, pruner = make_copy_steps(decision), Pruner(decision.rules)
+    steps = (*_make_host_steps(cluster, decision), *copy_steps, *_make_final_steps(cluster, decision, pruner))
+    conditions = [
+        Condition("host is suitable", checks.check_host_still_suitable(decision), frozenset({"take"})),
+        make_local_copy_condition(download.resolve_backup_paths(decision), copy_steps),
+    ]
+    if decision.thin:
+        conditions.append(pruner.make_condition("thin"))
     return Procedure(
         kind=KIND,
         id=procedure_id,
@@ -295,6 +300,7 @@ def build(
         decision=decision,
         steps=steps,
         reasons=reasons,
+        conditions=tuple(conditions),
         action="Back up",
         noun="backup",
     )
@@ -303,14 +309,13 @@ def build(
 def _make_host_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]:
     """Make the steps that check the host, take the backup there, and check its two files."""
     host, directory, script = decision.host, decision.directory, decision.script
-    prechecks = (checks.check_host_still_suitable(decision), checks.check_root_access(decision))
     return (
         Step(
             key="check",
             title="Check cluster and host",
             explanation="The member's health, free disk space, clock and rollouts are checked again.",
             host=host,
-            prechecks=prechecks,
+            prechecks=(checks.check_host_still_suitable(decision), checks.check_root_access(decision)),
             skippable=False,
         ),
         Step(
@@ -329,7 +334,7 @@ def _make_host_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]
             host=host,
             make_gate=checks.make_new_cluster_gate(cluster),
             needs_screen=True,
-            prechecks=prechecks,
+            prechecks=(checks.check_root_access(decision),),
             cancel_note="The script is stopped. The partial backup is unusable.",
             skippable=False,
             phase=TAKE_PHASE,
@@ -405,9 +410,8 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
     )
 
 
-def _make_final_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]:
+def _make_final_steps(cluster: str, decision: BackupDecision, pruner: Pruner) -> tuple[Step, ...]:
     """Make the steps that prune old backups, if there are retention rules, and report the result."""
-    pruner = Pruner(decision.rules)
     prune_step = Step(
         key="thin",
         title="Remove old backups",

@@ -11,6 +11,7 @@ from etcdtui.model.backups.host_files import BackupSet
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
 from etcdtui.procedures.backup import host_selection, verify_on_host
 from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, StepContext, pass_with_warnings
 from etcdtui.procedures.states import GateKind
@@ -29,10 +30,17 @@ def check_host_still_suitable(context: StepContext, decision: BackupDecision) ->
     host_selection.require_backup_possible(view)
     host = next((known_host for known_host in view.hosts if known_host.name == decision.host), None)
     if host is None:
-        return CheckResult(False, f"{decision.host} is no longer known as a host of {view.name}.")
-    candidate = host_selection.assess_host(view, host, decision.layout, decision.need)
+        return CheckResult(
+            False, f"{decision.host} is no longer known as a host of {view.name}. Make a new plan."
+        )
+    candidate = host_selection.assess_backup_source(view, host, decision.layout, decision.need)
     if isinstance(candidate, host_selection.UnsuitableHost):
-        return CheckResult(False, f"Cannot back up {decision.host} now: {candidate.reason}. Make a new plan.")
+        refusal = f"Cannot back up {decision.host} now: {candidate.reason}. {candidate.remedy or 'Make a new plan.'}"
+        return (
+            refuse_as_unknown(refusal, Refusal.NO_HOST)
+            if candidate.is_unknown
+            else CheckResult(False, refusal)
+        )
     message = f"{decision.host} is healthy, {format_size(candidate.disk.free)} free on {candidate.disk.path}."
     rollout = host_selection.describe_rollout_check(view)
     warnings = (

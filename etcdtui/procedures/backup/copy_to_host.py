@@ -25,6 +25,7 @@ def copy_to_host(
     Errors from the upload are passed on.
     """
     for file in files:
+        report.check_before_change()
         upload_to_host(
             runner,
             local_directory / file.name,

@@ -13,6 +13,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup.backup_plan import make_check_files_step, make_copy_steps
 from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.backup.download import resolve_backup_paths
+from etcdtui.procedures.backup.local_copy import make_local_copy_condition
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.planning import PlanContext
@@ -95,6 +97,7 @@ def build(
             ("From", decision.host),
             ("To", join_with_and(["this machine", *stores])),
         ),
+        conditions=(make_local_copy_condition(resolve_backup_paths(decision), steps),),
         action="Copy",
         noun="copy",
     )

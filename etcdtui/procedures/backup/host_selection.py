@@ -25,7 +25,8 @@ from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.diagnosis.next_leader import is_slow_or_overloaded
 from etcdtui.model.findings.hosts import is_local_clock_wrong
-from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
+from etcdtui.openshift.operators import format_redeployment_command
 from etcdtui.openshift.paths import Layout
 from etcdtui.text import format_duration, format_milliseconds, format_size, join_with_and, sanitize
 
@@ -158,8 +159,9 @@ def summarise_rollout_state(view: ClusterView) -> str:
 
 
 def list_unhealthy_members(view: ClusterView) -> list[str]:
-    """Return the members that do not vote. An alarm or different data is reported separately."""
-    return [row.member.label for row in assess_cluster_health(view).members if not row.is_voting]
+    """Return the members that are known not to vote. An alarm or different data is reported separately."""
+    rows = assess_cluster_health(view).members
+    return [row.member.label for row in rows if not row.is_voting and row.state is not MemberState.UNKNOWN]
 
 
 def describe_skipped_checks(view: ClusterView, host: HostView) -> str:
@@ -190,6 +192,7 @@ class HostObstacle(IntEnum):
     """Obstacles that the user can remove, ordered so that the one with the most useful hint comes first."""
 
     DIFFERENT_DATA = auto()
+    PRUNED_REVISION = auto()
     DISK_SPACE = auto()
     ROOT_ACCESS = auto()
     SSH = auto()
@@ -203,6 +206,24 @@ class UnsuitableHost:
 
     reason: str
     obstacle: HostObstacle = HostObstacle.OTHER
+    is_unknown: bool = False  # current data is missing, so the host may well be suitable
+    remedy: str = ""  # set if it depends on the host
+
+
+def assess_backup_source(
+    view: ClusterView, host: HostView, layout: Layout, required_bytes: int
+) -> BackupCandidate | UnsuitableHost:
+    """Assess the host like ``assess_host``, and check that it has the files that the script archives."""
+    assessment = assess_host(view, host, layout, required_bytes)
+    pods = host.facts.value.pods_without_resources if host.facts.value else ()
+    if isinstance(assessment, UnsuitableHost) or not pods:
+        return assessment
+    pod = sanitize(pods[0])
+    return UnsuitableHost(
+        f"the revision directory of the static pod {pod} on {host.name} is missing or empty",
+        HostObstacle.PRUNED_REVISION,
+        remedy=f"Force a redeployment, and back up when it has finished: {format_redeployment_command(pod)}",
+    )
 
 
 def assess_host(
@@ -213,21 +234,29 @@ def assess_host(
         uses_ssh = host.access_method is AccessMethod.SSH
         transport = "by SSH" if uses_ssh else "through the API"
         reason = f"{host.name} cannot be reached {transport}: {host.link.problem.message.rstrip('.')}"
-        return UnsuitableHost(reason, HostObstacle.SSH if uses_ssh else HostObstacle.OTHER)
+        return UnsuitableHost(
+            reason,
+            HostObstacle.SSH if uses_ssh else HostObstacle.OTHER,
+            is_unknown=host.link.problem.fault not in ACCESS_FAULTS,
+        )
     if host.link.read_at is None:
-        return UnsuitableHost(f"{host.name} has not answered yet")
+        return UnsuitableHost(f"{host.name} has not answered yet", is_unknown=True)
     health = find_member_on_host(view, host)
     if health is None:
         return UnsuitableHost(f"no etcd member is known to run on {host.name}")
     if _has_different_data(view, health):
         reason = f"the member on {host.name} holds different data than the other members"
         return UnsuitableHost(reason, HostObstacle.DIFFERENT_DATA)
+    if health.state is MemberState.UNKNOWN:
+        return UnsuitableHost(f"the state of the member on {host.name} is unknown", is_unknown=True)
     # An alarm stops writes, not snapshots, and a backup is most important before the repair.
     if not health.is_healthy and health.state is not MemberState.ALARM:
         detail = f": {health.problem.message.rstrip('.')}" if health.problem else ""
         return UnsuitableHost(f"the member on {host.name} is unhealthy ({health.state.value}{detail})")
     if not health.is_current:
-        return UnsuitableHost(f"the status of the member on {host.name} is {format_duration(health.age)} old")
+        return UnsuitableHost(
+            f"the status of the member on {host.name} is {format_duration(health.age)} old", is_unknown=True
+        )
     problem = host.facts.problem
     if problem is not None and problem.fault is Fault.LOGIN:
         reason = f"commands cannot be run as root on {host.name}: {problem.message.rstrip('.')}"
@@ -235,7 +264,9 @@ def assess_host(
     facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
     if facts is None:
         detail = f": {problem.message.rstrip('.')}" if problem else ""
-        return UnsuitableHost(f"there is no current information about the files on {host.name}{detail}")
+        return UnsuitableHost(
+            f"there is no current information about the files on {host.name}{detail}", is_unknown=True
+        )
     offset = facts.clock_offset  # positive if the host's clock is ahead of the local one
     if offset is not None and abs(offset) > MAX_CLOCK_OFFSET_SECONDS:
         if is_local_clock_wrong(view, facts):

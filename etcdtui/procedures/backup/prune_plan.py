@@ -72,6 +72,7 @@ def build(procedure_id: str, cluster: str, decision: PruneDecision) -> Procedure
         title=f"Remove old backups of {cluster}",
         decision=decision,
         steps=(prune_step,),
+        conditions=(pruner.make_condition(prune_step.key),),
         summary=_summarise_rules(decision.rules) if decision.rules else (),
         action="List them",
         noun="removal",

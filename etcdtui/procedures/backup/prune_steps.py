@@ -32,7 +32,7 @@ from etcdtui.procedures.backup.fetch_steps import FETCHED_MANIFEST_FILE
 from etcdtui.procedures.backup.foreign_backups import describe_exempt_backups
 from etcdtui.procedures.backup.host_selection import MAX_CLOCK_OFFSET_SECONDS
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.procedure import Gate, LabelledLines, Reporter, StepContext
+from etcdtui.procedures.engine.procedure import Condition, Gate, LabelledLines, Reporter, StepContext
 from etcdtui.procedures.states import GateKind
 from etcdtui.shell import load_script
 from etcdtui.stores.backup_locations import BackupLocations
@@ -218,6 +218,22 @@ class Pruner:
         self._rules = rules
         self._optional = optional
         self._confirmed_keys: frozenset[tuple[str, str, str]] = frozenset()
+        self._queue: list[PruneCandidate] = []  # what the running step has yet to remove
+        self._removed: list[PruneCandidate] = []
+
+    def make_condition(self, step_key: str) -> Condition:
+        """Return the condition that the backups that allow a removal still exist.
+
+        If it breaks, the step starts again and keeps whatever is needed now. That needs no new question.
+        """
+        return Condition("backups are superseded", self._check_queue_removable, frozenset({step_key}))
+
+    def _check_queue_removable(self, context: StepContext) -> CheckResult:
+        if queued_keys := {candidate.key for candidate in self._queue}:
+            removable, _ = self._find_removable(context)
+            if not queued_keys <= {candidate.key for candidate in removable}:
+                return CheckResult(False, "The backups have changed. Try again.", code=Refusal.STATE_CHANGED)
+        return CheckResult(True, "Only backups that the retention rules do not keep are removed.")
 
     def make_gate(self, context: StepContext) -> Gate:
         """Return the gate that lists what will be removed.
@@ -242,33 +258,38 @@ class Pruner:
         """Remove the backups that were listed and that the rules still allow to be removed."""
         still_removable, exempt_note = self._find_removable(context)
         removable = [candidate for candidate in still_removable if candidate.key in self._confirmed_keys]
-        if not removable:
+        if not removable and not self._removed:
             return CheckResult(True, f"No backups needed to be removed. {exempt_note}".rstrip())
-        errors: list[str] = []
-        removed_count = 0
-        for candidate in removable:
-            if report.cancelled.is_set():
-                break
+        self._queue = removable
+        try:
+            errors = self._remove_queued(context, report)
+        finally:
+            self._queue = []
+        context.refresh_backup_listings(LISTING_TIMEOUT)
+        removed_count = len(self._removed)
+        if errors:
+            return CheckResult(
+                False, f"{removed_count} of {removed_count + len(errors)} removed. {errors[0]}"
+            )
+        manifest_count = sum(not candidate.copy.file_set.files for candidate in self._removed)
+        return CheckResult(True, f"{_format_counts(removed_count - manifest_count, manifest_count)} removed.")
+
+    def _remove_queued(self, context: StepContext, report: Reporter) -> list[str]:
+        """Remove the queued backups, and return the errors."""
+        errors = []
+        while self._queue:
+            report.check_before_change()
+            candidate = self._queue.pop(0)
+            label = f"{candidate.copy.location.label}: {candidate.copy.file_set.stamp}"
             try:
                 remove_backup_copy(context, candidate.copy)
-                removed_count += 1
-                report.log(
-                    f"removed {candidate.copy.location.label}: "
-                    f"{candidate.copy.file_set.stamp} ({candidate.reason})"
-                )
             except EtcdTuiError as exc:
                 errors.append(str(exc))
-                report.log(
-                    f"NOT removed {candidate.copy.location.label}: {candidate.copy.file_set.stamp}: "
-                    f"{exc.message}"
-                )
-        context.refresh_backup_listings(LISTING_TIMEOUT)
-        if errors:
-            return CheckResult(False, f"{removed_count} of {len(removable)} removed. {errors[0]}")
-        removed = removable[:removed_count]  # fewer than all if the step was cancelled
-        manifest_count = sum(not candidate.copy.file_set.files for candidate in removed)
-        backup_count = removed_count - manifest_count
-        return CheckResult(True, f"{_format_counts(backup_count, manifest_count)} removed.")
+                report.log(f"NOT removed {label}: {exc.message}")
+            else:
+                self._removed.append(candidate)
+                report.log(f"removed {label} ({candidate.reason})")
+        return errors
 
     def _find_removable(self, context: StepContext) -> tuple[tuple[PruneCandidate, ...], str]:
         """Return the backups to remove, and a message about those that are kept because of their origin."""

@@ -107,6 +107,7 @@ def _encrypt_and_upload(
         actual = {(uploaded.size, uploaded.sha256) for uploaded in in_store}
         if recorded and not actual.issubset(recorded):
             # The store's manifest lists objects that were replaced. A new one is uploaded later.
+            report.check_before_change()
             store.delete(manifest_name)
     return in_store
 
@@ -172,7 +173,9 @@ def _upload_items(
         for item in items:
             if _has_conflicting_object(store, item, report):
                 report.log(f"Replacing {item.name} in {configured.name}, left by an interrupted upload.")
+                report.check_before_change()
                 store.delete(item.name)
+    report.check_before_change()
     return upload_and_verify(store, items, report.report_progress, report.cancelled)
 
 

@@ -17,6 +17,7 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
 from etcdtui.model.cluster.backup_inventory import find_pending_uploads
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupPaths
+from etcdtui.procedures.backup.local_copy import make_local_copy_condition
 from etcdtui.procedures.backup.prune_steps import LISTING_TIMEOUT
 from etcdtui.procedures.backup.store_copies import make_upload_change, upload_to_store
 from etcdtui.procedures.backup.verified_copies import (
@@ -124,6 +125,7 @@ def build(procedure_id: str, cluster: str, decision: UploadDecision) -> Procedur
         skippable=False,
         changes=(),
     )
+    steps = (*upload_steps, manifest_step, summary_step)
     destinations = join_with_and([f"“{name}”" for name in stores])
     return Procedure(
         kind=KIND,
@@ -131,7 +133,8 @@ def build(procedure_id: str, cluster: str, decision: UploadDecision) -> Procedur
         cluster=cluster,
         title=f"Upload a backup of {cluster}",
         decision=decision,
-        steps=(*upload_steps, manifest_step, summary_step),
+        steps=steps,
+        conditions=(make_local_copy_condition(resolve_paths, steps),),
         summary=(("Backup", f"{stamp}, verified"), ("From", "this machine"), ("To", destinations)),
         action="Upload",
         noun="upload",

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from hashlib import sha256
 from typing import Final
 
-from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import parse_stamp
@@ -54,6 +54,7 @@ def distribute_manifest(
     for host, directory in _list_host_copies(decision, manifest):
         remote_path = f"{directory}/{path.name}"
         sudo = context.get_layout(host).sudo
+        report.check_before_change()
         try:
             manifests.write_to_host(context.runner(host), sudo, remote_path, raw, digest)
             written_to.append(Location(LocationKind.HOST, host))
@@ -75,6 +76,8 @@ def distribute_manifest(
                 continue
             _upload_manifest(store, item, manifest, report)
             written_to.append(Location(LocationKind.STORE, configured.name))
+        except Cancelled:
+            raise
         except EtcdTuiError as exc:
             errors.append(str(exc))
     locations_text = join_with_and([_format_location(location) for location in written_to])
@@ -208,6 +211,7 @@ def _upload_manifest(store: BackupStore, item: UploadItem, manifest: Manifest, r
         try:
             existing = manifests.decode_manifest(raw, item.name)
         except BadManifest:
+            report.check_before_change()
             store.delete(item.name)
         else:
             if existing.files != manifest.files:
@@ -219,4 +223,5 @@ def _upload_manifest(store: BackupStore, item: UploadItem, manifest: Manifest, r
             if sha256(raw).hexdigest() != item.sha256:
                 report.log(f"{store.name} keeps its existing manifest, which describes the same files.")
             return
+    report.check_before_change()
     upload_and_verify(store, [item], None, report.cancelled)

@@ -15,9 +15,21 @@ from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health, de
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader, list_unreachable_followers
+from etcdtui.procedures.cluster_checks import (
+    distinguish_unknown_members,
+)
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    Condition,
+    Gate,
+    Goal,
+    HostCommand,
+    Procedure,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and, sanitize
@@ -136,7 +148,6 @@ def build(
         action=HostCommand(transfer.argv, explain=make_failure_explainer(transfer)),
         host=transfer.host,
         gate=_make_transfer_gate(leader_name, transfer),
-        prechecks=(check_still_leader(decision.leader, leader_name), check_new_leader_is_eligible(transfer)),
         already_done=check_leadership_moved(transfer),
         goal=Goal(check_leadership_moved(transfer)),
         skippable=False,
@@ -153,6 +164,10 @@ def build(
         summary=(("From", leader_name), ("To", transfer.name), ("Effect", "no election, no data loss")),
         action="Move",
         noun="move",
+        conditions=(
+            Condition("same leader", check_still_leader(decision.leader, leader_name), frozenset({step.key})),
+            make_new_leader_condition(transfer, step.key),
+        ),
     )
 
 
@@ -186,9 +201,15 @@ def check_can_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
     return CheckResult(True, f"{name} can become leader.")
 
 
+def make_new_leader_condition(transfer: LeadershipTransfer, step_key: str) -> Condition:
+    check = distinguish_unknown_members(_check_new_leader_is_eligible(transfer))
+    return Condition("new leader is eligible", check, frozenset({step_key}))
+
+
 @precheck(Refusal.MEMBER_UNHEALTHY)
-def check_new_leader_is_eligible(context: StepContext, transfer: LeadershipTransfer) -> CheckResult:
-    return check_can_lead(context.view(), transfer.to, transfer.name)
+def _check_new_leader_is_eligible(context: StepContext, transfer: LeadershipTransfer) -> CheckResult:
+    result = check_can_lead(context.view(), transfer.to, transfer.name)
+    return result if result.allowed else CheckResult(False, f"{result.reason} Make a new plan.")
 
 
 @precheck(Refusal.STATE_CHANGED)
@@ -196,7 +217,9 @@ def check_still_leader(context: StepContext, member_id: int, name: str) -> Check
     """Check that the member to which the command is sent is still the leader."""
     leader = assess_cluster_health(context.view()).leader
     if leader is None:
-        return CheckResult(False, "There is no known leader right now.")
+        return refuse_as_unknown(
+            "There is no known leader right now. Try again when one is elected.", Refusal.STATE_CHANGED
+        )
     if leader.member.id != member_id:
         return CheckResult(False, f"{leader.member.label} leads now, not {name}. Make a new plan.")
     return CheckResult(True, f"{name} leads.")

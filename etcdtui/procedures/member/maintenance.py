@@ -23,8 +23,12 @@ from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
+from etcdtui.procedures.cluster_checks import (
+    distinguish_unknown_members,
+)
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import (
+    Condition,
     Gate,
     Goal,
     HostCommand,
@@ -177,7 +181,6 @@ def build(
             explanation="etcdtui does not reboot nodes. Run the commands while it watches.",
             action=ManualTask(_list_reboot_commands(decision)),
             host=decision.host,
-            prechecks=(tracker.check_can_still_take_down,),
             already_done=tracker.check_is_down,
             goal=Goal(tracker.check_went_down, REMINDER_INTERVAL),
         ),
@@ -198,11 +201,24 @@ def build(
             skippable=False,
         ),
     ]
+    check_take_down_safe = distinguish_unknown_members(tracker.check_can_still_take_down)
+    conditions = [Condition("member can go down", check_take_down_safe, frozenset({"move", "down"}))]
     if decision.move is not None:
+        conditions.append(leadership.make_new_leader_condition(decision.move, "move"))
         # Leadership moves between the check and the reboot.
         steps.insert(1, _make_leadership_step(decision, decision.move))
     title = f"Take {name} down for maintenance"
-    return Procedure(KIND, procedure_id, cluster, title, decision, tuple(steps), reasons, noun="maintenance")
+    return Procedure(
+        KIND,
+        procedure_id,
+        cluster,
+        title,
+        decision,
+        tuple(steps),
+        reasons,
+        conditions=tuple(conditions),
+        noun="maintenance",
+    )
 
 
 def _list_reboot_commands(decision: MaintenanceDecision) -> tuple[ManualCommand, ...]:
@@ -235,7 +251,6 @@ def _make_leadership_step(decision: MaintenanceDecision, move: LeadershipTransfe
             command=f"etcdctl move-leader {move.to:x}",
             action="Move",
         ),
-        prechecks=(_check_can_take_down(decision), leadership.check_new_leader_is_eligible(move)),
         already_done=leadership.check_other_member_leads(decision.member, decision.name),
         goal=Goal(leadership.check_other_member_leads(decision.member, decision.name)),
         changes=(leadership.make_leader_change(move, decision.name),),

@@ -12,7 +12,13 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift import csrs
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import ClusterAccess, KubernetesApi, Procedure, StepContext
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    Condition,
+    KubernetesApi,
+    Procedure,
+    StepContext,
+)
 from etcdtui.procedures.node_csrs.approval import MAX_LISTED_OBJECTIONS, CsrApprover, WaitCondition
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.text import sanitize
@@ -93,9 +99,18 @@ def build(procedure_id: str, cluster: str, decision: CsrRequest, reasons: tuple[
         decision,
         (step,),
         reasons,
+        conditions=(Condition("nodes are known", _check_nodes_known, frozenset({step.key})),),
         action="Review requests",
         noun="approval",
     )
+
+
+def _check_nodes_known(context: StepContext) -> CheckResult:
+    """Check that the nodes can be read. Each request is compared with them again before its approval."""
+    if list_known_nodes(context.get_api_client()):
+        return CheckResult(True, "The API lists the nodes that the requests must match.")
+    message = "The API lists no nodes, so no request can be verified. Review them by hand: oc get csr"
+    return CheckResult(False, message, code=Refusal.STATE_CHANGED)
 
 
 @deferred

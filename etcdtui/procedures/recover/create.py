@@ -157,6 +157,7 @@ def _try_create_object(
             rejection = error
             continue
         if not dry_run and (patch := make_manager_patch(stored_body, created)):
+            before_change()
             # Before others write to the object. The last step repeats and reports a patch that failed.
             with suppress(Conflict, Forbidden, InvalidObject, NotFound, WriteUnconfirmed):
                 live_objects.api.patch(live_objects.find_object_path(ref), patch)

@@ -36,6 +36,7 @@ from etcdtui.procedures.recover.selection import ObjectChoice, read_scope
 from etcdtui.procedures.recover.steps import (
     check_namespaces_not_terminating,
     check_snapshot_unchanged,
+    make_recovery_conditions,
     make_recovery_steps,
 )
 from etcdtui.procedures.restore import selection
@@ -232,16 +233,18 @@ def _run_server_dry_run(
 
 def build(procedure_id: str, cluster: str, decision: RecoverDecision) -> Procedure:
     title = f"Recover {text.describe_target(decision)} from {decision.source.stamp}"
+    steps = make_recovery_steps(decision)
     return Procedure(
         KIND,
         procedure_id,
         cluster,
         title,
         decision,
-        make_recovery_steps(decision),
+        steps,
         text.explain_recovery(decision),
         summary=text.summarise_recovery(decision),
         warning=text.describe_worst_loss(decision),
+        conditions=make_recovery_conditions(decision, steps),
         noun="recovery",
     )
 

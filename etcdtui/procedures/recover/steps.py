@@ -11,11 +11,15 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError, compute_sha256
 from etcdtui.model.backups.contents import parse_object_name
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
+from etcdtui.model.sources.problems import Fault
 from etcdtui.openshift.objects.backup_objects import read_objects
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import (
     WARNING_FACT,
+    Condition,
     Gate,
     LocalWork,
     Reporter,
@@ -90,7 +94,7 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
             "Read the backup",
             "It must be the same file that the plan was made from.",
             LocalWork(_load_object_bodies(source, checked_items, bodies), transient=True),
-            prechecks=(_check_same_cluster(source), _precheck_snapshot(source)),
+            prechecks=(_precheck_snapshot(source),),
             skippable=False,
         ),
         *(
@@ -99,7 +103,6 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
                 _STAGE_TITLES[stage],
                 f"{text.format_first_names([str(item) for item in items], MAX_NAMES_PER_STEP)}.",
                 LocalWork(_create_objects(items, bodies)),
-                prechecks=(_precheck_namespaces(decision.namespaces),),
                 cancel_note="Objects that were already created remain.",
                 skippable=False,
                 estimate=1 + SECONDS_PER_OBJECT * len(items),
@@ -108,6 +111,14 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
             for stage, items in items_by_stage.items()
         ),
         *make_final_steps(decision, bodies),
+    )
+
+
+def make_recovery_conditions(decision: RecoverDecision, steps: Sequence[Step]) -> tuple[Condition, ...]:
+    changing_keys = frozenset(step.key for step in steps if step.changes)
+    return (
+        Condition("same cluster", _check_same_cluster(decision.source), changing_keys | {"read"}),
+        Condition("namespaces accept objects", _check_namespaces(decision.namespaces), changing_keys),
     )
 
 
@@ -142,7 +153,15 @@ def _precheck_snapshot(context: StepContext, source: RecoverySource) -> CheckRes
 
 @precheck(Refusal.OTHER_CLUSTER)
 def _check_same_cluster(context: StepContext, source: RecoverySource) -> CheckResult:
-    current_id = context.view().openshift.cluster_id
+    view = context.view()
+    # A login that may only create objects can never read the cluster's ID.
+    can_read_id = view.api_configured and not (
+        view.api.problem and view.api.problem.fault is Fault.PERMISSION
+    )
+    if source.cluster_id and can_read_id and view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is None:
+        message = "The API has not confirmed which cluster this is. Try again when it answers."
+        return refuse_as_unknown(message, Refusal.NO_API)
+    current_id = view.openshift.cluster_id
     if current_id and source.cluster_id and current_id != source.cluster_id:
         return CheckResult(
             False,
@@ -152,7 +171,7 @@ def _check_same_cluster(context: StepContext, source: RecoverySource) -> CheckRe
 
 
 @deferred
-def _precheck_namespaces(context: StepContext, names: Sequence[str]) -> CheckResult:
+def _check_namespaces(context: StepContext, names: Sequence[str]) -> CheckResult:
     return check_namespaces_not_terminating(LiveObjects(context.get_api_client()), names)
 
 

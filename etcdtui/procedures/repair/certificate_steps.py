@@ -20,12 +20,21 @@ from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.openshift.releases import get_release_features
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, LocalWork, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    Check,
+    ClusterAccess,
+    Condition,
+    Gate,
+    LocalWork,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.operator.goals import check_etcd_settled
 from etcdtui.procedures.operator.wait import USUAL_ROLLOUT_SECONDS, OperatorWait
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.replace.operator_steps import (
+    check_guard_still_off,
     check_secrets_deleted,
     delete_secrets,
     fetch_uid,
@@ -137,9 +146,7 @@ def make_certificate_steps(decision: RepairDecision) -> tuple[Step, ...]:
     prompt = "Turn off the quorum guard until the new certificates are rolled out?"
     renewal_steps = []
     if decision.guard:
-        renewal_steps.append(
-            replace(make_disable_guard_step(*_list_prechecks(decision), prompt=prompt), needs_screen=True)
-        )
+        renewal_steps.append(replace(make_disable_guard_step(prompt=prompt), needs_screen=True))
     renewal_steps.append(_make_delete_secrets_step(decision, decision.secrets))
     renewal_steps.append(_make_rollout_step(decision, decision.latest))
     if decision.guard:
@@ -147,12 +154,19 @@ def make_certificate_steps(decision: RepairDecision) -> tuple[Step, ...]:
     return tuple(renewal_steps)
 
 
-def _list_prechecks(decision: RepairDecision) -> tuple[Check, ...]:
-    return (
-        member_checks.make_no_disturbance_check(decision),
-        member_checks.check_other_members_healthy(decision),
-        _check_operator_can_issue,
-        member_checks.check_cause_unchanged(decision),
+def make_certificate_conditions(decision: RepairDecision, keys: frozenset[str]) -> tuple[Condition, ...]:
+    conditions = [
+        *member_checks.make_common_conditions(decision, keys),
+        Condition(
+            "others are healthy", member_checks.check_other_members_healthy(decision), keys, may_recover=True
+        ),
+        Condition("operator can issue", _check_operator_can_issue, keys),
+    ]
+    if decision.guard:
+        conditions.append(Condition("quorum guard is off", check_guard_still_off, frozenset({"secrets"})))
+    return tuple(
+        replace(condition, check=_check_unless_deletion_started(decision.secrets, condition.check))
+        for condition in conditions
     )
 
 
@@ -168,9 +182,6 @@ def _make_delete_secrets_step(decision: RepairDecision, secrets: Mapping[str, st
             action="Delete",
         ),
         needs_screen=True,
-        prechecks=tuple(
-            _check_unless_deletion_started(secrets, check) for check in _list_prechecks(decision)
-        ),
         already_done=check_secrets_deleted(secrets),
         cancel_note="The run stops. The operator recreates the secrets that were already deleted.",
         changes=(
@@ -187,10 +198,12 @@ def _make_delete_secrets_step(decision: RepairDecision, secrets: Mapping[str, st
 def _check_unless_deletion_started(
     context: StepContext, secrets: Mapping[str, str], check: Check
 ) -> CheckResult:
-    """Run ``check`` unless a secret has already been deleted.
+    """Run ``check`` unless this run has already deleted a secret.
 
     By then the rollout has started, and may have removed the cause that the check looks for.
     """
+    if not context.get_step_history("secrets").has_started:
+        return check(context)
     deleted_count = len(secrets) - len(list_remaining_secrets(context, secrets))
     if deleted_count:
         return CheckResult(

@@ -103,10 +103,6 @@ def make_clock_steps(decision: RepairDecision) -> tuple[Step, ...]:
             ),
             needs_screen=True,
             confirmed_with_plan=True,
-            prechecks=(
-                member_checks.make_no_disturbance_check(decision),
-                member_checks.check_cause_unchanged(decision),
-            ),
             already_done=_check_clock_in_sync(decision),
             goal=Goal(_check_clock_in_sync(decision), CLOCK_SYNC_TIMEOUT),
             cancel_note="The run stops. The clock is unchanged.",

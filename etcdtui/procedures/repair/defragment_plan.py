@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.defragmentation import (
@@ -19,13 +20,23 @@ from etcdtui.model.advice.defragmentation import (
 )
 from etcdtui.model.advice.risks import AcceptableRisk, list_restart_risks, make_version_defect_risk
 from etcdtui.model.cluster.health import advise_on_api_access, assess_cluster_health
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import ACCESS_FAULTS
 from etcdtui.openshift.operators import DISABLE_DEFRAG_PATH
 from etcdtui.procedures.accept_steps import check_no_new_disturbance, make_accept_risk_step, summarise_risks
-from etcdtui.procedures.backup.recent_backup import check_fresh_backup
+from etcdtui.procedures.backup.recent_backup import check_backup_still_recent, check_fresh_backup
+from etcdtui.procedures.engine.conditions import refuse_as_unknown, select_steps
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
-from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, LabelledLines, Procedure, Step
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    Condition,
+    Gate,
+    LabelledLines,
+    Procedure,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps
 from etcdtui.procedures.repair.defragment_steps import DefragmentTarget
@@ -40,6 +51,7 @@ KIND = "defragment"
 class DefragmentDecision:
     turns: tuple[DefragmentTarget, ...]
     accept: tuple[AcceptableRisk, ...] = ()
+    has_api: bool = False  # the API answered during planning, so the user expects rollouts to be noticed
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +137,8 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
         *single_member_note,
         *_describe_automatic_defragmentation(view, cluster),
     )
-    return build(procedure_id, view.name, DefragmentDecision(targets, risks), reasons)
+    has_api = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is not None
+    return build(procedure_id, view.name, DefragmentDecision(targets, risks, has_api), reasons)
 
 
 def _describe_automatic_defragmentation(view: ClusterView, cluster: ClusterAccess) -> tuple[str, ...]:
@@ -164,17 +177,10 @@ def build(
 ) -> Procedure:
     targets = decision.turns
     names = [target.name for target in targets]
-    no_disturbance_check = check_no_new_disturbance(decision.accept)
     check_step = Step(
         key="check",
         title="Check that members can be defragmented",
         explanation="Each member in turn stops responding for a moment, so all others must be healthy.",
-        prechecks=(
-            defragment_steps.check_can_defragment(
-                [target.member for target in targets], out_of_space=False, may_be_leader=True
-            ),
-            no_disturbance_check,
-        ),
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Defragment {format_count(len(targets), 'member')}, one after another?",
@@ -186,7 +192,7 @@ def build(
     steps = (
         *map(_make_accept_risk_step, decision.accept),
         check_step,
-        *defragment_steps.make_defragment_steps(targets, no_disturbance_check),
+        *defragment_steps.make_defragment_steps(targets),
         defragment_steps.make_final_check_step(targets),
     )
     return Procedure(
@@ -199,5 +205,30 @@ def build(
         reasons,
         summary=(*summarise_reclaimable_space(targets), *summarise_risks(decision.accept)),
         describe_changes=lambda _, history: defragment_steps.describe_progress(targets, history),
+        conditions=_make_conditions(decision, steps),
         noun="defragmentation",
     )
+
+
+def _make_conditions(decision: DefragmentDecision, steps: tuple[Step, ...]) -> tuple[Condition, ...]:
+    conditions = []
+    if any(risk.key == Refusal.VERSION_DEFECT for risk in decision.accept):
+        keys = frozenset(target.key for target in decision.turns)
+        conditions.append(Condition("recent backup", check_backup_still_recent, keys))
+    return (
+        *conditions,
+        *defragment_steps.make_member_conditions(decision.turns, steps, "check"),
+        Condition("no new disturbance", _check_undisturbed(decision), select_steps(steps, first="check")),
+    )
+
+
+@deferred
+def _check_undisturbed(context: StepContext, decision: DefragmentDecision) -> CheckResult:
+    view = context.view()
+    if decision.has_api and view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is None:
+        return refuse_as_unknown(
+            "The API does not answer, so it is unknown whether a rollout is about to restart a member. "
+            "Try again when it is back. A plan that is made without the API does without this check.",
+            Refusal.NO_API,
+        )
+    return check_no_new_disturbance(decision.accept)(context)

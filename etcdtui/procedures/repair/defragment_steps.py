@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from etcdtui.etcd import stderr_causes
 from etcdtui.etcd.commands import make_defrag_command
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.defragmentation import (
     DatabaseSize,
     check_defragmentation,
@@ -18,12 +19,17 @@ from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health, de
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.etcd_pod import has_exec_prefix
+from etcdtui.procedures.cluster_checks import (
+    advise_new_plan,
+    check_members_listed,
+    distinguish_unknown_members,
+)
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import (
-    Check,
     ClusterAccess,
+    Condition,
     Goal,
     HostCommand,
     HostJob,
@@ -61,6 +67,10 @@ class DefragmentTarget:
     @property
     def key(self) -> str:
         return f"defragment {self.member:x}"
+
+    @property
+    def leadership_key(self) -> str:
+        return f"lead {self.member:x}"
 
     @property
     def database(self) -> DatabaseSize:
@@ -110,18 +120,15 @@ def list_defragment_targets(
 
 
 def make_defragment_steps(
-    targets: Sequence[DefragmentTarget], *extra_checks: Check, out_of_space: bool = False
+    targets: Sequence[DefragmentTarget], *, out_of_space: bool = False
 ) -> tuple[Step, ...]:
-    """Return two steps for each member: move leadership away if it leads by then, and defragment it.
-
-    ``extra_checks`` are added to the prechecks of every step.
-    """
+    """Return two steps for each member: move leadership away if it leads by then, and defragment it."""
     member_steps = []
     for target in targets:
         if target.hand_over:
-            member_steps.append(_make_leadership_step(target, target.hand_over, out_of_space))
+            member_steps.append(_make_leadership_step(target, target.hand_over))
         member_steps.append(adapt_job_step_to_pod(_make_defragment_step(target, out_of_space)))
-    return tuple(replace(step, prechecks=(*step.prechecks, *extra_checks)) for step in member_steps)
+    return tuple(member_steps)
 
 
 def adapt_job_step_to_pod(step: Step) -> Step:
@@ -146,17 +153,16 @@ def describe_progress(targets: Sequence[DefragmentTarget], history: RunHistory) 
     return f"Defragmented: {join_with_and(finished_names)} ({len(finished_names)} of {len(targets)})."
 
 
-def _make_leadership_step(target: DefragmentTarget, transfer: LeadershipTransfer, out_of_space: bool) -> Step:
+def _make_leadership_step(target: DefragmentTarget, transfer: LeadershipTransfer) -> Step:
     condition = "" if target.led else " if needed"
     return Step(
-        key=f"lead {target.member:x}",
+        key=target.leadership_key,
         title=f"Let {transfer.name} lead{condition}",
         explanation=f"Runs only if {target.name} is the leader by then, "
         "because all writes wait while a leader is "
         "defragmented. Moving leadership takes milliseconds.",
         action=HostCommand(transfer.argv, explain=leadership.make_failure_explainer(transfer)),
         host=transfer.host,
-        prechecks=(check_can_defragment((target.member,), out_of_space=out_of_space, may_be_leader=True),),
         already_done=leadership.check_other_member_leads(target.member, target.name),
         goal=Goal(leadership.check_other_member_leads(target.member, target.name)),
         cancel_note=f"The run stops. {target.name} stays leader unless the command has already run.",
@@ -177,7 +183,7 @@ def _make_defragment_step(target: DefragmentTarget, out_of_space: bool) -> Step:
         "not respond for several seconds per gigabyte, while the others serve the cluster.",
         action=HostJob(target.argv, directory=target.directory, explain=_make_failure_explainer(target)),
         host=target.host,
-        prechecks=(check_can_defragment((target.member,), out_of_space=out_of_space),),
+        prechecks=(_check_not_leader(target),),
         # Pages freed by a compaction are reported late, so the database size does
         # not prove that nothing is left to do.
         already_done=None if out_of_space else _check_defragmented(target, out_of_space),
@@ -191,23 +197,42 @@ def _make_defragment_step(target: DefragmentTarget, out_of_space: bool) -> Step:
     )
 
 
-@deferred
-def check_can_defragment(
-    context: StepContext, member_ids: Sequence[int], *, out_of_space: bool, may_be_leader: bool = False
-) -> CheckResult:
-    """Check that the cluster can do without each of these members, one at a time.
-
-    With ``may_be_leader``, the member is allowed to be the leader, because leadership is transferred next.
-    """
-    view = context.view()
-    verdict = CheckResult(True, "")
-    for member_id in member_ids:
-        verdict = check_defragmentation(
-            view, member_id, out_of_space=out_of_space, leadership_moves=may_be_leader
+def make_member_conditions(
+    targets: Sequence[DefragmentTarget], steps: Sequence[Step], gate_key: str, *, out_of_space: bool = False
+) -> tuple[Condition, ...]:
+    """Return the conditions on the members. ``gate_key`` is the step at which the user confirms the run."""
+    changing_keys = {step.key for step in steps if step.changes or step.argv}
+    check_members = check_members_listed({target.member: target.name for target in targets})
+    pause_conditions = (
+        Condition(
+            "member can pause",
+            distinguish_unknown_members(_check_can_pause(target, out_of_space)),
+            frozenset({gate_key, target.leadership_key, target.key}),
+            may_recover=True,
         )
-        if not verdict.allowed:
-            return verdict
-    return verdict
+        for target in targets
+    )
+    return Condition("same members", check_members, frozenset({gate_key, *changing_keys})), *pause_conditions
+
+
+@precheck(Refusal.STATE_CHANGED)
+def _check_can_pause(context: StepContext, target: DefragmentTarget, out_of_space: bool) -> CheckResult:
+    """Check that the cluster can do without the member, and that its disk has space for a new database."""
+    return check_defragmentation(
+        context.view(), target.member, out_of_space=out_of_space, leadership_moves=True
+    )
+
+
+@precheck(Refusal.MEMBER_LEADS)
+def _check_not_leader(context: StepContext, target: DefragmentTarget) -> CheckResult:
+    health = assess_cluster_health(context.view())
+    if health.leader is not None and health.leader.member.id == target.member and len(health.members) > 1:
+        return CheckResult(
+            False,
+            f"Cannot defragment {target.name} now: it is the leader, so every write would wait for it. "
+            f"{advise_new_plan()}",
+        )
+    return CheckResult(True, f"No other member's writes wait for {target.name}.")
 
 
 @deferred

@@ -21,10 +21,15 @@ from etcdtui.openshift.host.disk_usage import (
     build_usage_script,
     parse_usage,
 )
+from etcdtui.procedures.backup.recent_backup import drop_unavailable_locations
+from etcdtui.procedures.cluster_checks import (
+    refuse_unconfirmed_member_list,
+)
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
+    Condition,
     Gate,
     Goal,
     HostCommand,
@@ -81,7 +86,7 @@ def find_superseded_data(
     verified copy off the cluster.
     """
     usages = list(replaced_member_data) if assess_cluster_health(view).quorum.has_majority else []
-    for backup in view.known_backups:
+    for backup in drop_unavailable_locations(view).known_backups:
         if backup.is_off_cluster:
             copies = [copy for copy in backup.copies if copy.location.is_host and copy.file_set.host == host]
             usages += [
@@ -98,6 +103,13 @@ def make_disk_steps(decision: RepairDecision) -> tuple[Step, ...]:
     if superseded_data:
         return _make_delete_step(decision, superseded_data), free_space_step
     return (free_space_step,)
+
+
+def make_disk_conditions(decision: RepairDecision, keys: frozenset[str]) -> tuple[Condition, ...]:
+    return (
+        member_checks.make_cause_condition(decision, keys),
+        Condition("data is superseded", _check_still_superseded(decision, decision.ours), keys),
+    )
 
 
 def _format_usage_rows(usages: Sequence[PathSize]) -> LabelledLines:
@@ -126,10 +138,6 @@ def _make_delete_step(decision: RepairDecision, deletable: Sequence[PathSize]) -
             action="Delete",
         ),
         needs_screen=True,
-        prechecks=(
-            member_checks.check_cause_unchanged(decision),
-            _check_still_superseded(decision, deletable),
-        ),
         already_done=_check_disk_has_space(decision),
         cancel_note="The run stops. Files that were already deleted are gone; the rest are kept.",
         changes=(
@@ -148,6 +156,8 @@ def _check_still_superseded(
     replaced_prefix = f"{decision.layout.resolve(decision.layout.data)}-replaced-"
     replaced_member_data = [usage for usage in deletable if usage.path.startswith(replaced_prefix)]
     view = context.refresh_backup_listings(DISK_USAGE_TIMEOUT)
+    if replaced_member_data and not assess_cluster_health(view).quorum.has_majority:
+        return refuse_unconfirmed_member_list(view)
     safe_paths = {usage.path for usage in find_superseded_data(view, decision.host, replaced_member_data)}
     needed_paths = [usage.path for usage in deletable if usage.path not in safe_paths]
     if needed_paths:

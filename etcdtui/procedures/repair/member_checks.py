@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import check_member_recovered
-from etcdtui.model.cluster.health import assess_cluster_health, describe_member_state
+from etcdtui.model.cluster.health import MemberState, assess_cluster_health, describe_member_state
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import diagnose_member
 from etcdtui.openshift.host.repair_scripts import StaticPodState, build_state_script, parse_state
 from etcdtui.procedures import accept_steps
+from etcdtui.procedures.cluster_checks import (
+    CONNECTION_ADVICE,
+    refuse_if_only_unknown,
+)
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, StepContext
+from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, StepContext
 from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.text import join_with_and
@@ -31,7 +34,11 @@ def check_cause_unchanged(context: StepContext, decision: RepairDecision) -> Che
     has_host_access = probe.own_host is not None and probe.own_host.has_host_access
     if decision.argv and not has_host_access:  # a command must not run on a host that could not be read
         reason = probe.own_host_problem or "Only etcd's pod was read."
-        return CheckResult(False, f"The cause could not be confirmed on {decision.host}. {reason} Try again.")
+        return refuse_as_unknown(
+            f"The cause could not be confirmed on {decision.host}. {reason} Try again.", Refusal.STATE_CHANGED
+        )
+    if diagnosis.cause is Cause.CANNOT_PROBE:
+        return refuse_as_unknown(f"{diagnosis.headline}. {CONNECTION_ADVICE}")
     # Only the host can tell a hung process from a frozen one, and their repair is the same.
     turned_out_frozen = decision.cause is Cause.HUNG and diagnosis.cause is Cause.FROZEN
     if diagnosis.cause is decision.cause or turned_out_frozen:
@@ -47,31 +54,39 @@ def check_cause_unchanged(context: StepContext, decision: RepairDecision) -> Che
     return CheckResult(False, f"The cause has changed, so plan the repair again. {diagnosis.one_line_text}")
 
 
-def make_no_disturbance_check(decision: RepairDecision) -> Check:
-    return accept_steps.check_no_new_disturbance(decision.accept, decision.name)
+def make_cause_condition(decision: RepairDecision, keys: frozenset[str]) -> Condition:
+    return Condition("same cause", check_cause_unchanged(decision), keys)
 
 
-def make_membership_check(decision: RepairDecision) -> Callable[[ClusterAccess], CheckResult]:
-    """Return a check that this member is in the current member list, as confirmed by a voting member."""
+def make_common_conditions(decision: RepairDecision, keys: frozenset[str]) -> tuple[Condition, ...]:
+    """Return the conditions that the node is not being updated or deleted, and has the planned fault.
 
-    def check(cluster: ClusterAccess) -> CheckResult:
-        view = cluster.view()
-        member_list = view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS)
-        has_voter = any(
-            member_health.is_voting and member_health.is_current
-            for member_health in assess_cluster_health(view).members
+    They do not need the API, which may be down until this member is repaired.
+    """
+    no_disturbance = accept_steps.check_no_new_disturbance(decision.accept, decision.name)
+    return Condition("no new disturbance", no_disturbance, keys), make_cause_condition(decision, keys)
+
+
+def is_member_listed(view: ClusterView, member_id: int) -> bool | None:
+    """Return whether the member is in the current member list, or None if no voter confirms that list."""
+    member_list = view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS)
+    has_voter = any(row.is_voting and row.is_current for row in assess_cluster_health(view).members)
+    if member_list is None or not has_voter:
+        return None
+    return any(member.id == member_id for member in member_list.members)
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_still_member(context: StepContext, decision: RepairDecision) -> CheckResult:
+    """Check that the member is listed. If the plan was made without quorum, the user vouches for that."""
+    is_listed = is_member_listed(context.view(), decision.member)
+    if is_listed is None and decision.listed:
+        return refuse_as_unknown(
+            "The member list cannot be confirmed without quorum. Plan the repair again.", Refusal.NO_QUORUM
         )
-        if member_list is None or not has_voter:
-            return CheckResult(
-                False,
-                "The member list cannot be confirmed without quorum. Plan the repair again.",
-                code=Refusal.NO_QUORUM,
-            )
-        if all(member.id != decision.member for member in member_list.members):
-            return CheckResult(False, f"{decision.name} is no longer in the member list. Leave it stopped.")
-        return CheckResult(True, f"{decision.name} is in the member list.")
-
-    return check
+    if is_listed is False:
+        return CheckResult(False, f"{decision.name} is no longer in the member list. Leave it stopped.")
+    return CheckResult(True, f"{decision.name} is in the last known member list.")
 
 
 @precheck(Refusal.QUORUM_AT_RISK)
@@ -105,6 +120,9 @@ def check_can_stop_etcd(view: ClusterView, member_id: int, cause: Cause) -> Chec
         return CheckResult(True, f"{vote_summary}.")
     if cause is Cause.FROZEN:
         return CheckResult(True, f"{vote_summary}; a frozen process does not vote.")
+    # A member that could not be queried may be part of a quorum that needs this one.
+    if unknown := refuse_if_only_unknown(row for row in other_voters if row.state is MemberState.UNKNOWN):
+        return unknown
     if not voting:
         return CheckResult(True, "There is no quorum to lose.")
     unavailable_text = join_with_and(
@@ -129,6 +147,8 @@ def check_other_members_healthy(context: StepContext, decision: RepairDecision) 
         for member_health in assess_cluster_health(context.view()).members
         if member_health.member.id != decision.member
     ]
+    if unknown := refuse_if_only_unknown(other_members):
+        return unknown
     unhealthy = [
         f"{member_health.member.label} {describe_member_state(member_health.state)}"
         for member_health in other_members

@@ -120,6 +120,7 @@ def build(
     procedure_id: str, cluster: str, decision: RepairDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
     steps: tuple[Step, ...] = make_repair_steps(decision)
+    changing_keys = frozenset(step.key for step in steps if step.changes)
     return Procedure(
         KIND,
         procedure_id,
@@ -133,6 +134,7 @@ def build(
             ("Repair", _find_repair_title(steps)),
             *summarise_risks(decision.accept),
         ),
+        conditions=REPAIR_BY_CAUSE[decision.cause].make_conditions(decision, changing_keys),
         noun="repair",
     )
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from etcdtui.guidance.current_hints import format_diagnosis_hint
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.procedures.engine.procedure import ClusterAccess, Goal, Step
+from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Goal, Step
 from etcdtui.procedures.repair import certificate_steps, clock_steps, disk_steps, member_checks, start_steps
 from etcdtui.procedures.repair.member_decision import RepairDecision
 
@@ -26,17 +26,30 @@ class RepairStrategy:
 
     decide: Callable[[ClusterAccess, MemberProbeResult, RepairDecision], RepairDecision]
     make_steps: Callable[[RepairDecision], tuple[Step, ...]]
+    # Gets the keys of the steps that change something.
+    make_conditions: Callable[[RepairDecision, frozenset[str]], tuple[Condition, ...]]
     checks_node_disturbances: bool = True  # The repair is risky while the node is being updated or deleted.
 
 
-_KUBELET_REPAIR = RepairStrategy(start_steps.decide_kubelet_start, start_steps.make_kubelet_steps)
-_CONTAINER_REPAIR = RepairStrategy(start_steps.decide_container_stop, start_steps.make_container_steps)
-_CERTIFICATE_REPAIR = RepairStrategy(
-    certificate_steps.decide_certificate_renewal, certificate_steps.make_certificate_steps
+_KUBELET_REPAIR = RepairStrategy(
+    start_steps.decide_kubelet_start, start_steps.make_kubelet_steps, member_checks.make_common_conditions
 )
-_CLOCK_REPAIR = RepairStrategy(clock_steps.decide_clock_repair, clock_steps.make_clock_steps)
+_CONTAINER_REPAIR = RepairStrategy(
+    start_steps.decide_container_stop, start_steps.make_container_steps, start_steps.make_container_conditions
+)
+_CERTIFICATE_REPAIR = RepairStrategy(
+    certificate_steps.decide_certificate_renewal,
+    certificate_steps.make_certificate_steps,
+    certificate_steps.make_certificate_conditions,
+)
+_CLOCK_REPAIR = RepairStrategy(
+    clock_steps.decide_clock_repair, clock_steps.make_clock_steps, member_checks.make_common_conditions
+)
 _DISK_REPAIR = RepairStrategy(
-    disk_steps.decide_disk_cleanup, disk_steps.make_disk_steps, checks_node_disturbances=False
+    disk_steps.decide_disk_cleanup,
+    disk_steps.make_disk_steps,
+    disk_steps.make_disk_conditions,
+    checks_node_disturbances=False,
 )
 
 REPAIR_BY_CAUSE: dict[Cause, RepairStrategy] = {
@@ -45,7 +58,9 @@ REPAIR_BY_CAUSE: dict[Cause, RepairStrategy] = {
     Cause.FROZEN: _CONTAINER_REPAIR,
     Cause.HUNG: _CONTAINER_REPAIR,
     Cause.MANIFEST_MISSING: RepairStrategy(
-        start_steps.decide_manifest_restore, start_steps.make_manifest_steps
+        start_steps.decide_manifest_restore,
+        start_steps.make_manifest_steps,
+        start_steps.make_manifest_conditions,
     ),
     Cause.CERTIFICATE_EXPIRED: _CERTIFICATE_REPAIR,
     Cause.CERTIFICATE_UNTRUSTED: _CERTIFICATE_REPAIR,

@@ -15,6 +15,10 @@ from etcdtui.model.advice.defragmentation import NOSPACE, get_database_size
 from etcdtui.model.advice.space_advice import TARGET_QUOTA_RATIO
 from etcdtui.model.cluster.etcd_versions import can_delete_over_quota
 from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
+from etcdtui.procedures.cluster_checks import (
+    CONNECTION_ADVICE,
+)
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext
 from etcdtui.procedures.states import GateKind
@@ -37,7 +41,10 @@ def _read_alarms_by_member(context: StepContext) -> dict[str, tuple[str, ...]]:
 
 def check_only_nospace_raised(context: StepContext) -> CheckResult:
     """Check that NOSPACE is the only raised alarm."""
-    raised = {alarm for alarms in _read_alarms_by_member(context).values() for alarm in alarms}
+    alarms_by_member = _read_alarms_by_member(context)
+    if not alarms_by_member:
+        return refuse_as_unknown(f"No member is reporting its alarms. {CONNECTION_ADVICE}")
+    raised = {alarm for alarms in alarms_by_member.values() for alarm in alarms}
     if raised == {NOSPACE}:
         return CheckResult(True, f"The {NOSPACE} alarm is raised.")
     if raised:
@@ -170,7 +177,9 @@ def write_and_delete_test_key(
 ) -> CheckResult:
     etcdctl = EtcdctlClient(context.runner(host))
     try:
+        report.check_before_change()
         etcdctl.run("write the test key", put_argv)
+        report.check_before_change()
         etcdctl.run("delete the test key", delete_argv)
     except EtcdctlFailed as error:
         return CheckResult(False, error.message)

@@ -32,10 +32,12 @@ from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.backup.recent_backup import make_recent_backup_condition
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
+    Condition,
     Gate,
     Goal,
     HostCommand,
@@ -50,7 +52,7 @@ from etcdtui.procedures.repair import defragment_steps, nospace_checks
 from etcdtui.procedures.repair.backup_first import make_pre_repair_backup_steps
 from etcdtui.procedures.repair.nospace_gain import add_gain_to_gate, make_measure_step, predict_gain
 from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
-from etcdtui.procedures.replace.backup_steps import describe_reused_backup
+from etcdtui.procedures.replace.backup_steps import describe_reused_backup, has_backup_from_offer
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration, format_number, format_size, join_with_and
 
@@ -236,9 +238,20 @@ def build(
         steps,
         reasons,
         summary,
+        conditions=_make_conditions(decision, steps),
         lockless=not decision.locks,
         warning=INSUFFICIENT_GAIN_WARNING if frees_too_little else "",
         describe_changes=lambda _, history: defragment_steps.describe_progress(targets, history),
+    )
+
+
+def _make_conditions(decision: NospaceDecision, steps: tuple[Step, ...]) -> tuple[Condition, ...]:
+    rewriting_keys = frozenset({"compact", *(target.key for target in decision.turns)})
+    return (
+        make_recent_backup_condition(rewriting_keys, has_backup_from_offer),
+        *defragment_steps.make_member_conditions(decision.turns, steps, "compact", out_of_space=True),
+        # In between, another alarm makes a member unhealthy, and a defragmentation is useful without any.
+        Condition("only NOSPACE", nospace_checks.check_only_nospace_raised, frozenset({"compact", "disarm"})),
     )
 
 
@@ -285,12 +298,6 @@ def _make_compaction_steps(
         host=decision.host,
         gate=replace(gate, facts=(*decision.gain, *gate.facts)),
         make_gate=add_gain_to_gate(gate, decision.gain) if decision.measures else None,
-        prechecks=(
-            defragment_steps.check_can_defragment(
-                [target.member for target in targets], out_of_space=True, may_be_leader=True
-            ),
-            nospace_checks.check_only_nospace_raised,
-        ),
         already_done=nospace_checks.check_compacted(decision.host, decision.compacted, decision.revision),
         goal=Goal(nospace_checks.CompactionSettledCheck(decision.revision), COMPACTION_TIMEOUT),
         cancel_note="etcdctl is stopped, but etcd still finishes the compaction. No key is lost.",
@@ -327,7 +334,7 @@ def _make_disarm_step(decision: NospaceDecision) -> Step:
         ),
         host=decision.host,
         make_gate=nospace_checks.make_near_quota_gate,
-        prechecks=(nospace_checks.check_only_nospace_raised, nospace_checks.check_below_quota),
+        prechecks=(nospace_checks.check_below_quota,),
         already_done=nospace_checks.check_no_alarms,
         goal=Goal(nospace_checks.check_no_alarms),
         cancel_note="The run stops. The alarm stays raised, and nothing can be written.",

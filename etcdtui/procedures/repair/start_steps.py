@@ -5,14 +5,26 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.host import repair_scripts
-from etcdtui.openshift.operators import parse_rollout
+from etcdtui.openshift.operators import format_redeployment_command, parse_rollout
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, Goal, HostCommand, Step
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
+from etcdtui.procedures.engine.deferred import precheck
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    Condition,
+    Gate,
+    Goal,
+    HostCommand,
+    Step,
+    StepContext,
+)
+from etcdtui.procedures.host_query import describe_unreadable_host
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import GateKind
@@ -80,8 +92,15 @@ def make_container_steps(decision: RepairDecision) -> tuple[Step, ...]:
             "Stop the container",
         ),
         StepChange("etcd's container was stopped", planned="etcd runs in a new container"),
-        member_checks.check_quorum_holds_without_member(decision),
         confirmed_with_plan=True,
+    )
+
+
+def make_container_conditions(decision: RepairDecision, keys: frozenset[str]) -> tuple[Condition, ...]:
+    check_quorum = member_checks.check_quorum_holds_without_member(decision)
+    return (
+        *member_checks.make_common_conditions(decision, keys),
+        Condition("quorum is kept", check_quorum, keys, may_recover=True),
     )
 
 
@@ -95,6 +114,8 @@ def decide_manifest_restore(
     if probe.own_host is not None and probe.own_host.has_host_access:
         state = member_checks.read_host_state(cluster, decision)
         source = state.best_candidate.path if state and state.best_candidate else ""
+        if state and source and not state.has_resources(source):
+            raise _make_pruned_revision_error(decision.host, source)
     else:
         source = _find_installed_manifest(cluster, decision)
     if not source:
@@ -103,9 +124,38 @@ def decide_manifest_restore(
             "Find out who moved it, or force an etcd redeployment so that the operator writes a new one.",
             code=Refusal.NO_REPAIR,
         )
-    is_listed = member_checks.make_membership_check(decision)(cluster).allowed
+    is_listed = member_checks.is_member_listed(cluster.view(), decision.member) is True
     argv = repair_scripts.build_restore_manifest_command(decision.layout, source)
     return replace(decision, argv=argv, source=source, listed=is_listed)
+
+
+def _make_pruned_revision_error(host: str, source: str) -> NotAllowed:
+    return NotAllowed(
+        f"The manifest {source} on {host} cannot be used, because the files of its revision are gone.",
+        "Force a redeployment, which needs quorum, and the quorum guard off while this member is down. "
+        f"The operator then installs a new revision: {format_redeployment_command('etcd')}",
+        code=Refusal.NO_REPAIR,
+    )
+
+
+def make_manifest_conditions(decision: RepairDecision, keys: frozenset[str]) -> tuple[Condition, ...]:
+    return (
+        *member_checks.make_common_conditions(decision, keys),
+        Condition("revision is installed", _check_revision_installed(decision), keys),
+        Condition("member is listed", member_checks.check_still_member(decision), keys),
+    )
+
+
+@precheck(Refusal.FILE_CHANGED)
+def _check_revision_installed(context: StepContext, decision: RepairDecision) -> CheckResult:
+    """Check that the manifest's revision still has its files. The operator's pruner ignores manifests."""
+    state = member_checks.read_host_state(context, decision)
+    if state is None:
+        return refuse_as_unknown(describe_unreadable_host(decision.host))
+    if state.has_resources(decision.source):
+        return CheckResult(True, f"The revision of {decision.source} is installed on {decision.host}.")
+    error = _make_pruned_revision_error(decision.host, decision.source)
+    return CheckResult(False, f"{error.message} A new plan may find another. {error.hint}")
 
 
 def _find_installed_manifest(cluster: ClusterAccess, decision: RepairDecision) -> str:
@@ -135,7 +185,6 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
             f"{decision.name} to put its manifest back."
         )
         gate = replace(gate, kind=GateKind.PHRASE, phrase=decision.name, prompt=prompt)
-    membership_checks = (member_checks.make_membership_check(decision),) if decision.listed else ()
     return _make_command_steps(
         decision,
         "manifest",
@@ -146,7 +195,6 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
         StepChange(
             "etcd's static pod manifest was copied back", planned="etcd's static pod manifest is back"
         ),
-        *membership_checks,
     )
 
 
@@ -161,10 +209,10 @@ def _make_command_steps(
     explanation: str,
     gate: Gate,
     change: StepChange,
-    *extra_checks: Check,
+    *,
     confirmed_with_plan: bool = False,
 ) -> tuple[Step, ...]:
-    """Return the single step that runs the repair command, with ``extra_checks`` added to its prechecks."""
+    """Return the single step that runs the repair command."""
     step = Step(
         key=key,
         title=title,
@@ -172,11 +220,6 @@ def _make_command_steps(
         action=HostCommand(decision.argv, timeout=60.0),
         host=decision.host,
         gate=gate,
-        prechecks=(
-            member_checks.make_no_disturbance_check(decision),
-            member_checks.check_cause_unchanged(decision),
-            *extra_checks,
-        ),
         already_done=member_checks.check_new_container_running(decision),
         goal=Goal(
             member_checks.check_new_container_running(decision), CONTAINER_START_TIMEOUT, usual_seconds=60.0

@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
-from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
@@ -13,12 +12,14 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.recent_backup import MAX_BACKUP_AGE_SECONDS, check_fresh_backup
+from etcdtui.procedures.engine.conditions import evaluate_check
 from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
     Goal,
     ManualCommand,
     ManualTask,
+    Procedure,
     Step,
     StepContext,
 )
@@ -65,34 +66,36 @@ def make_optional_backup_steps(
         step for step in procedure.steps if step.key in _BACKUP_STEP_KEYS or step.key.startswith("store ")
     ]
     return tuple(
-        _make_offer_step(step, prompt, has_backup) if step.key == "take" else _skip_unless_backup_taken(step)
+        _make_offer_step(procedure, step, prompt, has_backup)
+        if step.key == "take"
+        else _skip_unless_backup_taken(step)
         for step in selected
     )
 
 
-def _make_offer_step(step: Step, offer: str, has_backup: Check | None) -> Step:
+def _make_offer_step(backup: Procedure, step: Step, offer: str, has_backup: Check | None) -> Step:
     """Turn the step into an offer to take a backup.
 
-    If no backup is possible now, the prompt says so instead of blocking the procedure.
+    If no backup is possible now, the prompt says so instead of blocking the procedure. If that changes
+    while the question is open, it is asked again.
     """
+    checks = (*(condition.check for condition in backup.list_conditions(step)), *step.prechecks)
 
     def build_gate(context: StepContext) -> Gate:
-        failures = [_describe_check_failure(check, context) for check in step.prechecks]
-        refusals = [failure for failure in failures if failure]
+        results = [evaluate_check(check, context) for check in checks]
+        refusals = [result.reason for result in results if not result.allowed]
         step_prompt = step.make_gate(context).prompt if step.make_gate else ""
         preamble = " ".join(("A backup is not possible now:", *refusals)) if refusals else step_prompt
-        return Gate(GateKind.CONFIRM, prompt=f"{preamble} {offer}".strip(), optional=True, action="Take it")
+        return Gate(
+            GateKind.CONFIRM,
+            prompt=f"{preamble} {offer}".strip(),
+            optional=True,
+            action="Take it",
+            accepts={"is_backup_possible": not refusals},
+        )
 
     gate = Gate(GateKind.CONFIRM, prompt=offer, optional=True, action="Take it")
     return replace(step, prechecks=(), gate=gate, make_gate=build_gate, skip_if=has_backup, skippable=True)
-
-
-def _describe_check_failure(check: Check, context: StepContext) -> str:
-    try:
-        verdict = check(context)
-    except EtcdTuiError as exc:
-        return str(exc)
-    return "" if verdict.allowed else verdict.reason
 
 
 def _skip_unless_backup_taken(step: Step) -> Step:
@@ -120,3 +123,8 @@ def _make_fresh_backup_step() -> Step:
         already_done=check_fresh_backup,
         goal=Goal(check_fresh_backup, REMINDER_INTERVAL),
     )
+
+
+def has_backup_from_offer(context: StepContext) -> bool:
+    """Return whether the optional steps have verified a new backup, or found a recent one."""
+    return context.get_step_history("prove").succeeded or context.get_fact("take", "not_needed") is True

@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2010
 # Arguments: data, backups, manifests, host certificates, backup script, jobs, client tools, node, maximum
 # number of certificates, maximum number of files, another directory of backups, the configuration of
-# corosync.
+# corosync, static pod resources.
 . ./common.sh
 . ../jobs/state.sh
 . ../locks/stamp.sh
@@ -12,7 +12,7 @@
 . ./running_jobs.sh
 
 data=$1 backups=$2 manifests=$3 host=$4 script=$5 jobs=$6 tools=$7 node=$8 most=$9
-shift; files=$9; shift; also=$9; shift; corosync=$9
+shift; files=$9; shift; also=$9; shift; corosync=$9; shift; resources=$9
 printf 'etcdtui look\n'
 changes | told changes
 { date +%s.%N; date +%s; } | told date
@@ -35,6 +35,13 @@ fi
 for file in "$manifests"/*; do
   case $file in *"$nl"*) continue;; esac
   [ -f "$file" ] && printf 'manifest %s\n' "${file##*/}"
+done
+# The kubelet recreates a pruned revision's directory, but leaves it empty.
+for pod in etcd kube-apiserver kube-controller-manager kube-scheduler; do
+  [ -f "$manifests/$pod-pod.yaml" ] || continue
+  revision=$(grep -o "static-pod-resources/$pod-pod-[0-9][0-9]*" "$manifests/$pod-pod.yaml" 2>/dev/null)
+  revision=${revision%%"$nl"*}
+  [ -z "$revision" ] || [ -f "$resources/${revision#*/}/$pod-pod.yaml" ] || printf 'pruned %s\n' "$pod"
 done
 grep -o -e 'snapshot restore' -e --force-new-cluster "$manifests/etcd-pod.yaml" 2>/dev/null | head -n 1 |
   told restore-pod

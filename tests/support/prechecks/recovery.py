@@ -37,7 +37,11 @@ def delete_namespace(situation):
     situation.context.get_api_client().objects[find_path(NAMESPACE)] = terminating
 
 
-FAULTS = {"read": (swap_cluster, change_snapshot), "create *": (delete_namespace,)}
+FAULTS = {
+    "read": (swap_cluster, change_snapshot),
+    "create *": (delete_namespace, swap_cluster),
+    "owners": (swap_cluster,),
+}
 
 
 class RecoverySituation:

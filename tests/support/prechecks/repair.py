@@ -7,7 +7,8 @@ from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.files import LAYOUT, MANIFESTS, File, Manifest
 from tests.sim.operators import DAY
-from tests.support.prechecks.tables import Scenario, fail_second_member, run_pod
+from tests.support.prechecks.replacement import turn_guard_on
+from tests.support.prechecks.tables import Scenario, fail_second_member, prune_revision, run_pod
 
 
 def update_node(situation):
@@ -47,9 +48,9 @@ COMMON_FAULTS = (update_node, delete_node, swap_machine)
 FAULTS = {
     "start": (*COMMON_FAULTS, heal_member),
     "end": (*COMMON_FAULTS, heal_member, hide_second_member),
-    "manifest": (*COMMON_FAULTS, heal_member, fail_second_member),
+    "manifest": (*COMMON_FAULTS, heal_member, fail_second_member, prune_revision),
     "guard off": (*COMMON_FAULTS, heal_member, fail_second_member, start_rollout),
-    "secrets": (*COMMON_FAULTS, heal_member, fail_second_member, start_rollout),
+    "secrets": (*COMMON_FAULTS, heal_member, fail_second_member, start_rollout, turn_guard_on),
     "clock": COMMON_FAULTS,
     "remove": (swap_machine, fail_second_member),
 }

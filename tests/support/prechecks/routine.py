@@ -1,4 +1,4 @@
-"""The faults that must block each step of a leadership transfer, maintenance, backup and data cleanup."""
+"""The faults that must block each step of routine work, such as a backup or a leadership transfer."""
 
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -8,13 +8,22 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.backup.download_plan import DownloadRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest
 from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
+from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.files import LAYOUT, File
 from tests.support.clusters.views import NOW, make_host_backup_files, make_member
-from tests.support.prechecks.tables import Scenario, fail_second_member, mount_data_directory
+from tests.support.prechecks.tables import (
+    Scenario,
+    fail_second_member,
+    lose_api,
+    mount_data_directory,
+    prune_revision,
+    swap_machine,
+)
 
 
 def elect_third_member(situation):
@@ -42,14 +51,23 @@ def revoke_sudo(situation):
     situation.cluster.command_failures |= dict.fromkeys(("sh", "test"), "sudo: a password is required")
 
 
+def lose_local_copy(situation):
+    locations = situation.monitor.backup_locations
+    situation.monitor.backup_locations = replace(locations, directory=locations.directory / "empty")
+
+
 LEADERSHIP = {"move": (elect_third_member, fail_second_member)}
 MAINTENANCE = {
     "check": (fail_third_member,),
     "move": (fail_third_member, replace_target_member),
     "down": (fail_third_member,),
 }
-BACKUP = {"check": (fail_own_member, revoke_sudo), "take": (fail_own_member, revoke_sudo)}
-LEFTOVERS = {"move *": (mount_data_directory, revoke_sudo)}
+BACKUP = {
+    "check": (fail_own_member, revoke_sudo),
+    "take": (fail_own_member, revoke_sudo, prune_revision),
+    "second node": (lose_local_copy,),
+}
+LEFTOVERS = {"move *": (mount_data_directory, revoke_sudo, swap_machine)}
 
 
 def make_verified_backup(age=7200):
@@ -78,7 +96,20 @@ def move_leftovers(cluster, etcdtui):
     return etcdtui.plan(LeftoversRequest())
 
 
+def download_backup(cluster, etcdtui):
+    etcdtui.take_backup()
+    backup = etcdtui.monitor.view().backups[0]
+    return etcdtui.plan(DownloadRequest(backup.stamp, backup.host))
+
+
+def approve_request(cluster, etcdtui):
+    cluster.nodes.add_request("csr-ours", NODE_3)
+    return etcdtui.plan(CsrRequest())
+
+
 SCENARIOS = (
+    Scenario(download_backup, {"manifest": (lose_local_copy,)}, tier="ci"),
+    Scenario(approve_request, {"approve": (lose_api,)}, tier="ci"),
     Scenario(move_leadership, LEADERSHIP),
     Scenario(maintain_leader, MAINTENANCE),
     Scenario(back_up, BACKUP),

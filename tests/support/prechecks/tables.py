@@ -10,7 +10,7 @@ from unittest.mock import patch
 
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from tests.sim.cluster import NODE_2
-from tests.sim.files import Manifest
+from tests.sim.files import LAYOUT, Manifest
 from tests.sim.hosts import EtcdContainer, Pod
 
 
@@ -97,3 +97,11 @@ def mount_data_directory(situation):
 
 def lose_backups(situation):
     situation.alter_view(locations=())
+
+
+def lose_api(situation):
+    situation.cluster.api.is_unreachable = True
+
+
+def prune_revision(situation):
+    situation.host.files.remove(f"{LAYOUT.resources}/etcd-pod-7")

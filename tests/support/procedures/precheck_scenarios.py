@@ -1,6 +1,12 @@
-"""A plan of every variant that has prechecks."""
+"""A plan of every variant that has prechecks or conditions."""
 
-from tests.support.prechecks import recovery, repair, replacement, restore, routine
+from tests.support.prechecks import recovery, repair, replacement, restore, routine, space
 
-SIMULATED_SCENARIOS = (*restore.SCENARIOS, *replacement.SCENARIOS, *repair.SCENARIOS, *routine.SCENARIOS)
+SIMULATED_SCENARIOS = (
+    *restore.SCENARIOS,
+    *replacement.SCENARIOS,
+    *repair.SCENARIOS,
+    *routine.SCENARIOS,
+    *space.SCENARIOS,
+)
 ALL_SCENARIOS = (*SIMULATED_SCENARIOS, recovery.SCENARIO)

@@ -419,6 +419,16 @@ class TestProbes:
             os.symlink(elsewhere, fake_host.layout.resolve(fake_host.layout.data))
             assert self.run_full_probe(fake_host).data_is_mount_point
 
+    def test_static_pod_is_reported_if_its_revision_directory_is_missing_or_empty(self, fake_host):
+        layout = fake_host.layout
+        for pod in ("etcd", "kube-apiserver", "kube-scheduler"):
+            fake_host.write(
+                f"{layout.manifests}/{pod}-pod.yaml", f"path: {layout.resources}/{pod}-pod-12\n" * 2
+            )
+        fake_host.write(f"{layout.resources}/kube-apiserver-pod-12/kube-apiserver-pod.yaml")
+        os.makedirs(layout.resolve(f"{layout.resources}/etcd-pod-12"))
+        assert self.run_full_probe(fake_host).pods_without_resources == ("etcd", "kube-scheduler")
+
     def test_file_names_cannot_inject_lines_into_the_probe_output(self, fake_host):
         backups = Path(fake_host.layout.resolve(fake_host.layout.backups))
         backups.mkdir(parents=True)
