@@ -6,12 +6,16 @@ from fnmatch import fnmatch
 import pytest
 
 from etcdtui.errors import NotAllowed
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.backup.recent_backup import check_fresh_backup
+from etcdtui.procedures.repair.disk_steps import find_superseded_data
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.faults import inject
 from tests.sim.files import LAYOUT
 from tests.sim.sweeps import complete_with_kills
 from tests.sim.user import User
+from tests.support.procedures.fakes import FakeContext
 
 each_transport = pytest.mark.parametrize("ssh", [False, True], ids=["api", "ssh"])
 
@@ -83,3 +87,16 @@ def test_backup_avoids_a_host_whose_revision_is_pruned_and_advises_a_redeploymen
     with pytest.raises(NotAllowed) as refusal:
         etcdtui.plan(BackupRequest(host))
     assert "oc patch etcd cluster" in refusal.value.hint
+
+
+def test_copy_that_cannot_be_listed_now_is_no_fresh_backup_and_allows_no_deletion(simulate):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    view, host = etcdtui.monitor.view(), min(list_snapshots(cluster))
+    assert find_superseded_data(view, host, ()) and check_fresh_backup(FakeContext(view)).allowed
+    problem = Problem(Fault.SILENT, "No answer.")
+    failed = (
+        replace(listing, copies=listing.copies.with_problem(problem, view.now)) for listing in view.locations
+    )
+    view = replace(view, locations=tuple(failed))
+    assert not find_superseded_data(view, host, ()) and not check_fresh_backup(FakeContext(view)).allowed

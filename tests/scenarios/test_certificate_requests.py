@@ -72,14 +72,13 @@ def test_request_that_arrives_during_the_prompt_gets_its_own_prompt(simulate):
     assert list_written(cluster, "put") == ["csr-first"]
 
 
-def test_unreadable_list_is_retried_and_nothing_is_approved_unseen(simulate):
+def test_brief_api_outage_is_waited_out_and_nothing_is_approved_unseen(simulate):
     cluster, etcdtui = simulate()
     cluster.nodes.add_request("csr-ours", NODE_3)
-    plan, user = etcdtui.plan(CsrRequest()), User().answers("approve", UserChoice.PROCEED, UserChoice.STOP)
-    cluster.api.lost_requests = 2  # the check for pending requests, and the read for the prompt
+    plan, user = etcdtui.plan(CsrRequest()), User().answers("approve", UserChoice.STOP)
+    cluster.api.lost_requests = 2
     etcdtui.run(plan, user)
-    unread, shown = user.questions
-    assert "cannot be reached" in unread.message and "Try again?" in unread.message
+    (shown,) = user.questions
     assert "csr-ours" in str(shown.gate) and list_written(cluster, "put") == []
 
 

@@ -151,13 +151,13 @@ def test_defrag_without_exec_permission_is_refused_and_names_the_permission(simu
 
 
 FAULTS_BY_REASON = {
-    "masternode3 is down": lambda cluster: cluster.hosts[NODE_3].end_etcd(1),
+    "masternode3 is down": lambda cluster: inject(cluster, "stopped", NODE_3, settle_seconds=1),
     "is the leader": lambda cluster: setattr(cluster.etcd.quorum, "leader_id", 0xA2),
     "no longer raised": lambda cluster: cluster.etcd.quorum.commit(alarms=()),
     "clears all alarms at once": lambda cluster: cluster.raise_alarm("CORRUPT", NODE_2),
     "Not enough space was freed": lambda cluster: setattr(cluster.etcd, "quota", 100 * MIB),
     "is being updated": lambda cluster: start_node_update(cluster, NODE_2),
-    "not reporting its database size": lambda cluster: cluster.hosts[NODE_3].end_etcd(1),
+    "not reporting its database size": lambda cluster: inject(cluster, "stopped", NODE_3, settle_seconds=1),
 }
 REFUSALS = [
     ("defragment", "check", "masternode3 is down"),
@@ -183,6 +183,14 @@ def test_step_is_refused_with_the_reason_if_the_cluster_changed_after_planning(f
         step = plan.get_step(key)
         finished = etcdtui.run(replace(plan, steps=(step,), lockless=True))
         assert (finished.ending, cluster.changes) == (Ending.REFUSED, []) and reason in finished.message
+
+
+def test_defragmentation_waits_without_a_question_for_a_member_that_restarts(fragmented):
+    cluster, etcdtui = fragmented("defragment")
+    user = User().at("defragment a2", StepState.DONE, lambda: cluster.hosts[NODE_2].end_etcd(1))
+    etcdtui.complete(etcdtui.plan(DefragmentRequest()), user)
+    assert [question.step for question in user.questions] == ["check"]
+    assert_shrunk(cluster, "defragment")
 
 
 each_disturbance = pytest.mark.parametrize(

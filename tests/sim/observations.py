@@ -28,6 +28,7 @@ from tests.sim.files import LAYOUT, MANIFESTS, File
 from tests.sim.jobs import format_lock
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 
+BACKUP_DIRECTORIES = LAYOUT.backup_search_paths
 NAME_MISMATCH = 62  # openssl's verify code
 NO_LEADER = Problem(Fault.NO_LEADER, "No leader: no read can be confirmed.")
 
@@ -98,7 +99,7 @@ def read_host_facts(cluster, host, *, has_host_access):
         manifests=tuple(posixpath.basename(path) for path in MANIFESTS.values() if path in host.files),
         pods_without_resources=tuple(_list_pods_without_resources(host.files)),
         backup_directory=LAYOUT.backups,
-        searched_directories=LAYOUT.backup_search_paths,
+        searched_directories=BACKUP_DIRECTORIES,
         backups=tuple(_list_backup_files(host)),
         has_backup_script=True,
         running_jobs=tuple(job_id for job_id, job in host.jobs.items() if job.state == "running"),
@@ -119,9 +120,9 @@ def _list_pods_without_resources(files):
 
 def _list_backup_files(host):
     for path, file in host.files.items():
-        if path.startswith(LAYOUT.backup_search_paths) and isinstance(file, File):
+        if path.startswith(BACKUP_DIRECTORIES) and isinstance(file, File):
             directory, name = posixpath.split(path)
-            if {directory, posixpath.dirname(directory)} & set(LAYOUT.backup_search_paths):
+            if {directory, posixpath.dirname(directory)} & set(BACKUP_DIRECTORIES):
                 yield ListedFile(
                     host.name, directory, name, len(file.content), round(file.modified), file.mode
                 )

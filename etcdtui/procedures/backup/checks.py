@@ -35,12 +35,11 @@ def check_host_still_suitable(context: StepContext, decision: BackupDecision) ->
         )
     candidate = host_selection.assess_backup_source(view, host, decision.layout, decision.need)
     if isinstance(candidate, host_selection.UnsuitableHost):
-        refusal = f"Cannot back up {decision.host} now: {candidate.reason}. {candidate.remedy or 'Make a new plan.'}"
-        return (
-            refuse_as_unknown(refusal, Refusal.NO_HOST)
-            if candidate.is_unknown
-            else CheckResult(False, refusal)
-        )
+        remedy = candidate.remedy or "Make a new plan."
+        refusal = f"Cannot back up {decision.host} now: {candidate.reason}. {remedy}"
+        if candidate.is_unknown:
+            return refuse_as_unknown(refusal, Refusal.NO_HOST)
+        return CheckResult(False, refusal)
     message = f"{decision.host} is healthy, {format_size(candidate.disk.free)} free on {candidate.disk.path}."
     rollout = host_selection.describe_rollout_check(view)
     warnings = (

@@ -152,10 +152,15 @@ def _check_revision_installed(context: StepContext, decision: RepairDecision) ->
     state = member_checks.read_host_state(context, decision)
     if state is None:
         return refuse_as_unknown(describe_unreadable_host(decision.host))
+    if state.has_manifest:
+        return CheckResult(True, f"The manifest is already on {decision.host}.")
     if state.has_resources(decision.source):
         return CheckResult(True, f"The revision of {decision.source} is installed on {decision.host}.")
-    error = _make_pruned_revision_error(decision.host, decision.source)
-    return CheckResult(False, f"{error.message} A new plan may find another. {error.hint}")
+    return CheckResult(
+        False,
+        f"{decision.source} or the files of its revision are no longer on {decision.host}. "
+        f"Plan the repair again, or force a redeployment: {format_redeployment_command('etcd')}",
+    )
 
 
 def _find_installed_manifest(cluster: ClusterAccess, decision: RepairDecision) -> str:

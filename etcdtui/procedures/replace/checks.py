@@ -257,13 +257,6 @@ def check_member_removed(context: StepContext, decision: ReplaceDecision) -> Che
     return CheckResult(True, f"{label} is no longer in the member list.")
 
 
-@precheck(Refusal.STATE_CHANGED)
-def check_still_listed(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    if check_member_removed(decision)(context).allowed:
-        return CheckResult(False, f"{decision.name} has just been removed. Try again to continue.")
-    return CheckResult(True, f"{decision.name} has not been removed yet.")
-
-
 def check_not_rejoined(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
     """Check that no new member has the old one's name or address. One that has not started has no name."""
     if view.members.value is None:

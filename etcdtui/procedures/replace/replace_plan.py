@@ -477,7 +477,7 @@ def _make_remove_member_step(decision: ReplaceDecision) -> Step:
         host=decision.remove.host,
         gate=Gate(GateKind.PHRASE, decision.confirmation_phrase, f"Remove {decision.name} from the cluster?"),
         make_gate=checks.build_name_gate(decision),
-        prechecks=(checks.check_host_reachable(decision.remove.host), checks.check_still_listed(decision)),
+        prechecks=(checks.check_host_reachable(decision.remove.host),),
         already_done=checks.check_member_removed(decision),
         goal=Goal(checks.check_removed_everywhere(decision), REMOVAL_VISIBLE_TIMEOUT),
         cancel_note="Once removed, it can only return as a new member.",

@@ -76,10 +76,6 @@ def expect_more_nodes(situation):
     situation.cluster.store.patch(ETCDS, "cluster", {"spec": spec})
 
 
-def remove_member(situation):
-    change_state(situation, members=situation.decision.members[0].remaining_members)
-
-
 def turn_guard_on(situation):
     situation.cluster.set_quorum_guard(off=False)
 
@@ -98,7 +94,7 @@ OTHER_MACHINE = (swap_machine, swap_machine_and_node)
 REMOVAL = {
     "state": (make_read_only, fail_second_member),
     "right one": REMOVAL_BLOCKERS,
-    "remove": (*REMOVAL_BLOCKERS, break_etcdctl_host, remove_member),
+    "remove": (*REMOVAL_BLOCKERS, break_etcdctl_host),
 }
 WITH_OPERATOR = REMOVAL | {
     "guard off": REMOVAL_BLOCKERS,
@@ -130,7 +126,7 @@ SURPLUS = REMOVAL | {
 WITHOUT_OPERATOR = {
     "state": (make_read_only,),
     "right one": (swap_cluster, answer_probe, make_read_only),
-    "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host, remove_member, move_data_back),
+    "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host, move_data_back),
     "stop": (swap_cluster, answer_probe, make_read_only, *OTHER_MACHINE),
     "aside": CRASHING["aside"],
     "add": (swap_cluster, fail_second_member, add_other_learner),

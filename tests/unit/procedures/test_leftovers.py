@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from dataclasses import replace
 from pathlib import Path
 
@@ -77,7 +78,11 @@ def test_leftover_data_is_not_reported_on_newer_openshift_releases_or_during_a_r
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> FakeContext:
-    fake_context = FakeContext(make_view_with_leftovers(OLD, ".half", "member-restore-1", "member-backup"))
+    fake_context = FakeContext(
+        make_view_with_leftovers(
+            OLD, ".half", "member-restore-1", "member-backup", hostname=socket.gethostname()
+        )
+    )
     fake_context.runners = {f"masternode{n}": LocalRunner(f"masternode{n}") for n in (1, 2, 3)}  # type: ignore[misc]
     return fake_context
 

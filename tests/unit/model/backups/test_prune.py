@@ -19,7 +19,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.backup import prune_plan
+from etcdtui.procedures.backup import prune_plan, prune_steps
 from etcdtui.procedures.backup.foreign_backups import describe_exempt_backups
 from etcdtui.procedures.backup.prune_steps import (
     apply_retention_rules,
@@ -36,7 +36,7 @@ from etcdtui.stores.directory import DirectoryStore
 from tests.support.backups.listed_copies import ARCHIVE_BYTES, SNAPSHOT_BYTES, make_manifest
 from tests.support.clusters.views import NOW, make_healthy_view, make_host_view
 from tests.support.prechecks.scenario import confirm_after
-from tests.support.procedures.fakes import FakeContext, run_procedure
+from tests.support.procedures.fakes import FAST_INTERVALS, FakeContext, run_procedure
 from tests.support.records import rebuild_from_record
 
 CLUSTER = "c1"
@@ -356,6 +356,24 @@ def test_listed_backup_is_kept_if_newer_backups_vanish_before_the_confirmation(
     plan = prune_plan.plan_prune(cluster.view(), cluster.backup_locations, procedure_id="prune-1")
     run_procedure(plan, Journal(tmp_path / "journal"), context=cluster, user=confirm_after(delete_newest))
     assert cluster.remaining_stamps["host"] == [STAMPS[1]]
+
+
+def test_listed_backup_is_kept_if_newer_backups_vanish_between_two_removals(
+    cluster: FakePruneContext, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def remove_and_lose_newest(context, copy) -> None:
+        remove_backup_copy(context, copy)
+        if copy.location.is_host:
+            for path in cluster.host_directory.glob(f"*{STAMPS[0]}*"):
+                path.unlink()
+
+    monkeypatch.setattr(prune_steps, "remove_backup_copy", remove_and_lose_newest)
+    plan = prune_plan.plan_prune(cluster.view(), cluster.backup_locations, procedure_id="prune-1")
+    journal, intervals = Journal(tmp_path / "journal"), replace(FAST_INTERVALS, max_precheck_age=0.0)
+    finished, _ = run_procedure(
+        plan, journal, UserAnswer(UserChoice.PROCEED), context=cluster, intervals=intervals
+    )
+    assert finished.ending is Ending.DONE and cluster.remaining_stamps["host"] == [STAMPS[2]]
 
 
 def test_failure_in_a_store_is_reported_and_the_other_locations_are_still_pruned(
