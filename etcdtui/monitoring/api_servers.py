@@ -77,7 +77,7 @@ def probe_watches(
 
 
 def query_api_servers(
-    access: ApiServerAccess, hosts: Sequence[str], query: Callable[[ApiReader], T]
+    access: ApiServerAccess, hosts: Sequence[str], query: Callable[[ApiReader], T], *, may_sample: bool = True
 ) -> tuple[ApiServerResult[T], ...]:
     """Run ``query`` against the API server of each host, and return the results in the order of ``hosts``.
 
@@ -96,7 +96,7 @@ def query_api_servers(
             results.append(ApiServerResult(host, error=outcome.error.message))
         else:
             results.append(ApiServerResult(host, error=f"The API server on {host} did not respond in time."))
-    if not results or any(result.value is None for result in results):
+    if may_sample and (not results or any(result.value is None for result in results)):
         with suppress(EtcdTuiError):
             results.append(ApiServerResult("", query(access.get_api_client())))
     return tuple(results)

@@ -84,7 +84,7 @@ class Cluster:
         self._transports = TransportPool(config, connect, self._log, self._api_client, self._state.view)
         saved_state = SavedClusterState(get_inventory_path(state, config.inventory_name), config.api_cluster)
         self._watchers = WatchList(
-            config, self._state, saved_state, self._transports, self._backup_watchers, explain_lock
+            config, self._state, saved_state, self._transports, self._backup_watchers, explain_lock, self
         )
         self._selector = self._watchers.selector
         # It is kept out of the watch list, because procedures wait for the polls of those watchers.

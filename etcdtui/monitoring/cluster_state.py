@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
+from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
@@ -74,6 +75,7 @@ class ClusterState:
         self._locations: dict[Location, LocationView] = {}
         self._probes: Mapping[int, MemberProbeResult] = {}
         self._network = NetworkSurvey()
+        self._api_caches: CacheSurvey | None = None
         self._profile: Profile | None = None
         self._audit: AuditSample | None = None
         self._history = MetricHistory()
@@ -114,6 +116,7 @@ class ClusterState:
                 stored_openshift=self._stored_openshift,
                 probes=self._probes,
                 network=self._network,
+                api_caches=self._api_caches,
                 profile=self._profile,
                 audit=self._audit,
                 history=self._history,
@@ -265,6 +268,10 @@ class ClusterState:
     def update_network(self, update: Callable[[NetworkSurvey], NetworkSurvey]) -> None:
         with self._lock:
             self._network = update(self._network)
+        self._notify()
+
+    def set_api_caches(self, survey: CacheSurvey) -> None:
+        self._api_caches = survey
         self._notify()
 
     def set_prometheus_data(self, data: PrometheusData) -> None:

@@ -33,6 +33,7 @@ from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
+    from etcdtui.monitoring.api_servers import ApiServerAccess
     from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
     from etcdtui.monitoring.watchers.host_watchers import HostWatcher, LinkWatcher
     from etcdtui.openshift.host.host_output import HostAccess
@@ -57,6 +58,7 @@ class WatchList:
         transports: TransportPool,
         backup_watchers: BackupWatchers,
         explain_lock: Callable[[Lock], Lock],
+        api_servers: ApiServerAccess,
     ) -> None:
         self._config = config
         self._state = state
@@ -64,6 +66,7 @@ class WatchList:
         self._transports = transports
         self._backup_watchers = backup_watchers
         self._explain_lock = explain_lock
+        self._api_servers = api_servers
         self.selector = QueryHostSelector(state, self._handle_query_host_change)
         self.registry = HostRegistry(config)
         self.unknown_keys = UnknownHostKeys()
@@ -150,6 +153,9 @@ class WatchList:
             )
             self.start_watchers(api_watcher)
         self.start_watchers(*self._backup_watchers.store_watchers)
+        from etcdtui.monitoring.watchers.api_cache_watcher import ApiCacheWatcher
+
+        self.start_watchers(ApiCacheWatcher(self._state, self.selector, self._api_servers))
 
     def start_watchers(self, *watchers: Watcher) -> None:
         with self._lock:

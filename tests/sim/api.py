@@ -12,6 +12,13 @@ from etcdtui.lab.api.writes import apply_merge_patch
 from etcdtui.lab.metadata import format_timestamp
 from etcdtui.lab.object_store import CSRS, MACHINES, PODS, LabApiError, make_already_exists_error
 from etcdtui.lab.operators.machines import FINALIZER
+from etcdtui.model.cluster.invariants.api_caches import (
+    CacheCheck,
+    CacheState,
+    CacheSurvey,
+    ObjectVersions,
+    compare_cache,
+)
 from etcdtui.openshift import api_cache
 from etcdtui.openshift.watches import TEST_WATCH_PATH
 from tests.sim.api_cache import WatchCache
@@ -148,6 +155,21 @@ class ApiServers:
         self.update_caches()
         return next((self._caches[pod] for pod in self.list_pods() if pod in self._caches), None)
 
+    def survey_caches(self, accessible_hosts, *, may_sample):
+        """Return what etcdtui finds when it compares the caches with etcd."""
+        balanced, state, now = self.find_balanced_cache(), self._etcd.quorum.state, self._scheduler.now()
+        caches = dict.fromkeys(self._hosts) | ({"": balanced} if may_sample and balanced else {})
+        caches |= {host.name: self._caches.get(host.pods.get("kube-apiserver")) for host in accessible_hosts}
+
+        def check(name, cache):
+            if cache is None or self.is_down:
+                return CacheCheck(name, CacheState.NOT_CHECKED, "The API server cannot be queried")
+            if cache.objects is state.objects and not cache.is_stale:
+                return CacheCheck(name, CacheState.CURRENT)
+            return compare_cache(name, _list_versions(cache), _list_versions(state), None, now)
+
+        return CacheSurvey(now, tuple(check(name, cache) for name, cache in caches.items()))
+
     def read_list(self, resource):
         source = self.find_balanced_cache() if self._lists_from_cache else self._etcd.quorum.state
         return list(source.objects.get(resource, _NO_OBJECTS).values())
@@ -156,6 +178,13 @@ class ApiServers:
     def stale_cache_count(self):
         self.update_caches()
         return sum(cache.is_stale for cache in self._caches.values())
+
+
+def _list_versions(source):
+    items = source.objects.get(object_store.CONFIG_MAPS, _NO_OBJECTS).items()
+    return ObjectVersions(
+        source.revision, {name: api_cache.parse_resource_version(item) for name, item in items}
+    )
 
 
 def list_from_cache(cache, path):

@@ -231,6 +231,9 @@ class Monitor:
             )
         self._state.update_network(lambda _: self._survey_network(view, sources, responding))
         self._recheck_lost_quorum(view, sources)
+        if cluster.etcd.quorum:
+            hosts = [host for host in sources if self._transports[host.name].access_method.has_host_access]
+            self._state.set_api_caches(cluster.api.survey_caches(hosts, may_sample=hosts != sources))
 
     def _recheck_lost_quorum(self, view, sources):
         """Silent members are queried from one host after the other, to confirm that quorum is lost."""

@@ -321,7 +321,10 @@ def _check_leadership(case: _MaintenanceCase) -> Iterator[WeightedReason]:
 def _check_invariants(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     """Block while an invariant is violated, and warn about one that has not been checked."""
     for check in case.health.invariants:
-        if check.is_violated:
+        if check.invariant is Invariant.API_CURRENT:
+            if check.is_violated:  # It does not block, because a reboot is a cure.
+                yield make_warning(f"{check.summary}.")
+        elif check.is_violated:
             code = Refusal.ALARM if check.invariant is Invariant.NO_ALARM else Refusal.MEMBER_UNHEALTHY
             yield make_blocker(f"{check.summary}. {advise_on_violation(case.view, case.health, check)}", code)
         elif check.state is InvariantState.HOLDS:

@@ -6,7 +6,7 @@ from etcdtui.guidance.hints import ReadKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantCheck, list_removed_alarm_members
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import DISARM_COMMAND
+from etcdtui.model.diagnosis.causes import DISARM_COMMAND, Cause, format_default_step
 
 
 def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: InvariantCheck) -> str:
@@ -27,5 +27,8 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
                 f"Compare the members ({hashes}), and save a snapshot of each. "
                 f"Then: {view.hints.format_help_command('replace')}"
             )
+        case Invariant.API_CURRENT:
+            step = format_default_step(Cause.API_STALE, view.hints)
+            return f"{step}. See {view.hints.format_help_command('health')}"
         case Invariant.PEERS_REACHABLE:
             return "Open the peer port in the hosts' firewalls, both ways. Do not reboot any node until then."

@@ -129,6 +129,8 @@ class ClusterHealth:
     @property
     def all_voters_healthy(self) -> bool:
         """Whether all existing voters are healthy, even if the control plane has more nodes than voters."""
+        if [check.invariant for check in self.violations] == [Invariant.API_CURRENT]:  # not etcd's fault
+            return all(row.is_healthy for row in self.members if not row.member.learner)
         return self.level is HealthLevel.HEALTHY or self.expected_members > 0
 
     @property

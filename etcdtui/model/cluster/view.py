@@ -16,6 +16,7 @@ from etcdtui.model.backups.locations import Backup, BackupCopy, Location, Locati
 from etcdtui.model.backups.time_taken import HostClock
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
 from etcdtui.model.cluster.invariants.observations import MemberProgress, NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.latency import SLOW_FSYNC_SECONDS, LatencySeries, ReadTimes
@@ -130,6 +131,7 @@ class ClusterView:
     # The probe results of unhealthy members, by member ID.
     probes: Mapping[int, MemberProbeResult] = field(default_factory=dict, hash=False)
     network: NetworkSurvey = field(default_factory=NetworkSurvey)
+    api_caches: CacheSurvey | None = None
     profile: Profile | None = None  # the latest profile, however old
     audit: AuditSample | None = None  # fetched only on request
     history: MetricHistory = field(default_factory=MetricHistory, hash=False, repr=False)

@@ -465,6 +465,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     slow_rules.diagnose_slowness,
     _diagnose_catching_up,
     early_warning_rules.diagnose_upcoming_failure,
+    invariant_rules.diagnose_stale_api_server,
     slow_rules.get_bottleneck,
     _diagnose_healthy_member,
 )

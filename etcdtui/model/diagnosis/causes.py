@@ -57,6 +57,7 @@ class Cause(StrEnum):
     PEER_PORT_CLOSED = "peer-port-closed"
     WRITES_STALLED = "writes-stalled"
     STALE_ALARM = "alarm-of-removed-member"
+    API_STALE = "api-stale"
     NETWORK = "network"
     ADDRESS_REUSED = "address-reused"
     FORMER_MEMBER = "former-member"
@@ -172,6 +173,11 @@ REMEDIES: dict[Cause, Remedy] = {
     ),
     Cause.STALE_ALARM: Remedy(
         RecommendedAction.REPAIR, "Disarm the alarm", DISARM_COMMAND, runs_anywhere=True
+    ),
+    Cause.API_STALE: Remedy(
+        RecommendedAction.REPAIR,
+        "Restart the API servers one at a time, then all their clients. If an undo by an earlier version "
+        "caused this, restore the fresh backup that the undone restore took instead",
     ),
     Cause.WRITES_STALLED: Remedy(
         RecommendedAction.REPAIR, "Check that large packets pass between the hosts (MTU). Do not restore"

@@ -138,5 +138,17 @@ def _diagnose_second_cluster(evidence: Evidence) -> Diagnosis | None:
     )
 
 
+def diagnose_stale_api_server(evidence: Evidence) -> Diagnosis | None:
+    """Report a stale API server on the member's host, or on a host that is not known."""
+    violation = evidence.health.find_violation(Invariant.API_CURRENT)
+    if violation is None or not evidence.row.is_healthy:
+        return None
+    if violation.member_ids and evidence.row.member.id not in violation.member_ids:
+        return None
+    server = "its host's API server" if violation.member_ids else "at least one API server"
+    summary = f"{evidence.name} is voting, but {server} is serving stale data"
+    return Diagnosis(Cause.API_STALE, summary, _format_reasons(violation), Confidence.CERTAIN)
+
+
 def _format_reasons(violation: InvariantCheck) -> tuple[str, ...]:
     return tuple(f"{detail[:1].lower()}{detail[1:]}" for detail in violation.details)

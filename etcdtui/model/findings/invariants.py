@@ -1,5 +1,5 @@
-"""Rules about the invariants: a split cluster, alarms, stalled writes, different data and closed peer
-ports."""
+"""Rules about the invariants: a split cluster, alarms, stalled writes, different data, closed peer
+ports and stale API servers."""
 
 from __future__ import annotations
 
@@ -145,6 +145,20 @@ def check_peer_ports(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
         )
 
 
+def check_api_caches(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    if violation := health.find_violation(Invariant.API_CURRENT):
+        explanation = "The usual cause is that etcd's revision went backwards in a restore or an undo"
+        yield Finding(
+            FindingCode.API_STALE,
+            "api-stale",
+            Severity.CRITICAL,
+            f"{violation.summary}.",
+            _join_sentences((*violation.details, explanation)),
+            advise_on_violation(view, health, violation),
+            cause=Cause.API_STALE,
+        )
+
+
 def _join_sentences(sentences: Iterable[str]) -> str:
     return " ".join(f"{sentence}." for sentence in sentences)
 
@@ -155,4 +169,5 @@ RULES: tuple[Rule, ...] = (
     check_commits,
     check_revisions,
     check_peer_ports,
+    check_api_caches,
 )

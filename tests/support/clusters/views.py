@@ -6,6 +6,7 @@ from dataclasses import replace
 from itertools import permutations
 
 from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.cluster.invariants.api_caches import CacheCheck, CacheState, CacheSurvey
 from etcdtui.model.cluster.invariants.observations import (
     MemberProgress,
     NetworkSurvey,
@@ -144,6 +145,7 @@ def make_healthy_view(**changes: object) -> ClusterView:
         query_host="masternode1",
         started=NOW - 60,
         network=make_open_network(),
+        api_caches=CacheSurvey(NOW, tuple(CacheCheck(name, CacheState.CURRENT) for name in NODE_NAMES)),
     )
     return replace(base, **changes)  # type: ignore[arg-type]
 

@@ -280,7 +280,7 @@ class TestStatus:
         )
         lines = list(format_status(view, assess_cluster_health(view), ()))
         assert lines[1] == "  Reachable only through the API: masternode2."
-        assert "API" not in "".join(
+        assert "through the API" not in "".join(
             format_status(make_healthy_view(), assess_cluster_health(make_healthy_view()), ())
         )
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.model.cluster.invariants.api_caches import CacheState, CacheSurvey
 from etcdtui.model.cluster.invariants.observations import PeerPortCheck, PortState, UnlistedEndpoint
 from etcdtui.model.cluster.invariants.revisions import RevisionComparison, compare_revisions
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState, build_member_rows
@@ -28,6 +29,7 @@ class Invariant(StrEnum):
     WRITES_COMMIT = "writes-commit"
     SAME_REVISION = "same-revision"
     PEERS_REACHABLE = "peers-reachable"
+    API_CURRENT = "api-current"
 
 
 class InvariantState(StrEnum):
@@ -60,12 +62,14 @@ class InvariantCheck:
 
 def check_invariants(view: ClusterView, rows: Sequence[MemberHealth]) -> tuple[InvariantCheck, ...]:
     """Check every invariant among the members that respond, in the order of ``Invariant``."""
+    one_cluster, same_revision = _check_one_cluster(view, rows), _check_revisions(view, rows)
     return (
-        _check_one_cluster(view, rows),
+        one_cluster,
         _check_alarms(rows),
         _check_commits(rows),
-        _check_revisions(view, rows),
+        same_revision,
         _check_peer_ports(view, rows),
+        _check_api_caches(view, rows, do_members_differ=one_cluster.is_violated or same_revision.is_violated),
     )
 
 
@@ -348,3 +352,51 @@ def _describe_blocked_ports(
     )
     member_ids = frozenset(member.id for member in at_fault)
     return InvariantCheck(Invariant.PEERS_REACHABLE, InvariantState.VIOLATED, summary, details, member_ids)
+
+
+# -- the caches of the API servers
+
+
+def find_cache_survey(view: ClusterView, rows: Sequence[MemberHealth]) -> CacheSurvey | None:
+    """Return the last survey, unless every voter has been away since, as in a restore."""
+    survey = view.api_caches
+    progresses = (row.endpoint.progress for row in rows if row.is_voting and row.endpoint)
+    if survey and any((progress.responding_since or 0.0) <= survey.started_at for progress in progresses):
+        return survey
+    return None
+
+
+def _check_api_caches(
+    view: ClusterView, rows: Sequence[MemberHealth], *, do_members_differ: bool
+) -> InvariantCheck:
+    invariant = Invariant.API_CURRENT
+    not_checked_summary = "The API servers were not checked for stale data"
+    if do_members_differ or not any(row.is_voting for row in rows):  # there is nothing to compare with
+        return InvariantCheck(invariant, InvariantState.NOT_CHECKED, not_checked_summary)
+    survey = find_cache_survey(view, rows)
+    if survey and (stale := survey.select(CacheState.STALE)):
+        hosts = [check.host for check in stale if check.host]
+        summary = f"{_name_api_servers(hosts)} {'are' if len(hosts) > 1 else 'is'} serving stale data"
+        details = tuple(check.detail for check in stale if check.host or not hosts)
+        member_ids = frozenset(row.member.id for row in rows if row.host and row.host.name in hosts)
+        return InvariantCheck(invariant, InvariantState.VIOLATED, summary, details, member_ids)
+    if survey is None or survey.select(CacheState.LAGGING):
+        return InvariantCheck(
+            invariant, InvariantState.PENDING, "The API servers are being compared with etcd"
+        )
+    current, unchecked = survey.select(CacheState.CURRENT), survey.select(CacheState.NOT_CHECKED)
+    if current and not unchecked:
+        return InvariantCheck(invariant, InvariantState.HOLDS, "The API servers' caches agree with etcd")
+    if any(check.host for check in current):
+        servers = _name_api_servers([check.host for check in unchecked])
+        not_checked_summary = f"{servers} could not be checked for stale data"
+    elif current:
+        not_checked_summary = "Without SSH, only one API server was checked for stale data"
+    reasons = tuple(dict.fromkeys(check.detail for check in unchecked))
+    return InvariantCheck(invariant, InvariantState.NOT_CHECKED, not_checked_summary, reasons)
+
+
+def _name_api_servers(hosts: Sequence[str]) -> str:
+    if not hosts:
+        return "At least one API server"
+    return f"The API {'servers' if len(hosts) > 1 else 'server'} on {join_with_and(hosts)}"

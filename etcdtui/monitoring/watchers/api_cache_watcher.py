@@ -1,0 +1,141 @@
+"""Checks from time to time that the cache of every API server agrees with etcd."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import cache, partial
+
+from etcdtui.errors import EtcdTuiError
+from etcdtui.model.cluster.invariants.api_caches import (
+    CacheCheck,
+    CacheState,
+    CacheSurvey,
+    ObjectVersions,
+    compare_cache,
+)
+from etcdtui.model.cluster.invariants.checks import find_cache_survey
+from etcdtui.model.cluster.member_state import MemberHealth, build_member_rows
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.monitoring.api_servers import ApiReader, ApiServerAccess, ApiServerResult, query_api_servers
+from etcdtui.monitoring.cluster_state import ClusterState
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
+from etcdtui.monitoring.readiness import are_members_queried
+from etcdtui.monitoring.watchers.watcher import Watcher
+from etcdtui.openshift import api_cache
+from etcdtui.parallel import BackgroundCall
+from etcdtui.remote.etcdctl_client import EtcdctlClient
+
+ROUTINE_CHECK_INTERVAL = 300.0  # seconds; each check starts oc on every host, and etcdctl on one
+SUSPECT_CHECK_INTERVAL = 30.0  # while a cache is stale, and after a refresh
+LAGGING_CHECK_INTERVAL = 4.0
+STARTUP_POLL_INTERVAL, POLL_INTERVAL = 0.3, 2.0
+
+
+class ApiCacheWatcher(Watcher):
+    """Starts a check when one is due. A poll does not wait for it, so it never delays a refresh."""
+
+    period = STARTUP_POLL_INTERVAL
+
+    def __init__(self, state: ClusterState, selector: QueryHostSelector, access: ApiServerAccess) -> None:
+        super().__init__("API caches", state)
+        self._selector, self._access = selector, access
+        self._call: BackgroundCall[None] | None = None
+        self._was_refreshed = False
+        self._accessible_hosts: frozenset[str] = frozenset()  # at the last check
+
+    def poll(self) -> None:
+        self._was_refreshed |= self.poll_was_requested
+        view = self.state.view()
+        if (self._call is not None and self._call.is_running) or not are_members_queried(view):
+            return
+        rows = build_member_rows(view)
+        voters = sorted((row for row in rows if row.is_voting), key=lambda row: not row.is_healthy)
+        url = next((row.endpoint.url for row in voters if row.endpoint), None)
+        previous = find_cache_survey(view, rows)
+        accessible_hosts = frozenset(
+            host.name for host in view.hosts if host.access_method.has_host_access and not host.link.problem
+        )
+        if url and (accessible_hosts - self._accessible_hosts or self._is_due(previous, view.now)):
+            self._was_refreshed, self._accessible_hosts = False, accessible_hosts
+            self._call = BackgroundCall("checking the API caches", partial(self._check, view, rows, url))
+        else:
+            self.period = POLL_INTERVAL
+
+    def record_error(self, error: EtcdTuiError) -> None:
+        """Do nothing, because a check records its own errors."""
+
+    def _is_due(self, previous: CacheSurvey | None, now: float) -> bool:
+        if previous is None:
+            return True
+        interval = ROUTINE_CHECK_INTERVAL
+        if previous.select(CacheState.LAGGING):
+            interval = LAGGING_CHECK_INTERVAL
+        elif self._was_refreshed or previous.select(CacheState.STALE):
+            interval = SUSPECT_CHECK_INTERVAL
+        return now - previous.started_at >= interval
+
+    def _check(self, view: ClusterView, rows: Sequence[MemberHealth], url: str) -> None:
+        hosts = [row.host for row in rows if row.host]
+        servers = [host for host in hosts if not (host.facts.value and host.facts.value.is_arbiter)]
+        # Only if a host is reached through the API is it certain that this API belongs to this etcd.
+        may_sample = any(not host.access_method.has_host_access for host in hosts)
+        results = query_api_servers(
+            self._access, [host.name for host in servers], read_cached_versions, may_sample=may_sample
+        )
+        without_host: list[ApiServerResult[ObjectVersions]] = [
+            ApiServerResult(row.member.label, error=f"The host of {row.member.label} is not known.")
+            for row in rows
+            if row.host is None
+        ]
+
+        def read_etcd(revision: int) -> ObjectVersions:
+            host, client_access = self._selector.find_etcdctl()
+            return read_stored_versions(
+                EtcdctlClient(self._access.runner(host), client_access), url, revision
+            )
+
+        previous = find_cache_survey(view, rows)
+        self.state.set_api_caches(compare_caches((*results, *without_host), read_etcd, previous, view.now))
+
+
+def read_cached_versions(api: ApiReader) -> ObjectVersions:
+    return api_cache.parse_cached_versions(api.get(api_cache.COMPARED_OBJECTS_PATH))
+
+
+def read_stored_versions(etcdctl: EtcdctlClient, url: str, revision: int) -> ObjectVersions:
+    """Read the compared objects' keys with quorum, as of ``revision``, or the latest ones if that is 0."""
+    arguments = ("get", api_cache.COMPARED_KEY_PREFIX, "--prefix", "--keys-only", f"--rev={revision}")
+    response = etcdctl.request_json("list ConfigMaps", *arguments, url=url, command_timeout="5s")
+    return api_cache.parse_stored_versions(response, revision)
+
+
+def compare_caches(
+    results: Sequence[ApiServerResult[ObjectVersions]],
+    read_etcd: Callable[[int], ObjectVersions],
+    previous: CacheSurvey | None,
+    now: float,
+) -> CacheSurvey:
+    """Read etcd, which must happen after the caches were read, and compare each cache with it."""
+    read_once = cache(read_etcd)
+
+    def check_server(result: ApiServerResult[ObjectVersions]) -> CacheCheck:
+        host, cached = result.host, result.value
+        if cached is None:
+            return CacheCheck(host, CacheState.NOT_CHECKED, result.error.rstrip("."))
+        earlier = previous.find(host) if previous else None
+        check = compare_cache(host, cached, read_once(0), earlier, now)
+        if check.state is CacheState.LAGGING:
+            with suppress(EtcdTuiError):  # that revision may be compacted
+                exact_check = compare_cache(host, cached, read_once(cached.revision), None, now)
+                if exact_check.state is CacheState.STALE:
+                    return exact_check
+        return check
+
+    try:
+        return CacheSurvey(now, tuple(map(check_server, results)))
+    except EtcdTuiError as error:
+        reason = error.message.rstrip(".")
+        return CacheSurvey(
+            now, tuple(CacheCheck(result.host, CacheState.NOT_CHECKED, reason) for result in results)
+        )
