@@ -44,6 +44,7 @@ def main(args: Sequence[str] | None = None, program_name: str = "python -m etcdt
             ssh=options.ssh,
             keys=options.keys,
             pace=options.pace,
+            stop_seconds=options.stop_seconds,
             release=options.era,
             timezone=options.timezone,
             store_name=options.store_name,
@@ -110,6 +111,12 @@ def build_lab_parser(program_name: str) -> argparse.ArgumentParser:
     )
     up_parser.add_argument(
         "--keys", type=int, default=up.DEFAULT_KEY_COUNT, metavar="N", help="number of keys to write to etcd"
+    )
+    up_parser.add_argument(
+        "--stop-seconds",
+        type=int,
+        metavar="SECONDS",
+        help="how long etcd's container runs on with its ports closed when it is stopped (real clusters: 30)",
     )
     up_parser.add_argument(
         "--pace",

@@ -29,6 +29,7 @@ class LabRelease:
     - guard-pods: the quorum guard runs as static pods instead of a Deployment.
     - lease: the operator's lock is a Lease.
     - csr-v1: the API serves certificates.k8s.io/v1.
+    - cached-lists: the API serves plain lists from its cache, as Kubernetes does from 1.31.
     - split: each kind of certificate has its own directory.
     - exec-v5: the API can close a command's input.
     """
@@ -61,7 +62,7 @@ def _make_feature_set(*features: str) -> frozenset[str]:
 _SINCE_4_6 = _make_feature_set("checked", "csr-v1")
 _SINCE_4_10 = _SINCE_4_6 | {"guard", "lease"}
 _SINCE_4_12 = _SINCE_4_10 | {"guard-pods", "first", "bump"}
-_SINCE_4_18 = _make_feature_set("checked", "csr-v1", "guard", "guard-pods", "lease", "only")
+_SINCE_4_18 = _make_feature_set("checked", "csr-v1", "guard", "guard-pods", "lease", "only", "cached-lists")
 _SINCE_4_19 = _SINCE_4_18 | {"guard-minimum"}
 
 LAB_RELEASES = {

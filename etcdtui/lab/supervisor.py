@@ -82,7 +82,7 @@ class LabSupervisor:
         self._link_executor = ThreadPoolExecutor(1)
         self._links_ready = self._link_executor.submit(link_programs)
         self.monitor = LabMemberMonitor()
-        self.fleet = Fleet(self.layout, system_path, ssh, self.monitor, reaper, pace.ports)
+        self.fleet = Fleet(self.layout, system_path, ssh, self.monitor, reaper, pace.ports, pace.stop)
         self.fleet.on_change = self._write_client_config
         self._install_cluster(access)
         self.api_enabled = True
@@ -94,6 +94,7 @@ class LabSupervisor:
             access,
             pace,
             lambda: self.api.is_running,
+            lambda: self.api.watches.find_cache(),
         )
         node_joiner = NodeJoiner(self.fleet, self.store, CertificateAuthority("kube-csr-signer"), pace)
         self.machines = SimulatedMachineApi(self.fleet, self.store, node_joiner, self.layout, pace)

@@ -10,6 +10,7 @@ import sys
 import threading
 import zoneinfo
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 from etcdtui.child_processes.reaper import Reaper
@@ -37,6 +38,7 @@ def run_lab(
     ssh: str = "auto",
     keys: int = DEFAULT_KEY_COUNT,
     pace: float = 1.0,
+    stop_seconds: float | None = None,
     release: str = DEFAULT_RELEASE.name,
     timezone: str = "",
     store_name: str = DEFAULT_STORE_NAME,
@@ -55,6 +57,9 @@ def run_lab(
     except EtcdTuiError as exc:
         report(str(exc))
         return EXIT_USAGE
+    delays = LabDelays().scale_by(pace)
+    if stop_seconds is not None:
+        delays = replace(delays, stop=stop_seconds)
     report = _ignore_output_errors(report)
     stopping = threading.Event()
     with _watch_for_shutdown(stopping, until_stdin_closes):
@@ -70,7 +75,7 @@ def run_lab(
                 node_count=nodes,
                 etcd_dir=etcd_dir,
                 ssh=ssh,
-                pace=LabDelays().scale_by(pace),
+                pace=delays,
                 release=LAB_RELEASES[release],
                 timezone=timezone,
                 store_name=store_name,

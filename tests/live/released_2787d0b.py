@@ -1,7 +1,7 @@
 """Begins a procedure with the released program, to be killed in the middle of it.
 
 Runs with that program's folder as PYTHONPATH: these modules are its own, not those beside this file.
-Arguments: configuration of the lab, state folder, kind, and for a replacement the member. Prints every step
+Arguments: configuration of the lab, state folder, kind, and the member or the run to undo. Prints every step
 change as a line of JSON.
 """
 
@@ -50,6 +50,8 @@ def plan(cluster, operations, kind, name):
         return operations.plan_backup(cluster.view())
     if kind == "restore":
         return operations.plan_restore(operations.look_for_restore())
+    if kind == "undo":
+        return operations.plan_restore_undo(name, abandon=True)
     members = cluster.view().members.value
     member = next((one.id for one in members.members if one.name == name), 0) if members else 0
     return operations.plan_replace(cluster.view(), member, (member,))

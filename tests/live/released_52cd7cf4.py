@@ -14,6 +14,7 @@ from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.procedure import Finished, StepChanged, UserAnswer
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
+from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice
 
@@ -46,6 +47,8 @@ def make_request(cluster, operations, kind, name):
         return BackupRequest()
     if kind == "restore":
         return RestoreRequest(operations.look_for_restore())
+    if kind == "undo":
+        return UndoRequest(name, abandon=True)
     members = cluster.view().members.value
     member = next((one.id for one in members.members if one.name == name), 0) if members else 0
     return RepairRequest(member)

@@ -30,7 +30,7 @@ from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
 
-FIRST, SECOND, THIRD = "2787d0b", "52cd7cf4", "37de8766"  # the released commits
+FIRST, SECOND, THIRD, FOURTH = "2787d0b", "52cd7cf4", "37de8766", "585636e2"  # the released commits
 ROOT = Path(__file__).parents[2]
 
 
@@ -187,7 +187,7 @@ def test_replacement_interrupted_in_an_earlier_release_is_finished(released, mon
     assert before <= read_key_revisions(monitor)
 
 
-@with_release(SECOND, THIRD)
+@with_release(SECOND, FOURTH)
 def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     monitor.lab.run_action("freeze", FAILED_NODE)
     run_released_program(released, monitor, state, "repair", FAILED_NODE, until=("end", "verifying"))
@@ -198,7 +198,7 @@ def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor:
     monitor.wait_until_healthy()
 
 
-@with_release(THIRD)
+@with_release(FOURTH)
 def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monitor: LabMonitor, state):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
     run_lab_etcdctl(monitor, "put", "/wanted/after", "1")

@@ -12,6 +12,7 @@ from etcdtui.lab.object_store import CONFIG_MAPS, ETCDS, LEASES, SECRETS, LabApi
 from etcdtui.lab.operators import conditions
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.etcd import EtcdOperator
+from etcdtui.lab.operators.pruner import prune_revisions
 from etcdtui.lab.operators.rollout import parse_rollout_status
 from etcdtui.lab.operators.secrets import CertificateSecrets
 from etcdtui.lab.timing import LabDelays
@@ -134,10 +135,15 @@ def start_operator(authority):
 
 
 def run_operator_loop(operator, objects):
-    summarized = None
+    summarized = pruned = None
     while True:
         operator.step()
-        reported = try_request(RESOURCE).get("status", {}).get("conditions", summarized)
+        resource = try_request(RESOURCE)
+        if "nodeStatuses" in resource.get("status", {}) and parse_rollout_status(resource) != pruned:
+            pruned = parse_rollout_status(resource)
+            for node in NODES:
+                prune_revisions(node, "etcd-pod", pruned)
+        reported = resource.get("status", {}).get("conditions", summarized)
         if reported != summarized:
             with suppress(LabApiError, OSError):
                 objects.update(CLUSTER_OPERATORS, "etcd", partial(merge_summary, reported))

@@ -7,7 +7,9 @@ import sys
 
 import pytest
 
-from tests.rig.driving import TRANSPORTS, kubectl, run_etcdtui
+from etcdtui.monitoring.api_servers import probe_watches, read_cached_revisions
+from etcdtui.openshift.watches import WatchResult
+from tests.rig.driving import TRANSPORTS, kubectl, monitor_rig, run_etcdtui
 from tests.rig.layout import PLAN
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
@@ -21,7 +23,19 @@ def assert_healthy(output, transport):
 
 @pytest.mark.parametrize("transport", TRANSPORTS)
 def test_status_of_healthy_nodes_comes_from_etcd(transport):
-    assert_healthy(run_etcdtui(transport, "status", "--json"), transport)
+    output = run_etcdtui(transport, "status", "--json")
+    assert_healthy(output, transport)
+    states = {check["name"]: check["state"] for check in json.loads(output)["invariants"]}
+    assert states["api-current"] == {"ssh": "holds", "api": "not-checked"}[transport]
+
+
+def test_each_api_server_is_queried_on_its_own_host(tmp_path):
+    with monitor_rig("ssh", tmp_path) as monitor:
+        hosts = [host.name for host in monitor.cluster.view().hosts]
+        revisions = [result.value for result in read_cached_revisions(monitor.cluster, hosts)]
+        assert len(revisions) == 3 and all(revisions)
+        watches = probe_watches(monitor.cluster, hosts, max(revisions) + 10**6)
+        assert [result.value for result in watches] == [WatchResult.SILENT] * 3
 
 
 @pytest.fixture

@@ -106,7 +106,7 @@ class ApiServers:
 
     def __init__(self, scheduler, hosts, etcd, release):
         self._scheduler, self._hosts, self._etcd = scheduler, hosts, etcd
-        self._lists_from_cache = "only" in release.features  # Kubernetes 1.31 and later
+        self._lists_from_cache = "cached-lists" in release.features
         self._caches = {}  # by pod
         self.dry_run_deletions = []  # the names of their objects
         # Faults

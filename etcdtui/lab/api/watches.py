@@ -55,6 +55,13 @@ class WatchManager:
             raise make_retry_later_error("apiserver is shutting down")
         return updater.wait_for_cache(REVISION_WAIT_TIMEOUT)
 
+    def find_cache(self) -> WatchCache | None:
+        """Return the current cache without waiting for one. It is a new object whenever etcd was listed."""
+        updater = self._updater
+        with contextlib.suppress(LabApiError):
+            return updater.wait_for_cache(0.0) if updater else None
+        return None
+
     @contextlib.contextmanager
     def reserve_slot(self) -> Iterator[None]:
         """Reserve capacity for one more watch. Raises LabApiError if there is none."""
@@ -76,7 +83,7 @@ class WatchManager:
     def list_configmaps(self, query: dict[str, str], matches: ObjectFilter) -> Document:
         """Return a list that is at least as recent as the query's ``resourceVersion``.
 
-        Without a resourceVersion, return the current list from etcd. Raises LabApiError.
+        Without one, it is as recent as etcd's revision. Raises LabApiError.
         """
         if query.get("resourceVersionMatch") == "Exact":
             raise make_bad_request_error(
@@ -85,6 +92,8 @@ class WatchManager:
         min_revision = _parse_int_parameter(query, "resourceVersion")
         if min_revision is None:
             items, revision = self._wait_for_revision(0)  # any revision will do
+            if "cached-lists" in self._objects.layout.release.features:
+                items, revision = self._wait_for_cache(items, revision)
         else:
             items, revision = self.get_cache().list_objects()
             if revision < min_revision:
@@ -95,6 +104,16 @@ class WatchManager:
             "metadata": {"resourceVersion": str(revision)},
             "items": [item for item in items if matches(item)],
         }
+
+    def _wait_for_cache(self, stored_items: list[Document], revision: int) -> tuple[list[Document], int]:
+        """Return the cached objects once the cache has reached etcd's revision, even if they are stale."""
+        deadline = time.monotonic() + REVISION_WAIT_TIMEOUT
+        while True:
+            items, cached_revision = self.get_cache().list_objects()
+            # This cache hears only of ConfigMaps, so it may be up to date at a lower revision.
+            if cached_revision >= revision or items == stored_items or time.monotonic() >= deadline:
+                return items, max(revision, cached_revision)
+            time.sleep(_RETRY_INTERVAL)
 
     def _wait_for_revision(self, min_revision: int) -> tuple[list[Document], int]:
         """Read from etcd until it has reached ``min_revision``. Return the ConfigMaps and their revision."""

@@ -94,12 +94,14 @@ class Fleet:
         monitor: LabMemberMonitor,
         reaper: Reaper,
         port_release_seconds: float = 0.0,
+        stop_seconds: float = 0.0,
     ) -> None:
         self._layout = layout
         self._system_path = system_path
         self._monitor = monitor
         self._reaper = reaper
         self._port_release_seconds = port_release_seconds
+        self._stop_seconds = stop_seconds
         self._ssh_kind, self._may_fall_back = _choose_ssh_server(ssh)
         self._lock = threading.RLock()
         self._hosts: dict[str, LabHost] = {}
@@ -246,7 +248,7 @@ class Fleet:
             "HOME": "/root",
             processes.MARKER_VARIABLE: self._layout.identity,
         }
-        return Kubelet(node, environment, self._reaper, self._port_release_seconds)
+        return Kubelet(node, environment, self._reaper, self._port_release_seconds, self._stop_seconds)
 
     def _boot_host(self, host: LabHost) -> None:
         host.power = PowerState.ON

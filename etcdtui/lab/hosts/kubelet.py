@@ -73,14 +73,21 @@ class Kubelet:
     """Watches one host's manifests and runs their containers, each with ``environment``.
 
     ``port_release_seconds`` is how long etcd's ports stay in use after it exits (TIME-WAIT). On a real host
-    that is 60 s, and etcd's container waits for them.
+    that is 60 s, and etcd's container waits for them. ``stop_seconds`` is how long that container keeps
+    running with its ports closed after its manifest was removed or replaced.
     """
 
     def __init__(
-        self, node: LabNode, environment: Mapping[str, str], reaper: Reaper, port_release_seconds: float = 0.0
+        self,
+        node: LabNode,
+        environment: Mapping[str, str],
+        reaper: Reaper,
+        port_release_seconds: float = 0.0,
+        stop_seconds: float = 0.0,
     ) -> None:
         self.node = node
         self.port_release_seconds = port_release_seconds
+        self._stop_seconds = stop_seconds
         self._etcd_exited_at: float | None = None
         self.database_lock = DatabaseLock(node.local_path(paths.DATABASE_FILE))
         self._next_hang_seconds = 0.0  # how long the next start appears to have hung; 0 for a normal start
@@ -227,7 +234,7 @@ class Kubelet:
         etcd = self._etcd
         pod = self._find_etcd_pod()
         if etcd is not None and (pod is None or pod.manifest != etcd.pod.manifest):
-            self._stop_process(etcd.pod.grace_seconds)
+            self._stop_process(etcd.pod.grace_seconds, self._stop_seconds)
             etcd = self._etcd = None
         if pod is not None and etcd is None:
             spec = next(container for container in pod.containers if container.name == "etcd")
@@ -391,12 +398,14 @@ class Kubelet:
             backOff=f"{RESTART_BACKOFF_SECONDS[backoff_index]:g}s",
         )
 
-    def _stop_process(self, grace: float) -> None:
+    def _stop_process(self, grace: float, min_seconds: float = 0.0) -> None:
         etcd = self._etcd
         if etcd is None or etcd.process is None:
             return
         process, etcd.process = etcd.process, None
+        exits_at = time.monotonic() + min_seconds
         processes.stop_process_group(process, grace)
+        self._stopping.wait(exits_at - time.monotonic())  # the published state still says "running"
         self._record_exit(etcd, process, "")
 
     def _record_exit(

@@ -88,7 +88,9 @@ set -- --force-new-cluster
 if etcd --help 2>&1 | grep -q -e --force-new-cluster-bump-amount; then
   file=/var/lib/etcd/revision.json last=""
   [ ! -f "$file" ] || last=$(sed -n 's/.*"maxRaftIndex": *\\([0-9]*\\).*/\\1/p' "$file")
-  set -- "$@" --force-new-cluster-bump-amount=$((${{last:-1000000000}} + ${{last:-0}} / 5))
+  bump=1000000000
+  [ -z "$last" ] || bump=$((last / 5))
+  set -- "$@" --force-new-cluster-bump-amount="$bump"
 else
   echo "this etcd has no --force-new-cluster-bump-amount: the revision stays as it is" >&2
 fi

@@ -25,6 +25,7 @@ from etcdtui.lab.object_store import (
 )
 from etcdtui.lab.operators.etcd import EtcdOperator, build_operator_status, pretend_rollout
 from etcdtui.lab.operators.lab_pods import CompanionPods, EtcdPods
+from etcdtui.lab.operators.pruner import prune_revisions
 from etcdtui.lab.operators.rollout import RolloutStatus, SimulatedRollout, parse_rollout_status
 from etcdtui.lab.operators.secrets import CertificateSecrets
 from etcdtui.lab.paths import LabLayout
@@ -54,16 +55,27 @@ class ControlPlaneOperators:
         access: host_files.LabApiCredentials,
         pace: LabDelays,
         is_api_up: Callable[[], bool],
+        find_api_cache: Callable[[], object | None],
     ) -> None:
         self._fleet = fleet
         self._store = store
         self._monitor = monitor
         self._is_api_up = is_api_up
+        self._find_api_cache = find_api_cache
+        self._last_api_cache: object | None = None
+        self._stale_configmaps: tuple[str, ...] = ()  # undone, but still in that cache
+        self._pruned: dict[str, RolloutStatus] = {}  # by pod: the status for which it was last pruned
         self._etcd_pods = EtcdPods(
             fleet, self.get_layout, certificate_secrets, ReadinessProbe(monitor), pace.notice
         )
         self._etcd = EtcdOperator(
-            store, monitor, self._etcd_pods, certificate_secrets, self.get_layout().release, pace
+            store,
+            monitor,
+            self._etcd_pods,
+            certificate_secrets,
+            self.get_layout().release,
+            pace,
+            list_stale_configmaps=lambda: self._stale_configmaps,
         )
         self._pods = {
             plural: CompanionPods(fleet, self.get_layout, access, pod)
@@ -114,6 +126,17 @@ class ControlPlaneOperators:
                     self._rollouts[plural].finish_installer()
                     if member_ids and self._is_api_up():
                         self._step_companion_operator(plural)
+            with contextlib.suppress(LabApiError, OSError):
+                self._prune_revisions()
+
+    def _prune_revisions(self) -> None:
+        for plural, pod in {"etcds": "etcd-pod", **OTHER_OPERATOR_PODS}.items():
+            status = self.read_rollout(plural)
+            if status != self._pruned.get(pod):
+                self._pruned[pod] = status
+                for host in self._fleet.hosts:
+                    if host.is_ready:
+                        prune_revisions(host.node, pod, status)
 
     def _step_companion_operator(self, plural: str) -> None:
         resource = self.read_resource(plural)
@@ -142,7 +165,11 @@ class ControlPlaneOperators:
         # A restore changes the member IDs, and undoing it brings the earlier IDs back.
         members_changed_during_outage = self._had_outage and member_ids != self._last_member_ids
         if members_changed_during_outage and member_ids in self._checkpoint_by_member_ids:
+            self._stale_configmaps = self._store.list_names(CONFIG_MAPS)
             self._store.rewind(self._checkpoint_by_member_ids[member_ids])
+        api_cache = self._find_api_cache()
+        if api_cache is None or api_cache is not self._last_api_cache:
+            self._last_api_cache, self._stale_configmaps = api_cache, ()
         self._had_outage = False
         self._last_member_ids = member_ids
         self._checkpoint_by_member_ids[member_ids] = self._store.make_checkpoint(_CHECKPOINTED_RESOURCES)

@@ -9,6 +9,8 @@ Each of these rules is taken from the real operator in OpenShift 4.20:
 - A learner is added only after the installer has started etcd's container on its node.
 - The installer picks the node in the worst state first. If that node is down, it waits until the Node is
   deleted.
+- The latest revision follows the ``revision-status`` ConfigMaps in the API server's cache. A revision whose
+  ConfigMaps are not in etcd cannot be installed.
 - What the operator reports about members and nodes lags behind.
 - After an API outage, the operator does nothing and its old status stays until it has its Lease again.
 """
@@ -16,7 +18,7 @@ Each of these rules is taken from the real operator in OpenShift 4.20:
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from etcdtui.lab.members import LabMember
@@ -53,8 +55,10 @@ class EtcdOperator:
         pace: LabDelays,
         clock: Clock = time.monotonic,
         wall_clock: Clock = time.time,
+        list_stale_configmaps: Callable[[], Sequence[str]] = tuple,
     ) -> None:
         self._objects = objects
+        self._list_stale_configmaps = list_stale_configmaps  # for a store that has no cache of its own
         self._etcd = etcd
         self._pods = pods
         self._certificate_secrets = certificate_secrets
@@ -99,14 +103,18 @@ class EtcdOperator:
         """Advance the rollout, update the status, issue certificates, and add or promote members."""
         resource = self._read_resource()
         nodes = self._pods.read_nodes()
-        before = parse_rollout_status(resource)
+        before = self._adopt_cached_revision(parse_rollout_status(resource))
         refusal = quorum_guard.explain_refusal(
             self._release, resource["spec"], members, self._etcd.is_member_healthy
         )
         inputs = self._collect_inputs(resource["spec"], members, nodes)
         # The quorum guard blocks new revisions only between rollouts.
         status = self._rollout.step(
-            before, nodes, inputs, is_blocked=lambda status: status.is_done and bool(refusal)
+            before,
+            nodes,
+            inputs,
+            is_blocked=lambda status: status.is_done and bool(refusal),
+            can_install=self._is_revision_stored,
         )
         if status.latest != before.latest:
             self._publish_revision(status)
@@ -116,6 +124,15 @@ class EtcdOperator:
         self._write_status(status, self._delay_reports(reports), resource)
         self._signer.step([state.node for state in nodes], rollout_done=status.is_done)
         self._scaling.step(members, nodes)
+
+    def _adopt_cached_revision(self, status: RolloutStatus) -> RolloutStatus:
+        names = (*self._objects.list_names(CONFIG_MAPS), *self._list_stale_configmaps())
+        while (name := f"revision-status-{status.latest + 1}") in names:
+            status = replace(status, latest=status.latest + 1, uid=f"{status.uid} {name}")
+        return status
+
+    def _is_revision_stored(self, revision: int) -> bool:
+        return self._objects.find(CONFIG_MAPS, f"revision-status-{revision}") is not None
 
     def _read_resource(self) -> Document:
         resource = self._objects.find(ETCDS, "cluster")

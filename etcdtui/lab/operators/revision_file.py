@@ -13,7 +13,7 @@ from etcdtui.lab.members import LabMemberMonitor
 from etcdtui.lab.metadata import format_now
 
 REVISION_FILE = f"{paths.DATA_DIR}/revision.json"
-UPDATE_INTERVAL = 5.0  # seconds; the real container uses a minute
+UPDATE_INTERVAL = 5.0  # seconds; the real container uses 10
 
 
 def record_revisions(fleet: Fleet, monitor: LabMemberMonitor, stopping: threading.Event) -> None:

@@ -110,11 +110,12 @@ class SimulatedRollout:
         nodes: Sequence[NodeState],
         inputs: Document,
         is_blocked: Callable[[RolloutStatus], bool] = lambda status: False,
+        can_install: Callable[[int], bool] = lambda revision: True,
     ) -> RolloutStatus:
         """Return the next status. ``inputs`` is what a revision would be built from right now."""
         status = self._sync_node_list(status, nodes)
         status = self._make_revision(status, inputs, is_blocked(status))
-        return self._advance_installation(status, nodes)
+        return self._advance_installation(status, nodes, can_install)
 
     def finish_installer(self) -> None:
         """Let a running installer write its manifest once it is due.
@@ -151,7 +152,9 @@ class SimulatedRollout:
         self._changed_at = None
         return replace(status, latest=status.latest + 1, inputs=inputs, uid=str(uuid.uuid4()))
 
-    def _advance_installation(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> RolloutStatus:
+    def _advance_installation(
+        self, status: RolloutStatus, nodes: Sequence[NodeState], can_install: Callable[[int], bool]
+    ) -> RolloutStatus:
         """Take the next step of the rollout: choose a node, start its installer, or mark it as updated."""
         if self._installer is not None:
             return status
@@ -167,7 +170,7 @@ class SimulatedRollout:
         if (state.node, status.uid) not in self._installed:
             # A revision that is older than the node has neither its name nor its certificates.
             revision_covers_node = "nodes" not in status.inputs or name in status.inputs["nodes"]
-            if revision_covers_node and self._pods.start_installer(state.node):
+            if revision_covers_node and can_install(revision) and self._pods.start_installer(state.node):
                 all_nodes = tuple(other.node for other in nodes)
                 self._installer = _Installer(state.node, revision, status.uid, all_nodes, self._clock())
             return status

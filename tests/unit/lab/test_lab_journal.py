@@ -60,6 +60,19 @@ def write_etcd_manifest(node: paths.LabNode, *command: str) -> Path:
     return path
 
 
+def test_stopping_container_runs_on_after_its_process_has_gone(node):
+    kubelet = Kubelet(node, {"PATH": "/usr/bin:/bin"}, Mock(), stop_seconds=WAIT_TIMEOUT)
+    manifest = write_etcd_manifest(node, "sleep", "600")
+    kubelet.start()
+    try:
+        (container,) = poll_until(lambda: kubelet.list_containers("etcd"))
+        manifest.unlink()
+        poll_until(lambda: not Path(f"/proc/{container.pid}").exists())
+        assert f"{container.id} running" in node.local_path(paths.CONTAINERS_FILE).read_text()
+    finally:
+        kubelet.close()
+
+
 @pytest.mark.usefixtures("kubelet")
 def test_start_and_stop_of_a_pod_are_logged_in_order_with_their_time(node):
     before = time.time()
