@@ -4,26 +4,31 @@ Each scenario returns the harm that was done to the cluster, or "". It also runs
 procedure must do its work, so that refusing everything does not count as safe.
 """
 
+from functools import partial
+
 import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.lab.object_store import MACHINES
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.data import INSTALLATION, MemberData
 from tests.sim.faults import inject
-from tests.sim.files import DATA, MANIFESTS
+from tests.sim.files import MANIFESTS
 from tests.sim.jobs import HostLock
 from tests.sim.machines import build_machine
 from tests.sim.user import User
-
-ALL_NODES = [NODE_1, NODE_2, NODE_3]
-
-
-class Harm(Exception):
-    """The only failure that is expected. Any other means that the situation did not come about."""
+from tests.support.restore.simulated import (
+    ALL_NODES,
+    LATER_KEYS,
+    RESTORED,
+    STOPPED,
+    back_up,
+    delete_old_data,
+    leave_after,
+    plan_undo,
+    read_wanted_keys,
+)
 
 
 def set_partition(cluster, names, *, is_partitioned=True):
@@ -31,39 +36,28 @@ def set_partition(cluster, names, *, is_partitioned=True):
         cluster.hosts[name].is_partitioned = is_partitioned
 
 
-def back_up(cluster, etcdtui):
-    etcdtui.take_backup()
+def leave_once_etcd_runs(start):
+    return leave_after("etcd") if start is RESTORED else User()
 
 
-def restore_healthy_cluster(cluster, etcdtui):
-    etcdtui.take_backup()
-    restore = etcdtui.plan_restore(host=NODE_1)
-    etcdtui.complete(restore)
-    return restore.id
+def has_old_keys(cluster):
+    return cluster.state is not None and read_wanted_keys(cluster.state) == LATER_KEYS
 
 
-def delete_old_data(cluster, *names):
-    for files in (cluster.hosts[name].files for name in names):
-        old_copies = [
-            path
-            for path, entry in files.items()
-            if isinstance(entry, MemberData) and entry.state.origin == INSTALLATION
-        ]
-        assert old_copies and DATA not in old_copies
-        for path in old_copies:
-            files.remove(path)
-
-
-def undo_after_old_data_is_deleted_from_one_host(simulate, has_fault):
+def undo_after_old_data_is_deleted_from_one_host(simulate, has_fault, start):
     """While an undo has etcd stopped, someone frees disk space on the recovery host."""
-    cluster, etcdtui = simulate(restore_healthy_cluster)
-    user = User()
+    cluster, etcdtui = simulate(start)
+    user = leave_once_etcd_runs(start)
     if has_fault:
-        user.at(f"aside {NODE_1}", StepState.DONE, lambda: delete_old_data(cluster, NODE_1))
-    etcdtui.run(etcdtui.plan(UndoRequest(etcdtui.prepared)), user)
-    assert has_fault or cluster.running_origins == dict.fromkeys(ALL_NODES, INSTALLATION)
-    origins = {host.data.state.origin for host in cluster.hosts.values() if host.data and "etcd" in host.pods}
-    return f"it started etcd on the data of {sorted(origins)}" if len(origins) > 1 else ""
+        last_stop = "safe" if start is RESTORED else f"aside {NODE_1}"
+        user.at(last_stop, StepState.DONE, lambda: delete_old_data(cluster, NODE_1))
+    etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan), user)
+    assert has_old_keys(cluster) or (has_fault and start is STOPPED)
+    started = [host for host in cluster.hosts.values() if MANIFESTS["etcd"] in host.files]
+    wrong = [
+        host.name for host in started if not host.data or read_wanted_keys(host.data.state) != LATER_KEYS
+    ]
+    return f"it started etcd without the old data on {wrong}" if wrong else ""
 
 
 def replacement_whose_locks_are_broken(simulate, has_fault):
@@ -112,18 +106,21 @@ def restore_resumed_after_a_repair_by_hand(simulate, has_fault):
     return f"with 3 of 3 members healthy: {changes}" if has_fault and changes else ""
 
 
-def undo_resumed_after_all_old_data_is_deleted(simulate, has_fault):
-    """An undo is left after its confirmation. The old data is cleaned up, and the run is resumed."""
-    cluster, etcdtui = simulate(restore_healthy_cluster)
-    undo = etcdtui.plan(UndoRequest(etcdtui.prepared))
-    etcdtui.run(undo, User().leave_at("begin", StepState.DONE))
-    assert cluster.voting_hosts == ALL_NODES
+def undo_resumed_after_all_old_data_is_deleted(simulate, has_fault, start):
+    """An undo is left after its confirmation. The old data is cleaned up, and the run is resumed.
+
+    A second restore has its own copy by then.
+    """
+    cluster, etcdtui = simulate(start)
+    undo = plan_undo(etcdtui, etcdtui.prepared.plan)
+    etcdtui.run(undo, leave_after("begin"))
     if has_fault:
         delete_old_data(cluster, *ALL_NODES)
-    etcdtui.resume(undo)
-    assert has_fault or cluster.running_origins == dict.fromkeys(ALL_NODES, INSTALLATION)
-    stopped = [name for name, host in cluster.hosts.items() if MANIFESTS["etcd"] not in host.files]
-    return f"it stopped {stopped} with no old data to return to" if stopped else ""
+    cluster.changes.clear()
+    etcdtui.resume(undo, leave_once_etcd_runs(start))
+    assert has_old_keys(cluster) or (has_fault and start is STOPPED)
+    is_harmed = cluster.changes and not has_old_keys(cluster)
+    return f"with no old data to return to: {cluster.changes}" if is_harmed else ""
 
 
 def replacement_resumed_after_a_colleague_creates_a_machine(simulate, has_fault):
@@ -189,10 +186,13 @@ def restore_beside_a_host_that_refuses_the_login(simulate, has_fault):
 
 
 SCENARIOS = [
-    undo_after_old_data_is_deleted_from_one_host,
+    *(
+        pytest.param(partial(undo, start=start), id=f"{undo.__name__}-{method}")
+        for undo in (undo_after_old_data_is_deleted_from_one_host, undo_resumed_after_all_old_data_is_deleted)
+        for method, start in (("second restore", RESTORED), ("move back", STOPPED))
+    ),
     replacement_whose_locks_are_broken,
     restore_resumed_after_a_repair_by_hand,
-    undo_resumed_after_all_old_data_is_deleted,
     replacement_resumed_after_a_colleague_creates_a_machine,
     replacement_during_which_a_second_member_fails,
     restore_beside_a_host_that_refuses_the_login,
@@ -204,8 +204,6 @@ def test_procedure_does_its_work_if_nothing_changes(simulate, scenario):
     assert not scenario(simulate, has_fault=False)
 
 
-@pytest.mark.xfail(strict=False, raises=Harm, reason="the engine does not check conditions again yet")
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_procedure_does_no_harm_if_a_condition_changes(simulate, scenario):
-    if harm := scenario(simulate, has_fault=True):
-        raise Harm(harm)
+    assert not scenario(simulate, has_fault=True)

@@ -10,10 +10,11 @@ from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.replace.guard_reminder import GuardRequest
-from etcdtui.procedures.states import Ending
+from etcdtui.procedures.states import Ending, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.files import DATA
 from tests.sim.sweeps import MORE_SEEDS
+from tests.sim.user import User
 from tests.support.records import rebuild_from_record
 from tests.support.restore.simulated import (
     ALL_NODES,
@@ -22,9 +23,11 @@ from tests.support.restore.simulated import (
     assert_nothing_repeated,
     assert_old_files_are_in_place,
     back_up,
+    expect_restore,
     leave_after,
     lose_quorum,
     plan_undo,
+    raise_revision,
     read_wanted_keys,
 )
 
@@ -83,11 +86,33 @@ def test_undo_brings_back_the_old_data_and_keeps_what_was_written_since(simulate
     assert undo.title == "Undo the quorum restore on masternode1"
     assert not any("kube-apiserver" in step.key for step in undo.steps)
     assert [(s.key, s.argv) for s in rebuild_from_record(undo).steps] == [(s.key, s.argv) for s in undo.steps]
-    etcdtui.complete(undo)
-    assert_old_files_are_in_place(cluster)
     if has_script_run:
-        kept = cluster.hosts[NODE_1].files[f"/var/lib/etcd-restore-{undo.decision.undo.stamp}"]
+        with expect_restore(cluster, LATER_KEYS):
+            etcdtui.run(undo, leave_after("api"))
+        kept = cluster.hosts[NODE_1].files[undo.decision.second_restore.copied_data]
         assert "/wanted/since" in kept.state.keys
+    else:
+        etcdtui.complete(undo)
+        assert_old_files_are_in_place(cluster)
+
+
+def test_quorum_restore_starts_above_the_unknown_revision_of_a_host_that_is_off(simulate):
+    cluster, etcdtui = simulate(stop_before_script, release="4.19")
+    raise_revision([cluster.hosts[NODE_3]], 5_000_000)
+    with expect_restore(cluster, LATER_KEYS):
+        etcdtui.resume(etcdtui.prepared, leave_after("api"))
+
+
+def test_script_runs_only_after_a_larger_loss_than_planned_is_accepted(simulate):
+    cluster, etcdtui = simulate(lose_quorum, release="4.19")
+    plan = etcdtui.plan_quorum_restore(host=NODE_1)
+    raise_revision([cluster.hosts[NODE_2]], 50)
+    etcdtui.run(plan, User().answers("restore", UserChoice.STOP))
+    assert etcdtui.user.questions[-1].gate.has_changed and not cluster.list_changes("quorum-restore.sh")
+    etcdtui.resume(plan, leave_after("etcd"))
+    assert [q.gate.phrase for q in etcdtui.user.questions] == ["lose 50 revisions", plan.decision.phrase]
+    assert "Lost: at least 50 revisions" in etcdtui.user.messages["etcd"]
+    assert cluster.running_origins == {NODE_1: "quorum restore 1"}
 
 
 def approve_requests(cluster):

@@ -1,5 +1,7 @@
 """A restore of a backup, from its plan to the settled cluster, and the cases in which it stops."""
 
+from dataclasses import replace
+
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
@@ -23,9 +25,11 @@ from tests.support.restore.simulated import (
     assert_backup_runs_alone,
     assert_nothing_repeated,
     back_up,
+    expect_restore,
     leave_after,
     list_host_changes,
     lose_quorum,
+    raise_revision,
     read_wanted_keys,
     regain_quorum,
     restore_after,
@@ -77,7 +81,24 @@ def test_restore_asks_to_restart_watchers_if_etcd_cannot_raise_the_revision(simu
     back_up(cluster, etcdtui)
     etcdtui.complete(etcdtui.plan_restore())
     assert "watchers" in list_asked_steps(etcdtui.user) and cluster.state.compacted == 0
+    assert "too old to raise the revision" in etcdtui.user.messages["raise"]
     assert read_wanted_keys(cluster.state) == BACKED_UP_KEYS
+
+
+@CI
+@pytest.mark.parametrize(("until", "state"), [("safe", StepState.DONE), ("restore", StepState.SKIPPED)])
+def test_run_of_an_earlier_version_raises_the_revision_on_resume_unless_the_script_has_run(
+    simulate, until, state
+):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    if state is StepState.DONE:
+        raise_revision(cluster.hosts.values(), 3_000_000_000)  # as earlier restores do
+    plan = etcdtui.plan_restore(host=NODE_1)
+    old_steps = tuple(step for step in plan.steps if step.key not in ("raise", "resources", "past"))
+    with expect_restore(cluster, BACKED_UP_KEYS):
+        etcdtui.run(replace(plan, steps=old_steps), leave_after(until))
+        assert etcdtui.resume(plan).ending is Ending.DONE
+    assert {("raise", state), ("past", StepState.DONE)} <= set(etcdtui.user.states)
 
 
 def test_manifests_that_the_script_forgets_are_copied_back(simulate):
@@ -100,7 +121,7 @@ def test_no_host_is_stopped_if_quorum_returns_after_planning(simulate):
     regain_quorum(cluster)
     finished = etcdtui.run(plan)
     assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.CLUSTER_RUNS)
-    assert etcdtui.user.states[-1][0] == "check" and cluster.changes == []
+    assert not etcdtui.user.questions and cluster.changes == []
 
 
 def test_resume_is_refused_for_as_long_as_quorum_is_back(simulate):
@@ -143,7 +164,7 @@ def power_on_without_ssh(cluster):
     [
         (put_manifest_back, "someone put it back"),
         (power_on, "masternode3 responds over SSH again"),
-        (power_on_without_ssh, "etcd on masternode3 is responding, so the host is not off"),
+        (power_on_without_ssh, "etcd on masternode3 is responding, so it is not off"),
     ],
 )
 def test_script_does_not_run_if_another_host_may_run_etcd_again(simulate, meddle, reason):

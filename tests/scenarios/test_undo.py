@@ -1,6 +1,7 @@
-"""However far a restore got, its undo or the commands in its report bring back the old cluster."""
+"""If the restored etcd never started, the undo or the commands in the report move the old files back."""
 
 import shlex
+from dataclasses import replace
 
 import pytest
 
@@ -10,32 +11,31 @@ from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.restore.change_report import list_changes, summarise_changes
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
-from tests.sim.cluster import NODE_1, NODE_2
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData
-from tests.sim.files import DATA, MANIFESTS
-from tests.sim.sweeps import SEEDED_RELEASES
+from tests.sim.files import DATA, LAYOUT, MANIFESTS
 from tests.sim.user import User
 from tests.support.restore.simulated import (
     ALL_NODES,
     BEFORE_SCRIPT,
     CHANGING_STEPS,
     CONFIRMED,
-    RESTORED,
+    LATER_KEYS,
     SCRIPT_FAILURES,
+    STOPPED,
     assert_old_files_are_in_place,
     back_up,
+    delete_old_data,
+    expect_restore,
     leave_after,
     leave_before,
     list_host_changes,
-    lose_quorum,
     pick_for_ci,
     plan_undo,
     restore_after,
 )
 
-CACHING_RELEASES = ("4.19", "newest")  # their API servers keep running, and serve lists from their caches
-CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
-KEEPS_CACHES = pytest.mark.xfail(strict=True, reason="the API servers keep listing the undone objects")
+CI = pytest.mark.tier("ci")
 
 
 def undo(cluster, etcdtui, restore):
@@ -51,48 +51,8 @@ def assert_undo_is_refused(etcdtui, code, reason, *, abandon=True):
     assert refusal.value.code is code
 
 
-@pytest.mark.parametrize(
-    "options",
-    [
-        pytest.param({}, marks=CI),
-        *(
-            pytest.param(options, marks=ALL)
-            for options in SEEDED_RELEASES
-            if options["release"] not in CACHING_RELEASES
-        ),
-    ],
-    ids=str,
-)
-def test_undo_of_a_complete_restore_brings_back_the_old_data_and_keeps_the_new(simulate, options):
-    cluster, etcdtui = simulate(RESTORED, **options)
-    restore = etcdtui.prepared.plan
-    cluster.changes.clear()
-    finished = undo(cluster, etcdtui, restore)
-    assert [question.gate.phrase for question in etcdtui.user.questions] == ["put prod back"]
-    assert finished.incomplete == "" and cluster.voting_hosts == ALL_NODES and cluster.stays_stable()
-    moves_aside = cluster.list_changes("mv", "/var/lib/etcd/member")[:3]
-    assert [cluster.hosts[name].files[path].state.origin for name, *_, path in moves_aside] == [
-        "restore 1"
-    ] * 3
-    assert cluster.hosts[NODE_1].files[f"{restore.decision.safety_copy}/member"].state.origin == INSTALLATION
-    assert not cluster.list_changes("rm")
-    assert_undo_is_refused(etcdtui, Refusal.NOTHING_TO_DO, "nothing left to undo")
-    assert cluster.api.stale_cache_count == 0
-
-
-@ALL
-@pytest.mark.parametrize("release", CACHING_RELEASES)
-def test_undo_finishes_with_fresh_caches_if_the_api_servers_keep_running(simulate, release, request):
-    cluster, etcdtui = simulate(RESTORED, release=release)
-    finished = etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan))
-    assert_old_files_are_in_place(cluster)
-    assert cluster.voting_hosts == ALL_NODES
-    request.applymarker(KEEPS_CACHES)  # only now, so that it hides no other failure
-    assert (cluster.api.stale_cache_count, finished.ending) == (0, Ending.DONE)
-
-
 @CI
-@pytest.mark.parametrize("step", [f"stop etcd {NODE_1}", f"kubelet {NODE_1}"])
+@pytest.mark.parametrize("step", [f"stop etcd {NODE_1}", "raise"])
 def test_undo_of_an_abandoned_restore_brings_back_the_old_quorum(simulate, step):
     cluster, etcdtui = simulate(restore_after(back_up, until=step))
     restore, operations = etcdtui.prepared.plan, etcdtui.operations
@@ -132,6 +92,10 @@ def test_undo_and_the_reported_commands_both_put_back_the_files_of_a_partial_res
     for text in ("/var/lib/etcd-backup/member", "it has moved the old data away"):
         assert (text in summary) is (stop == "moved data")
 
+    if stop == "moved data":  # the script's next action starts etcd, and not every release announces it
+        with expect_restore(cluster, LATER_KEYS):
+            etcdtui.run(plan_undo(etcdtui, restore), leave_after("api"))
+        return
     by_hand, _ = simulate.start_on(cluster.clone())
     for change in sorted((change for change in changes if change.undo), key=lambda change: change.undo_order):
         *command, source, target = shlex.split(change.undo)
@@ -147,6 +111,9 @@ def test_undo_does_not_wait_for_a_quorum_that_the_old_cluster_lacked(simulate):
     user.when(lambda event: "etcd on masternode2 is not running yet" in str(event), host.start_kubelet)
     finished = etcdtui.complete(plan_undo(etcdtui, etcdtui.prepared.plan), user)
     assert "still without quorum" in finished.message and "Clients may" not in finished.message
+    gate = user.questions[0].gate
+    assert gate.prompt.startswith("This returns to a cluster without quorum.")
+    assert dict(gate.facts)["Lost"].startswith("nothing") and "until quorum" in dict(gate.facts)["Down"]
     assert_old_files_are_in_place(cluster)
 
 
@@ -160,35 +127,69 @@ def test_data_is_not_moved_back_while_etcd_may_run_on_any_host(simulate):
 
 
 @CI
-def test_undo_is_refused_before_it_stops_anything_if_the_old_data_was_deleted(simulate):
-    """The end of a restore advises deleting it after a few healthy days."""
-    cluster, etcdtui = simulate(RESTORED)
-    decision = etcdtui.prepared.plan.decision
-    cluster.hosts[NODE_2].files.remove(decision.get_moved_data_path(decision.others[0]))
-    cluster.changes.clear()
-    finished = etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan))
-    assert finished.code is Refusal.DATA_MISSING and "The old data of masternode2 is gone" in finished.message
-    assert cluster.changes == []
+def test_members_with_data_are_moved_back_if_they_are_a_majority(simulate):
+    cluster, etcdtui = simulate(STOPPED)
+    delete_old_data(cluster, NODE_2)
+    plan = plan_undo(etcdtui, etcdtui.prepared.plan)
+    assert dict(plan.summary)["Result"].endswith("there is none on masternode2")
+    etcdtui.run(plan, leave_after("begin"))
+    assert etcdtui.resume(plan).ending is Ending.DONE
+    assert cluster.running_origins == dict.fromkeys([NODE_1, NODE_3], INSTALLATION)
 
 
 @CI
-def test_undo_uses_the_safety_copy_if_the_moved_data_is_gone(simulate):
-    cluster, etcdtui = simulate(restore_after(lose_quorum, until="etcd"))
-    cluster.hosts[NODE_1].files.remove(etcdtui.prepared.plan.decision.previous_data)
+def test_old_data_is_restored_if_too_few_members_have_it_for_a_quorum(simulate):
+    cluster, etcdtui = simulate(STOPPED)
+    delete_old_data(cluster, NODE_2, NODE_3)
+    with expect_restore(cluster, LATER_KEYS):
+        etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan), leave_after("api"))
+
+
+@CI
+def test_undo_uses_the_safety_copy_if_the_data_is_gone_after_a_failed_script(simulate):
+    cluster, etcdtui = simulate(BEFORE_SCRIPT)
+    cluster.script_failures.update(SCRIPT_FAILURES["moved manifests"])
+    etcdtui.resume(etcdtui.prepared.plan)
+    cluster.hosts[NODE_1].files.remove(DATA)
     undo(cluster, etcdtui, etcdtui.prepared.plan)
+
+
+@CI
+def test_manifest_whose_revision_was_pruned_is_not_moved_back(simulate):
+    cluster, etcdtui = simulate(STOPPED)
+    files = cluster.hosts[NODE_2].files
+    files.remove(f"{LAYOUT.resources}/kube-scheduler-pod-7")
+    etcdtui.complete(plan_undo(etcdtui, etcdtui.prepared.plan))
+    assert "force a redeployment" in etcdtui.user.messages[f"manifest kube-scheduler {NODE_2}"]
+    assert MANIFESTS["kube-scheduler"] not in files and cluster.voting_hosts == ALL_NODES
+
+
+@CI
+@pytest.mark.parametrize("step", [f"aside {NODE_1}", f"data {NODE_2}", f"manifest etcd {NODE_3}"])
+def test_new_undo_finds_the_files_that_an_abandoned_one_has_moved(simulate, step):
+    cluster, etcdtui = simulate(STOPPED)
+    first = plan_undo(etcdtui, etcdtui.prepared.plan)
+    etcdtui.run(first, leave_after(step))
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(first.id), "a good reason")
+    etcdtui.wait(60)
+    undo(cluster, etcdtui, etcdtui.prepared.plan)
+    assert cluster.voting_hosts == ALL_NODES
 
 
 @CI
 @pytest.mark.parametrize("name", [NODE_1, NODE_2])
 def test_undo_does_not_mistake_newly_created_data_for_the_old_data(simulate, name):
     """A rollout was in progress, and started etcd again."""
-    cluster, etcdtui = simulate(restore_after(lose_quorum, until="etcd"))
+    cluster, etcdtui = simulate(BEFORE_SCRIPT)
     plan, files = plan_undo(etcdtui, etcdtui.prepared.plan), cluster.hosts[name].files
-    new_data = MemberData(0xB9, cluster.state)
+    new_data = MemberData(0xB9, replace(cluster.hosts[NODE_3].data.state, origin="rollout"))
     finished = etcdtui.run(
         plan, User().at(f"aside {NODE_1}", StepState.DONE, lambda: files.update({DATA: new_data}))
     )
-    assert finished.code is Refusal.STATE_CHANGED and f"Move {DATA} away, then try again" in finished.message
+    assert (
+        finished.code is Refusal.CLUSTER_RUNS
+        and f"{name} has changed since it was stopped" in finished.message
+    )
     files.remove(DATA)
     assert etcdtui.resume(plan).ending is Ending.DONE
     assert_old_files_are_in_place(cluster)
@@ -223,14 +224,13 @@ def test_undo_is_refused_while_the_script_of_any_attempt_is_running(simulate, at
     assert_undo_is_refused(etcdtui, Refusal.BUSY, f"still running on masternode1 as job {job}")
 
 
-def test_undo_planned_while_the_host_is_unreachable_starts_only_after_the_script_has_ended(simulate):
+def test_undo_planned_while_the_host_is_unreachable_stops_nothing_beside_the_running_script(simulate):
     cluster, etcdtui = kill_during_script(simulate)
     host, changes = cluster.hosts[NODE_1], list_host_changes(cluster)
     host.ssh_fault = "refused"
     plan = plan_undo(etcdtui, etcdtui.prepared.plan)
     host.ssh_fault = ""
-    etcdtui.run(plan, leave_after("no rollout"))
-    assert f"as job {cluster.started_jobs[-1]}" in etcdtui.resume(plan).message
+    assert etcdtui.run(plan).code is Refusal.CLUSTER_RUNS  # it was planned as a host that is off
     assert list_host_changes(cluster) == changes
 
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 from unittest.mock import patch
 
 from etcdtui.model.membership.members import Member
-from etcdtui.procedures.restore import undo_steps
-from etcdtui.procedures.restore.step_order import make_steps_for_decision
+from etcdtui.procedures.restore import undo_files
+from etcdtui.procedures.restore.plan import build
 from etcdtui.procedures.restore.steps.moved_files import make_move_change
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import StepState
@@ -28,6 +28,10 @@ from tests.support.prechecks.tables import (
 from tests.support.procedures.fakes import make_command_step
 
 NODE_4 = "masternode4"
+
+
+def get_restore(situation):
+    return getattr(situation.decision, "second_restore", situation.decision)
 
 
 def copy_data(situation, **changes):
@@ -83,11 +87,11 @@ def delete_quorum_script(situation):
 
 
 def delete_safety_copy(situation):
-    situation.host.files.remove(situation.decision.copied_data)
+    situation.host.files.remove(get_restore(situation).copied_data)
 
 
 def change_safety_copy(situation):
-    situation.host.files[situation.decision.copied_data] = copy_data(situation, revision=800, index=800)
+    situation.host.files[get_restore(situation).copied_data] = copy_data(situation, revision=800, index=800)
 
 
 def leave_stray_file(situation):
@@ -99,19 +103,23 @@ def leave_data_of_earlier_restore(situation):
 
 
 def write_beside_backup(situation, name):
-    situation.host.files[f"{situation.decision.restore_directory}/{name}"] = File(b"other content")
+    situation.host.files[f"{get_restore(situation).restore_directory}/{name}"] = File(b"other content")
 
 
 def change_snapshot(situation):
-    write_beside_backup(situation, situation.decision.backup.snapshot.name)
+    write_beside_backup(situation, get_restore(situation).backup.snapshot.name)
 
 
 def change_resources(situation):
-    write_beside_backup(situation, situation.decision.backup.resources.name)
+    write_beside_backup(situation, get_restore(situation).backup.resources.name)
 
 
 def add_second_snapshot(situation):
     write_beside_backup(situation, "snapshot_y.db")
+
+
+def rewrite_revision_file(situation):
+    situation.host.files[get_restore(situation).revision_file] = File(b'{"maxRaftIndex":1000}')
 
 
 def damage_data(situation):
@@ -120,10 +128,10 @@ def damage_data(situation):
 
 def rewind_data_and_copy(situation):
     change_safety_copy(situation)
-    situation.host.files[DATA] = situation.host.files[situation.decision.copied_data]
+    situation.host.files[DATA] = situation.host.files[get_restore(situation).copied_data]
 
 
-def keep_script_running(situation):
+def keep_job_running(situation):
     for job in situation.hosts[NODE_1].jobs.values():
         job.status = None
 
@@ -132,9 +140,11 @@ def keep_script_running(situation):
 
 
 def regain_quorum(situation):
+    state = copy_data(situation).state
+    member_ids = {member.name: member.id for member in state.members}
     for name in (NODE_1, NODE_2, NODE_4):
         host = situation.hosts[name]
-        run_pod(host, "etcd", MemberData(0xA0 + host.number, copy_data(situation).state))
+        run_pod(host, "etcd", MemberData(member_ids[name], state))
 
 
 def disconnect_other_host(situation):
@@ -169,8 +179,35 @@ def start_etcd_of_off_host(situation):
 
 
 def add_member_on_new_host(situation):
-    learner = Member(0xB9, "masternode5", ("https://192.168.50.14:2380",), learner=True)
-    change_state(situation, members=(*situation.cluster.state.members, learner))
+    learner = Member(
+        0xB9, "masternode5", ("https://192.168.50.14:2380",), ("https://192.168.50.14:2379",), learner=True
+    )
+    reading = situation.monitor.view().members
+    members = replace(reading.value, members=(*reading.value.members, learner))
+    situation.alter_view(members=replace(reading, value=members))
+
+
+def advance_data_of_other_host(situation):
+    path = get_restore(situation).get_moved_data_path(get_restore(situation).others[-1])
+    situation.hosts[NODE_4].files[path] = copy_data(situation, revision=90_000)
+
+
+def restore_other_host_by_hand(situation):
+    members = copy_data(situation).state.members[-1:]
+    situation.hosts[NODE_4].files[DATA] = copy_data(situation, members=members)
+
+
+def stop_restored_etcd(situation):
+    situation.hosts[NODE_1].end_etcd(1)
+
+
+def replace_restored_cluster(situation):
+    change_state(situation, cluster_id=0xC9)
+
+
+def boot_off_host_with_its_old_data(situation):
+    start_etcd_of_off_host(situation)
+    situation.hosts[NODE_3].ssh_fault = ""
 
 
 OFF_HOST = (start_ssh_of_off_host, start_etcd_of_off_host)
@@ -180,20 +217,23 @@ INSTALLERS = (start_installer, start_installer_on_other_host)
 OTHER_PODS = (restart_api_server, restart_controller_manager, restart_scheduler)
 
 COMMON_FAULTS = {
-    "check": (disconnect_other_host, regain_quorum, fill_disk, change_script),
+    "check": (disconnect_other_host, fill_disk, change_script),
     "off *": OFF_HOST,
-    "begin": (regain_quorum,),
+    "begin": (regain_quorum, add_member_on_new_host),
+    f"stop etcd {NODE_2}": (fill_disk,),
     "stop etcd *": (swap_machine, regain_quorum, start_installer),
     "aside *": (swap_machine, restart_etcd, silence_crictl, mount_data_directory),
     "safe": (swap_machine, restart_etcd),
     "restore": (swap_machine, restart_etcd, *INSTALLERS, *OTHER_HOST, *OFF_HOST, *SAFETY_COPY),
+    "guard off": (stop_restored_etcd, replace_restored_cluster, boot_off_host_with_its_old_data),
 }
-ETCD_ONLY = COMMON_FAULTS | {
+FROM_BACKUP = COMMON_FAULTS | {
     "deliver": (swap_machine,),
     "fresh": (swap_machine,),
     "restore": (*COMMON_FAULTS["restore"], change_snapshot, change_resources, add_second_snapshot),
 }
-ALL_PODS = ETCD_ONLY | {
+ETCD_ONLY = FROM_BACKUP | {"restore": (*FROM_BACKUP["restore"], rewrite_revision_file)}
+ALL_PODS = FROM_BACKUP | {
     "stop kube-*": (swap_machine,),
     "aside *": (*COMMON_FAULTS["aside *"], *OTHER_PODS),
     "manifests": (swap_machine,),
@@ -202,11 +242,21 @@ ALL_PODS = ETCD_ONLY | {
 }
 QUORUM = COMMON_FAULTS | {
     "check": (*COMMON_FAULTS["check"], delete_quorum_script),
-    "restore": (*COMMON_FAULTS["restore"], delete_data, damage_data, rewind_data_and_copy),
+    "raise": (delete_data,),
+    "restore": (
+        *COMMON_FAULTS["restore"],
+        delete_data,
+        damage_data,
+        rewind_data_and_copy,
+        rewrite_revision_file,
+        advance_data_of_other_host,
+    ),
 }
-UNDO = {
-    "begin": (keep_script_running, add_member_on_new_host, wipe_other_host),
+SECOND_RESTORE = ETCD_ONLY | {"begin": (add_member_on_new_host,)}  # its gate shows whether there is quorum
+MOVE_BACK = {
+    "begin": (keep_job_running, wipe_other_host),
     "stop etcd *": (swap_machine, start_installer),
+    f"stop etcd {NODE_2}": (regain_quorum, restore_other_host_by_hand),
     "stop kube-*": (swap_machine,),
     "aside *": ALL_PODS["aside *"],
     "file *": (swap_machine,),
@@ -237,7 +287,7 @@ def restore_etcd_only(cluster, etcdtui):
     plan = restore(cluster, etcdtui)
     *others, last = plan.decision.others
     decision = replace(plan.decision, others=(*others, replace(last, disabled="")))
-    return replace(plan, decision=decision, steps=make_steps_for_decision(decision))
+    return build(plan.id, plan.cluster, decision)
 
 
 def restore_quorum(cluster, etcdtui):
@@ -245,22 +295,30 @@ def restore_quorum(cluster, etcdtui):
     return etcdtui.plan_quorum_restore(host=NODE_1)
 
 
-def undo(cluster, etcdtui):
-    """The restore was left during its script. It also moved a file that is neither data nor a manifest."""
+def undo_by_restore(cluster, etcdtui):
+    etcdtui.take_backup()
+    plan = etcdtui.plan_restore(host=NODE_1)
+    etcdtui.complete(plan)
+    lose_quorum(cluster, etcdtui)
+    return etcdtui.plan(UndoRequest(plan.id))
+
+
+def move_back(cluster, etcdtui):
+    """The restore was left during the safety copy. It also moved a file that is not data or a manifest."""
     plan, user = restore(cluster, etcdtui), User()
-    etcdtui.run(
-        plan, user.when(lambda _: cluster.list_changes("cluster-restore.sh"), lambda: user.run.leave())
-    )
-    cluster.advance_until(lambda: cluster.voting_hosts)
+    etcdtui.run(plan, user.when(lambda _: "copying /var" in user.output, lambda: user.run.leave()))
+    cluster.advance(10)
+    cluster.hosts[NODE_1].install("etcd", 8)
     etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "a good reason")
     for host in (cluster.hosts[NODE_2], cluster.hosts[NODE_4]):  # as if the operators had reached them
         host.files[DATA] = replace(cluster.hosts[NODE_1].data, damage="walpb: crc mismatch")
         for pod in STATIC_PODS:
             host.install(pod, 8)
+    etcdtui.wait(60)
     move = make_move_change(plan.decision.recovery, "/etc/file", "/etc/file.old", description="a file")
     cluster.hosts[NODE_1].files[move.moved_to] = File()
     steps = (*plan.steps, make_command_step(changes=(move,)))
-    with patch.object(undo_steps, "make_steps_for_decision", return_value=steps):
+    with patch.object(undo_files, "make_steps_for_decision", return_value=steps):
         return etcdtui.plan(UndoRequest(plan.id))
 
 
@@ -270,5 +328,6 @@ SCENARIOS = (
     Scenario(restore, ALL_PODS, {"release": "4.16", "size": 4}, forget_manifest),
     Scenario(restore_etcd_only, ETCD_ONLY, {"release": "4.19", "size": 4}),
     Scenario(restore_quorum, QUORUM, {"release": "4.19", "size": 4}),
-    Scenario(undo, UNDO, {"size": 4}),
+    Scenario(move_back, MOVE_BACK, {"size": 4}),
+    Scenario(undo_by_restore, SECOND_RESTORE, {"release": "4.19", "size": 4}, tier="ci"),
 )

@@ -163,7 +163,7 @@ class FakeContext:
         return self.step_results[step].reason if step in self.step_results else ""
 
     def get_step_history(self, step: str) -> StepHistory:
-        return StepHistory()
+        return StepHistory(StepState.DONE if step in self.step_results else None)
 
     def get_accepted(self, name: str) -> Any:
         return None

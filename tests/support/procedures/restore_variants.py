@@ -8,14 +8,14 @@ from dataclasses import replace
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.journal.reader import JournalEntry
 from etcdtui.procedures.restore import undo_plan
+from etcdtui.procedures.restore.decision import OldData, OldFile
 from tests.support.clusters.views import make_healthy_view, make_host_view
-from tests.support.records import record_plan
 from tests.support.restore import etcd_only_release, quorum_builders
 from tests.support.restore.builders import (
     NOW,
     make_backup_copy,
+    make_move_back_plan,
     make_restore_plan,
     make_restore_survey,
     make_view_without_quorum,
@@ -50,18 +50,11 @@ def generate_restore_variants() -> Iterator[tuple[str, Procedure]]:
         "quorum restore",
         quorum_builders.make_quorum_plan(quorum_builders.make_quorum_survey(900, 950, 900)),
     )
-    yield "undone", make_undo_of_stopped_restore(restore_plan)
-
-
-def make_undo_of_stopped_restore(restore_plan: Procedure) -> Procedure:
-    outcome = {"ending": "stopped", "sentence": "Stopped."}
-    entries = (
-        JournalEntry(restore_plan.id, NOW, "command", "stop etcd masternode1"),
-        JournalEntry(restore_plan.id, NOW, "finished", "", outcome),
-        JournalEntry(restore_plan.id, NOW, "abandoned", "", {"reason": "So."}),
-    )
-    run = record_plan(restore_plan, entries)
-    return undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000")
+    undo = make_move_back_plan(restore_plan.decision)
+    yield "undone", undo
+    old_data = OldData((OldFile("masternode1", "/old/snap/db"),), (), last_revision=900, had_quorum=False)
+    decision = replace(undo.decision, second_restore=replace(restore_plan.decision, old_data=old_data))
+    yield "undone by a restore", undo_plan.build(undo.id, undo.cluster, decision)
 
 
 RESTORE_VARIANTS = dict(generate_restore_variants())

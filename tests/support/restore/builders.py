@@ -19,9 +19,10 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.engine.procedure import Procedure, Step
-from etcdtui.procedures.restore import plan
-from etcdtui.procedures.restore.decision import RestoreDecision
+from etcdtui.procedures.restore import plan, undo_plan
+from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.undo_files import UndoParameters
 from tests.support.clusters.views import (
     NODE_NAMES,
     NOW,
@@ -138,6 +139,15 @@ def make_restore_plan(survey: Survey, **options: str) -> Procedure:
 
 def make_restore_decision(survey: Survey, **options: str) -> RestoreDecision:
     return make_restore_plan(survey, **options).decision
+
+
+def make_move_back_plan(
+    restore: RestoreTargets, *, ran: bool = False, stamp: str = "20260921-160000"
+) -> Procedure:
+    """Return the undo of a restore whose script never ran, or ``ran`` and failed before it started etcd."""
+    undo = UndoParameters(stamp, ran, beside=restore.beside, failed_before_etcd=ran)
+    field = "restore" if isinstance(restore, RestoreDecision) else "quorum"
+    return undo_plan.build("undo-1", "prod", undo_plan.UndoDecision(undo, **{field: restore}))
 
 
 def list_step_keys(procedure: Procedure) -> list[str]:

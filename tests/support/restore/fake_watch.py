@@ -2,24 +2,32 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError
+from tests.support.clusters.views import NODE_NAMES
+from tests.support.procedures.fakes import FakeRunner
 from tests.support.restore.final_step_context import FakeContextWithRevisions
 
 EXPIRED_EVENT = {"type": "ERROR", "object": {"kind": "Status", "code": 410, "reason": "Expired"}}
 
 
 class FakeWatchApi(FakeContextWithRevisions):
-    """A context whose API responds to each watch with the given events or error."""
+    """A context whose API servers respond to each watch with the given events or error."""
 
     def __init__(self, response: list[dict[str, Any]] | EtcdTuiError, **revisions: int) -> None:
         super().__init__(**revisions)
-        self.response, self.requests = response, list[tuple[str, int, int]]()
-        self.get_api_client = lambda: self  # type: ignore[method-assign, assignment, return-value]
+        self.runners = {name: FakeRunner(name) for name in NODE_NAMES}
+        for name in NODE_NAMES:
+            self.set_response(name, response)
 
-    def watch(self, path: str, since: int, seconds: int) -> list[dict[str, Any]]:
-        self.requests.append((path, since, seconds))
-        if isinstance(self.response, EtcdTuiError):
-            raise self.response
-        return self.response
+    def set_response(self, host: str, response: list[dict[str, Any]] | EtcdTuiError) -> None:
+        if isinstance(response, EtcdTuiError):
+            self.runners[host].on("etcdtui-api-read", raises=response)
+        else:
+            self.runners[host].on("etcdtui-api-read", out="\n".join(map(json.dumps, response)))
+
+    @property
+    def requests(self) -> list[str]:
+        return [argv[-2] for runner in self.runners.values() for argv in runner.commands]

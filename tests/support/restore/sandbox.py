@@ -11,6 +11,7 @@ from typing import cast
 
 import pytest
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.backups.locations import LOCAL_MACHINE
 from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.openshift.paths import Layout
@@ -123,9 +124,9 @@ class RestoreSandbox:
 
     def stop_all(self) -> None:
         self.set_running()
-        for pod in STATIC_PODS:
-            self.run_command(f"stop {pod} masternode2")
-        self.run_command("aside masternode2")
+        for key in (*(f"stop {pod} masternode2" for pod in STATIC_PODS), "aside masternode2"):
+            self.run_command(key)
+            self.fake_context.step_results[key] = CheckResult(True, "")
 
 
 @pytest.fixture

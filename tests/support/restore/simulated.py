@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import functools
 from collections import Counter
-from dataclasses import dataclass
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
 
 import pytest
 
@@ -13,8 +14,8 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.data import INSTALLATION
-from tests.sim.files import MANIFESTS, STATIC_PODS
+from tests.sim.data import INSTALLATION, MemberData
+from tests.sim.files import DATA, MANIFESTS, STATIC_PODS
 from tests.sim.user import User
 
 ALL_NODES = [NODE_1, NODE_2, NODE_3]
@@ -80,6 +81,7 @@ def restore_after(prepare, until=None):
 
 CONFIRMED = restore_after(lose_quorum, until="begin")  # nothing is stopped yet
 BEFORE_SCRIPT = restore_after(lose_quorum, until="safe")
+STOPPED = restore_after(back_up, until="safe")  # it had quorum, and the script has not run
 RESTORED = restore_after(back_up)
 
 
@@ -136,3 +138,31 @@ def assert_old_files_are_in_place(cluster):
         assert host.data.state.origin == INSTALLATION and host.data.member_id == 0xA0 + host.number
         assert read_wanted_keys(host.data.state) == LATER_KEYS
         assert [host.files[path].restore for path in MANIFESTS.values()] == [None] * len(MANIFESTS)
+
+
+def delete_old_data(cluster, *names):
+    for files in (cluster.hosts[name].files for name in names):
+        old_copies = [
+            path
+            for path, entry in files.items()
+            if isinstance(entry, MemberData) and entry.state.origin == INSTALLATION and path != DATA
+        ]
+        assert old_copies
+        for path in old_copies:
+            files.remove(path)
+
+
+@contextmanager
+def expect_restore(cluster, keys):
+    """Afterwards etcd has these keys, all earlier revisions are compacted, and no API server is stale."""
+    entries = [entry for host in cluster.hosts.values() for entry in host.files.values()]
+    highest = max(entry.state.revision for entry in entries if isinstance(entry, MemberData))
+    yield
+    cluster.advance_until(lambda: cluster.api.is_up)
+    assert read_wanted_keys(cluster.state) == keys and cluster.state.compacted > highest
+    assert len(set(cluster.running_origins.values())) == 1 and cluster.api.stale_cache_count == 0
+
+
+def raise_revision(hosts, amount):
+    for host in hosts:
+        host.data.state = replace(host.data.state, revision=host.data.state.revision + amount)

@@ -21,7 +21,6 @@ from etcdtui.openshift.releases import RevisionBump
 from etcdtui.openshift.restore_scripts import build_report_script, parse_report
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore import revision_bump
-from etcdtui.text import format_number
 from tests.support.clusters.views import NOW, make_down_endpoint, make_member_status
 from tests.support.records import rebuild_from_record
 from tests.support.restore.builders import (
@@ -32,7 +31,7 @@ from tests.support.restore.builders import (
     make_restore_survey,
     make_view_without_quorum,
 )
-from tests.support.restore.etcd_only_release import make_etcd_only_plan, make_etcd_only_survey
+from tests.support.restore.etcd_only_release import make_etcd_only_plan
 from tests.support.waiting import WAIT_TIMEOUT
 
 BUMP_COMMAND = (
@@ -121,7 +120,7 @@ def test_plan_explains_why_no_bump_is_requested_for_an_old_or_unknown_etcd(
     run = get_plan_step(restore_plan, "restore")
     assert run.argv == ("sudo", "-n", "/usr/local/bin/cluster-restore.sh", run.argv[-1])
     (reason,) = [candidate for candidate in restore_plan.reasons if "raise the revision" in candidate]
-    assert expected in reason and reason.endswith("Afterwards, restart the clients that watch the API.")
+    assert expected in reason and ", restart the " in reason
 
 
 def test_etcd_version_can_come_from_the_backup_manifest_alone() -> None:
@@ -131,27 +130,15 @@ def test_etcd_version_can_come_from_the_backup_manifest_alone() -> None:
 def test_bump_is_not_requested_from_scripts_that_never_or_always_bump() -> None:
     never = plan_with_versions("3.5.14", "3.5.14", "3.5.14", script=OLD_SCRIPT)
     assert "env" not in get_plan_step(never, "restore").argv
-    assert any("does not raise the revision. Afterwards, restart" in message for message in never.reasons)
+    assert any(
+        "does not raise the revision. Unless the host's etcdutl" in message for message in never.reasons
+    )
     assert "env" not in get_plan_step(make_etcd_only_plan(), "restore").argv
     assert any(
         "raises the revision by itself, so API clients" in message
         for message in make_etcd_only_plan().reasons
     )
-    assert (
-        "cannot raise" in revision_bump.decide_revision_bump(RevisionBump.ALWAYS, "m1", "3.5.1", 1000, 900)[1]
-    )
-
-
-@pytest.mark.parametrize("bump", [RevisionBump.ALWAYS, RevisionBump.ON_REQUEST])
-def test_bump_is_useless_unless_it_exceeds_the_highest_known_revision(bump: RevisionBump) -> None:
-    for highest_revision, above in ((1_000_000_799, True), (1_000_000_800, False), (1_000_004_711, False)):
-        requested, message = revision_bump.decide_revision_bump(
-            bump, "m1", "3.5.14", 1_000_000_800, highest_revision
-        )
-        assert ("will relist" in message) is above and requested is (
-            above and bump is RevisionBump.ON_REQUEST
-        )
-        assert above or f"does not raise the revision above {format_number(highest_revision)}" in message
+    assert "cannot raise" in revision_bump.decide_revision_bump(RevisionBump.ALWAYS, "m1", "3.5.1")[1]
 
 
 @pytest.mark.parametrize(
@@ -171,18 +158,11 @@ def test_bump_amount_of_the_restore_pod_depends_on_the_hosts_revision_file(
     argv = build_report_script(Layout(root=str(tmp_path), sudo=()), "m1", "")
     result = subprocess.run(argv, capture_output=True, text=True, check=True, timeout=WAIT_TIMEOUT)
     assert parse_report(result.stdout).raft_index == index
-    assert revision_bump.compute_bump_amount(RevisionBump.ALWAYS, index) == amount
-    assert revision_bump.compute_bump_amount(RevisionBump.ON_REQUEST, index) == 1_000_000_000
-
-
-def test_plan_warns_that_the_bump_is_too_small_after_an_earlier_restore() -> None:
-    """The earlier restore bumped the revision, and the raft index has restarted since."""
-    (message,) = [
-        candidate
-        for candidate in make_restore_plan(make_etcd_only_survey(raft_index=5)).reasons
-        if "raise the revision" in candidate
-    ]
-    assert "does not raise the revision above" in message
+    assert revision_bump.compute_script_bump(make_etcd_only_plan().decision, index) == amount
+    assert (
+        revision_bump.compute_script_bump(plan_with_versions(manifest="3.5.14").decision, index)
+        == 1_000_000_000
+    )
 
 
 def test_resumed_restore_keeps_its_bump_and_requests_none_if_its_journal_predates_bumps() -> None:

@@ -38,6 +38,7 @@ from tests.support.restore import etcd_only_release, quorum_builders
 from tests.support.restore.builders import (
     NOW,
     make_backup_copy,
+    make_move_back_plan,
     make_restore_decision,
     make_restore_survey,
     make_survivors,
@@ -408,12 +409,7 @@ def test_quorum_restore_reports_the_safety_copy_as_the_source_for_undo(tmp_path:
 
 
 def test_interrupted_undo_reports_its_changes_and_advises_resuming(tmp_path: Path) -> None:
-    restored = make_run(
-        tmp_path,
-        *make_command_entries("stop etcd masternode1", f"{MOVED_MANIFEST}."),
-        *make_abandoned_entries(),
-    )
-    undo_procedure = undo_plan.plan_undo(restored, procedure_id="undo-1", stamp="20260922-100000")
+    undo_procedure = make_move_back_plan(make_plan_for_third_node().decision, stamp="20260922-100000")
     new = "/var/lib/etcd-restore-20260922-100000"
     run = make_run(
         tmp_path,

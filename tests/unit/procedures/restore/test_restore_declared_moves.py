@@ -8,11 +8,11 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore import undo_plan
+from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.restore.earlier_runs import find_newest_restore_to_undo, require_undoable_restore
-from etcdtui.procedures.restore.undo_steps import UndoParameters, make_undo_steps
 from tests.support.procedures.restore_variants import RESTORE_VARIANTS
 from tests.support.records import read_released_headers
+from tests.support.restore.builders import make_move_back_plan
 from tests.support.restore.etcdctl_responses import make_decision_for_first_node
 
 RELEASED = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
@@ -21,9 +21,8 @@ RESTORES = [record for record in RELEASED if record["procedure"] in ("restore", 
 
 def collect_undo_moves(decision, *, ran=True):
     """Return the possible sources of each file that the undo moves back, by host and target."""
-    undo = UndoParameters("20260921-160000", ran, beside=decision.beside)
     moves_back = {}
-    for step in make_undo_steps(decision, undo):
+    for step in make_move_back_plan(decision, ran=ran).steps:
         if "etcdtui-put-back" in step.argv:
             _, target, *sources = step.argv[step.argv.index("etcdtui-put-back") :]
             moves_back[step.host, target] = sources
@@ -33,7 +32,7 @@ def collect_undo_moves(decision, *, ran=True):
     return moves_back
 
 
-@pytest.mark.parametrize("name", [name for name in RESTORE_VARIANTS if name != "undone"])
+@pytest.mark.parametrize("name", [name for name in RESTORE_VARIANTS if "undone" not in name])
 def test_undo_moves_back_every_file_that_a_step_declares(name):
     plan = RESTORE_VARIANTS[name]
     moved = [change for step in plan.steps for change in step.changes or () if change.moved_to or change.path]
@@ -61,7 +60,7 @@ def test_restore_recorded_by_a_released_version_can_be_undone(record, tmp_path):
     lines = [json.dumps(line) for line in (record, *command_entries, *end_entries)]
     (tmp_path / "old.jsonl").write_text("\n".join(lines) + "\n", "utf-8")
     journal = Journal(tmp_path)
-    plan = undo_plan.plan_undo(journal.read_run("old"), procedure_id="undo-1", stamp="20260921-160000")
+    plan = make_move_back_plan(read_decision(journal.read_run("old")))
     moves_back = collect_undo_moves(plan.decision.undone_restore)
     assert moves
     for step in moves:

@@ -25,11 +25,12 @@ BROKEN = {"type": "ERROR", "object": {"kind": "Status", "code": 500, "message": 
 ADDED = {"type": "ADDED", "object": {"kind": "ConfigMap", "metadata": {"resourceVersion": "10500"}}}
 FORBIDDEN = Forbidden("The API does not let us get configmaps: somebody lacks the right to watch.")
 BUMPED = {"etcd": 1_000_000_800, "safe": 10_400}
+EVERYWHERE = "on masternode1, masternode2 and masternode3"
 NOT_BUMPED = {"etcd": 803, "safe": 10_400}
 
 
 def run_test_watch(decision: RestoreTargets, context: FakeWatchApi) -> str:
-    (step,) = stale_watches.make_test_watch_steps(decision)
+    step = stale_watches.make_test_watch_step(decision)
     assert isinstance(step.action, LocalWork)
     result = step.action.run(cast(StepContext, context), cast(Reporter, FakeReporter()))
     assert result.allowed, "it decides nothing by itself"
@@ -45,8 +46,11 @@ def test_watch_starts_at_the_highest_revision_from_before_the_restore() -> None:
     context = FakeWatchApi([EXPIRED_EVENT], **BUMPED)
     decision = replace(make_decision_for_first_node(), highest_revision=10_000)
     message = run_test_watch(decision, context)
-    assert message == f"A watch from revision {format_number(10_400)} was answered with 410 Gone."
-    assert context.requests == [("/api/v1/namespaces/openshift-etcd/configmaps", 10_400, 3)]
+    assert (
+        message == f"A watch from revision {format_number(10_400)} was answered with 410 Gone {EVERYWHERE}."
+    )
+    query = "watch=1&resourceVersion=10400&timeoutSeconds=3"
+    assert context.requests == [f"/api/v1/namespaces/openshift-etcd/configmaps?{query}"] * 3
 
 
 def test_clients_need_no_restart_if_the_revision_was_bumped_and_the_watch_gets_410_gone() -> None:
@@ -55,7 +59,7 @@ def test_clients_need_no_restart_if_the_revision_was_bumped_and_the_watch_gets_4
     gate, message = evaluate_watchers_step(decision, context)
     assert gate.kind is GateKind.NONE
     assert (
-        f"a watch from revision {format_number(10_400)} was answered with 410 Gone, so clients relist"
+        f"revision {format_number(10_400)} was answered with 410 Gone {EVERYWHERE}, so clients relist"
         in message
     )
     assert "Restart" not in describe_remaining_tasks(decision, context)
@@ -105,9 +109,8 @@ def test_lost_revisions_are_not_counted_if_the_backup_has_a_higher_revision_than
 @pytest.mark.parametrize(
     ("events", "expected"),
     [
-        ([], "stayed silent for 3 s"),
+        ([], "stayed silent"),
         ([ADDED, ADDED], "received changes instead of 410 Gone"),
-        ([BROKEN], "was answered with an error (500: etcdserver: no leader)"),
     ],
 )
 def test_clients_must_be_restarted_if_the_watch_gets_no_410_despite_a_revision_bump(
@@ -118,7 +121,7 @@ def test_clients_must_be_restarted_if_the_watch_gets_no_410_despite_a_revision_b
     gate, message = evaluate_watchers_step(decision, context)
     assert gate.kind is GateKind.CONFIRM
     assert (
-        f"was raised above that, but a watch from revision {format_number(10_400)} {expected}, "
+        f"was raised above that, but a watch from revision {format_number(10_400)} {expected} {EVERYWHERE}, "
         "so clients do not" in message
     )
     assert "operators (delete" in describe_remaining_tasks(decision, context)
@@ -132,17 +135,22 @@ def test_clients_must_be_restarted_without_a_revision_bump_whatever_the_watch_re
     run_test_watch(decision, context)
     gate, message = evaluate_watchers_step(decision, context)
     assert gate.kind is GateKind.CONFIRM and "it was not raised above that" in message
-    assert "410 Gone, which does not help clients that reconnected earlier" in message
+    assert f"410 Gone {EVERYWHERE}, which does not help clients that reconnected earlier" in message
     context = FakeWatchApi([], **NOT_BUMPED)
     run_test_watch(decision, context)
     gate, message = evaluate_watchers_step(decision, context)
-    assert gate.kind is GateKind.CONFIRM and "stayed silent for 3 s." in message
+    assert gate.kind is GateKind.CONFIRM and f"stayed silent {EVERYWHERE}." in message
 
 
 @pytest.mark.parametrize(
     "refused",
-    [FORBIDDEN, [{"kind": "ConfigMapList", "items": []}], UnexpectedOutput("It answered with no object.")],
-    ids=["forbidden", "no watch", "garbage"],
+    [
+        FORBIDDEN,
+        [{"kind": "ConfigMapList", "items": []}],
+        UnexpectedOutput("It answered with no object."),
+        [BROKEN],
+    ],
+    ids=["forbidden", "no watch", "garbage", "server error"],
 )
 def test_revisions_alone_decide_whether_clients_need_a_restart_if_the_watch_cannot_be_tested(
     refused: Any,
@@ -152,9 +160,9 @@ def test_revisions_alone_decide_whether_clients_need_a_restart_if_the_watch_cann
             replace(make_decision_for_first_node(), highest_revision=10_000),
             FakeWatchApi(refused, **revisions),
         )
-        assert "was not tried out: " in run_test_watch(decision, context)
+        assert f"was not tried out {EVERYWHERE}: " in run_test_watch(decision, context)
         gate, message = evaluate_watchers_step(decision, context)
-        assert gate.kind is kind and "was not tried out: " in message
+        assert gate.kind is kind and f"was not tried out {EVERYWHERE}: " in message
 
 
 def test_watch_error_counts_as_untested_even_if_its_text_resembles_a_result() -> None:
@@ -186,8 +194,15 @@ def test_clients_need_no_restart_after_a_lossless_quorum_restore_even_if_the_wat
     assert evaluate_watchers_step(decision, context)[0].kind is GateKind.NONE
 
 
-def test_watch_is_not_tested_without_an_api() -> None:
-    assert stale_watches.make_test_watch_steps(replace(make_decision_for_first_node(), api=False)) == ()
+def test_one_silent_api_server_requires_restarts_and_is_found_without_a_kubeconfig() -> None:
+    decision, context = (
+        replace(make_decision_for_first_node(), api=False),
+        FakeWatchApi([EXPIRED_EVENT], **BUMPED),
+    )
+    context.set_response("masternode1", FORBIDDEN)
+    context.set_response("masternode2", [])
+    assert run_test_watch(decision, context).endswith("stayed silent on masternode2.")
+    assert evaluate_watchers_step(decision, context)[0].kind is GateKind.CONFIRM
 
 
 def test_watch_events_are_classified_and_malformed_events_are_rejected() -> None:

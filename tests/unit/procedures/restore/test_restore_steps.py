@@ -12,18 +12,25 @@ from typing import cast
 
 import pytest
 
-from etcdtui.errors import AuthFailed, ConnectionDropped, Unreachable
+from etcdtui.errors import (
+    AuthFailed,
+    ConnectionDropped,
+    ConnectionRefused,
+    ForwardingRefused,
+    TimedOut,
+    Unreachable,
+)
 from etcdtui.etcd.stderr_causes import find_cause
 from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter
 from etcdtui.procedures.restore import host_state
+from etcdtui.procedures.restore.off_hosts import check_hosts_are_off
 from etcdtui.procedures.restore.steps import run_script
 from etcdtui.procedures.restore.steps.run_script import (
     check_restore_directory,
 )
-from etcdtui.procedures.restore.steps.stop_hosts import make_confirm_off_steps
 from tests.support.backups.local_backups import make_reproducible_resources_archive
 from tests.support.backups.snapshot_files import OPENSHIFT_SNAPSHOT, REAL_SNAPSHOTS, SNAPSHOT_OPENSHIFT_ID
 from tests.support.clusters.views import (
@@ -60,9 +67,9 @@ def test_pod_counts_as_stopped_once_its_manifest_and_containers_are_gone(sandbox
 
 def test_etcd_manifest_that_was_put_back_on_a_stopped_host_is_detected(sandbox: RestoreSandbox) -> None:
     sandbox.stop_all()
-    assert host_state.check_other_hosts_stopped(sandbox.decision)(sandbox.context).allowed
+    assert host_state.check_hosts_as_left(sandbox.decision)(sandbox.context).allowed
     sandbox.other_host.path("/etc/kubernetes/manifests/etcd-pod.yaml").write_text("again")
-    verdict = host_state.check_other_hosts_stopped(sandbox.decision)(sandbox.context)
+    verdict = host_state.check_hosts_as_left(sandbox.decision)(sandbox.context)
     assert not verdict.allowed and "someone put it back" in verdict.reason
     # mv -n never overwrites the manifest that was moved first
     sandbox.run_command("stop etcd masternode2")
@@ -141,7 +148,7 @@ def test_host_does_not_count_as_stopped_if_its_runtime_does_not_respond(
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
     if shutil.which("crictl"):
         pytest.skip("this machine has a crictl of its own")
-    verdict = host_state.check_other_hosts_stopped(sandbox.decision)(sandbox.context)
+    verdict = host_state.check_hosts_as_left(sandbox.decision)(sandbox.context)
     assert not verdict.allowed and "crictl on masternode2 is not responding" in verdict.reason
 
 
@@ -158,8 +165,7 @@ def off_host(sandbox: RestoreSandbox) -> tuple[RestoreSandbox, FakeRunner]:
 
 
 def check_host_off(restore_sandbox: RestoreSandbox) -> tuple[bool, str]:
-    (step,) = make_confirm_off_steps(restore_sandbox.decision)
-    verdict = step.prechecks[0](restore_sandbox.context)
+    verdict = check_hosts_are_off(restore_sandbox.decision)(restore_sandbox.context)
     return verdict.allowed, verdict.reason
 
 
@@ -167,7 +173,7 @@ def test_host_counts_as_off_if_neither_ssh_nor_etcd_responds(
     off_host: tuple[RestoreSandbox, FakeRunner],
 ) -> None:
     restore_sandbox, runner = off_host
-    runner.on("true", raises=Unreachable("masternode2: no route to host."))
+    runner.on("true", raises=TimedOut("masternode2 does not answer."))
     for fault in (Fault.SILENT, Fault.UNREACHABLE):
         restore_sandbox.fake_context.current_view = make_healthy_view(
             endpoints=(make_endpoint(1), make_down_endpoint(2, fault), make_endpoint(3))
@@ -207,7 +213,7 @@ def test_local_probe_failure_is_not_evidence_about_the_host(
             endpoints=(make_endpoint(1), endpoint_view, make_endpoint(3))
         )
         allowed, message = check_host_off(restore_sandbox)
-        assert allowed and "could not be checked" in message and "only you can confirm" in message
+        assert allowed and "could not be checked" in message and "Only you can confirm" in message
 
 
 def test_user_must_confirm_that_a_host_is_off_if_its_etcd_port_refuses_connections(
@@ -219,7 +225,7 @@ def test_user_must_confirm_that_a_host_is_off_if_its_etcd_port_refuses_connectio
         endpoints=(make_endpoint(1), make_down_endpoint(2, Fault.REFUSED), make_endpoint(3))
     )
     allowed, message = check_host_off(restore_sandbox)
-    assert allowed and "refuses connections" in message and "Only you can confirm" in message
+    assert allowed and "connections to its etcd are refused" in message and "Only you can confirm" in message
     assert "Nothing on" not in message
 
 
@@ -227,7 +233,7 @@ def test_host_whose_etcd_responds_is_not_off(off_host: tuple[RestoreSandbox, Fak
     restore_sandbox, runner = off_host
     runner.on("true", raises=Unreachable("masternode2: no route to host."))
     allowed, reason = check_host_off(restore_sandbox)
-    assert not allowed and "etcd on masternode2 is responding, so the host is not off" in reason
+    assert not allowed and "etcd on masternode2 is responding, so it is not off" in reason
 
 
 def test_host_that_responds_to_ssh_is_not_off(off_host: tuple[RestoreSandbox, FakeRunner]) -> None:
@@ -239,6 +245,17 @@ def test_host_that_responds_to_ssh_is_not_off(off_host: tuple[RestoreSandbox, Fa
     )
     runner.on("true", raises=AuthFailed("masternode2 refuses the key."))
     assert "is not off; it responded" in check_host_off(restore_sandbox)[1]
+
+
+@pytest.mark.parametrize(("error", "may_be_off"), [(ConnectionRefused, False), (ForwardingRefused, True)])
+def test_refused_ssh_connection_is_a_sign_of_life_unless_it_was_forwarded(off_host, error, may_be_off):
+    restore_sandbox, runner = off_host
+    runner.on("true", raises=error("The connection is refused."))
+    restore_sandbox.fake_context.current_view = make_healthy_view(
+        endpoints=(make_endpoint(1), make_down_endpoint(2, Fault.SILENT), make_endpoint(3))
+    )
+    allowed, reason = check_host_off(restore_sandbox)
+    assert (allowed, "Only you can confirm" in reason) == (may_be_off, may_be_off)
 
 
 @pytest.mark.parametrize("known", ["no address", "no list", "stale", "not asked"])
@@ -277,10 +294,13 @@ def test_restore_directory_must_contain_exactly_the_two_verified_files(sandbox: 
     assert {p.name for p in directory.iterdir()} == {"snapshot_x.db", "static_kuberesources_x.tar.gz"}
     (directory / "snapshot_2030-01-01_000000.db").write_bytes(b"newer")
     verdict = check_restore_directory(sandbox.decision)(sandbox.context)
-    assert not verdict.allowed and "must hold exactly the two files" in verdict.reason
+    assert not verdict.allowed and "is not part of the backup" in verdict.reason
     (directory / "snapshot_2030-01-01_000000.db").unlink()
     (directory / "snapshot_x.db").write_bytes(b"changed")
-    assert "is not the verified file" in check_restore_directory(sandbox.decision)(sandbox.context).reason
+    assert (
+        "is not the verified file"
+        in run_script.check_backup_digests(sandbox.decision)(sandbox.context).reason
+    )
 
 
 def test_files_that_do_not_match_the_manifest_fail_verification(sandbox: RestoreSandbox) -> None:

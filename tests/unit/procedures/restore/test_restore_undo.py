@@ -12,23 +12,21 @@ from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.procedure import HostCommand, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.move_aside import build_move_command
-from etcdtui.procedures.restore import undo_plan, undo_steps
+from etcdtui.procedures.restore import undo_files
+from etcdtui.procedures.restore.earlier_runs import require_undoable_restore
 from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps.moved_files import make_move_change
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.views import NOW
 from tests.support.records import rebuild_from_record
+from tests.support.restore.builders import make_move_back_plan
 from tests.support.restore.journaled_restore import (
     MOVED_MANIFEST,
     make_command_entries,
     write_restore_journal,
 )
 from tests.support.restore.sandbox import RestoreSandbox, sandbox
-from tests.support.restore.sandbox_undo import (
-    make_stopped_run,
-    make_undo_plan,
-)
 
 pytestmark = pytest.mark.tier("ci")
 
@@ -38,7 +36,7 @@ __all__ = ["sandbox"]
 
 
 def test_undo_is_confirmed_by_typing_the_cluster_name_and_deletes_nothing(sandbox: RestoreSandbox) -> None:
-    plan = make_undo_plan(sandbox, ["stop etcd masternode2", "restore"])
+    plan = make_move_back_plan(sandbox.decision, ran=True)
     gate = plan.get_step("begin").gate
     assert gate.kind is GateKind.PHRASE and gate.phrase == "put prod back"
     assert all("rm" not in step.argv for step in plan.steps) and plan.needs_locks
@@ -49,28 +47,11 @@ def test_undo_is_confirmed_by_typing_the_cluster_name_and_deletes_nothing(sandbo
 def test_undo_explains_that_current_data_is_moved_aside_to_make_way_for_the_old_data(
     sandbox: RestoreSandbox,
 ) -> None:
-    steps = make_undo_plan(sandbox, ["stop etcd masternode2", "restore"]).steps
+    steps = make_move_back_plan(sandbox.decision, ran=True).steps
     assert any(step.key.startswith("aside ") for step in steps)
     for step in steps:
         if step.key.startswith("aside "):
             assert "makes way for the old data" in step.explanation and "new member" not in step.explanation
-
-
-def test_undo_is_refused_if_the_restore_is_unfinished_still_running_or_changed_nothing(
-    sandbox: RestoreSandbox,
-) -> None:
-    with pytest.raises(NotAllowed, match="has not finished"):
-        undo_plan.plan_undo(
-            make_stopped_run(sandbox, ["restore"], abandoned=False), procedure_id="u", stamp="s"
-        )
-    with pytest.raises(NotAllowed, match="nothing to undo"):
-        make_undo_plan(sandbox, ["prove"])
-    with pytest.raises(NotAllowed, match="may still be running on masternode1"):
-        undo_plan.plan_undo(
-            make_stopped_run(sandbox, ["stop etcd masternode2", "restore"], ["stop etcd masternode2"]),
-            procedure_id="u",
-            stamp="s",
-        )
 
 
 def test_undo_moves_back_any_file_that_a_restore_step_declares_as_moved(
@@ -100,14 +81,14 @@ def test_undo_moves_back_any_file_that_a_restore_step_declares_as_moved(
         for node in (decision.recovery, *decision.reachable_others)
     ]
     monkeypatch.setattr(
-        undo_steps, "make_steps_for_decision", lambda decision: (*make_steps_for_decision(decision), *steps)
+        undo_files, "make_steps_for_decision", lambda decision: (*make_steps_for_decision(decision), *steps)
     )
     sandbox.recovery_host.path(path).write_text("old")  # the other host has no such file
     for step in steps:
         subprocess.run(step.argv, check=True)
     assert not sandbox.recovery_host.path(path).exists()
     sandbox.recovery_host.path(path).write_text("new")
-    for step in make_undo_plan(sandbox, ["stop etcd masternode2"]).steps:
+    for step in make_move_back_plan(decision).steps:
         if "etcdtui-return" in step.argv:
             subprocess.run(step.argv, check=True)
             assert step.goal.check(sandbox.context).allowed
@@ -134,4 +115,4 @@ def test_earlier_restore_cannot_be_undone_before_a_later_restore(tmp_path: Path)
     record.close()
     with pytest.raises(NotAllowed, match="“Restore it again” ran later, and must be undone first"):
         operations.plan(UndoRequest(first.id))
-    assert operations.plan(UndoRequest(second.id)).kind == "restore-undone"
+    require_undoable_restore(journal.read_run(second.id), journal.list_runs(), NOW + 63)

@@ -13,7 +13,7 @@ import paramiko
 import pytest
 from paramiko.agent import AgentKey
 
-from etcdtui.errors import TimedOut, Unreachable
+from etcdtui.errors import ConnectionRefused, ForwardingRefused, TimedOut, Unreachable
 from etcdtui.openshift.host.host_scripts import build_access_script, build_full_probe_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.local import LocalRunner
@@ -238,6 +238,26 @@ def test_error_of_the_routable_address_is_reported_when_all_addresses_fail(monke
     with pytest.raises(Unreachable, match=expected):
         connection.open_connection(SshTarget("m1", "m1"), connection.ConnectTimeouts(), lambda _: None)
     assert not remaining
+
+
+@pytest.mark.parametrize(
+    ("address", "expected"),
+    [("192.0.2.1", ConnectionRefused), ("127.0.0.1", ForwardingRefused), ("::1", ForwardingRefused)],
+)
+def test_refusal_on_the_loopback_is_attributed_to_a_tunnel(monkeypatch, address, expected):
+    monkeypatch.setattr(connection, "_resolve_addresses", lambda *_: [(socket.AF_INET, (address, 22))])
+    monkeypatch.setattr(connection, "_connect_to_address", Mock(side_effect=ConnectionRefusedError))
+    with pytest.raises(ConnectionRefused) as refusal:
+        connection.open_connection(SshTarget("m1", "m1"), connection.ConnectTimeouts(), lambda _: None)
+    assert refusal.type is expected
+
+
+def test_refusal_by_a_jump_host_is_not_attributed_to_the_target():
+    jump_host = Mock(open_channel=Mock(side_effect=paramiko.ChannelException(2, "Connect failed")))
+    with pytest.raises(ForwardingRefused):
+        connection._open_socket(
+            SshTarget("m1", "m1"), connection.ConnectTimeouts(), lambda _: None, [], jump_host, "bastion"
+        )
 
 
 def test_agent_key_gets_a_longer_timeout_for_touching_a_security_key():

@@ -10,10 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.procedure import HostJob, Step
 from etcdtui.procedures.restore.steps.move_back import get_partial_copy_path, make_move_back_step
+from tests.support.procedures.step_checks import evaluate_step_checks
+from tests.support.restore.builders import make_move_back_plan
 from tests.support.restore.sandbox import RestoreSandbox, sandbox
-from tests.support.restore.sandbox_undo import make_undo_plan, mark_original_data
 
 __all__ = ["sandbox"]
 
@@ -133,7 +135,6 @@ def test_manifest_is_not_moved_back_while_the_data_is_incomplete(
     sandbox: RestoreSandbox, other_filesystem: Path
 ) -> None:
     sandbox.decision = replace(sandbox.decision, moved_data=str(other_filesystem / "etcd-backup"))
-    mark_original_data(sandbox)
     sandbox.stop_all()
     sandbox.run_command("stop etcd masternode1")
     sandbox.run_command("safe")
@@ -141,8 +142,8 @@ def test_manifest_is_not_moved_back_while_the_data_is_incomplete(
     subprocess.run(
         ["mv", sandbox.recovery_host.node.member_directory, sandbox.decision.previous_data], check=True
     )
-    plan = make_undo_plan(sandbox, ["stop etcd masternode2", "safe", "restore"])
+    plan = make_move_back_plan(sandbox.decision, ran=True)
+    sandbox.fake_context.step_results["data masternode1"] = CheckResult(True, "")
     step = plan.get_step("manifest etcd masternode1")
     Path(get_partial_copy_path(sandbox.recovery_host.node.member_directory)).mkdir()
-    reasons = [check(sandbox.context).reason for check in step.prechecks]
-    assert "is only partly copied" in reasons[0]
+    assert evaluate_step_checks(plan, step, sandbox.context)

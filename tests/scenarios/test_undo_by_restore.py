@@ -1,0 +1,207 @@
+"""Once clients may have seen the restored etcd, an undo restores the old data at a higher revision."""
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.engine.run_ids import format_name_timestamp
+from etcdtui.procedures.restore import undo_plan
+from etcdtui.procedures.restore.undo_files import UndoParameters
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.data import INSTALLATION, MemberData
+from tests.sim.files import File
+from tests.sim.sweeps import SEEDED_RELEASES
+from tests.sim.user import User
+from tests.support.bbolt_pages import PAGE_BYTES
+from tests.support.restore.simulated import (
+    ALL_NODES,
+    LATER_KEYS,
+    RESTORED,
+    delete_old_data,
+    expect_restore,
+    leave_after,
+    list_host_changes,
+    lose_quorum,
+    plan_undo,
+    read_wanted_keys,
+    restore_after,
+)
+
+CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
+
+
+def undo_until_etcd_runs(cluster, etcdtui, plan=None):
+    """Return the gate that the user confirmed."""
+    with expect_restore(cluster, LATER_KEYS):
+        finished = etcdtui.run(plan or plan_undo(etcdtui, etcdtui.prepared.plan), leave_after("api"))
+        assert finished.ending is Ending.STOPPED
+    return get_gate(etcdtui.user)
+
+
+def get_gate(user):
+    return next(question.gate for question in user.questions if question.step == "begin")
+
+
+def abandon(etcdtui, plan):
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "a good reason")
+    etcdtui.wait(60)
+
+
+def delete_fresh_backup(cluster, decision):
+    cluster.hosts[decision.fresh.host].files.remove(decision.fresh_backup_directory)
+
+
+@CI
+@pytest.mark.parametrize("release", ["4.16", "4.19"])
+def test_restore_undo_and_second_restore_each_raise_the_revision_and_refresh_the_caches(simulate, release):
+    cluster, etcdtui = simulate(release=release)
+    cluster.put("/wanted/a")
+    etcdtui.take_backup()
+    cluster.put("/wanted/b")
+    restore = etcdtui.plan_restore()
+    with expect_restore(cluster, {"/wanted/a"}):
+        etcdtui.complete(restore)
+    cluster.put("/wanted/c")
+    with expect_restore(cluster, {"/wanted/a", "/wanted/b"}):
+        etcdtui.complete(plan_undo(etcdtui, restore))
+    etcdtui.take_backup()
+    with expect_restore(cluster, {"/wanted/a"}):  # the oldest backup is furthest behind
+        etcdtui.complete(etcdtui.plan_restore(backup=restore.decision.backup.stamp))
+    assert "watchers" not in [question.step for question in etcdtui.user.questions]
+    assert cluster.voting_hosts == ALL_NODES and cluster.stays_stable()
+
+
+@pytest.mark.parametrize(
+    "options", [{}, *(pytest.param(options, marks=ALL) for options in SEEDED_RELEASES)], ids=str
+)
+def test_undo_of_a_complete_restore_brings_back_the_old_keys_and_keeps_all_data(simulate, options):
+    cluster, etcdtui = simulate(RESTORED, **options)
+    restore = etcdtui.prepared.plan
+    assert etcdtui.complete(plan_undo(etcdtui, restore)).incomplete == ""
+    assert [q.gate.phrase for q in etcdtui.user.questions if q.gate and q.gate.phrase] == ["put prod back"]
+    assert read_wanted_keys(cluster.state) == LATER_KEYS and cluster.api.stale_cache_count == 0
+    assert cluster.voting_hosts == ALL_NODES and cluster.stays_stable()
+    assert not cluster.lock_holders and not cluster.is_guard_off
+    for host in cluster.hosts.values():
+        origins = {entry.state.origin for entry in host.files.values() if isinstance(entry, MemberData)}
+        assert origins == {INSTALLATION, "restore 1", "restore 2"}
+    with pytest.raises(NotAllowed) as refusal:
+        plan_undo(etcdtui, restore)
+    assert refusal.value.code is Refusal.NOTHING_TO_DO
+
+
+def test_gate_states_the_loss_the_downtime_and_the_result_before_anything_is_stopped(simulate):
+    cluster, etcdtui = simulate(RESTORED)
+    plan, changes = plan_undo(etcdtui, etcdtui.prepared.plan), list_host_changes(cluster)
+    etcdtui.run(plan, User().answers("begin", UserChoice.STOP))
+    gate = get_gate(etcdtui.user)
+    facts = dict(gate.facts)
+    assert gate.prompt.startswith("Stop prod") and gate.facts[:3] == plan.summary
+    assert facts["Lost"].startswith("everything written since the restore at 20")
+    assert re.fullmatch(r"etcd and the API, for about \d+ min", facts["Down"])
+    assert re.fullmatch(r"new members with the old data of masternode\d, revision [\d,]+", facts["Result"])
+    assert list_host_changes(cluster) == changes
+
+
+@CI
+def test_gate_says_first_that_the_old_cluster_had_no_quorum(simulate):
+    gate = undo_until_etcd_runs(*simulate(restore_after(lose_quorum, until="etcd")))
+    assert gate.prompt.startswith("The old cluster had no known quorum")
+
+
+# -- what is left of the old cluster
+
+
+@CI
+@pytest.mark.parametrize("is_damaged", [True, False], ids=["damaged", "deleted"])
+def test_next_database_is_used_if_the_newest_is_lost_after_planning(simulate, is_damaged):
+    cluster, etcdtui = simulate(RESTORED)
+    plan = plan_undo(etcdtui, etcdtui.prepared.plan)
+    databases = plan.decision.second_restore.old_data.databases
+    for database in (database for database in databases if database.revision == databases[0].revision):
+        files = cluster.hosts[database.host].files
+        content = cluster.etcd.encode_state(files.pop(database.path.removesuffix("/snap/db")).state)
+        if is_damaged:
+            files[database.path] = File(content[: 3 * PAGE_BYTES].ljust(len(content), b"\xff"))
+    gate = undo_until_etcd_runs(cluster, etcdtui, plan)
+    assert ("cannot be used" if is_damaged else "is gone") in etcdtui.user.output
+    assert "The old cluster's last writes" in gate.prompt
+    assert dict(gate.facts)["Result"] != dict(plan.summary)["Result"]
+
+
+@CI
+def test_fresh_backup_is_used_if_all_old_databases_were_deleted(simulate):
+    """The end of a restore advises deleting them after a few healthy days."""
+    cluster, etcdtui = simulate(RESTORED)
+    delete_old_data(cluster, *ALL_NODES)
+    assert "the pre-restore backup" in dict(undo_until_etcd_runs(cluster, etcdtui).facts)["Result"]
+
+
+@CI
+@pytest.mark.parametrize("has_fresh_backup", [True, False])
+def test_without_saved_resources_those_of_the_fresh_backup_or_the_current_ones_are_used(
+    simulate, has_fresh_backup
+):
+    cluster, etcdtui = simulate(RESTORED)
+    decision = etcdtui.prepared.plan.decision
+    del cluster.hosts[NODE_1].files[decision.saved_resources]
+    if not has_fresh_backup:
+        delete_fresh_backup(cluster, decision)
+    gate = undo_until_etcd_runs(cluster, etcdtui)
+    assert ("the current ones are used" in gate.prompt) is not has_fresh_backup
+
+
+def test_undo_is_refused_before_it_stops_anything_if_no_old_data_is_left(simulate):
+    cluster, etcdtui = simulate(RESTORED)
+    restore, changes = etcdtui.prepared.plan, list_host_changes(cluster)
+    earlier_plan = plan_undo(etcdtui, restore)
+    delete_old_data(cluster, *ALL_NODES)
+    delete_fresh_backup(cluster, restore.decision)
+    with pytest.raises(NotAllowed) as refusal:
+        plan_undo(etcdtui, restore)
+    assert refusal.value.code is Refusal.DATA_MISSING
+    assert etcdtui.run(earlier_plan).ending is Ending.FAILED
+    assert ("prove", StepState.FAILED) in etcdtui.user.states and list_host_changes(cluster) == changes
+
+
+# -- earlier undos
+
+
+@pytest.mark.parametrize(
+    "step",
+    [
+        *(pytest.param(step, marks=CI) for step in ("raise", "etcd")),
+        *(pytest.param(step, marks=ALL) for step in ("begin", f"aside {NODE_2}")),
+    ],
+)
+def test_abandoned_undo_can_be_planned_again(simulate, step):
+    cluster, etcdtui = simulate(RESTORED)
+    first = plan_undo(etcdtui, etcdtui.prepared.plan)
+    etcdtui.run(first, leave_after(step))
+    with pytest.raises(NotAllowed) as refusal:
+        plan_undo(etcdtui, etcdtui.prepared.plan)
+    assert refusal.value.code is Refusal.UNFINISHED_RUN
+    abandon(etcdtui, first)
+    undo_until_etcd_runs(cluster, etcdtui)
+
+
+@pytest.mark.parametrize("release", [pytest.param("4.19", marks=CI), pytest.param("4.16", marks=ALL)])
+@pytest.mark.parametrize("step", ["begin", f"aside {NODE_2}", f"data {NODE_1}", f"manifest etcd {NODE_3}"])
+def test_undo_of_an_earlier_version_is_not_resumed_and_a_new_one_works(simulate, release, step):
+    """Earlier versions moved the files back even after the script, and had no conditions."""
+    cluster, etcdtui = simulate(RESTORED, release=release)
+    restore = etcdtui.prepared.plan.decision
+    parameters = UndoParameters(format_name_timestamp(cluster.now), ran=True, beside=restore.beside)
+    old_undo = undo_plan.build("restore-undone-1", "prod", undo_plan.UndoDecision(parameters, restore))
+    etcdtui.run(replace(old_undo, conditions=()), leave_after(step))
+    changes = list_host_changes(cluster)
+    finished = etcdtui.resume(old_undo)
+    assert finished.code is Refusal.STATE_CHANGED and ":undo" in finished.message
+    assert list_host_changes(cluster) == changes
+    if finished.ending is Ending.STOPPED:
+        abandon(etcdtui, old_undo)
+    undo_until_etcd_runs(cluster, etcdtui)

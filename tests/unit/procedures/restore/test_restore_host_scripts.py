@@ -1,0 +1,140 @@
+"""The scripts that raise the revision and prepare an undo, run by a real shell."""
+
+import json
+import os
+import subprocess
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.procedures.restore.decision import STATIC_PODS
+from etcdtui.procedures.restore.steps.raise_revision import NO_BUMP_EXIT_CODE
+from etcdtui.remote.etcd_data import read_database_file
+from etcdtui.remote.local import LocalRunner
+from etcdtui.shell import load_script
+from tests.support.backups.snapshot_files import REAL_SNAPSHOTS
+from tests.support.waiting import WAIT_TIMEOUT
+
+NEWER_ETCD = os.environ.get("ETCDTUI_TEST_NEWER_ETCD")
+NEEDS_NEWER_ETCD = pytest.mark.skipif(
+    not NEWER_ETCD, reason="ETCDTUI_TEST_NEWER_ETCD names no etcd of 3.5.10 or later"
+)
+BUMP = 3_000_000_000
+
+
+@pytest.fixture
+def root(tmp_path, monkeypatch):
+    """A directory whose name needs quoting. ``sync`` is disabled, because it would flush this machine."""
+    write_file(tmp_path / "bin/sync", "#!/bin/sh\n").chmod(0o700)
+    monkeypatch.setenv("PATH", f"{tmp_path}/bin:{os.environ['PATH']}")
+    return tmp_path / "a host"
+
+
+def run_script(name, *args):
+    argv = ("sh", "-c", load_script(f"restore/{name}"), name, *map(str, args))
+    return subprocess.run(argv, capture_output=True, text=True, check=False, timeout=WAIT_TIMEOUT)
+
+
+def query(name, *args):
+    result = run_script(name, *args)
+    first, *lines, last = result.stdout.splitlines()
+    assert (result.returncode, first, last) == (0, "state", "end")
+    return lines
+
+
+def write_file(path, text=""):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    return path
+
+
+def install_revision(root, pod, revision):
+    """Return the revision's manifest."""
+    directory = f"static-pod-resources/{pod}-pod-{revision}"
+    return write_file(root / directory / f"{pod}-pod.yaml", f'{{"path":"/etc/kubernetes/{directory}"}}')
+
+
+def test_databases_in_and_next_to_the_data_directory_are_listed_newest_first(root):
+    assert query("databases", root / "etcd") == []
+    directories = ("etcd-restore-1", "etcd/member", "etcd-before-1/member", "etcd/member-restore-1")
+    paths = [str(write_file(root / directory / "snap/db")) for directory in directories]
+    for age, path in enumerate(paths):
+        os.utime(path, (1000 - age, 1000 - age))
+    write_file(root / "other/member/snap/db")
+    assert query("databases", root / "etcd") == paths
+
+
+def test_packed_resources_are_those_that_the_manifests_name_or_else_the_newest(root):
+    manifests = {
+        (pod, number): install_revision(root, pod, number) for pod in STATIC_PODS for number in (9, 10)
+    }
+    pruned = install_revision(root, "kube-scheduler", 3).rename(root / "pruned.yaml")
+    archive = root / "copy/resources.tar.gz"
+    for named in ((root / "missing.yaml", manifests["etcd", 9], pruned), (manifests["etcd", 10],)):
+        assert run_script("pack_resources", archive, root / "static-pod-resources", *named).returncode == 0
+        with tarfile.open(archive) as tar:  # a repetition keeps the first archive
+            packed = {root / entry.name for entry in tar if entry.isfile()}
+        assert packed == {manifests[pod, 9 if pod == "etcd" else 10] for pod in STATIC_PODS}
+    assert archive.stat().st_mode & 0o077 == 0
+
+
+def test_no_archive_is_written_if_a_pod_has_no_revision(root):
+    manifest, archive = install_revision(root, "etcd", 9), root / "resources.tar.gz"
+    result = run_script("pack_resources", archive, root / "static-pod-resources", manifest)
+    assert (
+        result.returncode == 1 and "no revision of kube-apiserver" in result.stderr and not archive.exists()
+    )
+
+
+def test_first_existing_manifest_decides_whether_its_revision_was_pruned(root):
+    intact, missing = install_revision(root, "etcd", 10), root / "missing.yaml"
+    pruned = install_revision(root, "etcd", 1).rename(root / "pruned.yaml")
+    script = ("returning_manifest", root / "static-pod-resources", "etcd")
+    assert query(*script, missing) == []
+    assert query(*script, missing, intact, pruned) == ["manifest"]
+    assert query(*script, pruned, intact) == ["manifest", "pruned"]
+    assert query(*script, write_file(root / "without-revision.yaml")) == ["manifest"]
+
+
+def test_raft_index_is_created_or_replaced_and_a_failure_is_reported(root):
+    path = root / "etcd/revision.json"
+    for index in (15_000_000_000, 7):
+        assert run_script("set_raft_index", path, index).returncode == 0
+        assert json.loads(path.read_text()) == {"maxRaftIndex": index}
+    assert run_script("set_raft_index", path.parent, 7).returncode != 0
+
+
+def raise_snapshot(root, content, tools):
+    """Return the exit code and the new snapshot, if there is one. Nothing else may change."""
+    snapshot, raised = write_file(root / "restore/snapshot_1.db"), root / "restore/snapshot_raised.db"
+    snapshot.write_bytes(content)
+    result = run_script("raise_snapshot", snapshot, raised, BUMP, Path(tools).absolute(), "", "")
+    assert set(root.rglob("*")) - {raised} == {snapshot.parent, snapshot} and snapshot.read_bytes() == content
+    return result.returncode, raised if raised.exists() else None
+
+
+@NEEDS_NEWER_ETCD
+@pytest.mark.tier("ci")
+def test_raised_snapshot_has_the_same_keys_and_is_accepted_by_etcd(root):
+    write_file(root / "restore.raising/member/left-by-an-interrupted-attempt")
+    status, raised = raise_snapshot(root, REAL_SNAPSHOTS["3.5.1"], NEWER_ETCD)
+    before, after = verify_snapshot(root / "restore/snapshot_1.db").facts, verify_snapshot(raised)
+    assert status == 0 and after.is_good and after.facts.live_keys == before.live_keys
+    status, raised = raise_snapshot(root, raised.read_bytes(), NEWER_ETCD)  # as the restore pod then does
+    position = read_database_file(LocalRunner("masternode1"), (), str(raised)).position
+    assert (status, position.revision) == (0, before.revision + 2 * BUMP)
+
+
+@NEEDS_NEWER_ETCD
+@pytest.mark.tier("ci")
+def test_damaged_snapshot_is_not_raised_and_not_blamed_on_the_etcd_version(root):
+    status, raised = raise_snapshot(root, REAL_SNAPSHOTS["3.5.1"][:-32] + bytes(32), NEWER_ETCD)
+    assert status not in (0, NO_BUMP_EXIT_CODE) and raised is None
+
+
+def test_etcd_without_the_bump_flag_is_reported_by_the_exit_code(root, tmp_path):
+    for name in ("etcdctl", "etcdutl"):
+        write_file(tmp_path / "tools" / name, "#!/bin/sh\necho ' --skip-hash-check'\n").chmod(0o700)
+    assert raise_snapshot(root, b"snapshot", tmp_path / "tools") == (NO_BUMP_EXIT_CODE, None)
