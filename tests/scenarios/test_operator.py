@@ -29,7 +29,7 @@ from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore import undo_steps
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK
 from etcdtui.procedures.restore.steps import etcd_only, final_checks, rollout, running_rollout
-from etcdtui.procedures.restore.steps.stop_hosts import list_stop_checks
+from etcdtui.procedures.restore.steps.stop_hosts import make_stop_pod_step
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject, start_rollout
@@ -328,7 +328,7 @@ def test_restore_without_a_kubeconfig_shows_the_commands_for_the_quorum_guard(re
 def test_stopping_a_host_waits_for_a_rollout_that_started_after_planning(restored):
     cluster, etcdtui, decision = restored(is_run=False)
     wait = running_rollout.make_wait_for_rollout_step(decision).goal.check
-    *_, precheck = list_stop_checks(decision, decision.reachable_others[0])
+    *_, precheck = make_stop_pod_step(decision, decision.reachable_others[0], "etcd").prechecks
     facts = wait(etcdtui.monitor).facts
     etcdtui.monitor.get_fact = lambda step, name: facts.get(name)
     assert precheck(etcdtui.monitor).allowed

@@ -8,16 +8,20 @@ from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2
 from tests.sim.files import STATIC_PODS
+from tests.sim.sweeps import complete_with_kills
 from tests.sim.user import User
 from tests.support.restore.simulated import (
     ALL_NODES,
     BACKED_UP_KEYS,
     CHANGING_STEPS,
     CONFIRMED,
+    LATER_KEYS,
+    RESTORED,
     assert_backup_runs_alone,
     assert_nothing_repeated,
     assert_old_files_are_in_place,
     back_up,
+    expect_restore,
     leave_after,
     lose_quorum,
     pick_for_ci,
@@ -77,7 +81,7 @@ def test_restore_killed_around_a_command_resumes_without_repeating_it(simulate, 
 
 
 def confirm_undo(cluster, etcdtui):
-    undo = plan_undo(etcdtui, restore_after(lose_quorum, until="etcd")(cluster, etcdtui).plan)
+    undo = plan_undo(etcdtui, restore_after(lose_quorum, until=f"aside {NODE_2}")(cluster, etcdtui).plan)
     etcdtui.run(undo, leave_after("begin"))
     return undo
 
@@ -110,6 +114,16 @@ def test_restore_continues_if_the_connection_of_a_command_drops(simulate, step, 
     etcdtui.resume(plan, user.leave_at("restore", StepState.DONE))
     assert getattr(host, fault) == 0
     assert_backup_runs_alone(cluster)
+    assert_nothing_repeated(cluster)
+
+
+@pytest.mark.parametrize("release", ["4.16", "4.19"])
+def test_undo_by_a_second_restore_killed_at_every_step_repeats_no_change(simulate, release):
+    cluster, etcdtui = simulate(RESTORED, release=release)
+    cluster.changes.clear()
+    with expect_restore(cluster, LATER_KEYS):
+        killed_steps = complete_with_kills(etcdtui, plan_undo(etcdtui, etcdtui.prepared.plan), User)
+    assert {"prove", "resources", "raise", "restore"} <= killed_steps
     assert_nothing_repeated(cluster)
 
 

@@ -17,13 +17,13 @@ from etcdtui.procedures.restore.change_report import list_changes
 from etcdtui.procedures.restore.steps.final_checks import make_final_check_steps
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, GateKind, StepState
-from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.data import INSTALLATION
+from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.sim.user import User
 from tests.support.prechecks.restore import SCENARIOS
 from tests.support.procedures.fakes import FakeContext, make_check_step, make_passing_check, make_procedure
+from tests.support.restore.simulated import LATER_KEYS, back_up, read_wanted_keys
 
 REPLACEMENT_TEXT = "Other words."
 MESSAGE_FIELDS = {
@@ -87,10 +87,6 @@ def in_ci(value):
     return pytest.param(value, marks=pytest.mark.tier("ci"))
 
 
-def back_up(cluster, etcdtui):
-    etcdtui.take_backup()
-
-
 @pytest.mark.parametrize(
     "fails_at", [in_ci(""), in_ci("Waiting for container etcd"), "starting restore-etcd"]
 )
@@ -106,9 +102,12 @@ def test_restore_and_undo_do_not_depend_on_message_text(simulate, fails_at):
         assert restored[0] is (Ending.FAILED if fails_at else Ending.STOPPED)
         changes = list_changes(etcdtui.journal.read_run(plan.id))
         etcdtui.journal.abandon(plan.id, "a good reason", cluster.now)
-        undone = record_run(etcdtui, etcdtui.plan(UndoRequest(plan.id)), User())
-        assert undone[0] is Ending.DONE
-        assert cluster.running_origins == dict.fromkeys((NODE_1, NODE_2, NODE_3), INSTALLATION)
+        undo, user = etcdtui.plan(UndoRequest(plan.id)), User()
+        if undo.decision.second_restore:
+            user.leave_at("etcd", StepState.DONE)
+        undone = record_run(etcdtui, undo, user)
+        assert undone[0] is (Ending.STOPPED if undo.decision.second_restore else Ending.DONE)
+        assert read_wanted_keys(cluster.state) == LATER_KEYS
         return restored, [(c.host, c.undo, c.moved_to, c.is_certain, c.undo_order) for c in changes], undone
 
     assert_independent_of_wording(decide)

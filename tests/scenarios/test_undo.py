@@ -9,7 +9,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.restore.change_report import list_changes, summarise_changes
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo_plan import ABANDON_REASON, UndoRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData
@@ -61,6 +61,15 @@ def test_undo_of_an_abandoned_restore_brings_back_the_old_quorum(simulate, step)
     operations.abandon(operations.get_interruption(restore.id), "Everything is put back.")
     cluster.advance_until(lambda: not cluster.lock_holders, limit=60)
     assert undo(cluster, etcdtui, restore).incomplete == "" and cluster.voting_hosts == ALL_NODES
+
+
+def test_planning_the_undo_abandons_an_unfinished_restore_but_keeps_its_locks(simulate):
+    cluster, etcdtui = simulate(STOPPED)
+    restore = etcdtui.prepared.plan
+    plan_undo(etcdtui, restore)
+    cluster.advance(10)
+    assert etcdtui.journal.read_run(restore.id).abandon_reason == ABANDON_REASON
+    assert cluster.lock_holders == dict.fromkeys(ALL_NODES, restore.id)
 
 
 def test_restore_that_moved_nothing_cannot_be_undone(simulate):
@@ -222,6 +231,7 @@ def test_undo_is_refused_while_the_script_of_any_attempt_is_running(simulate, at
     cluster, etcdtui = kill_during_script(simulate, attempt)
     job = cluster.started_jobs[-1]
     assert_undo_is_refused(etcdtui, Refusal.BUSY, f"still running on masternode1 as job {job}")
+    assert etcdtui.journal.read_run(etcdtui.prepared.plan.id).is_resumable
 
 
 def test_undo_planned_while_the_host_is_unreachable_stops_nothing_beside_the_running_script(simulate):
@@ -230,7 +240,7 @@ def test_undo_planned_while_the_host_is_unreachable_stops_nothing_beside_the_run
     host.ssh_fault = "refused"
     plan = plan_undo(etcdtui, etcdtui.prepared.plan)
     host.ssh_fault = ""
-    assert etcdtui.run(plan).code is Refusal.CLUSTER_RUNS  # it was planned as a host that is off
+    assert etcdtui.run(plan).code is Refusal.LOCKED  # the restore keeps its lock while its script runs
     assert list_host_changes(cluster) == changes
 
 

@@ -124,8 +124,10 @@ def test_next_database_is_used_if_the_newest_is_lost_after_planning(simulate, is
     databases = plan.decision.second_restore.old_data.databases
     for database in (database for database in databases if database.revision == databases[0].revision):
         files = cluster.hosts[database.host].files
-        content = cluster.etcd.encode_state(files.pop(database.path.removesuffix("/snap/db")).state)
+        directory = database.path.removesuffix("/snap/db")
+        content = cluster.etcd.encode_state(files.pop(directory).state)
         if is_damaged:
+            files[directory] = File()  # holds the modification time
             files[database.path] = File(content[: 3 * PAGE_BYTES].ljust(len(content), b"\xff"))
     gate = undo_until_etcd_runs(cluster, etcdtui, plan)
     assert ("cannot be used" if is_damaged else "is gone") in etcdtui.user.output

@@ -30,8 +30,11 @@ def name_header(header):
     return f"{header['procedure']}-{len(header['steps'])}-steps"
 
 
-def list_planned_steps(procedure):
-    return [(step.key, step.host) for step in procedure.steps if not step.added_on_resume]
+def list_planned_steps(procedure, run):
+    recorded = {step.key for step in run.steps}
+    return [
+        (step.key, step.host) for step in procedure.steps if step.key in recorded or not step.added_on_resume
+    ]
 
 
 def assert_unreadable(run):
@@ -67,11 +70,11 @@ def test_released_run_resumes_with_its_planned_steps_and_keeps_its_parameters(he
     assert (run.kind, run.title) == (header["procedure"], header["title"])
     assert run.schema == 1 and run.is_resumable
     migrated = registry.rebuild_for_resume(run)
-    assert list_planned_steps(migrated) == [(step["key"], step["host"]) for step in header["steps"]]
+    assert list_planned_steps(migrated, run) == [(step["key"], step["host"]) for step in header["steps"]]
     saved = registry.rebuild_for_resume(record_plan(migrated))
     assert (saved.decision, saved.debug_pods) == (migrated.decision, migrated.debug_pods)
     with_other_scripts = registry.rebuild_for_resume(replace(run, steps=tuple(map(change_script, run.steps))))
-    assert list_planned_steps(with_other_scripts) == list_planned_steps(migrated)
+    assert list_planned_steps(with_other_scripts, run) == list_planned_steps(migrated, run)
     assert_json_has_released_parameters(migrated, header, Journal(tmp_path / "new"))
 
 

@@ -5,11 +5,9 @@ from __future__ import annotations
 import shlex
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, cast
 
 import pytest
 
-from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.history import build_history
@@ -17,7 +15,6 @@ from etcdtui.procedures.engine.procedure import Goal, Procedure
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.run_text import format_run_details
-from etcdtui.procedures.restore import undo_plan
 from etcdtui.procedures.restore.change_report import (
     NO_CHANGES_MESSAGE,
     UNKNOWN_CHANGES_MESSAGE,
@@ -30,7 +27,6 @@ from etcdtui.procedures.restore.change_report import (
 )
 from etcdtui.procedures.restore.decision import FreshBackup
 from etcdtui.procedures.restore.host_state import NO_MANIFEST_CLAUSE
-from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, UserChoice
 from tests.support.procedures import fakes
 from tests.support.procedures.fakes import FakeContext, FakeRunner, make_command_step, make_passing_check
@@ -204,7 +200,7 @@ MOVED = f"{STOPPING}Moving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-b
 
 
 @pytest.mark.parametrize(
-    ("status", "output", "expected", "data_goes_back"),
+    ("status", "output", "expected", "has_moved_data"),
     [
         (1, "required dependencies not found\n", "exited with code 1, without changing anything", None),
         (1, "Backup integrity verification failed\n", "exited with code 1, without changing anything", None),
@@ -214,7 +210,7 @@ MOVED = f"{STOPPING}Moving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-b
     ],
 )
 def test_changes_of_the_script_are_derived_from_its_output(
-    tmp_path: Path, status: int, output: str, expected: str, data_goes_back: bool | None
+    tmp_path: Path, status: int, output: str, expected: str, has_moved_data: bool | None
 ) -> None:
     aside = "/etc/kubernetes/etcd-pod.restore-20260921-143000.yaml"
     stopped = make_command_entries(
@@ -227,19 +223,21 @@ def test_changes_of_the_script_are_derived_from_its_output(
     )
     assert not script.undo and {item.host for item in (etcd, script, *moved)} == {"masternode3"}
     data = "sudo -n mv -n -T -- /var/lib/etcd-backup/member /var/lib/etcd/member"
-    assert (data in [item.undo for item in moved]) is bool(data_goes_back)
-    if data_goes_back:
+    assert (data in [item.undo for item in moved]) is bool(has_moved_data)
+    if has_moved_data:
         assert moved.pop(0).undo_order == 1
     # Moves that the script logged are certain. Once the data is moved, all of them are.
-    assert all(item.is_certain is bool(data_goes_back) for item in moved)
+    assert all(item.is_certain is bool(has_moved_data) for item in moved)
     pods = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
     assert [item.undo.split()[-2:] for item in moved] == [
         [f"/home/core/assets/manifests-stopped/{pod}-pod.yaml", f"/etc/kubernetes/manifests/{pod}-pod.yaml"]
-        for pod in (pods if data_goes_back is not None else ())
+        for pod in (pods if has_moved_data is not None else ())
     ]
-    # etcdtui moved etcd's own manifest. It goes back last, because that starts etcd.
-    last = [line for line in format_change_report(run) if "undo: " in line][-1]
-    assert last.endswith(f"{aside} /etc/kubernetes/manifests/etcd-pod.yaml")
+    commands = [line for line in format_change_report(run) if " mv " in line]
+    if has_moved_data:  # the restored etcd may have started, so no file may be moved back by hand
+        assert not commands and ":undo" in format_change_report(run)[-1]
+    else:  # etcdtui moved etcd's own manifest. It goes back last, because that starts etcd.
+        assert commands[-1].endswith(f"{aside} /etc/kubernetes/manifests/etcd-pod.yaml")
 
 
 def test_undo_advice_is_to_resume_first_if_the_restore_script_may_still_be_running(tmp_path: Path) -> None:
@@ -453,7 +451,7 @@ def test_failed_restore_lists_its_changes_in_the_final_message(tmp_path: Path) -
             key="aside masternode1", host="masternode2", argv=("false",), goal=Goal(make_passing_check())
         ),
     )
-    short: Procedure = replace(make_plan_for_third_node(), steps=steps, lockless=True)
+    short: Procedure = replace(make_plan_for_third_node(), steps=steps, conditions=(), lockless=True)
     runner = FakeRunner()
     runner.on("true")
     runner.on("false", status=1, err="mv: cannot stat\n")
@@ -478,53 +476,6 @@ def test_newest_restore_that_moved_something_is_offered_for_undo(tmp_path: Path)
 
 def test_restore_that_moved_nothing_is_not_offered_for_undo(tmp_path: Path) -> None:
     operations, _ = write_restore_journal(tmp_path)
-    assert operations.find_restore_to_undo() is None
-
-
-def test_unfinished_restore_is_abandoned_only_once_its_undo_is_planned(tmp_path: Path) -> None:
-    running = [make_entry("restore", "command", host="h", argv=["x"]), make_entry("restore", "started")]
-    operations, restore_plan = write_restore_journal(tmp_path, *running)
-    with pytest.raises(NotAllowed, match="may still be running"):
-        operations.plan(UndoRequest(restore_plan.id, abandon=True))
-    assert Journal(tmp_path / "journal").read_run(restore_plan.id).is_resumable, "it is not abandoned"
-    operations, restore_plan = write_restore_journal(
-        tmp_path / "2", *make_command_entries("stop etcd masternode1", f"{MOVED_MANIFEST}.")
-    )
-    with pytest.raises(NotAllowed, match="has not finished"):
-        operations.plan(UndoRequest(restore_plan.id))
-    undo_procedure = operations.plan(UndoRequest(restore_plan.id, abandon=True))
-    assert undo_procedure.kind == undo_plan.KIND
-    assert (
-        Journal(tmp_path / "2" / "journal").read_run(restore_plan.id).abandon_reason == "It is being undone."
-    )
-
-
-def test_lock_of_an_unfinished_restore_is_kept_for_the_undo(tmp_path: Path) -> None:
-    locked = make_entry("", "lock", hosts=["masternode2"])
-    operations, restore_plan = write_restore_journal(
-        tmp_path, locked, *make_command_entries("stop etcd masternode1", f"{MOVED_MANIFEST}.")
-    )
-    runner = cast(Any, operations)._cluster.runners["masternode2"]
-    runner.on("etcdtui-lock", out="etcdtui-lock 1 gone ")
-    operations.plan(UndoRequest(restore_plan.id, abandon=True))
-    assert runner.commands == []
-
-
-def test_restore_cannot_be_undone_twice(tmp_path: Path) -> None:
-    operations, restore_plan = write_restore_journal(
-        tmp_path, *make_command_entries("stop etcd masternode1", f"{MOVED_MANIFEST}.")
-    )
-    undo_procedure = operations.plan(UndoRequest(restore_plan.id, abandon=True))
-    journal = Journal(tmp_path / "journal")
-    record, _ = journal.open_run(undo_procedure, NOW)
-    record.close()
-    with pytest.raises(NotAllowed, match="was started and has not finished"):
-        operations.plan(UndoRequest(restore_plan.id))
-    record, _ = journal.open_run(undo_procedure, NOW)
-    record.write(NOW, "finished", ending="done", sentence="As before.")
-    record.close()
-    with pytest.raises(NotAllowed, match="nothing left to undo"):
-        operations.plan(UndoRequest(restore_plan.id))
     assert operations.find_restore_to_undo() is None
 
 

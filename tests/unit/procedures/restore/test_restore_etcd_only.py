@@ -11,7 +11,6 @@ from etcdtui.procedures.engine.procedure import (
     Step,
 )
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.host_state import check_other_hosts_stopped
 from etcdtui.procedures.restore.script_output import parse_script_progress
 from etcdtui.procedures.restore.steps import etcd_only
 from tests.support.records import rebuild_from_record
@@ -148,7 +147,7 @@ def test_disable_etcd_sh_stops_etcd_and_leaves_the_other_pods(etcd_only_sandbox:
     assert "etcd-rev is still running" in stop.goal.check(etcd_only_sandbox.context).reason
     etcd_only_sandbox.set_running()
     etcd_only_sandbox.run_command("aside masternode2")
-    assert check_other_hosts_stopped(etcd_only_sandbox.decision)(etcd_only_sandbox.context).allowed
+    assert etcd_only_sandbox.check_goal("aside masternode2")[0]
 
 
 def test_safety_copy_leaves_the_revision_file_in_place_for_the_script(

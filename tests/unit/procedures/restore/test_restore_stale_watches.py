@@ -178,7 +178,7 @@ def test_watch_error_counts_as_untested_even_if_its_text_resembles_a_result() ->
 
 def test_watch_is_not_tested_if_no_earlier_revision_is_known() -> None:
     decision, context = (
-        replace(make_decision_for_first_node(), highest_revision=0),
+        replace(make_decision_for_first_node(), highest_revision=0, earlier_revision=0),
         FakeWatchApi([EXPIRED_EVENT], etcd=803),
     )
     assert "no earlier revision is known" in run_test_watch(decision, context)

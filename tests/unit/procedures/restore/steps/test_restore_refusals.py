@@ -8,19 +8,18 @@ from typing import cast
 
 import pytest
 
-from etcdtui.errors import NotAllowed, Unreachable
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.engine.conditions import CheckState, get_check_state
 from etcdtui.procedures.engine.procedure import Procedure, StepContext
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.restore.conditions import check_quorum_as_accepted
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.stop_hosts import (
-    check_quorum_still_lost,
-    make_can_stop_check,
-    make_confirm_off_steps,
     make_stop_other_hosts_steps,
 )
 from etcdtui.procedures.states import Ending, UserChoice
@@ -119,35 +118,6 @@ def test_risk_is_accepted_only_by_typing_the_exact_phrase(
     assert ending is Ending.DONE and "after" in messages
 
 
-# -- a host that the user confirms to be off
-
-
-@pytest.mark.parametrize("running", [True, False])
-def test_host_cannot_be_confirmed_as_off_while_its_etcd_is_running(
-    sandbox: RestoreSandbox, tmp_path: Path, running: bool
-) -> None:
-    url = make_healthy_view().endpoints[1].url
-    silent = replace(sandbox.other_node, reached=False, client_url=url)
-    sandbox.decision = replace(sandbox.decision, others=(silent,))
-    runner = FakeRunner("masternode2")
-    runner.on("true", raises=Unreachable("masternode2: no route to host."))
-    view = (
-        make_healthy_view()
-        if running
-        else make_healthy_view(endpoints=(make_endpoint(1), make_down_endpoint(2), make_endpoint(3)))
-    )
-    (step,) = make_confirm_off_steps(sandbox.decision)
-    user = FakeUser(answer_proceed("masternode2 is off"))
-    finished, user = run_procedure(
-        make_procedure(step), Journal(tmp_path / "j"), user=user, context=FakeContext(view, runner)
-    )
-    if running:
-        assert finished.ending is Ending.REFUSED and "the host is not off" in finished.message
-        assert not user.questions  # refused before the prompt
-    else:
-        assert finished.ending is Ending.DONE
-
-
 # -- a quorum that came back
 
 
@@ -156,7 +126,7 @@ def test_restore_is_refused_if_quorum_returned_after_planning() -> None:
     decision = make_restore_decision(make_restore_survey(make_backup_copy(), surviving=stopped))
 
     def check_view(view: ClusterView, checked: RestoreDecision = decision) -> tuple[bool, str]:
-        verdict = check_quorum_still_lost(checked)(cast(StepContext, FakeContext(view)))
+        verdict = check_quorum_as_accepted(checked)(cast(StepContext, FakeContext(view)))
         return verdict.allowed, verdict.reason
 
     assert check_view(make_view_without_quorum())[0]
@@ -165,9 +135,7 @@ def test_restore_is_refused_if_quorum_returned_after_planning() -> None:
         make_healthy_view(endpoints=(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))),
     ):
         allowed, reason = check_view(view)
-        assert not allowed and "has returned" in reason and "Plan again" in reason
-    allowed, reason = check_view(make_healthy_view(endpoints=(), api=Reading()))
-    assert not allowed and "its state is unknown now" in reason and "plan again" in reason
+        assert not allowed and "has returned" in reason and "plan again" in reason
     # The user accepted the loss of a healthy cluster when this plan was made.
     accepted = make_restore_decision(
         make_restore_survey(make_backup_copy(), view=make_healthy_view(), surviving=stopped)
@@ -186,20 +154,18 @@ def test_typed_confirmation_is_required_even_if_no_other_host_is_reachable(sandb
             assert "masternode1" in first_gate.gate.prompt and "masternode2" not in first_gate.gate.prompt
 
 
-def test_host_is_not_stopped_once_quorum_is_back_unless_it_is_already_partly_stopped():
-    stopped = make_survivors(700, 700, 700, running=frozenset())
-    decision = make_restore_decision(make_restore_survey(make_backup_copy(), surviving=stopped))
-    first, last = decision.reachable_others[0], decision.recovery
-
-    def check_can_stop(node, view, has_manifest=True):
-        runner = FakeRunner(node.host)
-        manifest = f"manifest {node.get_manifest_path('etcd')}\n" * has_manifest
-        runner.on("etcdtui-restore-state", out=f"state\n{manifest}end\n")
-        return make_can_stop_check(decision, node)(FakeContext(view, runner))
-
-    unknown, healthy = make_healthy_view(endpoints=(), api=Reading()), make_healthy_view()
-    assert not check_can_stop(first, unknown).allowed and not check_can_stop(first, healthy).allowed
-    assert check_can_stop(last, unknown).allowed  # by then, the quorum can rarely be read
-    verdict = check_can_stop(last, healthy)
-    assert not verdict.allowed and "nothing more will be stopped" in verdict.reason
-    assert check_can_stop(first, healthy, has_manifest=False).allowed
+@pytest.mark.parametrize(
+    ("host_states", "expected"),
+    [
+        (("running etcd", "running etcd", "data"), CheckState.UNKNOWN),
+        (("running etcd", "no-runtime", "data"), CheckState.UNKNOWN),
+        (("running etcd", "data", "data"), CheckState.HOLDS),
+    ],
+)
+def test_unknown_quorum_counts_as_lost_only_if_etcd_is_stopped_on_most_hosts(host_states, expected):
+    decision = make_restore_decision(make_restore_survey(make_backup_copy()))
+    runners = [FakeRunner(node.host) for node in decision.stopped_nodes]
+    for runner, state in zip(runners, host_states, strict=True):
+        runner.on("etcdtui-restore-state", out=f"state\n{state}\nend\n")
+    context = FakeContext(make_healthy_view(endpoints=(), api=Reading()), *runners)
+    assert get_check_state(check_quorum_as_accepted(decision)(context)) is expected
