@@ -105,7 +105,8 @@ class RunLocks:
         if not self._needs_locks(step):
             return CheckResult(True, "")
         session = self._session
-        host_names = self._list_lockable_hosts()
+        # The view may still show the step's host as unreachable when its command already gets through.
+        host_names = sorted({*self._list_lockable_hosts(), *({step.host} & session.history.locked_hosts)})
         if set(host_names) - session.history.locked_hosts:
             session.write_entry("lock", hosts=sorted(host_names))  # recorded before the lock exists on a host
         attempt = session.run_with_progress(

@@ -29,8 +29,9 @@ UNKNOWN_CHANGES_MESSAGE = (
     "Its record is incomplete, so what it changed is unknown. See the commands that it ran."
 )
 MANUAL_UNDO_ADVICE = (
-    "To do it by hand, first stop etcd on every host (move its manifest away and stop its containers), then "
-    "follow each list from top to bottom. Do not overwrite anything: rename whatever is in the way."
+    "To revert these changes by hand, first stop etcd on every host (move its manifest away and stop its "
+    "containers), then follow each list from top to bottom. Do not overwrite anything: rename whatever is in "
+    "the way."
 )
 
 
@@ -53,14 +54,15 @@ def format_change_report(run: RunRecord, *, read_only: bool = False) -> list[str
         return [UNKNOWN_CHANGES_MESSAGE if changes is None else NO_CHANGES_MESSAGE]
     # Once clients may have seen a restored etcd, moving files back would make its revision go backwards.
     script = build_history(run.entries).get_step(SCRIPT_STEP_KEY)
-    by_hand = run.ending is not Ending.DONE and not may_have_started_etcd(script)
+    is_unfinished = run.ending is not Ending.DONE
+    by_hand = is_unfinished and not may_have_started_etcd(script)
     undo_hint = get_hint_style().format_write_key(WriteKey.UNDO_RESTORE, read_only)
     report = ["What it changed, and how to undo it:" if by_hand else "What it changed:"]
     for host, host_changes in _group_by_host(changes):
         report.append(f"  {host or 'through the API'}")
         for change in sorted(host_changes, key=lambda change: change.undo_order):
             report.append(f"    {change.message}")
-            if change.undo and by_hand:
+            if change.undo and (by_hand if change.path else is_unfinished):
                 report.append(f"      undo: {change.undo}")
     if by_hand and _needs_undo(changes):
         guided_undo_advice = f"etcdtui can undo all of this step by step: {undo_hint}."
@@ -68,6 +70,8 @@ def format_change_report(run: RunRecord, *, read_only: bool = False) -> list[str
         report.append(f"  {advice} {MANUAL_UNDO_ADVICE}")
     elif _needs_undo(changes) and run.kind in RESTORE_KINDS:
         report.append(f"  To undo the whole restore: {undo_hint}.")
+    elif is_unfinished and run.kind == UNDO_KIND:
+        report.append(f"  {advise_resuming()}")
     return report
 
 

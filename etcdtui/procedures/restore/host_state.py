@@ -166,8 +166,13 @@ def _check_pod_stopped_in_state(
 
 
 @precheck(Refusal.CLUSTER_RUNS)
-def check_hosts_as_left(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    """Check that every host answers, and that what this run has stopped or moved away there still is."""
+def check_hosts_as_left(
+    context: StepContext, decision: RestoreTargets, *, with_data: bool = True
+) -> CheckResult:
+    """Check that every host answers, and that what this run has stopped or moved away there still is.
+
+    A run that moves the data back itself turns ``with_data`` off.
+    """
     for node in decision.stopped_nodes:
         # Query the host only once, so that all facts are from the same moment.
         state = read_restore_host_state(decision, node, context)
@@ -176,9 +181,7 @@ def check_hosts_as_left(context: StepContext, decision: RestoreTargets) -> Check
             for pod in decision.pods_to_stop
             if context.get_step_history(f"stop {pod} {node.host}").is_settled
         ]
-        moving_back = context.get_step_history(f"data {node.host}")  # only in an undo
-        is_data_away = not moving_back.has_started and not moving_back.is_settled
-        if context.get_step_history(f"aside {node.host}").is_settled and is_data_away:
+        if context.get_step_history(f"aside {node.host}").is_settled and with_data:
             verdicts.append(_check_data_moved_in_state(decision, node, state))
         for verdict in verdicts:
             if get_check_state(verdict) is CheckState.BROKEN:

@@ -14,12 +14,14 @@ from typing import Any
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.open_items import describe_blocked_rollout
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
 from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.procedures.engine.conditions import select_steps
+from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Condition, Goal, Step, StepContext
 from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
@@ -33,7 +35,9 @@ from etcdtui.procedures.restore.host_state import (
 from etcdtui.procedures.restore.phases import assign_phase
 from etcdtui.procedures.restore.steps.final_checks import list_clients_to_restart
 from etcdtui.procedures.restore.steps.move_back import (
-    check_manifest_unusable,
+    check_manifest_usable,
+    check_path_complete,
+    find_first_complete_path,
     make_move_back_step,
     make_return_file_step,
 )
@@ -102,7 +106,7 @@ def list_move_back_conditions(files: MovedFiles, steps: Sequence[Step]) -> tuple
     reconfirm = make_current_undo_gate(restore, describe_move_back(restore, files.undo.bare))
     return (
         Condition("old data exists", partial(check_old_data_exists, files), select_steps(steps)),
-        Condition("hosts as left", check_hosts_as_left(targets), until_start),
+        Condition("hosts as left", check_hosts_as_left(targets, with_data=False), until_start),
         Condition("data of one cluster", partial(check_data_is_of_one_cluster, files), stops_and_starts),
         Condition("quorum", check_quorum_as_accepted(targets), stopping, reconfirm=reconfirm),
     )
@@ -124,6 +128,22 @@ def _iter_return_file_steps(files: MovedFiles) -> Iterator[Step]:
                 )
 
 
+@precheck(Refusal.STATE_CHANGED)
+def _check_nothing_in_the_way(context: StepContext, files: MovedFiles, node: ControlPlaneNode) -> CheckResult:
+    """Check that no new data has appeared, because a rollout may start etcd again after it was stopped."""
+    # The safety copy is left out, because it remains after the data itself is moved back.
+    sources = [path for path in files.list_data_sources(node) if path != files.restore.copied_data]
+    has_data = find_first_complete_path(node, (node.member_directory,), context)
+    old_data_path = find_first_complete_path(node, sources, context) if has_data else ""
+    if not old_data_path:
+        return CheckResult(True, f"Nothing on {node.host} is in the way of its old data.")
+    return CheckResult(
+        False,
+        f"{node.member_directory} exists on {node.host} although its old data is still in {old_data_path}, "
+        f"so etcd was started again. Move {node.member_directory} away, then try again.",
+    )
+
+
 def _make_move_data_back_step(files: MovedFiles, node: ControlPlaneNode) -> Step:
     """Return the step that moves a host's old data back into etcd's data directory."""
     step = make_move_back_step(
@@ -133,7 +153,7 @@ def _make_move_data_back_step(files: MovedFiles, node: ControlPlaneNode) -> Step
         node,
         node.member_directory,
         files.list_data_sources(node),
-        (make_host_identity_check(node),),
+        (make_host_identity_check(node), _check_nothing_in_the_way(files, node)),
         large=True,
     )
     # Data that is there before this step has run is not the old data.
@@ -146,6 +166,8 @@ def _make_move_manifest_back_step(files: MovedFiles, node: ControlPlaneNode, pod
         *files.locations.get((node.host, manifest), ()),
         files.targets.get_moved_manifest_path(node, pod),
     )
+    check_usable = check_manifest_usable(node, pod, locations)
+    data_checks = (check_path_complete(node, node.member_directory),) if node in files.nodes_with_data else ()
     step = make_move_back_step(
         f"manifest {pod} {node.host}",
         f"Start {pod} on {node.host}",
@@ -153,9 +175,15 @@ def _make_move_manifest_back_step(files: MovedFiles, node: ControlPlaneNode, pod
         node,
         manifest,
         locations,
-        (make_host_identity_check(node),),
+        (make_host_identity_check(node), *data_checks, check_usable),
     )
-    return replace(step, skip_if=check_manifest_unusable(node, pod, locations))
+
+    def check_unusable(context: StepContext) -> CheckResult:
+        """A pod that cannot return must not keep the others from starting."""
+        result = check_usable(context)
+        return CheckResult(not result.allowed, result.reason)
+
+    return replace(step, skip_if=check_unusable)
 
 
 def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:

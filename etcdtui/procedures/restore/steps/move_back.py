@@ -127,11 +127,11 @@ def check_path_complete(context: StepContext, node: ControlPlaneNode, path: str)
     return CheckResult(path_state == "whole", f"{path} {_TEXT_BY_PATH_STATE[path_state]} on {node.host}.")
 
 
-@deferred
-def check_manifest_unusable(
+@precheck(Refusal.DATA_MISSING)
+def check_manifest_usable(
     context: StepContext, node: ControlPlaneNode, pod: str, locations: tuple[str, ...]
 ) -> CheckResult:
-    """Pass if the pod's old manifest is gone, or the files that it names. Other pods must still start."""
+    """Check that the pod's old manifest exists, and the files that it names."""
     layout = node.layout
     script = ("sh", "-c", load_script("restore/returning_manifest"), "etcdtui-returning-manifest")
     argv = (
@@ -146,9 +146,13 @@ def check_manifest_unusable(
     if lines is None:
         raise Unreachable(describe_unreadable_host(node.host))
     if lines == ("manifest",):
-        return CheckResult(False, f"{node.host} has a manifest of {pod}, and the files of its revision.")
+        return CheckResult(True, f"{node.host} has a manifest of {pod}, and the files of its revision.")
     problem = "the files of its revision were pruned" if "pruned" in lines else "there is no manifest"
-    return CheckResult(True, f"{problem}. When the API is up, force a redeployment of {pod}.")
+    return CheckResult(
+        False,
+        f"{pod} cannot start on {node.host}, because {problem}. "
+        f"When the API is up, force a redeployment of {pod}.",
+    )
 
 
 @deferred

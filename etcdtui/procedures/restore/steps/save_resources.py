@@ -16,10 +16,11 @@ def make_save_resources_step(decision: RestoreTargets) -> Step:
     host = decision.recovery.host
     return Step(
         key="resources",
-        title=f"Save the static pods' files on {host}",
+        title=f"Save the pods' files on {host}",
         explanation="An undo needs them, and later rollouts delete them.",
         action=LocalWork(save_resources(decision), argv=_build_pack_command(decision)),
         host=host,
+        estimate=2.0,
         changes=(StepChange(f"the static pods' files are in {decision.saved_resources}", host=host),),
         added_later=True,
     )

@@ -122,8 +122,8 @@ def describe_loss(decision: RestoreDecision, last_revision: int) -> str:
 def make_test_watch_step(decision: RestoreTargets) -> Step:
     return Step(
         key=WATCH_STEP_KEY,
-        title="Test an old watch on each API server",
-        explanation="410 Gone makes clients relist. Silence leaves them with stale objects.",
+        title="Test a pre-restore watch",
+        explanation="Each API server must answer 410 Gone, which makes its clients list again.",
         action=LocalWork(_test_old_watch(decision)),
         estimate=5.0,
         changes=(),
