@@ -5,6 +5,8 @@ import shutil
 import pytest
 
 from etcdtui.lab.object_store import MACHINES
+from etcdtui.model.membership.members import Member
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.data import MemberData
@@ -80,3 +82,15 @@ def test_removal_is_confirmed_again_if_the_backup_is_deleted_during_its_question
         "remove"
     ]
     assert list_removed_ids(cluster) == removed_ids
+
+
+@CI
+def test_dead_learner_can_be_removed_although_the_operator_does_not_name_it(simulate):
+    cluster, etcdtui = simulate()
+    urls = (("https://192.168.50.9:2380",), ("https://192.168.50.9:2379",))
+    cluster.etcd.quorum.commit(
+        members=(*cluster.state.members, Member(0xB9, "masternode9", *urls, learner=True))
+    )
+    etcdtui.wait(600)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xB9)), make_user())
+    assert_replaced(cluster, etcdtui, removed_ids=("b9",))

@@ -213,6 +213,8 @@ def _collect_operator_evidence(view: ClusterView, facts: ApiFacts, target: Membe
                 "the etcd operator", True, f"the etcd operator says “{facts.member_report.message}”"
             )
         ]
+    if target.learner and target.started:
+        return []  # only a voter is sure to be named when it fails
     description = f"the etcd operator says “{facts.member_report.message}” and does not name it"
     row = assess_cluster_health(view).find_member(target.id)
     is_recent = row is not None and row.since is not None and view.now - row.since < MAX_OPERATOR_LAG_SECONDS

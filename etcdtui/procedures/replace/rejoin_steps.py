@@ -9,7 +9,9 @@ from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.etcd import stderr_causes
 from etcdtui.etcd.commands import make_member_promote_command
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import check_member_addition
 from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.cluster.health import (
@@ -201,6 +203,12 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
     if not row.member.started:
         message = f"{name} was added but has not started. {_describe_api_progress(decision, view)}"
         return CheckResult(False, message.strip())
+    if row.member.learner and row.state in {MemberState.DOWN, MemberState.UNRESPONSIVE}:
+        message = (
+            f"{name} is a learner that {describe_member_state(row.state)}. If that lasts, abandon this run "
+            f"({format_key(WriteKey.ABANDON)}) and diagnose it ({format_diagnosis_hint('its row')})."
+        )
+        return CheckResult(False, f"{message} {_describe_api_progress(decision, view)}".strip())
     if row.member.learner or row.state is MemberState.LEARNER:
         return CheckResult(
             False, f"{name} is a learner{_format_lag(row)}. {_describe_api_progress(decision, view)}".strip()
