@@ -98,6 +98,8 @@ class SimulatedCluster:
         for host in self.hosts.values():
             host.run_kubelet()
         self.etcd.step()
+        if self.etcd.quorum:
+            self.last_agreed_state = self.etcd.quorum.state
         self.api.update_caches()
         can_write = self.api.is_up and not self.etcd.quorum.state.alarms
         if can_write:

@@ -60,7 +60,7 @@ class Monitor:
 
     def _start_from_saved_inventory(self):
         cluster = self._cluster
-        state = cluster.state or next(host.data.state for host in cluster.hosts.values() if host.data)
+        state = cluster.state or cluster.last_agreed_state
         self._state.set_provisional_members(MemberList(0, state.members))
         self._state.set_endpoints(url for member in state.members for url in member.client_urls)
         if cluster.has_operator:

@@ -1,7 +1,7 @@
 """A search for unsafe procedures: they run on the cluster of ``tests.sim`` while things happen to it.
 
-A ``case.Case`` names one of ``starts`` and some ``events``. ``trial`` runs it, with the user of ``attendant``,
-who afterwards follows ``recovery``. Meanwhile the ``referee`` applies ``rules`` and ``goals`` to the ``truth``.
+A ``case`` names one of ``starts`` and some ``events``. ``trial`` runs it, with the user of ``attendant``, who
+afterwards follows ``recovery``. Meanwhile the ``referee`` applies ``rules`` and ``goals`` to the ``truth``.
 
 Nothing here knows a step's key or reads a message, so new steps are searched without a change.
 Run ``python -m tests.simulation --help``.

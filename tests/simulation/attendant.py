@@ -10,12 +10,13 @@ from etcdtui.procedures.engine.procedure import ManualTask
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.simulation import by_hand
 from tests.simulation.case import Moment, Presence
-from tests.simulation.events import apply_event
+from tests.simulation.events import EVENTS, apply_event
 from tests.simulation.leftovers import check_leftovers
 from tests.simulation.properties import Property, Violation
 
 THINKING_SECONDS, PAUSE_SECONDS = 5.0, 150.0
-PATIENCE_SECONDS = 900.0  # for one step, after which the user leaves the run
+# The user leaves a run that makes no progress, and does so sooner if there is a fault to see to.
+PATIENCE_SECONDS, PATIENCE_WITH_FAULT_SECONDS = 900.0, 400.0
 MAX_QUESTIONS_PER_STEP = 8
 ABSENCE_SECONDS = {Presence.KILLED: 1.0, Presence.LEFT: PAUSE_SECONDS, Presence.AWAY: 3 * 3600.0}
 _MAX_DELAYS = {Moment.COMMAND: (0.0, 0.1, 5.0), Moment.WAIT: (0.0, 20.0, 120.0)}  # seconds into that moment
@@ -69,7 +70,8 @@ class Attendant:
         started_at = cluster.now
         while handle.is_running:
             handle.wait(60)
-            if cluster.now - max(self._progress_at, world.referee.quorum_changed_at) > PATIENCE_SECONDS:
+            patience = PATIENCE_WITH_FAULT_SECONDS if world.cures else PATIENCE_SECONDS
+            if cluster.now - max(self._progress_at, world.referee.quorum_changed_at) > patience:
                 handle.leave()
             if cluster.now - started_at > 4 * 3600:
                 raise Violation(Property.RECOVERY, f"{self._run.request.kind} never ends")
@@ -131,8 +133,8 @@ class Attendant:
         self._asked[key] += 1
         if self._asked[key] > MAX_QUESTIONS_PER_STEP:
             return UserChoice.STOP
+        is_backup = any(word.endswith("cluster-backup.sh") for word in step.argv)
         if question.gate:
-            is_backup = any(word.endswith("cluster-backup.sh") for word in step.argv)
             declines = is_backup and UserChoice.NO in choices and not self._takes_backup
             return UserChoice.NO if declines else UserChoice.PROCEED
         if isinstance(step.action, ManualTask) and UserChoice.RETRY not in choices:
@@ -142,6 +144,8 @@ class Attendant:
             for choice in (UserChoice.WAIT, UserChoice.RETRY, UserChoice.PROCEED):
                 if choice in choices:
                     return choice
+        if is_backup and self._run.is_restore and UserChoice.SKIP in choices:
+            return UserChoice.SKIP
         return UserChoice.STOP
 
     # -- Events
@@ -156,6 +160,7 @@ class Attendant:
             if (own := self._find_index(occurrence.position)) < index
             or (own, occurrence.moment) == (index, moment)
         ]
+        due = [occurrence for occurrence in due if EVENTS[occurrence.event].is_possible(self._world)]
         self._pending = [occurrence for occurrence in self._pending if occurrence not in due]
         return due
 

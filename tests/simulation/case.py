@@ -7,7 +7,7 @@ from enum import StrEnum
 
 
 class Moment(StrEnum):
-    """When an event happens. If the step has no such moment, it happens right after the step."""
+    """When an event happens. If the step has no such moment, it happens at the next one."""
 
     PLANNING = "planning"  # before the plan is made, whatever the step
     BEFORE = "before"

@@ -1,4 +1,4 @@
-"""What can happen during a run. An event gets the world and a host, and may return a function that ends it."""
+"""What can happen during a run. An event gets the world and a host, and may return its cure."""
 
 from __future__ import annotations
 
@@ -35,14 +35,13 @@ class Event:
     apply: Callable
     scope: Scope = Scope.CLUSTER
     weight: int = 1
-    needs_api: bool = False  # without it, nothing happens
+    is_possible: Callable = lambda world: True  # until it is, the event is put off
 
 
 def apply_event(world, name, host_number=0, seconds=0):
     """Let an event happen. A fault ends after ``seconds``, or else with ``World.end_faults``."""
     event, cluster = EVENTS[name], world.cluster
-    cluster.etcd.settle()
-    if event.needs_api and not (cluster.has_operator and cluster.api.is_up):
+    if not event.is_possible(world):
         return
     world.referee.note_progress()
     world.log(f"event: {name}" + (f" on masternode{host_number}" if host_number else ""))
@@ -189,10 +188,17 @@ def _take_locks_during_outage(world):
     return lambda: [cure() for cure in cures]
 
 
+def _has_api(world):
+    return world.cluster.has_operator and world.cluster.state and world.cluster.api.is_up
+
+
+def _lacks_machine(world):
+    return _has_api(world) and 0 < len(world.cluster.live_machines) < world.size
+
+
 def _create_machine(world):
     cluster = world.cluster
-    if 0 < len(cluster.live_machines) < world.size:
-        cluster.store.create(MACHINES, build_machine(f"prod-master-{cluster.process.make_token(2)}-by-hand"))
+    cluster.store.create(MACHINES, build_machine(f"prod-master-{cluster.process.make_token(2)}-by-hand"))
 
 
 def _activate_machine_set(world):
@@ -243,7 +249,9 @@ EVENTS = {
     "api-hangs": Event(_on_api("is_hanging", True)),
     "api-request-dropped": Event(_on_api("lost_requests", 2)),
     "api-reply-lost": Event(_on_api("lost_responses", 1)),
-    "rollout-starts": Event(lambda world: by_hand.redeploy(world.cluster, ETCDS), weight=2, needs_api=True),
+    "rollout-starts": Event(
+        lambda world: by_hand.redeploy(world.cluster, ETCDS), weight=2, is_possible=_has_api
+    ),
     "old-data-deleted": Event(_delete_old_data, Scope.ANY_HOSTS, 2),
     "host-backups-deleted": Event(_delete_host_backups, Scope.ANY_HOSTS),
     "local-backups-deleted": Event(_delete_local_backups),
@@ -252,11 +260,11 @@ EVENTS = {
     "repaired-by-hand": Event(_repair_by_hand, weight=3),
     "locks-taken": Event(_take_locks),
     "locks-taken-during-outage": Event(_take_locks_during_outage, weight=2),
-    "machine-created": Event(_create_machine, weight=3, needs_api=True),
-    "machine-set-activated": Event(_activate_machine_set, needs_api=True),
-    "machines-deleted": Event(_delete_dead_machines, needs_api=True),
-    "nodes-deleted": Event(_delete_dead_nodes, needs_api=True),
+    "machine-created": Event(_create_machine, weight=2, is_possible=_lacks_machine),
+    "machine-set-activated": Event(_activate_machine_set, is_possible=_has_api),
+    "machines-deleted": Event(_delete_dead_machines, is_possible=_has_api),
+    "nodes-deleted": Event(_delete_dead_nodes, is_possible=_has_api),
     "member-removed": Event(_remove_failed_member),
     "learner-added": Event(_add_learner),
-    "guard-turned-on": Event(lambda world: world.cluster.set_quorum_guard(off=False), needs_api=True),
+    "guard-turned-on": Event(lambda world: world.cluster.set_quorum_guard(off=False), is_possible=_has_api),
 }

@@ -81,9 +81,9 @@ def _finish_run(world, run, policy=Policy.RESUME):
             raise Violation(Property.NEXT_STEP, f"{run.request.kind} stopped, and cannot be resumed")
         return
     can_undo = run.is_restore and not run.undone
-    if policy is Policy.RESUME or (policy is Policy.UNDO and not can_undo):
-        if Attendant(world, run).attend(resumes=True).ending is Ending.DONE:
-            return
+    resumes = policy is Policy.RESUME or (policy is Policy.UNDO and not can_undo)
+    if resumes and Attendant(world, run).attend(resumes=True).ending is Ending.DONE:
+        return
     # With quorum, the operator can finish a restore that has no way forward.
     if can_undo and (policy is Policy.UNDO or not world.cluster.api.is_up) and policy is not Policy.ABANDON:
         _try_request(world, UndoRequest(run_id, abandon=True))

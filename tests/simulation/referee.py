@@ -110,12 +110,12 @@ class Referee:
 
     def _check_copies(self, run, change, words):
         cluster, directory = self._cluster, self._world.directory
-        if run.is_restore and change.effect in DISRUPTS:
-            if run.wanted_keys not in truth.list_data_copies(cluster, directory):
-                self._fail(Property.WAY_OUT, f"{change.effect} although the data to restore was gone")
-        elif change.effect is Effect.DELETE_FILE and words[-1].endswith(".db"):
-            if not truth.list_snapshots(cluster, directory):
-                self._fail(Property.ACCEPTED_COST, "deleted the last backup")
+        needs_data = run.is_restore and change.effect in DISRUPTS
+        if needs_data and run.wanted_keys not in truth.list_data_copies(cluster, directory):
+            self._fail(Property.WAY_OUT, f"{change.effect} although the data to restore was gone")
+        deletes_snapshot = change.effect is Effect.DELETE_FILE and words[-1].endswith(".db")
+        if deletes_snapshot and not truth.list_snapshots(cluster, directory):
+            self._fail(Property.ACCEPTED_COST, "deleted the last backup")
 
     def _check_journal(self, run, step_key, change, words):
         record = self._world.etcdtui.journal._get_record_path(run.procedure.id).read_bytes()

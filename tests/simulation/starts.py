@@ -126,7 +126,7 @@ def _restore(world, request=RestoreRequest, **choices):
 def _lose_quorum(request, world):
     chance = world.random
     for number in chance.sample(range(1, world.size + 1), world.size // 2 + 1):
-        apply_event(world, chance.choice(_OUTAGES), number)
+        apply_event(world, chance.choice(_OUTAGES), number, chance.choice((0, 600, 600)))
         if chance.random() < 0.15:
             apply_event(world, chance.choice(_SSH_FAULTS), number)
     if chance.random() < 0.5:
@@ -136,8 +136,12 @@ def _lose_quorum(request, world):
 
 
 def _restore_again(world):
-    stamps = sorted({backup.stamp for backup in world.etcdtui.monitor.view().backups})
-    return _restore(world, backup=world.random.choice((stamps[0], stamps[-1])))
+    """Restore the same backup again, or one that the first restore took."""
+    backup = world.random.choice(world.etcdtui.monitor.view().backups)
+    if not any(world.directory.rglob(f"snapshot_{backup.stamp}*")):
+        Attendant(world, world.plan(DownloadRequest(backup.stamp, backup.host))).attend()
+        world.etcdtui.monitor.refresh_backup_listings()
+    return _restore(world, backup=backup.stamp)
 
 
 def _undo(world):
