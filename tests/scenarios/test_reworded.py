@@ -102,6 +102,7 @@ def test_restore_and_undo_do_not_depend_on_message_text(simulate, fails_at):
         assert restored[0] is (Ending.FAILED if fails_at else Ending.STOPPED)
         changes = list_changes(etcdtui.journal.read_run(plan.id))
         etcdtui.journal.abandon(plan.id, "a good reason", cluster.now)
+        cluster.script_failures.clear()
         undo, user = etcdtui.plan(UndoRequest(plan.id)), User()
         if undo.decision.second_restore:
             user.leave_at("etcd", StepState.DONE)

@@ -17,7 +17,6 @@ from etcdtui.procedures.engine.conditions import CheckState, get_check_state
 from etcdtui.procedures.engine.procedure import Procedure, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.conditions import check_quorum_as_accepted
-from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.stop_hosts import (
     make_stop_other_hosts_steps,
@@ -125,8 +124,8 @@ def test_restore_is_refused_if_quorum_returned_after_planning() -> None:
     stopped = make_survivors(700, 700, 700, running=frozenset())
     decision = make_restore_decision(make_restore_survey(make_backup_copy(), surviving=stopped))
 
-    def check_view(view: ClusterView, checked: RestoreDecision = decision) -> tuple[bool, str]:
-        verdict = check_quorum_as_accepted(checked)(cast(StepContext, FakeContext(view)))
+    def check_view(view: ClusterView) -> tuple[bool, str]:
+        verdict = check_quorum_as_accepted(decision)(cast(StepContext, FakeContext(view)))
         return verdict.allowed, verdict.reason
 
     assert check_view(make_view_without_quorum())[0]
@@ -137,10 +136,10 @@ def test_restore_is_refused_if_quorum_returned_after_planning() -> None:
         allowed, reason = check_view(view)
         assert not allowed and "has returned" in reason and "plan again" in reason
     # The user accepted the loss of a healthy cluster when this plan was made.
-    accepted = make_restore_decision(
+    accepted = make_restore_plan(
         make_restore_survey(make_backup_copy(), view=make_healthy_view(), surviving=stopped)
     )
-    assert check_view(make_healthy_view(), accepted)[0]
+    assert "quorum" not in [condition.name for condition in accepted.conditions]
 
 
 def test_typed_confirmation_is_required_even_if_no_other_host_is_reachable(sandbox: RestoreSandbox) -> None:
