@@ -124,6 +124,10 @@ class Monitor:
 
     # -- Hosts
 
+    def configure_host(self, name):
+        if name not in self._transports:
+            self._add_host(name)
+
     def _add_host(self, name):
         cluster = self._cluster
         ssh = SshConnection(cluster, name) if self._uses_ssh else None

@@ -6,13 +6,13 @@ from dataclasses import dataclass
 
 from etcdtui.lab.hosts.certificates import CertificatePair
 from etcdtui.lab.members import LabMember
-from etcdtui.lab.object_store import ETCDS, NODES, PODS, qualify_operator_resource
+from etcdtui.lab.object_store import ETCDS, NODES, PODS, SECRETS, qualify_operator_resource
 from etcdtui.lab.operators import conditions
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.etcd import EtcdOperator, build_operator_status
 from etcdtui.lab.operators.rollout import RolloutStatus, SimulatedRollout, parse_rollout_status
-from etcdtui.lab.operators.secrets import CertificateSecrets
+from etcdtui.lab.operators.secrets import ALL_CERTS_SECRET, CertificateSecrets
 from etcdtui.lab.timing import LabDelays
 from tests.sim.etcd import EtcdError
 from tests.sim.nodes import find_not_ready_time
@@ -44,6 +44,18 @@ class Authority:
         return CertificatePair(serial, b"key")
 
 
+class Secrets(CertificateSecrets):
+    """Hashes the certificates only when they have changed, and not in every round."""
+
+    _summarized = _summary = None
+
+    def summarize_all_certs(self):
+        secret = self._objects.find(SECRETS, ALL_CERTS_SECRET)
+        if secret is None or secret is not self._summarized:
+            self._summarized, self._summary = secret, super().summarize_all_certs()
+        return self._summary
+
+
 class Operators:
     """``events`` is what etcd's did: ("install", node, revision), ("add", node), ("promote", node)."""
 
@@ -52,7 +64,7 @@ class Operators:
         self.events = []
         self.other_conditions = {}  # by cluster operator: "Progressing", or "Degraded" and not available
         self.authority = Authority(cluster.scheduler)
-        self.secrets = CertificateSecrets(self._store, self.authority)
+        self.secrets = Secrets(self._store, self.authority)
         clock, now = cluster.scheduler.monotonic, cluster.scheduler.now
         self._etcd_client, pods = EtcdClient(cluster), EtcdPods(cluster)
         self._etcd = EtcdOperator(

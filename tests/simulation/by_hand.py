@@ -8,8 +8,11 @@ from etcdtui.lab.operators import csrs
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
 from etcdtui.openshift.operators import build_redeployment_patch
 from tests.sim.files import DATA, MANIFESTS
+from tests.sim.hosts import Host
 from tests.sim.operators import FIRST_REVISION
 from tests.simulation import truth
+
+BOOTSTRAP_HOST, STRANGE_HOST = 0, 90  # numbers of hosts that have a member, but do not exist
 
 
 def redeploy(cluster, resource):
@@ -110,6 +113,24 @@ def _delete_objects(cluster, host):
     if machine := cluster.machines.find_machine(host):
         cluster.store.delete(MACHINES, machine["metadata"]["name"])
     cluster.delete_object(NODES, host.name)
+
+
+def free_database_space(cluster):
+    cluster.set_database_size(live=cluster.state.live_bytes)
+    cluster.etcd.quorum.commit(alarms=())
+
+
+def configure_lost_hosts(world):
+    """List the hosts of all members in clusters.toml, including those that are gone."""
+    cluster = world.cluster
+    peer_urls = {member.peer_urls[0] for member in cluster.last_agreed_state.members}
+    for number in (BOOTSTRAP_HOST, STRANGE_HOST):
+        host = Host(cluster.scheduler, number)
+        if host.peer_url in peer_urls and host.name not in cluster.hosts:
+            cluster.build_host(number).power_off(PowerState.DESTROYED)
+    for host in cluster.hosts.values():
+        if host.peer_url in peer_urls:
+            world.etcdtui.monitor.configure_host(host.name)
 
 
 def do_manual_task(world, run):

@@ -41,6 +41,7 @@ def _build_parser():
     add = parser.add_argument
     add("--seed", type=int, metavar="N", help="the seed of the first run (default: a new one)")
     add("--runs", type=_parse_count, metavar="N", help=f"default: {DEFAULT_RUNS}, or the whole sweep")
+    add("--seconds", type=_parse_count, metavar="N", help="start no more runs after this time")
     add("--jobs", type=_parse_count, metavar="N", default=1, help="processes (default: 1)")
     for flag, names in (("--procedure", STARTS), ("--event", EVENTS)):
         select = functools.partial(_select_names, names)
@@ -84,8 +85,9 @@ def _search(options, directory):
             if result.signature:
                 failures[result.signature].append(result)
                 print(f"run {len(results)}: {result.signature}: {result.case}", flush=True)
-                if not options.keep_going:
-                    break
+            is_overdue = options.seconds and time.monotonic() - started_at > options.seconds
+            if is_overdue or (failures and not options.keep_going):
+                break
     summary = format_summary(results, time.monotonic() - started_at, cpu_seconds)
     for _, group in sorted(failures.items()):
         shortest = min(group, key=lambda result: len(result.timeline))

@@ -28,7 +28,7 @@ def _list_targets(event, size):
 
 def _draw_start(chance, name, seed):
     start = STARTS[name]
-    size = _draw(chance, {size: 4 if size == 3 else 1 for size in start.sizes})
+    size = _draw(chance, {size: 6 if size == 3 else 1 for size in start.sizes})
     transport = _draw(chance, {transport: 2 if transport == "ssh" else 1 for transport in start.transports})
     return Case(name, chance.choice(start.releases), size, transport, _draw(chance, _POLICIES), seed)
 

@@ -29,7 +29,7 @@ _MEMBER_REQUESTS = {NextStepKind.REPAIR: RepairRequest, NextStepKind.REPLACE: Re
 
 class Cure(StrEnum):
     ETCDTUI = "etcdtui"
-    BY_HAND = "by hand"  # etcdtui has no plan for a node without a member
+    BY_HAND = "by hand"  # etcdtui has no plan for a node without a member, or for NOSPACE with one down
     NO_DATA = "no data"  # nothing usable was left
 
 
@@ -51,6 +51,8 @@ def recover(world, run, policy):
             break
         if not world.uses_ssh:  # the API reaches only hosts that work
             world.start_etcdtui()
+        if cluster.state is None:
+            by_hand.configure_lost_hosts(world)
         world.etcdtui.wait(60)
         if not _treat_cluster(world) and not cluster.api.is_up and not _has_usable_data(world):
             return Cure.NO_DATA
@@ -152,7 +154,11 @@ def _treat_cluster(world):
         requests.append(NospaceRequest())
     if any(_try_request(world, request) for request in requests):
         return True
-    if cluster.api.is_up and _is_half_done(world):
+    if cluster.state and cluster.state.alarms and failed_ids:
+        world.log("by hand: free space, as the manual describes for a cluster with a failed member")
+        world.is_finished_by_hand = True
+        by_hand.free_database_space(cluster)
+    elif cluster.api.is_up and _is_half_done(world):
         world.log("by hand: add the missing members and redeploy")
         world.is_finished_by_hand = True
         with suppress(EtcdError):

@@ -95,6 +95,12 @@ class Referee:
                 self._fail(violated, f"{change.effect} {harms[0]}")
         if self._last_deletion <= first:
             self._check_copies(run, change, words)
+        if (
+            change.effect is Effect.RESTORE
+            and not run.may_lose_revisions
+            and run.has_newer_data(self._cluster)
+        ):
+            self._fail(Property.ACCEPTED_COST, "dropped revisions that were written after its plan")
         self._check_journal(run, step_key, change, words)
         if run.is_restore and change.effect in (Effect.RESTORE, Effect.START_ETCD):
             started = {name for name, index in self._last_starts.items() if index > first}

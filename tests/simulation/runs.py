@@ -4,6 +4,7 @@ from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo_plan import UndoRequest
+from tests.sim.data import MemberData
 from tests.simulation import truth
 
 
@@ -23,6 +24,7 @@ class Run:
         self.wanted_keys = self._find_wanted_keys(world)
         risks = {risk.key for risk in getattr(procedure.decision, "accept", ())} if self.is_restore else set()
         self.may_stop_quorum = bool(risks & {HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK})
+        self.may_lose_revisions = not isinstance(request, QuorumRequest) or self.has_newer_data(cluster)
         self.has_reached_goal, self.ending = False, None
         self.single_changes = {}  # those that must not be repeated, each with its job or None
 
@@ -37,7 +39,20 @@ class Run:
             return truth.read_snapshot_keys(snapshots.get(decision.backup.snapshot.name, b""))
         return self.former_keys
 
+    def has_newer_data(self, cluster):
+        """Return whether a host that a quorum restore stops has revisions that its recovery host lacks."""
+        decision = self.procedure.decision
+        own = cluster.hosts[decision.recovery.host].data
+        return own is not None and any(
+            isinstance(entry, MemberData)
+            and entry.state.origin == own.state.origin
+            and entry.state.revision > own.state.revision
+            for node in decision.reachable_others
+            for entry in cluster.hosts[node.host].files.values()
+        )
+
     def accept(self, gate, *, has_quorum):
         """Note a confirmation. An undo announces that it stops whatever runs."""
+        self.may_lose_revisions |= bool(gate.has_changed or gate.accepts)
         if self.undone or (has_quorum and (gate.has_changed or gate.accepts)):
             self.may_stop_quorum = True

@@ -15,9 +15,9 @@ from tests.simulation.referee import Referee
 from tests.simulation.runs import Run
 
 # Polls take most of the time, so they are rarer than in ``tests.sim``. Checks still refresh the view.
-ROUND_SECONDS, LINK_INTERVAL = 12.0, 120.0
-MIN_POLL_SECONDS, MAX_POLL_SECONDS = 25.0, 180.0
-SETTLE_SECONDS = 480.0  # of a long absence are simulated, and the rest is skipped
+ROUND_SECONDS, LINK_INTERVAL = 16.0, 120.0
+MIN_POLL_SECONDS, MAX_POLL_SECONDS = 40.0, 240.0
+SETTLE_SECONDS = 400.0  # of a long absence are simulated, and the rest is skipped
 
 
 class BackingOffIntervals:
@@ -26,7 +26,7 @@ class BackingOffIntervals:
     def __init__(self, scheduler):
         slower = {
             "progress_interval": MAX_POLL_SECONDS,
-            "job_poll_interval": 8.0,
+            "job_poll_interval": 15.0,
             "lock_refresh_interval": 120.0,
         }
         vars(self).update(asdict(INTERVALS) | slower)
