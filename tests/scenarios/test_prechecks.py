@@ -18,14 +18,14 @@ from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.replace import guard_reminder
 from tests.sim.checkpoints import Situation, record_checkpoints
 from tests.sim.user import User
-from tests.support.prechecks import recovery, repair
+from tests.support.prechecks import recovery, repair, restore
 from tests.support.procedures.precheck_scenarios import ALL_SCENARIOS
 from tests.support.procedures.step_checks import evaluate_step_checks
 from tests.support.source_calls import find_calls
 
 REPORTING = {"watchers", "ovn by hand", "next", "report"}  # run nothing: their precheck makes a report
 # After these, the step is already done. Only one that is waiting at its gate runs its prechecks again.
-REACH_THE_GOAL = {repair.heal_member}
+REACH_THE_GOAL = {restore.prune_all_revisions, repair.heal_member}
 DETECTIONS = {}  # by scenario, because two tests need them
 
 

@@ -195,10 +195,7 @@ def test_undo_does_not_mistake_newly_created_data_for_the_old_data(simulate, nam
     finished = etcdtui.run(
         plan, User().at(f"aside {NODE_1}", StepState.DONE, lambda: files.update({DATA: new_data}))
     )
-    assert (
-        finished.code is Refusal.CLUSTER_RUNS
-        and f"{name} has changed since it was stopped" in finished.message
-    )
+    assert finished.code is Refusal.STATE_CHANGED and f"Move {DATA} away, then try again" in finished.message
     files.remove(DATA)
     assert etcdtui.resume(plan).ending is Ending.DONE
     assert_old_files_are_in_place(cluster)

@@ -13,7 +13,6 @@ from etcdtui.procedures.restore.undo_files import UndoParameters
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData
-from tests.sim.files import File
 from tests.sim.sweeps import SEEDED_RELEASES
 from tests.sim.user import User
 from tests.support.bbolt_pages import PAGE_BYTES
@@ -122,13 +121,17 @@ def test_next_database_is_used_if_the_newest_is_lost_after_planning(simulate, is
     cluster, etcdtui = simulate(RESTORED)
     plan = plan_undo(etcdtui, etcdtui.prepared.plan)
     databases = plan.decision.second_restore.old_data.databases
-    for database in (database for database in databases if database.revision == databases[0].revision):
-        files = cluster.hosts[database.host].files
-        directory = database.path.removesuffix("/snap/db")
-        content = cluster.etcd.encode_state(files.pop(directory).state)
-        if is_damaged:
-            files[directory] = File()  # holds the modification time
-            files[database.path] = File(content[: 3 * PAGE_BYTES].ljust(len(content), b"\xff"))
+    newest, encode = databases[0].revision, cluster.etcd.encode_state
+
+    def encode_with_damage(state):
+        content = encode(state)
+        return content[: 3 * PAGE_BYTES].ljust(len(content), b"\xff") if state.revision == newest else content
+
+    if is_damaged:
+        cluster.etcd.encode_state = encode_with_damage
+    else:
+        for database in (database for database in databases if database.revision == newest):
+            cluster.hosts[database.host].files.remove(database.path.removesuffix("/snap/db"))
     gate = undo_until_etcd_runs(cluster, etcdtui, plan)
     assert ("cannot be used" if is_damaged else "is gone") in etcdtui.user.output
     assert "The old cluster's last writes" in gate.prompt

@@ -67,6 +67,14 @@ def delete_data(situation):
     situation.host.files.remove(DATA)
 
 
+def prune_all_revisions(situation):
+    situation.host.files.remove(LAYOUT.resources)
+
+
+def move_data_away_again(situation):
+    situation.host.files.replace(DATA, f"{LAYOUT.data}-restore-{situation.decision.undo.stamp}")
+
+
 def create_data(situation):
     situation.host.files[DATA] = copy_data(situation)
 
@@ -261,7 +269,7 @@ MOVE_BACK = {
     "aside *": ALL_PODS["aside *"],
     "file *": (swap_machine,),
     "data *": (swap_machine, restart_etcd_of_other_host, restart_api_server, create_data),
-    "manifest *": (swap_machine, delete_data),
+    "manifest *": (swap_machine, delete_data, move_data_away_again, prune_all_revisions),
 }
 
 

@@ -421,7 +421,9 @@ def test_interrupted_undo_reports_its_changes_and_advises_resuming(tmp_path: Pat
     assert (data.host, data.clause) == ("masternode1", "/var/lib/etcd/member was moved back")
     assert manifest.clause == "perhaps /etc/kubernetes/manifests/etcd-pod.yaml was moved back"
     lines = format_change_report(run)
-    assert f"  {advise_resuming()} To do it by hand, " in lines[-1] and ":undo" not in lines[-1]
+    assert (
+        f"  {advise_resuming()} To revert these changes by hand, " in lines[-1] and ":undo" not in lines[-1]
+    )
     assert undo_procedure.describe_changes is not None
     assert undo_procedure.describe_changes(undo_procedure, build_history(run.entries)) == (
         f"{advise_resuming()} On masternode3: moved to {new}. "
