@@ -39,14 +39,14 @@ class RunContext:
         return getattr(self._cluster, name)  # everything that ``ClusterAccess`` declares
 
     def get_step_output(self, step: str) -> str:
-        return self._history.get_step(step).last_output
+        return self.get_step_history(step).last_output
 
     def get_step_message(self, step: str) -> str:
-        step_history = self._history.get_step(step)
+        step_history = self.get_step_history(step)
         return step_history.message if step_history.is_settled else ""
 
     def get_fact(self, step: str, name: str) -> Any:
-        step_history = self._history.get_step(step)
+        step_history = self.get_step_history(step)
         return step_history.facts.get(name) if step_history.is_settled else None
 
     def get_step_history(self, step: str) -> StepHistory:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key
-from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.api_ready import build_ready_script, parse_ready
 from etcdtui.openshift.containers import ETCD_POD_FILTER
@@ -13,6 +11,7 @@ from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Goal, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import make_host_identity_check, read_restore_host_state
+from etcdtui.procedures.restore.script_output import advise_undo
 from etcdtui.procedures.restore.steps.check_etcd import REQUEST_TIMEOUT, check_backup_restored
 from etcdtui.procedures.restore.steps.check_keys import make_compare_keys_step
 from etcdtui.procedures.restore.steps.missing_manifests import list_unstarted_pods, make_start_pods_step
@@ -48,7 +47,7 @@ def make_wait_for_etcd_step(decision: RestoreDecision) -> Step:
             usual_seconds=60.0,
             alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a {ETCD_POD_FILTER}, "
             "sudo crictl logs ID). "
-            f"To undo the restore, stop here, then {format_key(WriteKey.UNDO_RESTORE)}.",
+            f"{advise_undo(decision)}",
         ),
         estimate=60.0,
         skippable=False,

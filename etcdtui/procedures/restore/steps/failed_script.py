@@ -46,12 +46,12 @@ def make_failure_diagnoser(
         if not has_restored_etcd_manifest(decision, state):
             return Failure(
                 f"{exit_message} {progress.message} {_describe_running_containers(decision, state)} "
-                f"{advise_undo()}"
+                f"{advise_undo(decision)}"
             )
         next_text = "" if decision.etcd_only else ", then missing manifests are copied back"
         return Failure(
             f"The script failed, but it started the restored etcd on {decision.recovery.host}. If you "
-            f"continue, etcd is checked next{next_text}. {exit_message} {advise_undo()}",
+            f"continue, etcd is checked next{next_text}. {exit_message} {advise_undo(decision)}",
             can_retry=False,
             continue_message=f"{exit_message} The restored etcd was started anyway, "
             "but is not responding yet.",
@@ -66,7 +66,7 @@ def report_state_after_cancel(context: StepContext, decision: RestoreTargets) ->
     progress = parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY))
     state = read_restore_host_state(decision, decision.recovery, context)
     running_text = _describe_running_containers(decision, state)
-    return CheckResult(False, f"{progress.message} {running_text} {advise_undo()}")
+    return CheckResult(False, f"{progress.message} {running_text} {advise_undo(decision)}")
 
 
 @deferred
