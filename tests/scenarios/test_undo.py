@@ -91,6 +91,7 @@ def test_undo_and_the_reported_commands_both_put_back_the_files_of_a_partial_res
     assert finished.ending is (Ending.FAILED if has_failed else Ending.STOPPED)
 
     cluster.advance(10)  # a job that has started runs to its end
+    cluster.script_failures.clear()
     run = etcdtui.journal.read_run(restore.id)
     changes = list_changes(run)
     assert summarise_changes(restore, build_history(run.entries)) in finished.message
