@@ -455,17 +455,16 @@ class Procedure:
         return tuple(condition for condition in self.conditions if step.key in condition.steps)
 
     def list_changes(self, history: RunHistory) -> tuple[StepChange, ...]:
-        """List the changes that a run has made so far, in the order in which they started."""
-        steps = {step.key: step for step in self.steps}
+        """List the changes that a run has made so far, in the order of its steps."""
         histories = history.steps
         undone_keys = {
             step.undoes for step in self.steps if step.key in histories and histories[step.key].succeeded
         }
         changes: list[StepChange] = []
-        for key, step_history in list(histories.items()):
-            if not step_history.has_started or key not in steps or key in undone_keys:
+        for step in self.steps:
+            step_history = histories.get(step.key)
+            if step_history is None or not step_history.has_started or step.key in undone_keys:
                 continue
-            step = steps[key]
             if step.derive_changes:
                 changes.extend(step.derive_changes(step_history))
             else:

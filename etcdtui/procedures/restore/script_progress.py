@@ -28,7 +28,9 @@ def make_script_watcher(
     undo_advice: str = "",
 ) -> JobWatch:
     """Return a function that reports the status of ``script`` on a host, by default the recovery host."""
-    watched = _WatchedScript(decision, node or decision.recovery, script, undo_advice or advise_undo())
+    watched = _WatchedScript(
+        decision, node or decision.recovery, script, undo_advice or advise_undo(decision)
+    )
 
     def poll_status(context: StepContext, output: str, silent_seconds: float) -> JobStatus:
         progress = parse_script_progress(output)
