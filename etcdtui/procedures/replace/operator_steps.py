@@ -51,9 +51,7 @@ def confirm_unless_done(context: StepContext, already_done: Check, gate: Gate) -
 # -- quorum guard
 
 
-def make_disable_guard_step(
-    *prechecks: Check, prompt: str = "Turn off the quorum guard until the new member votes?"
-) -> Step:
+def make_disable_guard_step(*, prompt: str = "Turn off the quorum guard until the new member votes?") -> Step:
     """Build the step that turns the quorum guard off, after a confirmation."""
     body = quorum_guard.build_disable_patch()
     gate = Gate(GateKind.CONFIRM, prompt=prompt, action="Turn off")
@@ -68,7 +66,6 @@ def make_disable_guard_step(
         ),
         gate=gate,
         make_gate=confirm_unless_done(_check_guard_state(off=True), gate),
-        prechecks=prechecks,
         already_done=_check_guard_state(off=True),
         cancel_note="Once turned off, the quorum guard stays off "
         f"until you run {format_key(WriteKey.QUORUM_GUARD)}.",
