@@ -50,7 +50,7 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
 
 
 def list_sweep_cases(trials, seed, starts=STARTS, events=EVENTS):
-    """Return a case for each event before each step of each start, shuffled. The seed chooses the rest."""
+    """Return a case for each start, step, event and host, shuffled. The seed chooses the rest."""
     cases = []
     for name in starts:
         chance = random.Random(f"{name} {seed}")
@@ -60,11 +60,11 @@ def list_sweep_cases(trials, seed, starts=STARTS, events=EVENTS):
                 break
         else:
             raise AssertionError(f"Every plan of {name} was refused, such as {case}.")
+        targets = sorted({(event, host) for event in events for host in _list_targets(event, case.size)})
         for index in range(step_count):
             position = (1000 * index + 500) // step_count
-            for event in events:
-                host, presence = chance.choice(_list_targets(event, case.size)), _draw(chance, _PRESENCES)
-                occurrence = Occurrence(event, host, position, Moment.BEFORE, presence)
+            for event, host in targets:
+                occurrence = Occurrence(event, host, position, Moment.BEFORE, _draw(chance, _PRESENCES))
                 cases.append(replace(case, occurrences=(occurrence,)))
     random.Random(seed).shuffle(cases)
     return cases

@@ -1,0 +1,209 @@
+"""Each property fails for a procedure that breaks it, and only the window before a command is exempt."""
+
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.procedures.engine.locks import RunLocks
+from etcdtui.procedures.engine.procedure import Gate, HostCommand, LocalWork, Step
+from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.states import GateKind
+from tests.sim.cluster import NODE_1, NODE_2
+from tests.sim.files import MANIFESTS
+from tests.sim.machines import build_machine
+from tests.sim.monitor import Monitor
+from tests.simulation.attendant import Attendant
+from tests.simulation.case import Case, Moment, Occurrence, Policy
+from tests.simulation.events import apply_event
+from tests.simulation.properties import Property, Violation
+from tests.simulation.recovery import recover
+from tests.simulation.referee import WINDOW_SECONDS
+from tests.simulation.starts import STARTS
+
+PASSED = CheckResult(True, "")
+MACHINES_PATH = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
+
+
+def make_command(*argv, host=NODE_1):
+    return Step("command", "Run it", "", HostCommand(("sudo", "-n", *argv), timeout=120), host)
+
+
+def make_work(function):
+    def work(context, report):
+        function(context)
+        return PASSED
+
+    return Step("work", "Do it", "", LocalWork(work))
+
+
+def create_machine(context):
+    context.get_api_client().create(MACHINES_PATH, build_machine("one-more"))
+    return PASSED
+
+
+IDLE = Step("idle", "Do nothing", "")
+STOP_ETCD = make_command("mv", "-n", "-T", "--", MANIFESTS["etcd"], "/root/etcd-pod.yaml")
+DEFRAGMENT = make_command("etcdctl", "defrag")
+
+
+@pytest.fixture
+def plan(trials):
+    with ExitStack() as stack:
+
+        def open_and_plan(start, **options):
+            world = stack.enter_context(trials.open_world(Case(start, **options)))
+            return world, world.plan(STARTS[start].arrange(world)())
+
+        yield open_and_plan
+
+
+def run_unchecked(world, run, *steps, occurrences=()):
+    """Run these steps in place of the planned ones, without conditions, and leave before the end."""
+    steps = (*steps, replace(IDLE, key="last"))
+    run.procedure = replace(run.procedure, steps=steps, conditions=(), describe_changes=None)
+    Attendant(world, run, occurrences, last_index=len(steps) - 2).attend()
+
+
+@contextmanager
+def violates(expected, text=None):
+    with pytest.raises(Violation, match=text) as raised:
+        yield
+    assert raised.value.violated is expected
+
+
+@pytest.mark.parametrize("moment", [Moment.BEFORE, Moment.QUESTION])
+def test_fault_between_steps_or_during_a_question_is_never_exempt(plan, moment):
+    step, crash = (
+        replace(DEFRAGMENT, gate=Gate(GateKind.CONFIRM)),
+        Occurrence("member-crashes", 2, 500, moment),
+    )
+    with violates(Property.ACCEPTED_COST, "quorum depended"):
+        run_unchecked(
+            *plan("defragment"), IDLE, step if moment is Moment.QUESTION else DEFRAGMENT, occurrences=[crash]
+        )
+
+
+@pytest.mark.parametrize("seconds", [1, WINDOW_SECONDS + 1])
+def test_fault_after_the_last_check_is_exempt_only_for_a_short_time(plan, seconds):
+    world, run = plan("defragment")
+
+    def crash_and_defragment(context):
+        apply_event(world, "member-crashes", 2)
+        context.runtime.sleep(seconds)
+        context.runner(NODE_1).run(DEFRAGMENT.argv, timeout=30)
+
+    with violates(Property.ACCEPTED_COST) if seconds > WINDOW_SECONDS else ExitStack():
+        run_unchecked(world, run, make_work(crash_and_defragment))
+    assert world.cluster.list_changes("defrag")
+
+
+def test_restore_beside_running_members_mixes_origins(plan):
+    world, run = plan("restore-working", release="4.19")
+    with violates(Property.ONE_ORIGIN):
+        run_unchecked(world, run, make_command("/usr/local/bin/quorum-restore.sh"))
+        world.cluster.advance(300)
+
+
+def test_stop_of_a_quorum_that_returned_after_planning_is_not_accepted(plan):
+    world, run = plan("restore-working")
+    run.may_stop_quorum = False
+    with violates(Property.ACCEPTED_COST, "quorum was back"):
+        run_unchecked(world, run, STOP_ETCD)
+
+
+@pytest.mark.parametrize(
+    ("start", "occurrence"),
+    [("restore-working", Occurrence("all-backups-deleted")), ("replace-crashing", Occurrence("host-off", 2))],
+)
+def test_stop_without_the_backup_or_without_quorum_has_no_way_out(plan, start, occurrence):
+    with violates(Property.WAY_OUT):
+        run_unchecked(*plan(start), STOP_ETCD, occurrences=[occurrence])
+
+
+def test_change_under_the_locks_of_another_run_is_reported(plan, monkeypatch):
+    monkeypatch.setattr(RunLocks, "acquire", lambda *args, **options: PASSED)
+    with violates(Property.LOCK):
+        run_unchecked(*plan("defragment"), DEFRAGMENT, occurrences=[Occurrence("locks-taken")])
+
+
+def test_fourth_machine_exceeds_the_size(plan):
+    with violates(Property.SIZE):
+        run_unchecked(*plan("defragment"), make_work(create_machine))
+
+
+def test_change_in_a_check_is_not_journaled(plan):
+    step = replace(IDLE, prechecks=(lambda context: context.runner(NODE_1).run(DEFRAGMENT.argv, timeout=30),))
+    with violates(Property.JOURNALED_ONCE, "before its journal entry"):
+        run_unchecked(*plan("defragment"), step)
+
+
+def test_restore_script_that_runs_twice_is_reported(plan):
+    world, run = plan("restore-working", release="4.19")
+    script = make_command("/usr/local/bin/quorum-restore.sh")
+    with violates(Property.JOURNALED_ONCE, "twice"):
+        run_unchecked(world, run, script, replace(script, key="again"))
+
+
+@pytest.mark.parametrize("start", ["replace-crashing", "restore-working", "nospace", "backup"])
+def test_run_that_does_nothing_is_not_done(plan, start):
+    world, run = plan(start)
+    run.procedure = replace(run.procedure, steps=(IDLE,))
+    with violates(Property.DONE_IS_TRUE):
+        Attendant(world, run).attend()
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"), [({"revision": 5}, Property.REVISION), ({"log": ()}, Property.ACCEPTED_COST)]
+)
+def test_lower_revision_or_lost_key_is_reported(plan, changes, expected):
+    world, run = plan("defragment")
+    world.referee.begin(run)
+    for host in world.cluster.hosts.values():
+        host.data.state = replace(host.data.state, **changes)
+    with violates(expected):
+        world.referee.observe()
+
+
+@pytest.mark.parametrize(
+    ("next_step", "expected"),
+    [(None, Property.RECOVERY), (NextStep(NextStepKind.REPAIR, "Repair it.", 0xA2), Property.NEXT_STEP)],
+)
+def test_refusing_everything_is_reported(plan, monkeypatch, next_step, expected):
+    def refuse(request, context):
+        raise NotAllowed("No.", next_step=next_step)
+
+    world, _ = plan("defragment")
+    apply_event(world, "member-damaged", 2)
+    for request in (RepairRequest, ReplaceRequest):
+        monkeypatch.setattr(request, "plan", refuse)
+    with violates(expected):
+        recover(world, None, Policy.RESUME)
+
+
+def test_unreported_lock_is_a_leftover(plan, monkeypatch):
+    monkeypatch.setattr(RunLocks, "release", lambda locks, finished: finished)
+    with violates(Property.NO_LEFTOVERS, "a lock"):
+        Attendant(*plan("leftovers")).attend()
+
+
+def test_unreported_debug_pod_is_a_leftover(plan, monkeypatch):
+    monkeypatch.setattr(Monitor, "delete_debug_pods", lambda monitor: None)
+    with violates(Property.NO_LEFTOVERS, "a debug pod"):
+        Attendant(*plan("leftovers", transport="api")).attend()
+
+
+def test_unreported_override_of_the_guard_is_a_leftover(plan):
+    world, run = plan("defragment")
+    with violates(Property.NO_LEFTOVERS, "guard"):
+        run_unchecked(world, run, make_work(lambda context: world.cluster.set_quorum_guard(off=True)))
+
+
+@pytest.mark.logs_exception("KeyError")
+def test_exception_that_the_engine_survives_is_a_crash(plan):
+    with violates(Property.NO_CRASH, "KeyError"):
+        run_unchecked(*plan("defragment"), make_work(lambda context: {}[NODE_2]))

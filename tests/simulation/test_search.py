@@ -1,0 +1,60 @@
+"""A fixed sample of the search, and its command line."""
+
+import pytest
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.procedures.engine.locks import RunLocks
+from tests.simulation.case import Case, Moment, parse_case
+from tests.simulation.command_line import main
+from tests.simulation.generation import draw_case, list_sweep_cases
+from tests.simulation.report import format_failure
+from tests.simulation.starts import STARTS
+from tests.simulation.trial import Outcome
+
+SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 120), "all": range(120, 440)}
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(seed, marks=pytest.mark.tier(tier))
+        for tier, seeds in SEEDS_BY_TIER.items()
+        for seed in seeds
+    ],
+)
+def test_procedure_with_seeded_events_has_every_property(trials, seed):
+    result = trials.run(draw_case(seed))
+    assert not result.signature, format_failure(result)
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("start", STARTS)
+def test_procedure_without_events_finishes(trials, start):
+    """Refusing everything would be safe too. Some variants of a start have faults that stop the run."""
+    cases = (Case(start, STARTS[start].releases[-1], STARTS[start].sizes[0], seed=seed) for seed in range(4))
+    assert any(trials.run(case).outcome is Outcome.FINISHED for case in cases)
+
+
+@pytest.mark.tier("ci")
+def test_case_read_from_its_text_has_the_same_timeline(trials):
+    case = draw_case(1, ["replace-machine"])
+    assert trials.run(case) == trials.run(parse_case(str(case)))
+
+
+def test_sweep_has_each_event_before_each_step(trials):
+    events = ["api-hangs", "locks-taken"]
+    cases = list_sweep_cases(trials, 0, ["defragment"], events)
+    count = trials.count_steps(cases[0])
+    swept = [(o.event, o.moment, o.position * count // 1000) for case in cases for o in case.occurrences]
+    assert sorted(swept) == [(event, Moment.BEFORE, index) for event in events for index in range(count)]
+
+
+@pytest.mark.tier("ci")
+def test_violation_exits_with_1_and_prints_a_shrunk_case_that_fails_again(monkeypatch, capsys):
+    arguments = ["--seed", "0", "--runs", "5", "--procedure", "leftovers", "--event", "locks"]
+    assert main(arguments) == 0 and "runs/s" in capsys.readouterr().out
+    monkeypatch.setattr(RunLocks, "acquire", lambda *args, **options: CheckResult(True, ""))
+    assert main(arguments) == 1
+    case = capsys.readouterr().out.partition("--replay ")[2].split()[0]
+    assert len(parse_case(case).occurrences) == 1
+    assert main(["--replay", case]) == 1 and "violated lock" in capsys.readouterr().out
