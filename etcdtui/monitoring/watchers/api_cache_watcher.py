@@ -27,8 +27,8 @@ from etcdtui.parallel import BackgroundCall
 from etcdtui.remote.etcdctl_client import EtcdctlClient
 
 ROUTINE_CHECK_INTERVAL = 300.0  # seconds; each check starts oc on every host, and etcdctl on one
-SUSPECT_CHECK_INTERVAL = 30.0  # while a cache is stale, and after a refresh
-LAGGING_CHECK_INTERVAL = 4.0
+REPEATED_CHECK_INTERVAL = 30.0  # after a refresh, and while a host's API server does not answer
+STALE_CHECK_INTERVAL, LAGGING_CHECK_INTERVAL = 10.0, 4.0
 STARTUP_POLL_INTERVAL, POLL_INTERVAL = 0.3, 2.0
 
 
@@ -68,11 +68,14 @@ class ApiCacheWatcher(Watcher):
     def _is_due(self, previous: CacheSurvey | None, now: float) -> bool:
         if previous is None:
             return True
+        unchecked_hosts = {check.host for check in previous.select(CacheState.NOT_CHECKED)}
         interval = ROUTINE_CHECK_INTERVAL
         if previous.select(CacheState.LAGGING):
             interval = LAGGING_CHECK_INTERVAL
-        elif self._was_refreshed or previous.select(CacheState.STALE):
-            interval = SUSPECT_CHECK_INTERVAL
+        elif previous.select(CacheState.STALE):
+            interval = STALE_CHECK_INTERVAL
+        elif self._was_refreshed or unchecked_hosts & self._accessible_hosts:
+            interval = REPEATED_CHECK_INTERVAL
         return now - previous.started_at >= interval
 
     def _check(self, view: ClusterView, rows: Sequence[MemberHealth], url: str) -> None:
