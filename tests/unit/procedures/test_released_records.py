@@ -55,7 +55,7 @@ def test_sample_journals_cover_every_kind_of_procedure_that_was_released():
 
 
 def test_recovery_recorded_by_a_released_version_resumes_and_gains_the_final_checks(tmp_path):
-    (header,) = read_released_headers("37de8766")
+    header = read_released_headers("37de8766")[0]
     procedure = registry.rebuild_for_resume(read_run_from_header(header, tmp_path))
     *earlier_keys, last_key = (step["key"] for step in header["steps"])
     assert [step.key for step in procedure.steps] == [*earlier_keys, "check", "owners", last_key]
@@ -76,6 +76,15 @@ def test_released_run_resumes_with_its_planned_steps_and_keeps_its_parameters(he
     with_other_scripts = registry.rebuild_for_resume(replace(run, steps=tuple(map(change_script, run.steps))))
     assert list_planned_steps(with_other_scripts, run) == list_planned_steps(migrated, run)
     assert_json_has_released_parameters(migrated, header, Journal(tmp_path / "new"))
+
+
+@pytest.mark.parametrize(
+    "header", [*read_released_headers("37de8766"), *read_released_headers("585636e2")], ids=name_header
+)
+def test_released_run_of_the_current_schema_resumes_with_its_planned_steps(header, tmp_path):
+    planned = [(step["key"], step["host"]) for step in header["steps"]]
+    steps = registry.rebuild_for_resume(read_run_from_header(header, tmp_path)).steps
+    assert [(step.key, step.host) for step in steps if (step.key, step.host) in planned] == planned
 
 
 def change_script(step):

@@ -1,0 +1,53 @@
+"""Restores and undos that the released programs ran in a lab until they were killed.
+
+The drivers in ``tests/live`` made these records. Each prefix of one is a run that was interrupted earlier.
+"""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.procedures import registry
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.journal.reader import read_record
+from etcdtui.procedures.reports.run_text import format_run_details
+from etcdtui.procedures.restore.change_report import has_changes_to_undo
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
+from tests.support.records import RELEASED, read_released_headers
+
+RECORDS = sorted(RELEASED.glob("runs-*/*.jsonl"))
+with_each_record = pytest.mark.parametrize(
+    "path", RECORDS, ids=lambda path: f"{path.parent.name}-{path.stem}"
+)
+
+
+@pytest.mark.parametrize("commit", ["2787d0b", "52cd7cf4", "37de8766", "585636e2"])
+def test_each_release_has_records_of_the_main_procedures(commit):
+    kinds = {read_record(path).kind for path in RECORDS if path.parent.name == f"runs-{commit}"}
+    kinds |= {header["procedure"] for header in read_released_headers(commit)}
+    assert kinds >= {"backup", "replace", "restore", "restore-undone"}
+
+
+@with_each_record
+def test_killed_run_is_rebuilt_with_its_steps_and_shows_whether_the_restored_etcd_started(path):
+    run = read_record(path)
+    assert run.is_resumable and not run.unreadable_lines
+    procedure, recorded_keys = registry.rebuild_for_resume(run), [step.key for step in run.steps]
+    assert [step.key for step in procedure.steps if step.key in recorded_keys] == recorded_keys
+    if run.kind == "restore":
+        assert has_changes_to_undo(run)
+        has_run_script = any(entry.step == SCRIPT_STEP_KEY for entry in run.entries)
+        assert may_have_started_etcd(build_history(run.entries).get_step(SCRIPT_STEP_KEY)) == has_run_script
+    else:
+        assert procedure.decision.undo.may_have_started_etcd
+
+
+@pytest.mark.tier("ci")
+@with_each_record
+def test_run_killed_in_any_state_can_be_opened(path):
+    run = read_record(path)
+    ends = [index + 1 for index, entry in enumerate(run.entries) if entry.kind == "state"]
+    assert ends
+    for end in ends:
+        earlier = replace(run, entries=run.entries[:end])
+        assert earlier.is_resumable and format_run_details(earlier)
