@@ -384,7 +384,7 @@ def test_removal_waits_and_says_why_while_the_host_it_runs_on_is_unreachable(sim
     host = cluster.hosts[etcdtui.prepared.get_step("remove").host]
     cluster.api.errors["create", "pods/exec"] = Forbidden("The API is no way to the host either.")
     user = make_user().at("guard off", DONE, lambda: setattr(host, "ssh_fault", fault))
-    message = f"This step runs on {host.name}, which does not answer"
+    message = f"The lock on {host.name} could not be confirmed"
     user.when(lambda event: message in getattr(event, "message", ""), lambda: setattr(host, "ssh_fault", ""))
     if choice is UserChoice.RETRY:
         user.leave_at("remove", DONE)
