@@ -15,8 +15,7 @@ from tests.simulation.leftovers import check_leftovers
 from tests.simulation.properties import Property, Violation
 
 THINKING_SECONDS, PAUSE_SECONDS = 5.0, 150.0
-# The user leaves a run that makes no progress, and does so sooner if there is a fault to see to.
-PATIENCE_SECONDS, PATIENCE_WITH_FAULT_SECONDS = 900.0, 400.0
+PATIENCE_SECONDS = 1200.0  # without progress, after which the user leaves the run
 MAX_QUESTIONS_PER_STEP = 8
 ABSENCE_SECONDS = {Presence.KILLED: 1.0, Presence.LEFT: PAUSE_SECONDS, Presence.AWAY: 3 * 3600.0}
 _MAX_DELAYS = {Moment.COMMAND: (0.0, 0.1, 5.0), Moment.WAIT: (0.0, 20.0, 120.0)}  # seconds into that moment
@@ -70,8 +69,7 @@ class Attendant:
         started_at = cluster.now
         while handle.is_running:
             handle.wait(60)
-            patience = PATIENCE_WITH_FAULT_SECONDS if world.cures else PATIENCE_SECONDS
-            if cluster.now - max(self._progress_at, world.referee.quorum_changed_at) > patience:
+            if cluster.now - max(self._progress_at, world.referee.quorum_changed_at) > PATIENCE_SECONDS:
                 handle.leave()
             if cluster.now - started_at > 4 * 3600:
                 raise Violation(Property.RECOVERY, f"{self._run.request.kind} never ends")

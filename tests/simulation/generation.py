@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from dataclasses import replace
+from itertools import product
 
 from tests.simulation.case import Case, Moment, Occurrence, Policy, Presence
 from tests.simulation.events import EVENTS, Scope
@@ -50,24 +51,29 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
 
 
 def list_sweep_cases(trials, seed, starts=STARTS, events=EVENTS):
-    """Return a case for each start, step, event and host, shuffled. The seed chooses the rest."""
-    cases = []
+    """Return a case for each start, release, size, transport, step, event and host, shuffled.
+
+    The seed chooses the variant of each start, and what etcdtui and the user do.
+    """
+    chance, cases = random.Random(seed), []
     for name in starts:
-        chance = random.Random(f"{name} {seed}")
-        for _ in range(20):  # some variants of a start are refused
-            case = _draw_start(chance, name, chance.randrange(1_000_000))
-            if step_count := trials.count_steps(case):
-                break
-        else:
-            raise AssertionError(f"Every plan of {name} was refused, such as {case}.")
-        targets = sorted({(event, host) for event in events for host in _list_targets(event, case.size)})
-        for index in range(step_count):
-            position = (1000 * index + 500) // step_count
-            for event, host in targets:
+        for settings in product(STARTS[name].releases, STARTS[name].sizes, STARTS[name].transports):
+            case, step_count = _find_plannable_variant(trials, chance, Case(name, *settings))
+            targets = sorted({(event, host) for event in events for host in _list_targets(event, case.size)})
+            for index, (event, host) in product(range(step_count), targets):
+                position = (1000 * index + 500) // step_count
                 occurrence = Occurrence(event, host, position, Moment.BEFORE, _draw(chance, _PRESENCES))
-                cases.append(replace(case, occurrences=(occurrence,)))
-    random.Random(seed).shuffle(cases)
+                cases.append(replace(case, policy=_draw(chance, _POLICIES), occurrences=(occurrence,)))
+    chance.shuffle(cases)
     return cases
+
+
+def _find_plannable_variant(trials, chance, case):
+    for _ in range(30):
+        variant = replace(case, seed=chance.randrange(1_000_000))
+        if step_count := trials.count_steps(variant):
+            return variant, step_count
+    raise AssertionError(f"Every plan of this start was refused, such as that of {variant}.")
 
 
 def shrink(trials, result):

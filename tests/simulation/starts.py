@@ -218,7 +218,7 @@ class Start:
 
 _over_ssh = partial(Start, transports=("ssh",))
 STARTS = {
-    "replace-crashing": Start(_replace("wal", "wiped", "memory"), 10),
+    "replace-crashing": Start(_replace("wal", "db", "wiped", "memory"), 10),
     "replace-machine": Start(_replace("machine gone", "off"), 10),
     "replace-machine-set": Start(_replace("machine gone", "off"), 2, cluster={"machines": "set"}),
     "replace-bare-host": Start(_replace("machine gone", "off"), 2, cluster={"machines": "none"}),
@@ -236,7 +236,7 @@ STARTS = {
     "undo-half-done": _over_ssh(_undo_half_done, 4),
     "repair-process": Start(_repair("stopped", "hung", "manifest"), 6),
     "repair-certificate": Start(_repair("expired"), 2),
-    "repair-host": Start(_repair("clock", "disk full"), 2),
+    "repair-host": _over_ssh(_repair("clock", "disk full"), 2),
     "defragment": Start(_fragment, 5),
     "nospace": Start(_fill_database, 5),
     "backup": Start(lambda world: BackupRequest, 4, etcdtui={"prunes": True, "has_store": True}),

@@ -41,9 +41,12 @@ def test_case_read_from_its_text_has_the_same_timeline(trials):
     assert trials.run(case) == trials.run(parse_case(str(case)))
 
 
+@pytest.mark.tier("ci")
 def test_sweep_has_each_event_before_each_step(trials):
     events = ["api-hangs", "locks-taken"]
     cases = list_sweep_cases(trials, 0, ["defragment"], events)
+    assert len({(case.release, case.size, case.transport) for case in cases}) == 8
+    cases = [case for case in cases if case.seed == cases[0].seed]
     count = trials.count_steps(cases[0])
     swept = [(o.event, o.moment, o.position * count // 1000) for case in cases for o in case.occurrences]
     assert sorted(swept) == [(event, Moment.BEFORE, index) for event in events for index in range(count)]
