@@ -9,7 +9,7 @@ from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
 from etcdtui.openshift.operators import build_redeployment_patch
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.hosts import Host
-from tests.sim.operators import FIRST_REVISION
+from tests.sim.operators import DAY, FIRST_REVISION
 from tests.simulation import truth
 
 BOOTSTRAP_HOST, STRANGE_HOST = 0, 90  # numbers of hosts that have a member, but do not exist
@@ -118,6 +118,10 @@ def _delete_objects(cluster, host):
 def free_database_space(cluster):
     cluster.set_database_size(live=cluster.state.live_bytes)
     cluster.etcd.quorum.commit(alarms=())
+
+
+def renew_certificate(cluster, host):
+    host.certificates["serving"].not_after = cluster.now + 365 * DAY
 
 
 def configure_lost_hosts(world):

@@ -29,7 +29,7 @@ _MEMBER_REQUESTS = {NextStepKind.REPAIR: RepairRequest, NextStepKind.REPLACE: Re
 
 class Cure(StrEnum):
     ETCDTUI = "etcdtui"
-    BY_HAND = "by hand"  # etcdtui has no plan for a node without a member, or for NOSPACE with one down
+    BY_HAND = "by hand"  # for a node without a member, or where etcdtui names a manual step
     NO_DATA = "no data"  # nothing usable was left
 
 
@@ -53,6 +53,7 @@ def recover(world, run, policy):
             world.start_etcdtui()
         if cluster.state is None:
             by_hand.configure_lost_hosts(world)
+        _renew_blocked_certificates(world)
         world.etcdtui.wait(60)
         if not _treat_cluster(world) and not cluster.api.is_up and not _has_usable_data(world):
             return Cure.NO_DATA
@@ -164,6 +165,16 @@ def _treat_cluster(world):
         with suppress(EtcdError):
             by_hand.add_missing_members(world)
     return False
+
+
+def _renew_blocked_certificates(world):
+    """A rollout cannot renew a certificate while another member is down, so etcdtui says to issue it."""
+    cluster = world.cluster
+    for host in filter(cluster.check_serving_certificate, truth.list_live_hosts(cluster)):
+        if not truth.has_all_voters(cluster, world.size):
+            world.log(f"by hand: issue a certificate for {host.name}")
+            world.is_finished_by_hand = True
+            by_hand.renew_certificate(cluster, host)
 
 
 def _list_stopped_ids(cluster):
