@@ -55,6 +55,8 @@ def suggest_installing_extra(name: str) -> str:
 class Unreachable(EtcdTuiError):
     """A host, a port or the API cannot be reached."""
 
+    has_host_answered = False  # set if the target itself accepted an SSH connection, and so is powered on
+
 
 class KubeletUnreachable(Unreachable):
     """The API responds, but the kubelet of the node does not."""

@@ -14,6 +14,7 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData
 from tests.sim.files import DATA, LAYOUT, MANIFESTS
+from tests.sim.program import Etcdtui
 from tests.sim.user import User
 from tests.support.restore.simulated import (
     ALL_NODES,
@@ -30,6 +31,7 @@ from tests.support.restore.simulated import (
     leave_after,
     leave_before,
     list_host_changes,
+    lose_quorum,
     pick_for_ci,
     plan_undo,
     restore_after,
@@ -176,8 +178,12 @@ def test_manifest_whose_revision_was_pruned_is_not_moved_back(simulate):
 
 @CI
 @pytest.mark.parametrize("step", [f"aside {NODE_1}", f"data {NODE_2}", f"manifest etcd {NODE_3}"])
-def test_new_undo_finds_the_files_that_an_abandoned_one_has_moved(simulate, step):
+@pytest.mark.parametrize("has_script_failed", [False, True])
+def test_new_undo_finds_the_files_that_an_abandoned_one_has_moved(simulate, step, has_script_failed):
     cluster, etcdtui = simulate(STOPPED)
+    if has_script_failed:
+        cluster.script_failures.update(SCRIPT_FAILURES["moved manifests"])
+        etcdtui.resume(etcdtui.prepared.plan)
     first = plan_undo(etcdtui, etcdtui.prepared.plan)
     etcdtui.run(first, leave_after(step))
     etcdtui.operations.abandon(etcdtui.operations.get_interruption(first.id), "a good reason")
@@ -200,6 +206,27 @@ def test_undo_does_not_mistake_newly_created_data_for_the_old_data(simulate, nam
     files.remove(DATA)
     assert etcdtui.resume(plan).ending is Ending.DONE
     assert_old_files_are_in_place(cluster)
+
+
+@CI
+def test_undo_is_refused_if_a_colleague_has_restored_the_cluster_in_the_meantime(simulate, tmp_path):
+    cluster, etcdtui = simulate(restore_after(back_up, until=f"aside {NODE_2}"))
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(etcdtui.prepared.plan.id), "a good reason")
+    etcdtui.wait(60)
+    colleague = Etcdtui(cluster, tmp_path / "colleague")
+    colleague.complete(colleague.plan_restore(host=NODE_1))
+    etcdtui.wait(60)
+    assert_undo_is_refused(etcdtui, Refusal.CLUSTER_RUNS, "has quorum")
+
+
+@CI
+def test_undo_waits_for_a_quorum_that_has_returned_since_the_restore_was_planned(simulate):
+    cluster, etcdtui = simulate(restore_after(lose_quorum, until=f"stop etcd {NODE_2}"))
+    cluster.hosts[NODE_2].install("etcd", 7)
+    cluster.hosts[NODE_2].is_partitioned = False
+    etcdtui.wait(120)
+    assert "without quorum" not in undo(cluster, etcdtui, etcdtui.prepared.plan).message
+    assert cluster.voting_hosts == [NODE_1, NODE_2]
 
 
 # -- a script whose end is not in the journal

@@ -20,6 +20,8 @@ from tests.support.restore.simulated import (
     ALL_NODES,
     LATER_KEYS,
     RESTORED,
+    SCRIPT_FAILURES,
+    STOPPED,
     delete_old_data,
     expect_restore,
     leave_after,
@@ -109,10 +111,38 @@ def test_gate_states_the_loss_the_downtime_and_the_result_before_anything_is_sto
 @CI
 def test_gate_says_first_that_the_old_cluster_had_no_quorum(simulate):
     gate = undo_until_etcd_runs(*simulate(restore_after(lose_quorum, until="etcd")))
-    assert gate.prompt.startswith("The old cluster had no known quorum")
+    assert gate.prompt.startswith("The old cluster was not known to have quorum")
 
 
 # -- what is left of the old cluster
+
+
+@CI
+def test_data_that_an_abandoned_restore_moved_is_found_by_the_undo_of_the_next(simulate):
+    cluster, etcdtui = simulate(STOPPED)
+    cluster.script_failures.update(SCRIPT_FAILURES["moved data"])
+    etcdtui.resume(etcdtui.prepared.plan)
+    cluster.script_failures.clear()
+    abandon(etcdtui, etcdtui.prepared.plan)
+    second = etcdtui.plan_restore(host=NODE_1)
+    etcdtui.complete(second)
+    undo_until_etcd_runs(cluster, etcdtui, plan_undo(etcdtui, second))
+
+
+@CI
+def test_data_of_the_other_hosts_is_restored_if_the_recovery_host_dies_before_the_script(simulate):
+    cluster, etcdtui = simulate(STOPPED)
+    cluster.hosts[NODE_1].power_off()
+    etcdtui.wait(60)
+    undo_until_etcd_runs(cluster, etcdtui)
+
+
+@CI
+def test_data_of_another_etcd_cluster_is_not_restored_although_its_revision_is_higher(simulate):
+    cluster, etcdtui = simulate(RESTORED)
+    decision = etcdtui.prepared.plan.decision
+    cluster.hosts[NODE_2].files[decision.get_moved_data_path(decision.others[0])].state = cluster.state
+    undo_until_etcd_runs(cluster, etcdtui)
 
 
 @CI

@@ -273,8 +273,6 @@ def copy_into_directory(shell, source, directory):
 
 @imitates(run_script._LIST_DIRECTORY_SCRIPT)
 def list_directory(shell, directory):
-    if not shell.files.exists(directory):
-        return _fail_to_read(shell, directory)
     return shell.print(*shell.files.list_directory(directory))
 
 

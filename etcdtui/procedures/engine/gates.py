@@ -17,6 +17,8 @@ def confirm_gate(session: RunSession, step: Step, gate: Gate) -> None:
     if gate.optional:
         choices = (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
     prompt = gate.prompt or f"{step.title}?"
+    if gate.has_changed:
+        prompt = f"The cluster has changed since you confirmed. {prompt}"
     while True:
         answer = session.prompt(step, StepState.WAITING, prompt, choices, gate)
         if answer.choice is UserChoice.STOP:

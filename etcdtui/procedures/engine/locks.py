@@ -77,7 +77,8 @@ def _judge_attempt(attempt: _LockAttempt, step: Step) -> CheckResult:
         return CheckResult(False, message, code=Refusal.LOCKED)
     if step.host in attempt.unreachable_hosts:
         message = f"The lock on {step.host} could not be confirmed. {attempt.failures[step.host]}"
-        return refuse_as_unknown(f"{message} {attempt.hint}".strip(), Refusal.LOCKED)
+        advice = "Try again when it is back, or abandon this run and plan again."
+        return refuse_as_unknown(f"{message} {advice}", Refusal.LOCKED)
     return CheckResult(True, "")
 
 

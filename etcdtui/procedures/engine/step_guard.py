@@ -70,6 +70,8 @@ class StepGuard:
                 self.precheck_result = _combine_prechecks(verdicts)
                 self._since_check = Stopwatch(session.runtime)
                 return None
+            if not waiting_for:  # the first checks may have taken long themselves
+                waited = Stopwatch(session.runtime)
             if refusal.result.reason != waiting_for:
                 self._record(step, [refusal] if waiting_for else verdicts)
             make_gate = refusal.condition.reconfirm if refusal.condition else None
@@ -80,7 +82,7 @@ class StepGuard:
                 session.raise_if_interrupted()
             elif make_gate and get_check_state(refusal.result) is CheckState.BROKEN:
                 self._ask_again(step, make_gate)
-                waited, waiting_for = Stopwatch(session.runtime), ""
+                waiting_for = ""
             else:
                 return refusal.result
 
@@ -131,7 +133,7 @@ class StepGuard:
         verdicts: list[_Verdict] = []
         for condition in conditions:
             result = checker.run_check(step, condition.check, waiting_for or CHECKING_MESSAGE)
-            verdicts.append(_Verdict("condition", result, condition))
+            verdicts.append(_Verdict(f"condition “{condition.name}”", result, condition))
             if not result.allowed:
                 return verdicts
         if checking.seconds > self._session.intervals.max_check_seconds:

@@ -102,8 +102,8 @@ def describe_incompleteness(run: RunRecord) -> str:
     """Return what a run that is done has left to do, as its screen showed it at the end, or else ""."""
     if run.ending is not Ending.DONE or not run.steps:
         return ""
-    # Only the plan of a restore leaves something out, and rebuilding a plan is slow.
-    procedure = _try_to_rebuild(run) if run.kind in RESTORE_KINDS else None
+    # Only the plan of a restore or its undo leaves something out, and rebuilding a plan is slow.
+    procedure = _try_to_rebuild(run) if run.kind in (*RESTORE_KINDS, "restore-undone") else None
     step_keys = [step.key for step in (procedure or run).steps]
     left_out = procedure.incomplete if procedure else ""
     return sanitize(describe_remaining_work(build_history(run.entries), step_keys, left_out), 200)

@@ -31,7 +31,7 @@ UNKNOWN_CHANGES_MESSAGE = (
 MANUAL_UNDO_ADVICE = (
     "To revert these changes by hand, first stop etcd on every host (move its manifest away and stop its "
     "containers), then follow each list from top to bottom. Do not overwrite anything: rename whatever is in "
-    "the way."
+    "the way. Never do this if any restore has run since."
 )
 
 
@@ -87,7 +87,7 @@ def summarise_changes(procedure: Procedure, history: RunHistory) -> str:
     if not messages:
         messages = [NO_CHANGES_MESSAGE]
     if procedure.kind not in RESTORE_KINDS:  # it is the undo of a restore
-        messages.insert(0, advise_resuming())
+        messages.insert(0, "The undo is not finished.")
     elif changes:
         messages.insert(0, advise_undoing() if _needs_undo(changes) else "Nothing needs to be undone.")
     return " ".join(messages)

@@ -23,7 +23,11 @@ from etcdtui.procedures.restore.decision import (
 from etcdtui.procedures.restore.host_state import check_hosts_as_left, read_restore_host_state
 from etcdtui.procedures.restore.off_hosts import check_hosts_are_off
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
-from etcdtui.procedures.restore.steps.check_etcd import check_restored_etcd_runs
+from etcdtui.procedures.restore.steps.check_etcd import (
+    check_restored_etcd_runs,
+    find_recovery_etcd_access,
+    is_restored_member_list,
+)
 from etcdtui.procedures.restore.steps.check_hosts import check_recovery_host_ready
 from etcdtui.procedures.restore.steps.quorum_script import (
     check_loss_accepted,
@@ -33,6 +37,7 @@ from etcdtui.procedures.restore.steps.quorum_script import (
 from etcdtui.procedures.restore.steps.run_script import check_restore_directory
 from etcdtui.procedures.restore.survey_data import is_host_reachable
 from etcdtui.procedures.restore.undo_gate import make_undo_by_restore_gate
+from etcdtui.remote.etcdctl_client import EtcdctlClient
 from etcdtui.text import join_with_and, sanitize
 
 
@@ -80,8 +85,7 @@ def check_quorum_as_accepted(context: StepContext, decision: RestoreTargets) -> 
     if health.level is not HealthLevel.UNKNOWN:
         return CheckResult(
             False,
-            f"Quorum has returned, so this run changes nothing more. {health.summary} Abandon it, and plan "
-            "again if a restore is still needed.",
+            f"Quorum has returned. {health.summary} Abandon this run, and plan again if it is still needed.",
         )
     # With etcd stopped on the query host, only the hosts themselves can tell.
     states = [read_restore_host_state(decision, node, context) for node in decision.stopped_nodes]
@@ -116,7 +120,7 @@ def _check_all_members_planned(context: StepContext, decision: RestoreTargets) -
 def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that no reachable host outside the restored cluster runs etcd on data of its own."""
     view = context.view()
-    members = view.members.value.members if view.members.value else ()
+    members = _list_restored_members(context, decision)
     reachable_hosts = {
         host.name for host in view.hosts if is_host_reachable(host) and host.access_method.has_host_access
     }
@@ -124,6 +128,11 @@ def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> 
         if node.host not in reachable_hosts or any(_is_member_on_node(member, node) for member in members):
             continue
         state = read_restore_host_state(decision, node, context)
+        if state.has_data and not state.runtime_responded:
+            return refuse_as_unknown(
+                f"{node.host} has etcd data but is not a member, and its crictl is not responding. "
+                "Start crio there, or power the host off."
+            )
         if state.has_data and "etcd" in state.running_containers:
             return CheckResult(
                 False,
@@ -131,6 +140,15 @@ def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> 
                 f"host off, or move {node.get_manifest_path('etcd')} and then {node.member_directory} away.",
             )
     return CheckResult(True, "No reachable host runs etcd with other data.")
+
+
+def _list_restored_members(context: StepContext, decision: RestoreTargets) -> Sequence[Member]:
+    """List the members of the restored cluster. The view may still have the list from before the restore."""
+    member_list, recovery = context.view().members.value, decision.recovery
+    if member_list and is_restored_member_list(decision, context, member_list.members):
+        return member_list.members
+    etcdctl = EtcdctlClient(context.runner(recovery.host), find_recovery_etcd_access(decision, context))
+    return etcdctl.list_members(recovery.client_url).members
 
 
 def _is_member_on_node(member: Member, node: ControlPlaneNode) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from itertools import takewhile
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_key
@@ -59,6 +60,15 @@ def find_newest_restore_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:
         if run.kind in RESTORE_KINDS and has_changes_to_undo(run) and _read_stamp(run) not in undone_stamps:
             return run
     return None
+
+
+def list_abandoned_predecessors(restore: RunRecord, runs: Iterable[RunRecord]) -> list[RunRecord]:
+    """List the restores that were given up right before this one. ``runs`` must be newest first."""
+    earlier = (
+        run for run in runs if run.kind in RESTORE_AND_UNDO_KINDS and run.started_at < restore.started_at
+    )
+    unfinished = takewhile(lambda run: run.ending is not Ending.DONE, earlier)
+    return [run for run in unfinished if run.kind in RESTORE_KINDS]
 
 
 def list_related_runs(run: RunRecord, runs: Iterable[RunRecord]) -> list[RunRecord]:

@@ -10,7 +10,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift.containers import RunningContainer, parse_containers
 from etcdtui.openshift.host.printed_values import group_by_keyword
-from etcdtui.procedures.engine.conditions import CheckState, get_check_state
+from etcdtui.procedures.engine.conditions import CheckState, get_check_state, refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, StepContext
 from etcdtui.procedures.host_query import check_host_identity, describe_unreadable_host, query_host_state
@@ -175,7 +175,12 @@ def check_hosts_as_left(
     """
     for node in decision.stopped_nodes:
         # Query the host only once, so that all facts are from the same moment.
-        state = read_restore_host_state(decision, node, context)
+        try:
+            state = read_restore_host_state(decision, node, context)
+        except Unreachable as error:
+            return refuse_as_unknown(
+                f"{error.message} If it does not come back, abandon this run and plan again."
+            )
         verdicts = [
             _check_pod_stopped_in_state(decision, node, pod, state)
             for pod in decision.pods_to_stop

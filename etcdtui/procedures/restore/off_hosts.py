@@ -55,7 +55,7 @@ def _check_host_is_off(context: StepContext, view: ClusterView, node: ControlPla
             "include it.",
         )
     refused_by_host = isinstance(error, ConnectionRefused) and not isinstance(error, ForwardingRefused)
-    if refused_by_host or not isinstance(error, Unreachable):
+    if refused_by_host or not isinstance(error, Unreachable) or error.has_host_answered:
         return CheckResult(
             False,
             f"{node.host} is not off; it responded: {error.message} Power it off, or repair SSH and plan "

@@ -52,6 +52,12 @@ def compute_script_bump(decision: RestoreTargets, raft_index: int | None) -> int
     return math.floor(raft_index * _get_bump_factor(decision))
 
 
+def will_raise_snapshot(decision: RestoreDecision) -> bool:
+    """Return whether the plan already shows that a copy of the snapshot is needed, and can be raised."""
+    highest = max(decision.highest_revision, decision.earlier_revision)
+    return decision.bump and decision.backup.revision + DEFAULT_REVISION_BUMP < highest + MIN_REVISION_MARGIN
+
+
 def compute_raft_index(decision: RestoreTargets, bump: int) -> int:
     """Return the number in revision.json with which the restore pod adds at least ``bump``."""
     return math.ceil(bump / _get_bump_factor(decision))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import time
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -12,15 +12,17 @@ from etcdtui.errors import CommandFailed, NotAllowed
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.surviving_data import DataPosition
 from etcdtui.model.backups.host_files import DIRTY_MARKER
 from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.procedures.backup.verify_on_host import list_backup_directory
+from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import selection
-from etcdtui.procedures.restore.databases import get_database_path, read_database
+from etcdtui.procedures.restore.databases import get_database_path, is_same_cluster, read_database
 from etcdtui.procedures.restore.decision import (
     ChosenBackup,
     ControlPlaneNode,
@@ -36,74 +38,79 @@ from etcdtui.procedures.restore.plan import (
     require_restore_possible,
 )
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.procedures.restore.survey_data import is_host_reachable
 from etcdtui.text import join_with_and
 
 
+def iter_kept_data_locations(restore: RestoreTargets) -> Iterator[tuple[str, str]]:
+    """Yield the hosts and directories, named after the run, in which it keeps the data that it found."""
+    yield restore.recovery.host, restore.copied_data
+    for node in restore.stopped_nodes:
+        yield node.host, restore.get_moved_data_path(node)
+        yield node.host, node.layout.build_old_data_path(f"restore-{restore.stamp}")  # after :leftovers
+
+
 def find_old_data(
-    cluster: ClusterAccess, restore: RestoreTargets, history: RunHistory, returned_hosts: Collection[str]
+    cluster: ClusterAccess,
+    restore: RestoreTargets,
+    history: RunHistory,
+    other_locations: Sequence[tuple[str, str]],
 ) -> OldData:
     """Find what is left of the data from before ``restore`` on the reachable hosts. Raises NotAllowed.
 
-    On ``returned_hosts``, an abandoned undo has moved that data back, but has not started etcd.
+    ``other_locations`` are hosts and directories to search besides the restore's own.
     """
-    reachable_hosts = {host.name for host in cluster.view().hosts if is_host_reachable(host)}
-    nodes = [node for node in (restore.recovery, *restore.reachable_others) if node.host in reachable_hosts]
+    reachable_hosts = list_reachable_hosts(cluster.view())
+    nodes = {node.host: node for node in restore.stopped_nodes if node.host in reachable_hosts}
     copied_revision = history.get_step("safe").facts.get("revision") or 0
-    databases: list[OldFile] = []
-    archives = [OldFile(restore.recovery.host, restore.saved_resources)] if restore.recovery in nodes else []
-    for node in nodes:
-        databases += _iter_old_databases(cluster, restore, node, copied_revision, node.host in returned_hosts)
-        for snapshot, archive in _iter_fresh_backups(cluster, restore, node):
-            databases.append(snapshot)
-            archives.append(archive)
-    if not databases:
-        raise _make_missing_data_error(restore, nodes)
-    databases.sort(key=lambda database: -database.revision)
-    last_revision = max(restore.highest_revision, copied_revision, databases[0].revision)
-    return OldData(tuple(databases), tuple(archives), last_revision, restore.had_quorum)
-
-
-def _iter_old_databases(
-    cluster: ClusterAccess,
-    restore: RestoreTargets,
-    node: ControlPlaneNode,
-    copied_revision: int,
-    is_back: bool,
-) -> Iterator[OldFile]:
-    script_copy = f"{restore.moved_data}/member"
-    if node == restore.recovery:
-        directories = [restore.copied_data, script_copy]
-    else:  # :leftovers may have moved it out of etcd's directory
-        directories = [
-            restore.get_moved_data_path(node),
-            node.layout.build_old_data_path(f"restore-{restore.stamp}"),
-        ]
-    if is_back:
-        directories.append(node.member_directory)
-    for directory in dict.fromkeys(directories):
-        path = get_database_path(directory)
-        database = read_database(cluster, node, path)
+    script_copy = OldFile(restore.recovery.host, get_database_path(f"{restore.moved_data}/member"))
+    backups = list(_iter_fresh_backups(cluster, restore, nodes))
+    locations = (*iter_kept_data_locations(restore), *other_locations)
+    files = [OldFile(host, get_database_path(directory)) for host, directory in dict.fromkeys(locations)]
+    positions: dict[OldFile, DataPosition] = {}
+    for file in (*files, script_copy, *(snapshot for snapshot, _ in backups)):
+        database = read_database(cluster, nodes[file.host], file.path) if file.host in nodes else None
         # Every restore uses the script's directory, so its name does not say whose data it holds.
-        if database and (directory != script_copy or database.position.revision == copied_revision):
-            yield OldFile(node.host, path, database.size, database.position.revision)
+        if database and (file != script_copy or database.position.revision == copied_revision):
+            positions[replace(file, size=database.size, revision=database.position.revision)] = (
+                database.position
+            )
+    if not positions:
+        raise _make_missing_data_error(restore, nodes.values())
+    databases = _rank_databases(positions, restore.highest_revision)
+    archives = (OldFile(restore.recovery.host, restore.saved_resources), *(archive for _, archive in backups))
+    return OldData(
+        databases,
+        tuple(archive for archive in archives if archive.host in nodes),
+        last_revision=max(restore.highest_revision, copied_revision, databases[0].revision),
+        had_quorum=restore.had_quorum,
+    )
+
+
+def _rank_databases(positions: Mapping[OldFile, DataPosition], planned_revision: int) -> tuple[OldFile, ...]:
+    """Return the databases of the cluster that the restore replaced, newest first.
+
+    A host may have had data of an earlier cluster, even at a higher revision. The right cluster is that of
+    the fresh backup, or else the one that is closest to the revision at which the restore was planned.
+    """
+    newest_first = sorted(positions, key=lambda file: -file.revision)
+    revision = planned_revision or newest_first[0].revision
+    reference = min(newest_first, key=lambda file: (not file.is_backup, abs(file.revision - revision)))
+    members = positions[reference].members
+    return tuple(file for file in newest_first if is_same_cluster(positions[file].members, members))
 
 
 def _iter_fresh_backups(
-    cluster: ClusterAccess, restore: RestoreTargets, node: ControlPlaneNode
+    cluster: ClusterAccess, restore: RestoreTargets, nodes: Mapping[str, ControlPlaneNode]
 ) -> Iterator[tuple[OldFile, OldFile]]:
-    """Yield the snapshot and the archive of each backup that the restore took on this host."""
-    if not isinstance(restore, RestoreDecision) or node.host != restore.fresh.host:
+    """Yield the snapshot and the archive of each backup that the restore took on one of these hosts."""
+    if not isinstance(restore, RestoreDecision) or restore.fresh.host not in nodes:
         return
-    directory = restore.fresh_backup_directory
+    host, directory = restore.fresh.host, restore.fresh_backup_directory
     with suppress(CommandFailed):  # it was skipped or deleted
-        for backup in list_backup_directory(cluster.runner(node.host), node.layout.sudo, directory).backups:
-            if backup.snapshot is None or backup.resources is None:
-                continue
-            path = f"{directory}/{backup.snapshot.name}"
-            if database := read_database(cluster, node, path):
-                snapshot = OldFile(node.host, path, database.size, database.position.revision, is_backup=True)
-                yield snapshot, OldFile(node.host, f"{directory}/{backup.resources.name}")
+        for backup in list_backup_directory(cluster.runner(host), nodes[host].layout.sudo, directory).backups:
+            if backup.snapshot and backup.resources:
+                snapshot = OldFile(host, f"{directory}/{backup.snapshot.name}", is_backup=True)
+                yield snapshot, OldFile(host, f"{directory}/{backup.resources.name}")
 
 
 def _make_missing_data_error(restore: RestoreTargets, searched: Collection[ControlPlaneNode]) -> NotAllowed:

@@ -13,11 +13,17 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.surviving_data import DataPosition
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob
-from etcdtui.procedures.restore.databases import get_database_path, is_same_cluster, read_database
+from etcdtui.procedures.restore.databases import (
+    get_database_path,
+    is_same_cluster,
+    read_current_position,
+    read_database,
+)
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps.move_back import find_first_complete_path
+from etcdtui.procedures.restore.undo_gate import UndoOutlook, describe_move_back
 from etcdtui.text import join_with_and
 
 
@@ -37,6 +43,7 @@ class UndoParameters:
     bare: tuple[str, ...] = ()
     beside: tuple[str, ...] | None = None
     failed_before_etcd: bool = False  # every attempt of the script ended before it could start etcd
+    has_quorum: bool = False  # when the undo was planned
 
     @property
     def may_have_started_etcd(self) -> bool:
@@ -57,6 +64,18 @@ class MovedFiles:
     def nodes_with_data(self) -> tuple[ControlPlaneNode, ...]:
         return tuple(node for node in self.restore.stopped_nodes if node.host not in self.undo.bare)
 
+    @property
+    def expects_quorum(self) -> bool:
+        return self.restore.had_quorum or self.undo.has_quorum
+
+    @property
+    def outlook(self) -> UndoOutlook:
+        return describe_move_back(self.restore, self.undo.bare, expects_quorum=self.expects_quorum)
+
+    def list_manifest_sources(self, node: ControlPlaneNode, pod: str) -> tuple[str, ...]:
+        moved_by_restore = self.locations.get((node.host, node.get_manifest_path(pod)), ())
+        return (*moved_by_restore, self.targets.get_moved_manifest_path(node, pod))
+
     def list_data_locations(self, node: ControlPlaneNode) -> tuple[str, ...]:
         """List where the restore may have put a host's data."""
         data_locations = self.locations.get((node.host, node.member_directory), ())
@@ -65,15 +84,19 @@ class MovedFiles:
 
     def list_data_sources(self, node: ControlPlaneNode) -> tuple[str, ...]:
         """List from where a host's data is moved back, in the order in which they are tried."""
-        # If the restore never moved the data, the undo has just moved it away itself. That cannot be the
-        # case on the other hosts once the script has run, because their data is moved before it starts.
-        if not self.undo.ran or node == self.restore.recovery:
+        if self.undo.failed_before_etcd and node == self.restore.recovery:  # the script left it in place
+            return self.targets.get_moved_data_path(node), self.restore.copied_data
+        # Data that the restore never moved, or that is back already, has just been moved away by the undo.
+        # Where etcd may have started, as in runs of earlier versions, their commands are kept as they were.
+        if not self.undo.may_have_started_etcd or node == self.restore.recovery:
             return (*self.list_data_locations(node), self.targets.get_moved_data_path(node))
         return self.list_data_locations(node)
 
     def find_data(self, cluster: ClusterAccess, node: ControlPlaneNode) -> str:
         """Return the directory with the data that the host would start with, or "". Raises Unreachable."""
-        return find_first_complete_path(node, (*self.list_data_sources(node), node.member_directory), cluster)
+        paths = (*self.list_data_sources(node), node.member_directory)
+        safety_copy_last = sorted(paths, key=lambda path: path == self.restore.copied_data)
+        return find_first_complete_path(node, safety_copy_last, cluster)
 
 
 def locate_moved_files(restore: RestoreTargets, undo: UndoParameters) -> MovedFiles:
@@ -113,8 +136,7 @@ def check_old_data_exists(files: MovedFiles, cluster: ClusterAccess) -> CheckRes
 def check_data_is_of_one_cluster(files: MovedFiles, cluster: ClusterAccess) -> CheckResult:
     """Check that nobody has restored or continued the cluster in another way.
 
-    All data that is moved back or away must be from one cluster, and the newest of it must come back. A busy
-    member's data may be unreadable, but it is read again after the member has stopped, before any is started.
+    All data that is moved back or away must be from one cluster, and the newest of it must come back.
     """
     positions: dict[str, DataPosition] = {}
     returning_revision = 0
@@ -122,14 +144,12 @@ def check_data_is_of_one_cluster(files: MovedFiles, cluster: ClusterAccess) -> C
         returning = files.find_data(cluster, node) if node in files.nodes_with_data else ""
         directories = (returning, node.member_directory, files.targets.get_moved_data_path(node))
         for directory in filter(None, dict.fromkeys(directories)):
-            database = read_database(cluster, node, get_database_path(directory))
-            if database is None:
+            position = _read_position(cluster, node, directory)
+            if position is None:
                 continue
-            positions[f"{directory} on {node.host}"] = database.position
-            # The safety copy remains after the data itself has been moved back and has been written to.
-            is_back = returning == files.restore.copied_data and directory == node.member_directory
-            if directory == returning or is_back:
-                returning_revision = max(returning_revision, database.position.revision)
+            positions[f"{directory} on {node.host}"] = position
+            if directory == returning:
+                returning_revision = max(returning_revision, position.revision)
     problems = [
         f"{name} and {other_name} are from different clusters."
         for (name, position), (other_name, other) in combinations(positions.items(), 2)
@@ -143,6 +163,13 @@ def check_data_is_of_one_cluster(files: MovedFiles, cluster: ClusterAccess) -> C
     if problems:
         return CheckResult(False, f"{problems[0]} {_advise_new_undo()}", code=Refusal.STATE_CHANGED)
     return CheckResult(True, "All readable data is from the cluster as it was before the restore.")
+
+
+def _read_position(cluster: ClusterAccess, node: ControlPlaneNode, directory: str) -> DataPosition | None:
+    if directory == node.member_directory:
+        return read_current_position(cluster, node)
+    database = read_database(cluster, node, get_database_path(directory))
+    return database.position if database else None
 
 
 def _advise_new_undo() -> str:

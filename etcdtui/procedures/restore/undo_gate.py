@@ -32,11 +32,13 @@ class UndoOutlook:
         return ("Lost", self.lost), ("Down", self.down), ("Result", self.result)
 
 
-def describe_move_back(restore: RestoreTargets, hosts_without_data: tuple[str, ...]) -> UndoOutlook:
+def describe_move_back(
+    restore: RestoreTargets, hosts_without_data: tuple[str, ...], *, expects_quorum: bool
+) -> UndoOutlook:
     lost, result = "nothing: the restored etcd never started", "the old members with their own data"
     if hosts_without_data:
         result += f"; there is none on {join_with_and(hosts_without_data)}"
-    if restore.had_quorum:
+    if expects_quorum:
         return UndoOutlook(lost, _describe_downtime(estimate_stop_seconds(restore)), result)
     state = "that may have no quorum" if restore.may_have_had_quorum else "without quorum"
     return UndoOutlook(
@@ -51,7 +53,7 @@ def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None =
     origin = "the pre-restore backup on" if source.is_backup else "the old data of"
     warning = ""
     if not decision.old_data.had_quorum:
-        warning = "The old cluster had no known quorum, and its data may be the reason."
+        warning = "The old cluster was not known to have quorum. If its data was at fault, that returns."
     return UndoOutlook(
         decision.lost,
         _describe_downtime(estimate_stop_seconds(decision) + estimate_script_seconds(decision)),

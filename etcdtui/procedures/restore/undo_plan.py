@@ -11,10 +11,11 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.procedures.engine.conditions import select_steps
+from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Gate, Procedure, Step
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
@@ -30,14 +31,29 @@ from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.registry import read_decision, rebuild_procedure
 from etcdtui.procedures.restore.change_report import add_change_report, has_changes_to_undo
 from etcdtui.procedures.restore.conditions import iter_restore_conditions
-from etcdtui.procedures.restore.decision import UNDO_KIND, QuorumDecision, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.earlier_runs import list_related_runs, require_undoable_restore
+from etcdtui.procedures.restore.decision import (
+    UNDO_KIND,
+    ControlPlaneNode,
+    QuorumDecision,
+    RestoreDecision,
+    RestoreTargets,
+)
+from etcdtui.procedures.restore.earlier_runs import (
+    list_abandoned_predecessors,
+    list_related_runs,
+    require_undoable_restore,
+)
 from etcdtui.procedures.restore.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
 from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_steps_for_decision
 from etcdtui.procedures.restore.steps.final_checks import describe_missing_nodes
+from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
 from etcdtui.procedures.restore.survey import survey_hosts
-from etcdtui.procedures.restore.undo_by_restore import decide_second_restore, find_old_data
+from etcdtui.procedures.restore.undo_by_restore import (
+    decide_second_restore,
+    find_old_data,
+    iter_kept_data_locations,
+)
 from etcdtui.procedures.restore.undo_files import (
     UndoParameters,
     check_data_is_of_one_cluster,
@@ -45,7 +61,6 @@ from etcdtui.procedures.restore.undo_files import (
 )
 from etcdtui.procedures.restore.undo_gate import (
     UndoOutlook,
-    describe_move_back,
     describe_undo_by_restore,
     make_undo_by_restore_gate,
     make_undo_gate,
@@ -145,10 +160,17 @@ def _plan_undo(context: PlanContext, run: RunRecord) -> Procedure:
     )
     if move_back := _find_files_to_move_back(cluster, restore, undo, earlier_undos):
         return build(procedure_id, run.cluster, replace(decision, undo=move_back))
+    if undo.has_quorum and not undo.may_have_started_etcd and not _list_begun_restores(earlier_undos):
+        raise NotAllowed(
+            f"{run.cluster} has quorum, and the restored etcd never started. Moving the old files back now "
+            "could cost quorum or newer data.",
+            "Abandon the restore, and repair or replace the members that are still down. "
+            f"To see what it moved, run: {format_cli_command('journal', run.id)}",
+            code=Refusal.CLUSTER_RUNS,
+        )
     survey = survey_hosts(cluster)
-    old_data = find_old_data(
-        cluster, restore, history, _list_hosts_with_returned_data(restore, earlier_undos)
-    )
+    other_locations = _list_other_data_locations(context, run, restore, undo, earlier_undos)
+    old_data = find_old_data(cluster, restore, history, other_locations)
     second_restore, reasons = decide_second_restore(
         context, survey, restore, old_data, undo.since or run.started_at
     )
@@ -179,6 +201,7 @@ def _make_undo_parameters(
         beside=tuple(
             node.host for node in restore.stopped_nodes if can_move_data_out(context.view, node.host)
         ),
+        has_quorum=assess_cluster_health(context.view).quorum.has_majority,
         failed_before_etcd=script.has_started and not may_have_started_etcd(script),
     )
     # With the same paths, this undo finds the files that an abandoned one has moved away.
@@ -190,38 +213,65 @@ def _make_undo_parameters(
 def _find_files_to_move_back(
     cluster: ClusterAccess, restore: RestoreTargets, undo: UndoParameters, earlier_undos: Sequence[RunRecord]
 ) -> UndoParameters | None:
-    """Return the parameters for moving the old files back, or None if that is not safe. Raises NotAllowed."""
-    has_begun_second_restore = any(
-        (earlier := read_decision(run)) and earlier.second_restore and has_changes_to_undo(run)
-        for run in earlier_undos
-    )
-    if undo.may_have_started_etcd or has_begun_second_restore:
+    """Return the parameters for moving the old files back, or None if that is unsafe or would not work."""
+    if undo.may_have_started_etcd or _list_begun_restores(earlier_undos):
+        return None
+    reachable_hosts = list_reachable_hosts(cluster.view())
+    if any(node.host not in reachable_hosts for node in restore.stopped_nodes):
         return None
     files = locate_moved_files(restore, undo)
+
+    def can_start(node: ControlPlaneNode) -> bool:
+        locations = (*files.list_manifest_sources(node, "etcd"), node.get_manifest_path("etcd"))
+        return check_manifest_usable(node, "etcd", locations, cluster).allowed
+
     try:
         bare_hosts = tuple(node.host for node in restore.stopped_nodes if not files.find_data(cluster, node))
         files = replace(files, undo=replace(undo, bare=bare_hosts))
         is_one_cluster = check_data_is_of_one_cluster(files, cluster).allowed
+        starting_count = sum(map(can_start, files.nodes_with_data))
     except EtcdTuiError as error:
         raise NotAllowed(
-            f"The undo needs every host that the restore reached. {error.message}",
-            f"Restore access, or abandon the run and restore a backup: {format_key(WriteKey.RESTORE)}.",
-            code=Refusal.NEEDS_SSH,
+            f"The old files could not be checked. {error.message}", "Try again.", code=Refusal.STALE_DATA
         ) from error
-    needed_count = (1 + len(restore.others)) // 2 + 1 if restore.had_quorum else 1
-    return files.undo if is_one_cluster and len(files.nodes_with_data) >= needed_count else None
+    needed_count = (1 + len(restore.others)) // 2 + 1 if files.expects_quorum else 1
+    return files.undo if is_one_cluster and starting_count >= needed_count else None
 
 
-def _list_hosts_with_returned_data(restore: RestoreTargets, earlier_undos: Sequence[RunRecord]) -> set[str]:
-    """List the hosts on which the last undo has moved the old data back, but has not started etcd."""
-    histories = (build_history(run.entries) for run in earlier_undos if has_changes_to_undo(run))
-    history = next(histories, RunHistory())
-    return {
-        node.host
-        for node in restore.stopped_nodes
-        if history.get_step(f"data {node.host}").has_started
-        and not history.get_step(f"manifest etcd {node.host}").has_started
-    }
+def _list_begun_restores(earlier_undos: Sequence[RunRecord]) -> list[RestoreDecision]:
+    """List the second restores of abandoned undos that have moved anything."""
+    decisions = (read_decision(run) for run in earlier_undos if has_changes_to_undo(run))
+    return [decision.second_restore for decision in decisions if decision and decision.second_restore]
+
+
+def _list_other_data_locations(
+    context: PlanContext,
+    run: RunRecord,
+    restore: RestoreTargets,
+    undo: UndoParameters,
+    earlier_undos: Sequence[RunRecord],
+) -> list[tuple[str, str]]:
+    """List the hosts and directories to which other runs may have moved the data from before the restore."""
+    movers = [
+        decision
+        for decision in map(read_decision, list_abandoned_predecessors(run, context.list_runs()))
+        if decision
+    ]
+    in_place = restore.stopped_nodes
+    if undo.may_have_started_etcd:
+        # An abandoned undo of an earlier version may have moved it back, without starting etcd yet.
+        histories = (build_history(run.entries) for run in earlier_undos if has_changes_to_undo(run))
+        history = next(histories, RunHistory())
+        in_place = tuple(
+            node
+            for node in in_place
+            if history.get_step(f"data {node.host}").has_started
+            and not history.get_step(f"manifest etcd {node.host}").has_started
+        )
+    else:
+        movers += [locate_moved_files(restore, undo).targets, *_list_begun_restores(earlier_undos)]
+    moved = (location for mover in movers for location in iter_kept_data_locations(mover))
+    return [*moved, *((node.host, node.member_directory) for node in in_place)]
 
 
 def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
@@ -230,7 +280,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         files = locate_moved_files(restore, decision.undo)
         steps = make_move_back_steps(files)
         conditions = list_move_back_conditions(files, steps)
-        outlook = describe_move_back(restore, decision.undo.bare)
+        outlook = files.outlook
         reason = "The restored etcd never started, so the old files are moved back. Nothing is deleted."
     else:
         outlook = describe_undo_by_restore(second_restore)

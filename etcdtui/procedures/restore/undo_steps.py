@@ -48,7 +48,7 @@ from etcdtui.procedures.restore.undo_files import (
     check_data_is_of_one_cluster,
     check_old_data_exists,
 )
-from etcdtui.procedures.restore.undo_gate import describe_move_back, make_current_undo_gate, make_undo_gate
+from etcdtui.procedures.restore.undo_gate import make_current_undo_gate, make_undo_gate
 from etcdtui.text import join_with_and
 
 MOVE_RESTORED_DATA_REASON = "This makes way for the old data."
@@ -58,7 +58,7 @@ QUORUM_RETURN_TIMEOUT = 900.0  # seconds for etcd to regain its quorum, and its 
 def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
     restore, undo, targets = files.restore, files.undo, files.targets
     nodes = restore.stopped_nodes
-    outlook = describe_move_back(restore, undo.bare)
+    outlook = files.outlook
     confirm_step = make_start_confirmation_step(
         f"Confirm stopping {restore.cluster_label}",
         "The old data can be moved back only while etcd is stopped.",
@@ -90,7 +90,9 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
         ),
         assign_phase(
             "Check the old cluster",
-            make_wait_for_old_cluster_step(restore, undo.bare, script_ran=undo.may_have_started_etcd),
+            make_wait_for_old_cluster_step(
+                restore, undo.bare, script_ran=undo.may_have_started_etcd, regained_quorum=undo.has_quorum
+            ),
         ),
     )
     return tuple(chain.from_iterable(phases))
@@ -103,7 +105,7 @@ def list_move_back_conditions(files: MovedFiles, steps: Sequence[Step]) -> tuple
     stopping = select_steps(steps, after="begin", last=f"aside {hosts[-1]}")
     # Reading every database takes a while, and matters only where etcd is stopped or started.
     stops_and_starts = frozenset(f"{verb} etcd {host}" for verb in ("stop", "manifest") for host in hosts)
-    reconfirm = make_current_undo_gate(restore, describe_move_back(restore, files.undo.bare))
+    reconfirm = make_current_undo_gate(restore, files.outlook)
     return (
         Condition("old data exists", partial(check_old_data_exists, files), select_steps(steps)),
         Condition("hosts as left", check_hosts_as_left(targets, with_data=False), until_start),
@@ -162,11 +164,8 @@ def _make_move_data_back_step(files: MovedFiles, node: ControlPlaneNode) -> Step
 
 def _make_move_manifest_back_step(files: MovedFiles, node: ControlPlaneNode, pod: str) -> Step:
     manifest = node.get_manifest_path(pod)
-    locations = (
-        *files.locations.get((node.host, manifest), ()),
-        files.targets.get_moved_manifest_path(node, pod),
-    )
-    check_usable = check_manifest_usable(node, pod, locations)
+    locations = files.list_manifest_sources(node, pod)
+    check_usable = partial(check_manifest_usable, node, pod, (manifest, *locations))
     data_checks = (check_path_complete(node, node.member_directory),) if node in files.nodes_with_data else ()
     step = make_move_back_step(
         f"manifest {pod} {node.host}",
@@ -201,17 +200,20 @@ def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> C
 
 
 def make_wait_for_old_cluster_step(
-    restore: RestoreTargets, hosts_without_data: tuple[str, ...] = (), *, script_ran: bool = False
+    restore: RestoreTargets,
+    hosts_without_data: tuple[str, ...] = (),
+    *,
+    script_ran: bool = False,
+    regained_quorum: bool = False,
 ) -> Step:
     """Return the step that waits for the old cluster.
 
-    It waits for quorum only if the cluster had it, in which case the user had to accept that risk for the
-    restore. ``script_ran`` is set only in runs of earlier versions, which moved files back although clients
-    had seen the restored cluster.
+    It waits for quorum only if the cluster had it before the restore, or has regained it since.
+    ``script_ran`` is set only in runs of earlier versions, which moved files back although clients had seen
+    the restored cluster.
     """
-    had_quorum = restore.had_quorum
+    had_quorum = restore.had_quorum or regained_quorum
     nodes = [node for node in restore.stopped_nodes if node.host not in hosts_without_data]
-    names = join_with_and([node.host for node in nodes])
     # Where the old cluster had no quorum, its API may be broken in other ways too.
     has_operator = restore.api and had_quorum
     operator_wait = OperatorWait(_check_operator_idle, steady=True)
@@ -242,7 +244,11 @@ def make_wait_for_old_cluster_step(
             )
         if had_quorum:
             return CheckResult(False, f"No quorum yet. {health.summary}")
-        for node in nodes:
+        started_nodes = [
+            node for node in nodes if not context.get_fact(f"manifest etcd {node.host}", "not_needed")
+        ]
+        names = join_with_and([node.host for node in started_nodes]) or "no host"
+        for node in started_nodes:
             state = read_restore_host_state(restore, node, context)
             if not state.has_data or "etcd" not in state.running_containers:
                 return CheckResult(False, f"etcd on {node.host} is not running yet.")

@@ -107,12 +107,13 @@ def open_connection(
     Raises Unreachable and its subclasses, AuthFailed, HostKeyUnknown or HostKeyChanged.
     """
     closers: list[Callable[[], None]] = []
-    hop = target
+    hop, has_host_answered = target, False
     try:
         via: paramiko.Transport | None = None
         jump_name = ""
         for hop in (*target.jumps, target):
             sock = _open_socket(hop, timeouts, on_phase, closers, via, jump_name)
+            has_host_answered = hop is target and _leads_to_host_itself(sock)
             via = _start_transport(hop, sock, timeouts, on_phase, closers)
             jump_name = hop.name
         assert via is not None
@@ -120,6 +121,8 @@ def open_connection(
         return SshConnection(via, closers)
     except BaseException as exc:
         _close_layers(closers)
+        if isinstance(exc, Unreachable):
+            exc.has_host_answered = has_host_answered
         if isinstance(exc, Unreachable | AuthFailed | HostKeyUnknown):
             # An ignored option of ssh_config may be the reason.
             exc.hint = " ".join(filter(None, (exc.hint, *hop.notes)))
@@ -132,6 +135,14 @@ def open_connection(
         elif isinstance(exc, AuthFailed) and hop.user != "core":
             exc.hint += f" On OpenShift the user is core: core@{hop.name}."
         raise
+
+
+def _leads_to_host_itself(sock: socket.socket | paramiko.Channel | ProxyCommand) -> bool:
+    """Return whether the target accepted this stream. A ProxyCommand or a local tunnel opens without it."""
+    if isinstance(sock, socket.socket):
+        with contextlib.suppress(OSError):
+            return not ipaddress.ip_address(sock.getpeername()[0]).is_loopback
+    return isinstance(sock, paramiko.Channel)
 
 
 def _close_layers(closers: list[Callable[[], None]]) -> None:

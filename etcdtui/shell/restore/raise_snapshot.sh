@@ -4,7 +4,7 @@
 # code 3 if the host's etcd cannot do that. Safe to repeat: only a complete copy gets its final name.
 
 umask 077
-snapshot=$1 raised=$2 amount=$3 work=${2%/*}.raising
+snapshot=$1 raised=$2 amount=$3 work=${2%/*}.raising-$$
 PATH=$4:$PATH
 if ! command -v etcdctl >/dev/null; then
   # As cluster-restore.sh does, take the tools out of etcd's image.
@@ -16,7 +16,8 @@ for name in etcdctl etcdutl; do
 done
 [ -n "$tool" ] || exit 3
 set -e
-rm -rf -- "$work"
+# An earlier attempt that is still running loses its files, and so cannot finish.
+rm -rf -- "${work%-*}"-*
 trap 'rm -rf -- "$work"' EXIT
 "$tool" snapshot restore "$snapshot" --data-dir "$work" --bump-revision "$amount" --mark-compacted >&2
 database=$work/member/snap/db

@@ -3,6 +3,7 @@
 masternode1 is the recovery host, masternode2 and masternode4 are stopped, masternode3 is off.
 """
 
+import copy
 from dataclasses import replace
 from unittest.mock import patch
 
@@ -126,6 +127,11 @@ def add_second_snapshot(situation):
     write_beside_backup(situation, "snapshot_y.db")
 
 
+def resume_run_of_earlier_version(situation):
+    situation._history = copy.deepcopy(situation._history)
+    situation._history.get_step("raise").facts |= {"not_needed": True}
+
+
 def rewrite_revision_file(situation):
     situation.host.files[get_restore(situation).revision_file] = File(b'{"maxRaftIndex":1000}')
 
@@ -238,7 +244,13 @@ COMMON_FAULTS = {
 FROM_BACKUP = COMMON_FAULTS | {
     "deliver": (swap_machine,),
     "fresh": (swap_machine,),
-    "restore": (*COMMON_FAULTS["restore"], change_snapshot, change_resources, add_second_snapshot),
+    "restore": (
+        *COMMON_FAULTS["restore"],
+        change_snapshot,
+        change_resources,
+        add_second_snapshot,
+        resume_run_of_earlier_version,
+    ),
 }
 ETCD_ONLY = FROM_BACKUP | {"restore": (*FROM_BACKUP["restore"], rewrite_revision_file)}
 ALL_PODS = FROM_BACKUP | {

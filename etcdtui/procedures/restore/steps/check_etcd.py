@@ -7,6 +7,7 @@ A restore that raises the revision compacts all earlier ones. The keys are then 
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from etcdtui.errors import Unreachable
@@ -18,7 +19,7 @@ from etcdtui.etcd.commands import (
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
-from etcdtui.model.membership.members import EndpointStatus
+from etcdtui.model.membership.members import EndpointStatus, Member
 from etcdtui.openshift.host.host_output import make_script_error, parse_access
 from etcdtui.openshift.host.host_scripts import build_access_script
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -103,9 +104,7 @@ def read_restored_status(
         members = etcdctl.list_members(url).members
     except EtcdctlFailed as error:
         return CheckResult(False, f"etcd on {host} is not responding yet. {error.message}")
-    old_ids = context.get_fact("safe", "members") or ()
-    others = [member for member in members if member.name != decision.recovery.node]
-    if len(others) == len(members) or any(member.id in old_ids for member in others):
+    if not is_restored_member_list(decision, context, members):
         return CheckResult(
             False,
             f"{host} should be the only member, but its list has "
@@ -118,6 +117,15 @@ def read_restored_status(
     if not status.leader_id:
         return CheckResult(False, f"etcd on {host} has no leader yet.")
     return status
+
+
+def is_restored_member_list(
+    decision: RestoreTargets, context: StepContext, members: Sequence[Member]
+) -> bool:
+    """Return whether the list has the recovery host, and none of the old cluster's other members."""
+    old_ids = context.get_fact("safe", "members") or ()
+    others = [member for member in members if member.name != decision.recovery.node]
+    return len(others) < len(members) and not any(member.id in old_ids for member in others)
 
 
 def make_start_facts(status: EndpointStatus) -> dict[str, int]:

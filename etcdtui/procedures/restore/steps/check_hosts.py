@@ -56,7 +56,9 @@ def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) ->
         sizes = (decision.backup.snapshot.size, decision.backup.resources.size)
         has_script = revision_bump.is_bump_still_supported(decision, host_report)
         if context.get_step_history("deliver").is_settled:
-            host_report = _count_as_free(host_report, sum(sizes))
+            host_report = _add_free_space(host_report, sum(sizes))
+        if revision_bump.will_raise_snapshot(decision):
+            host_report = _add_free_space(host_report, -(sizes[0] + selection.WAL_BYTES))
     else:
         sizes, has_script = (0, 0), can_restore_quorum(host_report)
     try:
@@ -74,8 +76,8 @@ def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) ->
     return CheckResult(True, f"{host.name} has the script, certificates and enough disk space.")
 
 
-def _count_as_free(report: HostReport, backup_bytes: int) -> HostReport:
-    """Return the report as it would be without the backup that this run has copied to the host."""
+def _add_free_space(report: HostReport, backup_bytes: int) -> HostReport:
+    """Return the report with that much more space on the disk of the backups."""
     _, backup_device = report.disks.get("folder", (0, ""))
     disks = {
         location: (free_bytes + backup_bytes if device == backup_device else free_bytes, device)

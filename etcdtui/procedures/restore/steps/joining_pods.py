@@ -31,7 +31,7 @@ def watch_joining_pods(decision: RestoreTargets, goal: Goal) -> Goal:
             has_exited_again = first_exit_counts.setdefault(pod.node, pod.etcd_exits) != pod.etcd_exits
             if has_exited_again and pod.etcd_exits >= CRASH_LOOP_EXITS:
                 crashing_nodes.append(pod.node)
-                messages.append(f"Read its log (oc logs -n {NAMESPACE} {pod.name} -c etcd --previous).")
+                messages.append(f"Read its log with “oc logs -n {NAMESPACE} {pod.name} -c etcd --previous”.")
         ordered = (*messages, result.reason) if crashing_nodes else (result.reason, *messages)
         return CheckResult(False, " ".join(ordered), {OBSTACLES_FACT: crashing_nodes})
 

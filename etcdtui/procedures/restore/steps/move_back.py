@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import posixpath
+import shlex
 from collections.abc import Iterable
 
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.openshift import oc_command, operators
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
@@ -127,11 +129,10 @@ def check_path_complete(context: StepContext, node: ControlPlaneNode, path: str)
     return CheckResult(path_state == "whole", f"{path} {_TEXT_BY_PATH_STATE[path_state]} on {node.host}.")
 
 
-@precheck(Refusal.DATA_MISSING)
 def check_manifest_usable(
-    context: StepContext, node: ControlPlaneNode, pod: str, locations: tuple[str, ...]
+    node: ControlPlaneNode, pod: str, locations: tuple[str, ...], context: ClusterAccess
 ) -> CheckResult:
-    """Check that the pod's old manifest exists, and the files that it names."""
+    """Check that one of ``locations`` has a manifest, and that the files that the first one names exist."""
     layout = node.layout
     script = ("sh", "-c", load_script("restore/returning_manifest"), "etcdtui-returning-manifest")
     argv = (
@@ -139,7 +140,6 @@ def check_manifest_usable(
         *script,
         layout.resolve(layout.resources),
         pod,
-        node.get_manifest_path(pod),
         *locations,
     )
     lines = query_host_state(context, node.host, argv, timeout=HOST_QUERY_TIMEOUT)
@@ -148,10 +148,15 @@ def check_manifest_usable(
     if lines == ("manifest",):
         return CheckResult(True, f"{node.host} has a manifest of {pod}, and the files of its revision.")
     problem = "the files of its revision were pruned" if "pruned" in lines else "there is no manifest"
+    path = operators.OPERATOR_PATHS[pod.replace("-", "")]
+    command = oc_command.build_oc_command(
+        "patch", path, operators.build_redeployment_patch(f"undo-{node.node}")
+    )
     return CheckResult(
         False,
         f"{pod} cannot start on {node.host}, because {problem}. "
-        f"When the API is up, force a redeployment of {pod}.",
+        f"When the API is up, force a redeployment: {shlex.join(command)}",
+        code=Refusal.DATA_MISSING,
     )
 
 

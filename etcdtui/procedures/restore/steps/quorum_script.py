@@ -14,7 +14,12 @@ from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
-from etcdtui.procedures.restore.databases import get_database_path, read_database
+from etcdtui.procedures.restore.databases import (
+    get_database_path,
+    is_same_cluster,
+    iter_databases,
+    read_database,
+)
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.host_state import (
     read_restore_host_state,
@@ -113,11 +118,13 @@ def _count_lost_revisions(decision: QuorumDecision, context: StepContext) -> int
     survivor = read_database(context, recovery, get_database_path(recovery.member_directory))
     if survivor is None:
         return 0  # the step's own check refuses that
-    others = (
-        read_database(context, node, get_database_path(decision.get_moved_data_path(node)))
-        for node in decision.reachable_others
+    # An abandoned restore may have moved their data to other paths than this one would.
+    positions = (
+        database.position for node in decision.reachable_others for database in iter_databases(context, node)
     )
-    revisions = [other.position.revision for other in others if other]
+    revisions = [
+        other.revision for other in positions if is_same_cluster(other.members, survivor.position.members)
+    ]
     return max(0, max(revisions, default=0) - survivor.position.revision)
 
 

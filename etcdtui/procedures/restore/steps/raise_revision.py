@@ -18,7 +18,7 @@ from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
 from etcdtui.procedures.restore import revision_bump
 from etcdtui.procedures.restore.chosen_backup import get_backup
-from etcdtui.procedures.restore.databases import list_database_paths, read_database
+from etcdtui.procedures.restore.databases import iter_databases, read_database
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan, may_have_started_etcd
 from etcdtui.procedures.restore.survey import fetch_host_report, find_host_view
@@ -31,7 +31,6 @@ HIGHEST_FACT: Final = "highest"  # the highest revision that was found
 START_FACT: Final = "start"  # the revision at which etcd is set to start
 RAISED_DIGEST_FACT: Final = "sha256"  # of the raised snapshot, if there is one
 
-MAX_DATABASES_PER_HOST = 6  # the most recently written ones
 COMMAND_TIMEOUT = 60.0  # seconds
 RAISE_SNAPSHOT_TIMEOUT = 900.0
 NO_BUMP_EXIT_CODE = 3  # of raise_snapshot.sh
@@ -42,20 +41,36 @@ def make_raise_revision_step(decision: RestoreTargets) -> Step:
     if decision.etcd_only:
         method = "The restore pod derives the amount from maxRaftIndex, which is set accordingly."
         change = f"maxRaftIndex is raised in {decision.revision_file}"
+        argv = _build_raft_index_command(decision, "NUMBER")
     else:
+        assert isinstance(decision, RestoreDecision)
+        argv = _build_raise_snapshot_command(decision, "AMOUNT")
         method = "If the script would add too little, the host's etcdutl raises a copy of the snapshot."
         change = "a copy of the snapshot with a higher revision may be next to it"
     return Step(
         key=RAISE_STEP_KEY,
         title="Raise the starting revision",
         explanation=f"A client that has seen a higher revision would keep stale objects. {method}",
-        action=LocalWork(_raise_revision(decision)),
+        action=LocalWork(_raise_revision(decision), argv=argv),
         host=host,
         skip_if=_check_too_late(),
         estimate=10.0,
         changes=(StepChange(change, host=host),),
         added_on_resume=True,
     )
+
+
+def _build_raft_index_command(decision: RestoreTargets, index: str) -> tuple[str, ...]:
+    script = ("sh", "-c", load_script("restore/set_raft_index"), "etcdtui-set-raft-index")
+    return (*decision.recovery.layout.sudo, *script, decision.revision_file, index)
+
+
+def _build_raise_snapshot_command(decision: RestoreDecision, amount: str) -> tuple[str, ...]:
+    layout = decision.recovery.layout
+    script = ("sh", "-c", load_script("restore/raise_snapshot"), "etcdtui-raise-snapshot")
+    snapshot = f"{decision.restore_directory}/{decision.backup.snapshot.name}"
+    tools = (layout.resolve(layout.client_tools), layout.etcd_env, layout.common_tools)
+    return (*layout.sudo, *script, snapshot, decision.raised_snapshot, amount, *tools)
 
 
 @deferred
@@ -83,12 +98,11 @@ def list_api_server_hosts(decision: RestoreTargets, context: StepContext) -> lis
 
 def _find_highest_revision(decision: RestoreTargets, context: StepContext) -> int:
     """Return the highest revision in the journal, in the stopped databases and in the API servers' caches."""
-    databases = (
-        read_database(context, node, path)
+    on_disk = [
+        database.position.revision
         for node in decision.stopped_nodes
-        for path in list_database_paths(context, node)[:MAX_DATABASES_PER_HOST]
-    )
-    on_disk = [database.position.revision for database in databases if database]
+        for database in iter_databases(context, node)
+    ]
     servers = read_cached_revisions(context, list_api_server_hosts(decision, context))
     cached = [server.value or 0 for server in servers]
     return max([get_highest_seen_revision(decision, context), *on_disk, *cached])
@@ -128,9 +142,9 @@ def _report_start(highest: int, start: int, raised_digest: str = "") -> CheckRes
 
 def _write_raft_index(context: StepContext, report: Reporter, decision: RestoreTargets, index: int) -> None:
     node, path = decision.recovery, decision.revision_file
-    argv = ("sh", "-c", load_script("restore/set_raft_index"), "etcdtui-set-raft-index", path, str(index))
+    argv = _build_raft_index_command(decision, str(index))
     report.check_before_change()
-    result = context.runner(node.host).run((*node.layout.sudo, *argv), timeout=COMMAND_TIMEOUT)
+    result = context.runner(node.host).run(argv, timeout=COMMAND_TIMEOUT)
     if not result.ok:
         raise CommandFailed(
             f"{path} on {node.host} could not be written: {result.reason}.",
@@ -145,11 +159,7 @@ def _raise_snapshot(
 ) -> CheckResult:
     node, runner = decision.recovery, context.runner(decision.recovery.host)
     layout, raised_path = node.layout, decision.raised_snapshot
-    argv = (
-        *(*layout.sudo, "sh", "-c", load_script("restore/raise_snapshot"), "etcdtui-raise-snapshot"),
-        *(f"{decision.restore_directory}/{decision.backup.snapshot.name}", raised_path, str(amount)),
-        *(layout.resolve(layout.client_tools), layout.etcd_env, layout.common_tools),
-    )
+    argv = _build_raise_snapshot_command(decision, str(amount))
     report.log(f"Raising the revision of a copy of the snapshot by {format_number(amount)}")
     report.check_before_change()
     result = runner.run(argv, timeout=RAISE_SNAPSHOT_TIMEOUT)
@@ -172,11 +182,14 @@ def _raise_snapshot(
 
 
 @precheck(Refusal.FILE_CHANGED)
-def check_revision_file(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    """Check that revision.json is as it was set. etcd's pod rewrites it if it runs for a moment."""
+def check_revision_raised(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that the revision is as it was set. etcd's pod rewrites revision.json if it runs for a moment."""
+    if context.get_fact(RAISE_STEP_KEY, "not_needed"):
+        message = "An earlier version started this restore, and did not check etcd's starting revision."
+        return CheckResult(False, f"{message} {advise_new_plan()}", code=Refusal.STATE_CHANGED)
     start = context.get_fact(RAISE_STEP_KEY, START_FACT)
-    if start is None:
-        return CheckResult(True, "The starting revision was not raised.")
+    if start is None or not decision.etcd_only:
+        return CheckResult(True, "The restore does not depend on revision.json.")
     raft_index = fetch_host_report(context, find_host_view(context.view(), decision.recovery.host)).raft_index
     bump = revision_bump.compute_script_bump(decision, raft_index)
     if _get_restored_revision(decision, context) + bump >= start:

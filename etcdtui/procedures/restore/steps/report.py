@@ -134,7 +134,10 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield f"# {sanitize(decision.cluster)} was restored to {backup.when}"
     yield ""
     yield f"- written {_format_time_with_zone(context.now())}"
-    yield f"- from the backup {backup.stamp}, taken {_format_time_with_zone(backup.taken)}"
+    if decision.old_data:
+        yield f"- from the data before the restore of {_format_time_with_zone(backup.taken)}, to undo it"
+    else:
+        yield f"- from the backup {backup.stamp}, taken {_format_time_with_zone(backup.taken)}"
     yield f"- with revision {format_number(backup.revision)} and {backup.live_keys} keys"
     yield f"- on {recovery.host}, using its own cluster-restore.sh"
     yield f"- lost: {describe_current_loss(decision, context)}"

@@ -34,6 +34,7 @@ from etcdtui.procedures.restore.steps.check_etcd import find_recovery_etcd_acces
 from etcdtui.procedures.restore.steps.rollout import get_expected_node_names
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient
+from etcdtui.remote.runner import CommandResult
 from etcdtui.text import join_with_and, sanitize
 
 NODE_RESET_TIMEOUT = 120.0  # seconds for the services of one node to restart
@@ -118,15 +119,22 @@ def _make_node_restart_work(node: ControlPlaneNode) -> Work:
     """Return the work that removes a node's OVN databases, restarts Open vSwitch and recreates its pod."""
     argv = ovn.build_reset_command(node.layout)
 
+    is_reset = False
+
+    def reset(context: StepContext, report: Reporter) -> CommandResult:
+        report.check_before_change()
+        return context.runner(node.host).run(argv, timeout=NODE_RESET_TIMEOUT)
+
     def restart_ovn_on_node(context: StepContext, report: Reporter) -> CheckResult:
-        # This may drop the host's network, and the connection with it. ``before_change`` is left out on
-        # purpose: starting the work again after that outage would only cause the next one.
-        result = retry_while_unreachable(
-            report, lambda: context.runner(node.host).run(argv, timeout=NODE_RESET_TIMEOUT), node.host
-        )
-        if not result.ok:
-            return CheckResult(False, f"Open vSwitch on {node.host} failed to restart: {result.reason}.")
-        report.log(f"Removed the OVN databases on {node.host} and restarted Open vSwitch.")
+        # The reset may drop the host's network. The work starts again after that outage, and must not cause
+        # the next one.
+        nonlocal is_reset
+        if not is_reset:
+            result = retry_while_unreachable(report, partial(reset, context, report), node.host)
+            if not result.ok:
+                return CheckResult(False, f"Open vSwitch on {node.host} failed to restart: {result.reason}.")
+            is_reset = True
+            report.log(f"Removed the OVN databases on {node.host} and restarted Open vSwitch.")
         return _recreate_pods(context, report, ovn.NODE_APP, frozenset({node.node}))
 
     return restart_ovn_on_node
@@ -150,7 +158,7 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
     old_uids = {pod.uid for pod in old_pods}
     wanted_count = min(len(old_pods), len(nodes))
     for pod in old_pods:
-        retry_while_unreachable(report, partial(_delete_pod, context, pod))
+        retry_while_unreachable(report, partial(_delete_pod, context, report, pod))
     deadline = context.now() + POD_READY_TIMEOUT
     while True:
         ready_pods = [
@@ -165,8 +173,9 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
             return CheckResult(False, f"Stopped watching. {message}")
 
 
-def _delete_pod(context: StepContext, pod: ovn.OvnPod) -> None:
+def _delete_pod(context: StepContext, report: Reporter, pod: ovn.OvnPod) -> None:
     """Delete the pod, unless it is already gone or has been replaced."""
+    report.check_before_change()
     with suppress(NotFound, Conflict):
         context.get_api_client().delete(pod.path, {"preconditions": {"uid": pod.uid}})
 

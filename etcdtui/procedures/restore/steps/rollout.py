@@ -193,11 +193,16 @@ def read_revision_before_request(decision: RestoreTargets, resource: Mapping[str
 
 def request_redeployment(decision: RestoreTargets, context: StepContext, report: Reporter, path: str) -> None:
     """Request a rollout from one operator, unless this restore has already done so."""
-    resource = retry_while_unreachable(report, lambda: context.get_api_client().get(path))
-    if read_revision_before_request(decision, resource) is None:
-        previous_revision = operators.parse_rollout(resource).latest
-        body = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-{previous_revision}")
-        retry_while_unreachable(report, lambda: context.get_api_client().patch(path, body))
+
+    def request() -> None:
+        resource = context.get_api_client().get(path)
+        if read_revision_before_request(decision, resource) is None:
+            previous_revision = operators.parse_rollout(resource).latest
+            body = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-{previous_revision}")
+            report.check_before_change()
+            context.get_api_client().patch(path, body)
+
+    retry_while_unreachable(report, request)
 
 
 def describe_operator_problem(decision: RestoreTargets, operator: OperatorFacts) -> str:

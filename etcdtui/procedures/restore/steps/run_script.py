@@ -19,6 +19,7 @@ from etcdtui.model.backups.time_taken import compute_backup_age
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
 from etcdtui.procedures.backup.manifests import correct_stored_manifest
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import (
@@ -33,6 +34,7 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     keep_ages_current,
 )
+from etcdtui.procedures.host_query import describe_unreadable_host
 from etcdtui.procedures.restore.chosen_backup import VERIFY_STEP_KEY, get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import (
@@ -51,7 +53,7 @@ from etcdtui.procedures.restore.steps.failed_script import (
 from etcdtui.procedures.restore.steps.raise_revision import (
     RAISE_STEP_KEY,
     RAISED_DIGEST_FACT,
-    check_revision_file,
+    check_revision_raised,
     make_raise_revision_step,
 )
 from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
@@ -77,7 +79,7 @@ UPLOAD_BYTES_PER_SECOND = 20 << 20  # for time estimates
 READ_BYTES_PER_SECOND = 200 << 20
 
 _COPY_FILE_SCRIPT = load_script("restore/copy")
-_LIST_DIRECTORY_SCRIPT = 'ls -A -- "$1"'
+_LIST_DIRECTORY_SCRIPT = '[ ! -e "$1" ] || ls -A -- "$1"'
 
 _SAFETY_COPY_SCRIPT = load_script("restore/safety_copy")
 
@@ -160,12 +162,12 @@ def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
 
 def list_script_checks(decision: RestoreTargets) -> tuple[Check, ...]:
     """List the prechecks that the scripts of both kinds of restore share."""
-    checks = (
+    return (
         make_host_identity_check(decision.recovery),
         check_no_installer(decision),
         check_safety_copy(decision),
+        check_revision_raised(decision),
     )
-    return (*checks, check_revision_file(decision)) if decision.etcd_only else checks
 
 
 def make_restore_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
@@ -303,6 +305,8 @@ def check_restore_directory(context: StepContext, decision: RestoreDecision) -> 
     recovery, directory = decision.recovery, decision.restore_directory
     argv = (*recovery.layout.sudo, "sh", "-c", _LIST_DIRECTORY_SCRIPT, "etcdtui-list", directory)
     result = context.runner(recovery.host).run(argv, timeout=HOST_COMMAND_TIMEOUT)
+    if not result.ok:
+        return refuse_as_unknown(describe_unreadable_host(recovery.host))
     paths = {f"{directory}/{name}" for name in result.stdout_text().splitlines()}
     if not context.get_step_history(RAISE_STEP_KEY).is_settled:
         paths.discard(decision.raised_snapshot)  # from an interrupted attempt at that step

@@ -142,7 +142,7 @@ def _test_old_watch(context: StepContext, report: Reporter, decision: RestoreTar
     results = [server.value or WatchResult.UNTRIED for server in servers]
     worst = max(results, key=lambda result: (result.missed_relist, result is WatchResult.UNTRIED))
     affected = [server for server, result in zip(servers, results, strict=True) if result is worst]
-    names = join_with_and([server.host or "the load balancer" for server in affected])
+    names = join_with_and(["the load balancer" if server.is_sample else server.host for server in affected])
     ending = f": {affected[0].error}" if affected[0].error else "."
     message = f"A watch from revision {format_number(highest_revision)} {worst} on {names}{ending}"
     warning = {} if worst is WatchResult.GONE else {WARNING_FACT: message}

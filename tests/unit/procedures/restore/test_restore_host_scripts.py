@@ -118,7 +118,7 @@ def raise_snapshot(root, content, tools):
 @NEEDS_NEWER_ETCD
 @pytest.mark.tier("ci")
 def test_raised_snapshot_has_the_same_keys_and_is_accepted_by_etcd(root):
-    write_file(root / "restore.raising/member/left-by-an-interrupted-attempt")
+    write_file(root / "restore.raising-1/member/left-by-an-interrupted-attempt")
     status, raised = raise_snapshot(root, REAL_SNAPSHOTS["3.5.1"], NEWER_ETCD)
     before, after = verify_snapshot(root / "restore/snapshot_1.db").facts, verify_snapshot(raised)
     assert status == 0 and after.is_good and after.facts.live_keys == before.live_keys

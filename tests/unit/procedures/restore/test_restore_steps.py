@@ -258,6 +258,14 @@ def test_refused_ssh_connection_is_a_sign_of_life_unless_it_was_forwarded(off_ho
     assert (allowed, "Only you can confirm" in reason) == (may_be_off, may_be_off)
 
 
+def test_host_whose_sshd_accepts_connections_but_hangs_is_not_off(off_host):
+    restore_sandbox, runner = off_host
+    error = Unreachable("masternode2 accepts connections but does not answer.")
+    error.has_host_answered = True
+    runner.on("true", raises=error)
+    assert "is not off" in check_host_off(restore_sandbox)[1]
+
+
 @pytest.mark.parametrize("known", ["no address", "no list", "stale", "not asked"])
 def test_etcd_that_was_not_queried_is_reported_as_unchecked(
     off_host: tuple[RestoreSandbox, FakeRunner], known: str

@@ -38,9 +38,9 @@ def test_undo_advises_restarting_clients_only_if_the_restore_script_ran(sandbox:
     assert not any("crictl" in item for item in verdict.facts[NEXT_STEPS_FACT])
 
 
-def test_undo_takes_old_data_only_from_the_directories_of_the_restore(sandbox: RestoreSandbox) -> None:
+def test_undo_takes_old_data_first_from_the_directories_of_the_restore(sandbox: RestoreSandbox) -> None:
     undo_procedure = make_move_back_plan(sandbox.decision, ran=True)
     argv = undo_procedure.get_step("data masternode2").argv
     data = f"{sandbox.other_host.root}/var/lib/etcd"
     kept = (f"{data}/member-restore-20260921-143000", f"{data}-restore-20260921-143000")
-    assert argv[-3:] == (f"{data}/member", *kept)
+    assert argv[-4:-1] == (f"{data}/member", *kept)

@@ -252,6 +252,18 @@ def test_refusal_on_the_loopback_is_attributed_to_a_tunnel(monkeypatch, address,
     assert refusal.type is expected
 
 
+@pytest.mark.parametrize(("address", "expected"), [("192.0.2.1", True), ("127.0.0.1", False)])
+def test_failure_after_connecting_shows_that_the_host_is_on_unless_it_is_a_tunnel(
+    monkeypatch, address, expected
+):
+    connected = Mock(socket.socket, getpeername=lambda: (address, 22))
+    monkeypatch.setattr(connection, "_connect_tcp", lambda *_: connected)
+    monkeypatch.setattr(connection, "_start_transport", Mock(side_effect=TimedOut("No greeting.")))
+    with pytest.raises(TimedOut) as failure:
+        connection.open_connection(SshTarget("m1", "m1"), connection.ConnectTimeouts(), lambda _: None)
+    assert failure.value.has_host_answered is expected
+
+
 def test_refusal_by_a_jump_host_is_not_attributed_to_the_target():
     jump_host = Mock(open_channel=Mock(side_effect=paramiko.ChannelException(2, "Connect failed")))
     with pytest.raises(ForwardingRefused):
