@@ -97,9 +97,18 @@ def query_api_servers(
         else:
             results.append(ApiServerResult(host, error=f"The API server on {host} did not respond in time."))
     if may_sample and (not results or any(result.value is None for result in results)):
-        with suppress(EtcdTuiError):
-            results.append(ApiServerResult("", query(access.get_api_client())))
+        results += sample_api_server(access, query)
     return tuple(results)
+
+
+def sample_api_server(
+    access: ApiServerAccess, query: Callable[[ApiReader], T]
+) -> tuple[ApiServerResult[T], ...]:
+    """Run ``query`` through the load balancer. Return its result, or nothing if it fails."""
+    try:
+        return (ApiServerResult("", query(access.get_api_client())),)
+    except EtcdTuiError:
+        return ()
 
 
 def read_cached_revision(api: ApiReader) -> int:

@@ -1,6 +1,10 @@
 """Queries of each API server's cache."""
 
+import pytest
+
+from etcdtui.model.cluster.invariants.api_caches import CacheState, ObjectVersions
 from etcdtui.monitoring.api_servers import probe_watches, read_cached_revisions
+from etcdtui.monitoring.watchers.api_cache_watcher import survey_caches
 from etcdtui.openshift.watches import WatchResult
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 
@@ -33,3 +37,14 @@ def test_watch_is_gone_only_from_before_the_cache_was_filled(simulate):
     cluster, etcdtui = simulate()
     for revision, expected in ((5, WatchResult.GONE), (cluster.state.revision + 9999, WatchResult.SILENT)):
         assert [result.value for result in probe_watches(etcdtui.monitor, HOSTS, revision)] == [expected] * 3
+
+
+@pytest.mark.parametrize(("ssh", "stale_hosts"), [(True, [NODE_1, NODE_2]), (False, [""])])
+def test_stale_caches_are_found_without_waiting_for_a_host_that_is_off(simulate, ssh, stale_hosts):
+    cluster, etcdtui = simulate(ssh=ssh)
+    cluster.hosts[NODE_3].power_off()
+    etcdtui.wait(60)
+    monitor = etcdtui.monitor
+    survey = survey_caches(monitor.view(), monitor, lambda revision: ObjectVersions(1, {}))
+    assert [check.host for check in survey.select(CacheState.STALE)] == stale_hosts
+    assert NODE_3 in survey.skipped_hosts and monitor.now() - survey.started_at < 2

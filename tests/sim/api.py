@@ -28,6 +28,7 @@ OVN_PODS = "pods of OVN-Kubernetes"
 CLUSTER_VERSIONS, INFRASTRUCTURES, NETWORKS = "clusterversions", "infrastructures", "networks"
 START_SECONDS = 20.0  # until a new API server answers
 REQUEST_SECONDS, REQUEST_TIMEOUT = 0.01, 10.0
+_CACHED_LIST_PATHS = (*api_cache.REVISION_PATHS, api_cache.COMPARED_OBJECTS_PATH)
 _OPERATORS = ("etcds", "kubeapiservers", "kubecontrollermanagers", "kubeschedulers")
 _STORED = [value for name, value in vars(object_store).items() if name.isupper() and " " not in str(value)]
 _RESOURCES = {
@@ -189,9 +190,11 @@ def _list_versions(source):
 
 def list_from_cache(cache, path):
     """Return the response to one of etcdtui's lists with resourceVersion=0, or None for any other path."""
-    if path not in api_cache.REVISION_PATHS:
+    if path not in _CACHED_LIST_PATHS:
         return None
-    return {"metadata": {"resourceVersion": str(cache.revision)}, "items": []}
+    configmaps = cache.objects.get(object_store.CONFIG_MAPS, _NO_OBJECTS)
+    items = list(configmaps.values()) if path == api_cache.COMPARED_OBJECTS_PATH else []
+    return {"metadata": {"resourceVersion": str(cache.revision)}, "items": items}
 
 
 class ApiReader:
@@ -235,7 +238,7 @@ class ApiClient(ApiReader):
 
     def get(self, path):
         self._send()  # without quorum no server is ready, so the load balancer offers no cache either
-        if path in api_cache.REVISION_PATHS:
+        if path in _CACHED_LIST_PATHS:
             self._resolve("list", TEST_WATCH_PATH)
             return list_from_cache(self._cluster.api.find_balanced_cache(), path)
         return _copy(super().get(path))

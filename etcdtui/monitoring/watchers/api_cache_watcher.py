@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import cache, partial
 
 from etcdtui.errors import EtcdTuiError
@@ -14,13 +15,19 @@ from etcdtui.model.cluster.invariants.api_caches import (
     ObjectVersions,
     compare_cache,
 )
-from etcdtui.model.cluster.invariants.checks import find_cache_survey
-from etcdtui.model.cluster.member_state import MemberHealth, build_member_rows
-from etcdtui.model.cluster.view import ClusterView
-from etcdtui.monitoring.api_servers import ApiReader, ApiServerAccess, ApiServerResult, query_api_servers
+from etcdtui.model.cluster.invariants.checks import find_cache_survey, list_accessible_hosts
+from etcdtui.model.cluster.member_state import build_member_rows
+from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.monitoring.api_servers import (
+    ApiReader,
+    ApiServerAccess,
+    ApiServerResult,
+    query_api_servers,
+    sample_api_server,
+)
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
-from etcdtui.monitoring.readiness import are_members_queried
+from etcdtui.monitoring.readiness import are_members_queried, has_tried_ssh
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift import api_cache
 from etcdtui.parallel import BackgroundCall
@@ -42,7 +49,6 @@ class ApiCacheWatcher(Watcher):
         self._selector, self._access = selector, access
         self._call: BackgroundCall[None] | None = None
         self._was_refreshed = False
-        self._accessible_hosts: frozenset[str] = frozenset()  # at the last check
 
     def poll(self) -> None:
         self._was_refreshed |= self.poll_was_requested
@@ -52,21 +58,17 @@ class ApiCacheWatcher(Watcher):
         rows = build_member_rows(view)
         voters = sorted((row for row in rows if row.is_voting), key=lambda row: not row.is_healthy)
         url = next((row.endpoint.url for row in voters if row.endpoint), None)
-        previous = find_cache_survey(view, rows)
-        accessible_hosts = frozenset(
-            host.name for host in view.hosts if host.access_method.has_host_access and not host.link.problem
-        )
-        if url and (accessible_hosts - self._accessible_hosts or self._is_due(previous, view.now)):
-            self._was_refreshed, self._accessible_hosts = False, accessible_hosts
-            self._call = BackgroundCall("checking the API caches", partial(self._check, view, rows, url))
-        else:
+        if url and self._is_due(find_cache_survey(view, rows), view):
+            self._was_refreshed = False
+            self._call = BackgroundCall("checking the API caches", partial(self._check, view, url))
+        elif has_tried_ssh(view):
             self.period = POLL_INTERVAL
 
     def record_error(self, error: EtcdTuiError) -> None:
         """Do nothing, because a check records its own errors."""
 
-    def _is_due(self, previous: CacheSurvey | None, now: float) -> bool:
-        if previous is None:
+    def _is_due(self, previous: CacheSurvey | None, view: ClusterView) -> bool:
+        if previous is None or previous.skipped_hosts & list_accessible_hosts(view):
             return True
         unchecked_hosts = {check.host for check in previous.select(CacheState.NOT_CHECKED)}
         interval = ROUTINE_CHECK_INTERVAL
@@ -74,32 +76,46 @@ class ApiCacheWatcher(Watcher):
             interval = LAGGING_CHECK_INTERVAL
         elif previous.select(CacheState.STALE):
             interval = STALE_CHECK_INTERVAL
-        elif self._was_refreshed or unchecked_hosts & self._accessible_hosts:
+        elif self._was_refreshed or unchecked_hosts & list_accessible_hosts(view):
             interval = REPEATED_CHECK_INTERVAL
-        return now - previous.started_at >= interval
+        return view.now - previous.started_at >= interval
 
-    def _check(self, view: ClusterView, rows: Sequence[MemberHealth], url: str) -> None:
-        hosts = [row.host for row in rows if row.host]
-        servers = [host for host in hosts if not (host.facts.value and host.facts.value.is_arbiter)]
-        # Only if a host is reached through the API is it certain that this API belongs to this etcd.
-        may_sample = any(not host.access_method.has_host_access for host in hosts)
-        results = query_api_servers(
-            self._access, [host.name for host in servers], read_cached_versions, may_sample=may_sample
-        )
-        without_host: list[ApiServerResult[ObjectVersions]] = [
-            ApiServerResult(row.member.label, error=f"The host of {row.member.label} is not known.")
-            for row in rows
-            if row.host is None
-        ]
-
+    def _check(self, view: ClusterView, url: str) -> None:
         def read_etcd(revision: int) -> ObjectVersions:
             host, client_access = self._selector.find_etcdctl()
             return read_stored_versions(
                 EtcdctlClient(self._access.runner(host), client_access), url, revision
             )
 
-        previous = find_cache_survey(view, rows)
-        self.state.set_api_caches(compare_caches((*results, *without_host), read_etcd, previous, view.now))
+        self.state.set_api_caches(survey_caches(view, self._access, read_etcd))
+
+
+def survey_caches(
+    view: ClusterView, access: ApiServerAccess, read_etcd: Callable[[int], ObjectVersions]
+) -> CacheSurvey:
+    """Compare the caches with etcd. A silent host is skipped, because its timeout would delay the result."""
+    rows, accessible = build_member_rows(view), list_accessible_hosts(view)
+    hosts = [row.host for row in rows if row.host]
+    servers = [host for host in hosts if not (host.facts.value and host.facts.value.is_arbiter)]
+    skipped = [host for host in servers if host.name not in accessible]
+    queried_names = [host.name for host in servers if host.name in accessible]
+    # Only if a host is reached through the API is it certain that this API belongs to this etcd.
+    may_sample = any(not host.access_method.has_host_access and not host.link.problem for host in skipped)
+    results = list(query_api_servers(access, queried_names, read_cached_versions, may_sample=False))
+    if may_sample:
+        results += sample_api_server(access, read_cached_versions)
+    results += (ApiServerResult(host.name, error=_explain_skipped_host(host)) for host in skipped)
+    results += (
+        ApiServerResult(row.member.label, error=f"The host of {row.member.label} is not known.")
+        for row in rows
+        if row.host is None
+    )
+    survey = compare_caches(results, read_etcd, find_cache_survey(view, rows), view.now)
+    return replace(survey, skipped_hosts=frozenset(host.name for host in skipped))
+
+
+def _explain_skipped_host(host: HostView) -> str:
+    return host.link.problem.message if host.link.problem else f"There is no SSH connection to {host.name}."
 
 
 def read_cached_versions(api: ApiReader) -> ObjectVersions:

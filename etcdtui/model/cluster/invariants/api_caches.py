@@ -49,6 +49,7 @@ class CacheCheck:
 class CacheSurvey:
     started_at: float
     checks: tuple[CacheCheck, ...]
+    skipped_hosts: frozenset[str] = frozenset()  # no command could be run on them
 
     def select(self, state: CacheState) -> list[CacheCheck]:
         return [check for check in self.checks if check.state is state]

@@ -366,6 +366,15 @@ def find_cache_survey(view: ClusterView, rows: Sequence[MemberHealth]) -> CacheS
     return None
 
 
+def list_accessible_hosts(view: ClusterView) -> frozenset[str]:
+    """Return the hosts that respond, and on which commands run outside etcd's pod."""
+    return frozenset(
+        host.name
+        for host in view.hosts
+        if host.access_method.has_host_access and host.link.read_at is not None and not host.link.problem
+    )
+
+
 def _check_api_caches(
     view: ClusterView, rows: Sequence[MemberHealth], *, do_members_differ: bool
 ) -> InvariantCheck:
@@ -380,7 +389,11 @@ def _check_api_caches(
         details = tuple(check.detail for check in stale if check.host or not hosts)
         member_ids = frozenset(row.member.id for row in rows if row.host and row.host.name in hosts)
         return InvariantCheck(invariant, InvariantState.VIOLATED, summary, details, member_ids)
-    if survey is None or survey.select(CacheState.LAGGING):
+    if (
+        survey is None
+        or survey.select(CacheState.LAGGING)
+        or survey.skipped_hosts & list_accessible_hosts(view)
+    ):
         return InvariantCheck(
             invariant, InvariantState.PENDING, "The API servers are being compared with etcd"
         )

@@ -104,3 +104,9 @@ def test_survey_from_before_an_outage_of_etcd_is_discarded():
 def test_api_servers_are_not_blamed_while_the_members_differ():
     view = replace(make_view_with_revisions(900, 900, 880), api_caches=make_view(STALE).api_caches)
     assert assess_cluster_health(view).invariants[-1].state is InvariantState.NOT_CHECKED
+
+
+def test_check_is_pending_again_once_a_skipped_host_is_accessible():
+    view = make_view(CURRENT, CURRENT, NOT_CHECKED, CURRENT)
+    view = replace(view, api_caches=replace(view.api_caches, skipped_hosts=frozenset({NODE_NAMES[2]})))
+    assert assess_cluster_health(view).has_pending_checks
