@@ -1,6 +1,7 @@
 """A replacement goes on, asks again or stops when the cluster changes between its steps."""
 
 import shutil
+from dataclasses import replace
 
 import pytest
 
@@ -13,10 +14,12 @@ from tests.sim.data import MemberData
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.machines import build_machine
 from tests.sim.user import User
+from tests.support.prechecks.tables import mark_locations_unavailable
 from tests.support.procedures.replacements import (
     CRASHING,
     GONE,
     assert_replaced,
+    distort_views,
     list_removed_ids,
     list_written,
     make_user,
@@ -94,3 +97,47 @@ def test_dead_learner_can_be_removed_although_the_operator_does_not_name_it(simu
     etcdtui.wait(600)
     etcdtui.complete(etcdtui.plan(ReplaceRequest(0xB9)), make_user())
     assert_replaced(cluster, etcdtui, removed_ids=("b9",))
+
+
+@CI
+def test_api_outage_during_the_rollout_after_the_removal_is_waited_out(simulate):
+    cluster, etcdtui = simulate(planned(GONE, "secrets"))
+    cluster.advance_until(lambda: cluster.operators.rollout.target)
+    etcdtui.wait(30)
+
+    def interrupt_api():
+        cluster.api.is_unreachable = True
+        etcdtui.runtime.sleep(200)
+        cluster.api.is_unreachable = False
+
+    user = make_user().at(
+        "machine old", StepState.WAITING, lambda: etcdtui.runtime.start_thread("outage", interrupt_api)
+    )
+    assert etcdtui.resume(etcdtui.prepared, user).ending is Ending.DONE
+
+
+@CI
+@pytest.mark.parametrize(("seconds", "is_asked"), [(60, False), (600, True)])
+def test_only_a_lasting_outage_of_the_backup_location_is_asked_about(simulate, seconds, is_asked):
+    _, etcdtui = simulate(planned(GONE))
+
+    def start_outage():
+        end = etcdtui.runtime.now() + seconds
+        distort_views(
+            etcdtui,
+            lambda view: (
+                replace(view, locations=mark_locations_unavailable(view)) if view.now < end else view
+            ),
+        )
+
+    user = User().at("remove", StepState.WAITING, start_outage)
+    etcdtui.complete(etcdtui.prepared, user)
+    assert any(question.gate and question.gate.has_changed for question in user.questions) is is_asked
+
+
+@CI
+def test_journal_of_an_undisturbed_removal_does_not_advise_a_new_plan(simulate):
+    _, etcdtui = simulate(planned(GONE, "remove"))
+    reasons = [entry.get_text("reason") for entry in etcdtui.journal.read_run(etcdtui.prepared.id).entries]
+    assert any("still in the member list" in reason for reason in reasons)
+    assert not any("Plan again" in reason for reason in reasons)

@@ -66,26 +66,24 @@ def order_for_defragmentation(health: ClusterHealth) -> tuple[MemberHealth, ...]
     return tuple(sorted((row for row in health.members if not row.member.learner), key=sort_key))
 
 
-def check_defragmentation(
-    view: ClusterView, member_id: int, *, out_of_space: bool = False, leadership_moves: bool = False
-) -> CheckResult:
+def check_defragmentation(view: ClusterView, member_id: int, *, out_of_space: bool = False) -> CheckResult:
     """Check whether this member can be paused for a defragmentation now.
 
     ``out_of_space`` means that the goal is to clear the NOSPACE alarm, so the alarm is no obstacle.
-    ``leadership_moves`` means that leadership is moved away first.
+    The member may be the leader, because leadership is moved away first.
     """
     health = assess_cluster_health(view)
     row = health.find_member(member_id)
     if row is None:
         return CheckResult(False, f"The member list has no member {member_id:x}.")
     # Only the first obstacle is reported.
-    for code, reason in _list_obstacles(view, health, row, out_of_space, leadership_moves):
+    for code, reason in _list_obstacles(view, health, row, out_of_space):
         return CheckResult(False, f"Cannot defragment {row.member.label} now: {reason}", code=code)
     return CheckResult(True, "All members are healthy and caught up with the leader.")
 
 
 def _list_obstacles(
-    view: ClusterView, health: ClusterHealth, row: MemberHealth, out_of_space: bool, leadership_moves: bool
+    view: ClusterView, health: ClusterHealth, row: MemberHealth, out_of_space: bool
 ) -> Iterator[tuple[Refusal, str]]:
     """Yield each reason not to defragment the member, with what to do about it."""
     if view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS) is None:
@@ -118,11 +116,6 @@ def _list_obstacles(
                 f"{lag_message} Wait for it to catch up, "
                 f"or diagnose it ({view.hints.format_diagnosis_hint('its row')}).",
             )
-    if not leadership_moves and row.role == "leader" and len(health.members) > 1:
-        yield (
-            Refusal.MEMBER_LEADS,
-            "it is the leader, so every write would wait for it. End this run and start again.",
-        )
     facts = row.host.facts.value if row.host else None
     disk = facts.data_disk if facts else None
     database = get_database_size(row)

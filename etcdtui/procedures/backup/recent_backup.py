@@ -10,7 +10,8 @@ from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Gate, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Condition, Gate, StepContext
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration
 
@@ -27,16 +28,31 @@ def drop_unavailable_locations(view: ClusterView) -> ClusterView:
     return replace(view, locations=tuple(available))
 
 
-def check_fresh_backup(cluster: ClusterAccess, max_age: float = MAX_BACKUP_AGE_SECONDS) -> CheckResult:
-    """Check that a verified backup is available off the cluster and is at most ``max_age`` seconds old."""
-    view = drop_unavailable_locations(cluster.refresh_backup_listings(LISTING_TIMEOUT))
+def check_fresh_backup(cluster: ClusterAccess) -> CheckResult:
+    """Check that a verified backup is available off the cluster, and is fresh."""
+    return _check_available(cluster.refresh_backup_listings(LISTING_TIMEOUT), MAX_BACKUP_AGE_SECONDS)
+
+
+def _check_available(view: ClusterView, max_age: float) -> CheckResult:
+    result = _check_age(drop_unavailable_locations(view), max_age)
+    if result.allowed or not _check_age(view, max_age).allowed:
+        return result
+    return CheckResult(
+        False,
+        "The location of the last verified backup is unavailable. Try again when it is back, or take "
+        f"another backup: {format_cli_command('backup')}",
+        code=Refusal.NO_BACKUP,
+    )
+
+
+def _check_age(view: ClusterView, max_age: float) -> CheckResult:
     backup = find_latest_verified_backup(view, off_cluster=True)
     hint = f"To take one, {choose_wording('press b or ', '')}run {format_cli_command('backup')}"
     if backup is None:
         return CheckResult(
             False, f"There is no verified backup off the cluster. {hint}", code=Refusal.NO_BACKUP
         )
-    backup_age = cluster.now() - backup.taken_at if backup.taken_at is not None else None
+    backup_age = view.now - backup.taken_at if backup.taken_at is not None else None
     if backup_age is None or backup_age > max_age:
         stale = (
             f"The last verified backup off the cluster is {format_duration(backup_age)} old; "
@@ -48,31 +64,51 @@ def check_fresh_backup(cluster: ClusterAccess, max_age: float = MAX_BACKUP_AGE_S
     )
 
 
-def check_backup_still_recent(cluster: ClusterAccess) -> CheckResult:
-    return check_fresh_backup(cluster, MAX_AGE_DURING_RUN_SECONDS)
+def _check_still_recent(context: StepContext) -> CheckResult:
+    return _check_age(context.refresh_backup_listings(LISTING_TIMEOUT), MAX_AGE_DURING_RUN_SECONDS)
 
 
-def make_recent_backup_condition(
+def _check_still_available(context: StepContext) -> CheckResult:
+    """Check the location of the backup that ``_check_still_recent`` has just listed, if it found one."""
+    view = context.view()
+    if not _check_age(view, MAX_AGE_DURING_RUN_SECONDS).allowed:
+        return CheckResult(True, "There is no recent backup to wait for.")
+    return _check_available(view, MAX_AGE_DURING_RUN_SECONDS)
+
+
+def make_backup_conditions(steps: frozenset[str]) -> tuple[Condition, ...]:
+    """Return the conditions that there is still a recent backup. Only an outage is worth waiting for."""
+    return (
+        Condition("recent backup", _check_still_recent, steps),
+        Condition("backup is available", _check_still_available, steps, may_recover=True),
+    )
+
+
+def make_optional_backup_conditions(
     steps: frozenset[str], had_backup: Callable[[StepContext], bool]
-) -> Condition:
-    """Return the condition that a run that started with a recent backup still has one.
+) -> tuple[Condition, ...]:
+    """Return the conditions that a run that started with a recent backup still has one.
 
     The user may go on without it, because a half-changed cluster often cannot be backed up.
     """
 
-    def check(context: StepContext) -> CheckResult:
+    @deferred
+    def check_if_relied_on(context: StepContext, check: Check) -> CheckResult:
         if context.get_accepted(_NO_BACKUP_ACCEPTED) or not had_backup(context):
             return CheckResult(True, "This run does not rely on a backup.")
-        return check_backup_still_recent(context)
+        return check(context)
 
-    return Condition("recent backup", check, steps, reconfirm=_make_no_backup_gate)
+    return tuple(
+        replace(condition, check=check_if_relied_on(condition.check), reconfirm=_make_no_backup_gate)
+        for condition in make_backup_conditions(steps)
+    )
 
 
 def _make_no_backup_gate(context: StepContext) -> Gate:
     return Gate(
         GateKind.CONFIRM,
         prompt="The backup that this run relied on is unavailable or outdated. Continue without it?",
-        facts=(("Backup", check_backup_still_recent(context).reason),),
+        facts=(("Backup", _check_available(context.view(), MAX_AGE_DURING_RUN_SECONDS).reason),),
         action="Continue without",
         accepts={_NO_BACKUP_ACCEPTED: True},
     )

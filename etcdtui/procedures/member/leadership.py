@@ -15,9 +15,7 @@ from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health, de
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader, list_unreachable_followers
-from etcdtui.procedures.cluster_checks import (
-    distinguish_unknown_members,
-)
+from etcdtui.procedures.cluster_checks import distinguish_unknown_members
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck

@@ -23,9 +23,7 @@ from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
-from etcdtui.procedures.cluster_checks import (
-    distinguish_unknown_members,
-)
+from etcdtui.procedures.cluster_checks import distinguish_unknown_members
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import (
     Condition,

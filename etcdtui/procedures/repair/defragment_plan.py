@@ -24,7 +24,7 @@ from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import ACCESS_FAULTS
 from etcdtui.openshift.operators import DISABLE_DEFRAG_PATH
 from etcdtui.procedures.accept_steps import check_no_new_disturbance, make_accept_risk_step, summarise_risks
-from etcdtui.procedures.backup.recent_backup import check_backup_still_recent, check_fresh_backup
+from etcdtui.procedures.backup.recent_backup import check_fresh_backup, make_backup_conditions
 from etcdtui.procedures.engine.conditions import refuse_as_unknown, select_steps
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.deferred import deferred
@@ -111,7 +111,7 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
             f"At least {format_size(MIN_GAIN_BYTES)} must be reclaimable.",
         )
     first_member = worthwhile_members[0].member
-    verdict = check_defragmentation(view, first_member.id, leadership_moves=True)
+    verdict = check_defragmentation(view, first_member.id)
     if not verdict.allowed:
         raise NotAllowed(verdict.reason, code=verdict.code)
     risks = list_restart_risks(view)
@@ -211,10 +211,10 @@ def build(
 
 
 def _make_conditions(decision: DefragmentDecision, steps: tuple[Step, ...]) -> tuple[Condition, ...]:
-    conditions = []
+    conditions: tuple[Condition, ...] = ()
     if any(risk.key == Refusal.VERSION_DEFECT for risk in decision.accept):
         keys = frozenset(target.key for target in decision.turns)
-        conditions.append(Condition("recent backup", check_backup_still_recent, keys))
+        conditions = make_backup_conditions(keys)
     return (
         *conditions,
         *defragment_steps.make_member_conditions(decision.turns, steps, "check"),

@@ -218,9 +218,7 @@ def make_member_conditions(
 @precheck(Refusal.STATE_CHANGED)
 def _check_can_pause(context: StepContext, target: DefragmentTarget, out_of_space: bool) -> CheckResult:
     """Check that the cluster can do without the member, and that its disk has space for a new database."""
-    return check_defragmentation(
-        context.view(), target.member, out_of_space=out_of_space, leadership_moves=True
-    )
+    return check_defragmentation(context.view(), target.member, out_of_space=out_of_space)
 
 
 @precheck(Refusal.MEMBER_LEADS)

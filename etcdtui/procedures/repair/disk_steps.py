@@ -22,9 +22,7 @@ from etcdtui.openshift.host.disk_usage import (
     parse_usage,
 )
 from etcdtui.procedures.backup.recent_backup import drop_unavailable_locations
-from etcdtui.procedures.cluster_checks import (
-    refuse_unconfirmed_member_list,
-)
+from etcdtui.procedures.cluster_checks import refuse_unconfirmed_member_list
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (

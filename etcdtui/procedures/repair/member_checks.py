@@ -12,10 +12,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import diagnose_member
 from etcdtui.openshift.host.repair_scripts import StaticPodState, build_state_script, parse_state
 from etcdtui.procedures import accept_steps
-from etcdtui.procedures.cluster_checks import (
-    CONNECTION_ADVICE,
-    refuse_if_only_unknown,
-)
+from etcdtui.procedures.cluster_checks import CONNECTION_ADVICE, refuse_if_only_unknown
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, StepContext

@@ -15,9 +15,7 @@ from etcdtui.model.advice.defragmentation import NOSPACE, get_database_size
 from etcdtui.model.advice.space_advice import TARGET_QUOTA_RATIO
 from etcdtui.model.cluster.etcd_versions import can_delete_over_quota
 from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
-from etcdtui.procedures.cluster_checks import (
-    CONNECTION_ADVICE,
-)
+from etcdtui.procedures.cluster_checks import CONNECTION_ADVICE
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext

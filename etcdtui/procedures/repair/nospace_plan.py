@@ -32,7 +32,7 @@ from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.backup.recent_backup import make_recent_backup_condition
+from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.procedure import (
@@ -122,7 +122,7 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
             code=Refusal.ALARM,
         )
     voters = [member_health for member_health in health.members if not member_health.member.learner]
-    verdict = check_defragmentation(view, voters[0].member.id, out_of_space=True, leadership_moves=True)
+    verdict = check_defragmentation(view, voters[0].member.id, out_of_space=True)
     if not verdict.allowed:
         raise NotAllowed(verdict.reason, code=verdict.code)
     try:
@@ -248,7 +248,7 @@ def build(
 def _make_conditions(decision: NospaceDecision, steps: tuple[Step, ...]) -> tuple[Condition, ...]:
     rewriting_keys = frozenset({"compact", *(target.key for target in decision.turns)})
     return (
-        make_recent_backup_condition(rewriting_keys, has_backup_from_offer),
+        *make_optional_backup_conditions(rewriting_keys, has_backup_from_offer),
         *defragment_steps.make_member_conditions(decision.turns, steps, "compact", out_of_space=True),
         # In between, another alarm makes a member unhealthy, and a defragmentation is useful without any.
         Condition("only NOSPACE", nospace_checks.check_only_nospace_raised, frozenset({"compact", "disarm"})),

@@ -12,10 +12,7 @@ from dataclasses import replace
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import stderr_causes
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import (
-    format_diagnosis_hint,
-    format_key,
-)
+from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import MAX_VIEW_AGE_SECONDS, assess_member_removal
@@ -31,10 +28,11 @@ from etcdtui.procedures.cluster_checks import (
     refuse_if_only_unknown,
     refuse_unconfirmed_member_list,
 )
-from etcdtui.procedures.engine.conditions import refuse_as_unknown
+from etcdtui.procedures.engine.conditions import evaluate_check, is_outage, refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
     TEMPORARY_REFUSAL_FACT,
+    Check,
     Gate,
     Reporter,
     StepContext,
@@ -53,6 +51,7 @@ from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 QUERY_TIMEOUT = 15.0  # seconds for one request to a host
+_LISTED_FACT = "listed"
 
 
 @precheck(Refusal.QUORUM_AT_RISK)
@@ -105,7 +104,7 @@ def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> Che
     # The members in decision.ailing had already failed when the plan was made.
     voters = [row for row in rows if not row.member.learner and row.member.id not in decision.ailing]
     if unknown := refuse_if_only_unknown(voters):
-        return _wait_longer_during_rollout(unknown, decision, context.view())
+        return unknown
     unhealthy = [
         row.member.label for row in voters if not row.is_voting and row.state is not MemberState.UNKNOWN
     ]
@@ -143,12 +142,13 @@ def _is_rolling_out_after_removal(view: ClusterView, decision: ReplaceDecision) 
     )
 
 
-def _wait_longer_during_rollout(
-    refusal: CheckResult, decision: ReplaceDecision, view: ClusterView
-) -> CheckResult:
-    if not _is_rolling_out_after_removal(view, decision):
-        return refusal
-    return replace(refusal, facts={**refusal.facts, TEMPORARY_REFUSAL_FACT: True})
+@deferred
+def wait_longer_during_rollout(context: StepContext, decision: ReplaceDecision, check: Check) -> CheckResult:
+    """Run a check. An outage of etcd or the API is expected during the rollout that follows the removal."""
+    result = evaluate_check(check, context)
+    if is_outage(result) and _is_rolling_out_after_removal(context.view(), decision):
+        return replace(result, facts={**result.facts, TEMPORARY_REFUSAL_FACT: True})
+    return result
 
 
 def advise_abandoning() -> str:
@@ -248,13 +248,22 @@ def check_member_removed(context: StepContext, decision: ReplaceDecision) -> Che
         or list_age > MAX_VIEW_AGE_SECONDS
         or not assess_cluster_health(view).quorum.has_majority
     ):
-        return _wait_longer_during_rollout(refuse_unconfirmed_member_list(view), decision, view)
+        return refuse_unconfirmed_member_list(view)
     if other_cluster := _refuse_other_cluster(decision, member_list.cluster_id):
         return other_cluster
     label = f"{decision.name} ({decision.target.hex_id})"
     if any(member.id == decision.target.id for member in member_list.members):
-        return CheckResult(False, f"{label} is still in the member list. {advise_new_plan()}")
+        return CheckResult(False, f"{label} is still in the member list.", {_LISTED_FACT: True})
     return CheckResult(True, f"{label} is no longer in the member list.")
+
+
+@deferred
+def check_member_still_removed(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check like ``check_member_removed``, and say how to go on if the member is listed again."""
+    result = check_member_removed(decision)(context)
+    if result.facts.get(_LISTED_FACT):
+        return replace(result, reason=f"{result.reason} {advise_new_plan()}")
+    return result
 
 
 def check_not_rejoined(decision: ReplaceDecision, view: ClusterView) -> CheckResult:

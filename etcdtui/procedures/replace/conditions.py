@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.procedures.backup.recent_backup import make_recent_backup_condition
+from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
 from etcdtui.procedures.cluster_checks import distinguish_unknown_members
 from etcdtui.procedures.engine.conditions import evaluate_check, select_steps
 from etcdtui.procedures.engine.deferred import deferred
@@ -34,14 +34,18 @@ def make_conditions(decisions: Sequence[ReplaceDecision], steps: Sequence[Step])
         Condition(
             "same cluster", checks.check_same_cluster(decisions[0]), select_steps(steps, before="backup")
         ),
-        make_recent_backup_condition(
+        *make_optional_backup_conditions(
             irreversible_keys, lambda context: context.get_step_history("backup").succeeded
         ),
     ]
     for decision in decisions:
         conditions += (*_make_removal_conditions(decision), *_make_rejoin_conditions(decision))
     return tuple(
-        replace(condition, steps=condition.steps & changing_keys)
+        replace(
+            condition,
+            check=checks.wait_longer_during_rollout(decisions[0], condition.check),
+            steps=condition.steps & changing_keys,
+        )
         for condition in conditions
         if condition.steps & changing_keys
     )
@@ -86,7 +90,7 @@ def _make_rejoin_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
     )
     yield Condition(
         "member is removed",
-        checks.check_member_removed(decision),
+        checks.check_member_still_removed(decision),
         _select(decision, *_DISRUPTIVE_KEYS, *_NEW_HOST_KEYS),
     )
     yield Condition("node is unused", node_steps.check_node_unused(decision), _select(decision, "old node"))

@@ -15,6 +15,7 @@ from tests.support.prechecks.tables import (
     Scenario,
     change_state,
     fail_second_member,
+    lose_backup_location,
     lose_backups,
     make_read_only,
     mount_data_directory,
@@ -121,7 +122,7 @@ CRASHING = WITH_OPERATOR | {
 SURPLUS = REMOVAL | {
     "manifest": (swap_cluster,),
     "right one": (*REMOVAL["right one"], expect_more_nodes),
-    "remove": (*REMOVAL["remove"], expect_more_nodes, lose_backups),
+    "remove": (*REMOVAL["remove"], expect_more_nodes, lose_backups, lose_backup_location),
 }
 WITHOUT_OPERATOR = {
     "state": (make_read_only,),

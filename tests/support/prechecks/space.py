@@ -4,7 +4,14 @@ from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from tests.sim.cluster import NODE_2
 from tests.support.prechecks.repair import update_node
-from tests.support.prechecks.tables import Scenario, change_state, fail_second_member, lose_api, lose_backups
+from tests.support.prechecks.tables import (
+    Scenario,
+    change_state,
+    fail_second_member,
+    lose_api,
+    lose_backup_location,
+    lose_backups,
+)
 
 KIB, MIB = 1 << 10, 1 << 20
 
@@ -33,7 +40,7 @@ def lower_quota(situation):
 
 
 MEMBERS = {
-    "defragment *": (fail_second_member, elect_own_member, lose_backups),
+    "defragment *": (fail_second_member, elect_own_member, lose_backups, lose_backup_location),
     "lead a1": (fail_second_member, replace_second_member),
 }
 DEFRAGMENTATION = MEMBERS | {
@@ -42,7 +49,7 @@ DEFRAGMENTATION = MEMBERS | {
     "* a1": (update_node, lose_api),
 }
 NOSPACE = MEMBERS | {
-    "compact": (fail_second_member, clear_alarm, lose_backups),
+    "compact": (fail_second_member, clear_alarm, lose_backups, lose_backup_location),
     "disarm": (raise_corrupt_alarm, lower_quota),
     "write": (replace_second_member,),
 }

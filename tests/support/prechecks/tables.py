@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from unittest.mock import patch
 
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from tests.sim.cluster import NODE_2
 from tests.sim.files import LAYOUT, Manifest
@@ -97,6 +98,18 @@ def mount_data_directory(situation):
 
 def lose_backups(situation):
     situation.alter_view(locations=())
+
+
+def mark_locations_unavailable(view):
+    problem = Problem(Fault.SILENT, "It does not respond.")
+    return tuple(
+        replace(listing, copies=listing.copies.with_problem(problem, view.now)) for listing in view.locations
+    )
+
+
+def lose_backup_location(situation):
+    view = situation.monitor.refresh_backup_listings()
+    situation.alter_view(locations=mark_locations_unavailable(view))
 
 
 def lose_api(situation):

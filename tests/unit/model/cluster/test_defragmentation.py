@@ -143,10 +143,6 @@ def test_defragmentation_is_refused_without_disk_space_for_the_new_file():
     assert check_defragmentation(view, 0xA3).allowed
 
 
-def test_member_is_not_defragmented_while_it_is_the_leader():
-    assert "it is the leader" in check_defragmentation(make_view_with_usage(1, 1, 1), 0xA1).reason
-
-
 def test_etcd_versions_with_a_defragmentation_defect_are_recognized():
     assert all(map(find_defrag_defect, ("3.4.3", "3.5.0", "3.5.5")))
     assert not any(map(find_defrag_defect, ("3.4.4", "3.4.9", "3.4.21", "3.5.6", "odd")))
