@@ -426,7 +426,7 @@ def test_interrupted_undo_reports_its_changes_and_advises_resuming(tmp_path: Pat
     )
     assert undo_procedure.describe_changes is not None
     assert undo_procedure.describe_changes(undo_procedure, build_history(run.entries)) == (
-        f"{advise_resuming()} On masternode3: moved to {new}. "
+        f"The undo is not finished. On masternode3: moved to {new}. "
         f"On masternode1: {data.clause}; {manifest.clause}."
     )
     refused = make_command_entries("data masternode1", "nothing to move back", status=1)
