@@ -108,7 +108,7 @@ def _lose_two_members(world):
 def _add_surplus_member(world):
     member = Member(0xAF, "etcd-bootstrap", ("https://192.168.50.9:2380",), ("https://192.168.50.9:2379",))
     world.cluster.etcd.quorum.commit(members=(*world.cluster.state.members, member))
-    world.etcdtui.wait(150)
+    world.etcdtui.wait(240 * world.size)  # a change of the voters causes a rollout
     return partial(ReplaceRequest, member.id)
 
 
