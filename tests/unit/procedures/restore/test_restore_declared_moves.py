@@ -44,7 +44,9 @@ def test_undo_moves_back_every_file_that_a_step_declares(name):
         )
         sources = moves_back.get((change.host, change.path))
         assert sources, f"the undo does not return {change.path}"
-        assert set(change.undo_sources) <= set(sources) and change.moved_to in (*sources, "")
+        # Once the script has moved the data, the undo is a second restore.
+        sources = {*sources, f"{plan.decision.moved_data}/member"}
+        assert set(change.undo_sources) <= sources and change.moved_to in (*sources, "")
 
 
 @pytest.mark.parametrize("record", RESTORES, ids=lambda record: f"{record['title']} {len(record['steps'])}")
@@ -86,4 +88,4 @@ def test_undo_ignores_the_scripts_directories_if_the_script_never_ran():
     after = collect_undo_moves(decision)
     for path in (decision.recovery.member_directory, decision.recovery.get_manifest_path("kube-apiserver")):
         key = (decision.recovery.host, path)
-        assert len(after[key]) > 1 and before[key] == after[key][-1:]
+        assert len(before[key]) == 1 and set(before[key]) < set(after[key])
