@@ -1,6 +1,10 @@
-"""A restore, its undo and a second restore, as the clients of real API servers see them."""
+"""A restore, its undo and a second restore, as the clients of real API servers see them.
+
+Each takes six minutes, so the test ends when the undo's API is up, unless ETCDTUI_TEST_LONG is set.
+"""
 
 import http.client
+import os
 from functools import partial
 
 import pytest
@@ -58,15 +62,23 @@ def read_revision():
     return max(status["header"]["revision"] for status in read_statuses())
 
 
-def complete(monitor, plan, journal):
+def run_until(last_step, monitor, plan, journal):
     def restart_kubelet():
         """Through an old connection it may wait six minutes for an API server, before it starts the pod."""
         host = plan.get_step("restore").host
         run_as_root(next(node for node in NODES if node.name == host), "systemctl restart kubelet")
 
+    hooks = {
+        ("restore", StepState.DONE): restart_kubelet,
+        (last_step, StepState.DONE): lambda: run.engine.leave(),
+    }
+    run = AutoAnsweredRun(monitor, plan, journal, hooks)
+    return run, run.run()
+
+
+def complete(monitor, plan, journal):
     revision = read_revision()
-    run = AutoAnsweredRun(monitor, plan, journal, {("restore", StepState.DONE): restart_kubelet})
-    finished = run.run()
+    run, finished = run_until("", monitor, plan, journal)
     assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), run.all_messages
     assert "410 Gone on master-0, master-1 and master-2" in run.all_messages
     assert_settled(monitor)
@@ -74,7 +86,7 @@ def complete(monitor, plan, journal):
     print(f"{plan.title}: from revision {revision} to {read_revision()}")
 
 
-def test_caches_and_an_informer_follow_a_restore_its_undo_and_a_second_restore(tmp_path):
+def test_caches_and_an_informer_follow_a_restore_and_its_undo(tmp_path):
     with (
         Reflector(BALANCER, CONFIGMAPS, BalancerConnection) as informer,
         monitor_rig("ssh", tmp_path) as monitor,
@@ -88,7 +100,13 @@ def test_caches_and_an_informer_follow_a_restore_its_undo_and_a_second_restore(t
         write("c")
         wait_until_all_clients_see(informer, {"a", "c"})
 
-        complete(monitor, operations.plan(UndoRequest(restore.id)), journal)
+        undo = operations.plan(UndoRequest(restore.id))
+        if not os.environ.get("ETCDTUI_TEST_LONG"):  # no other test can follow, as two members are missing
+            run, finished = run_until("api", monitor, undo, journal)
+            assert finished.ending is Ending.STOPPED and run.get_done_message("api"), run.all_messages
+            wait_until_all_clients_see(informer, {"a", "b"})
+            return
+        complete(monitor, undo, journal)
         wait_until_all_clients_see(informer, {"a", "b"})
         assert "HEALTHY" in run_etcdtui("ssh", "status")
         run_etcdtui("ssh", "backup")

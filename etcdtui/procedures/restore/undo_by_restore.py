@@ -13,7 +13,6 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.surviving_data import DataPosition
-from etcdtui.model.backups.host_files import DIRTY_MARKER
 from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.procedures.backup.verify_on_host import list_backup_directory
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
@@ -162,8 +161,9 @@ def _describe_planned_backup(source: OldFile, restored_at: float, stamp: str) ->
         revision=source.revision,
         live_keys=0,
         version="",
-        snapshot=ManifestFile(f"snapshot_{backup_stamp}{DIRTY_MARKER}.db", source.size, ""),
-        resources=ManifestFile(f"static_kuberesources_{backup_stamp}{DIRTY_MARKER}.tar.gz", 0, ""),
+        # The script accepts these names, but they are not listed or pruned as backups.
+        snapshot=ManifestFile("snapshot_old.db", source.size, ""),
+        resources=ManifestFile("static_kuberesources_old.tar.gz", 0, ""),
         host=source.host,
         directory=posixpath.dirname(source.path),
         origin=f"undo-{stamp}",

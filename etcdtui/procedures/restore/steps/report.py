@@ -18,7 +18,7 @@ from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.replace import backup_steps
-from etcdtui.procedures.restore.chosen_backup import get_backup
+from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.final_checks import list_remaining_tasks, report_remaining_tasks
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
@@ -120,7 +120,11 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
         result, lost_writes = "has the data from before the restore again", "since the restore"
     owner_advice = f"Have application owners check what was written {lost_writes}. {saved_message}"
     message = f"{decision.cluster} {result}. {assess_cluster_health(view).summary}"
-    return CheckResult(True, message, report_remaining_tasks(decision, view, owner_advice))
+    advice = [owner_advice]
+    if decision.old_data:
+        directory = locate_local_backup(decision, context)
+        advice.append(f"Once you have a new backup, delete the downloaded old data: {directory}")
+    return CheckResult(True, message, report_remaining_tasks(decision, view, *advice))
 
 
 def _format_time_with_zone(timestamp: float) -> str:
