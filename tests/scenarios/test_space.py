@@ -294,3 +294,12 @@ def test_nospace_repair_that_frees_too_little_fails_and_the_next_plan_uses_a_new
     assert not etcdtui.operations.can_resume(first.id)
     cluster.put("/events", None)
     assert etcdtui.plan(NospaceRequest()).decision.revision == first.decision.revision + 1
+
+
+def test_defragmentation_is_refused_if_a_removal_has_made_every_vote_necessary(fragmented):
+    cluster, etcdtui = fragmented("defragment")
+    cluster.hosts[NODE_3].data.file_bytes = 48 * KIB
+    plan = etcdtui.plan(DefragmentRequest())
+    cluster.remove_member(NODE_3)
+    assert etcdtui.run(plan).code is Refusal.QUORUM_AT_RISK and not list_commands(cluster)
+    assert "Down" not in dict(plan.summary)

@@ -81,6 +81,8 @@ def find_unaccepted_cost(run, change, facts):
         return ""
     if run.is_restore:
         return "although quorum was back" if facts.serving and not run.may_stop_quorum else ""
+    if change.effect is Effect.BLOCK_ETCD and "Down" in dict(run.procedure.summary):
+        return ""  # the plan announced it
     if facts.needs_vote_of(change.host):
         return "that quorum depended on"
     if change.effect in TAKES_MEMBER_OUT and change.host in facts.serving:

@@ -12,6 +12,12 @@ from tests.simulation.starts import STARTS
 from tests.simulation.trial import Outcome
 
 SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 120), "all": range(120, 440)}
+FOUND_BUGS = {
+    "prune without the cluster's ID": "prune,4.16,3,api,resume,1000168,nothing:0:468:command:running:20,"
+    "member-freezes:2:468:command:away:0,nothing:0:30:wait:paused:0,api-refused:0:561:question:paused:0",
+    "defragmentation of two voters": "nospace,4.19,3,api,resume,1000642,"
+    "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
+}
 
 
 @pytest.mark.parametrize(
@@ -24,6 +30,13 @@ SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 120), "all": range(120, 440
 )
 def test_procedure_with_seeded_events_has_every_property(trials, seed):
     result = trials.run(draw_case(seed))
+    assert not result.signature, format_failure(result)
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("bug", FOUND_BUGS)
+def test_case_that_found_a_bug_has_every_property(trials, bug):
+    result = trials.run(parse_case(FOUND_BUGS[bug]))
     assert not result.signature, format_failure(result)
 
 

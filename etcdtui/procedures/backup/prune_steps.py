@@ -258,6 +258,12 @@ class Pruner:
         """Remove the backups that were listed and that the rules still allow to be removed."""
         still_removable, exempt_note = self._find_removable(context)
         removable = [candidate for candidate in still_removable if candidate.key in self._confirmed_keys]
+        if not get_cluster_identity(context.view()).etcd_id:
+            return CheckResult(
+                False,
+                "No member has responded, so it is unknown which backups are this cluster's. "
+                "Try again when one does.",
+            )
         if not removable and not self._removed:
             return CheckResult(True, f"No backups needed to be removed. {exempt_note}".rstrip())
         self._queue = removable

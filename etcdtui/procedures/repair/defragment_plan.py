@@ -129,12 +129,8 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
         raise NotAllowed(
             f"No member can be defragmented: {exc.message}", exc.hint, code=Refusal.NO_HOST
         ) from exc
-    single_member_note: tuple[str, ...] = ()
-    if len(databases) == 1:
-        single_member_note = ("There is only one member, so the API will not respond until it is done.",)
     reasons = (
         f"Databases: {sizes}.",
-        *single_member_note,
         *_describe_automatic_defragmentation(view, cluster),
     )
     has_api = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is not None
@@ -203,7 +199,11 @@ def build(
         decision,
         steps,
         reasons,
-        summary=(*summarise_reclaimable_space(targets), *summarise_risks(decision.accept)),
+        summary=(
+            *defragment_steps.summarise_downtime(targets),
+            *summarise_reclaimable_space(targets),
+            *summarise_risks(decision.accept),
+        ),
         describe_changes=lambda _, history: defragment_steps.describe_progress(targets, history),
         conditions=_make_conditions(decision, steps),
         noun="defragmentation",

@@ -33,6 +33,7 @@ from etcdtui.procedures.engine.procedure import (
     Goal,
     HostCommand,
     HostJob,
+    LabelledLines,
     Step,
     StepContext,
 )
@@ -42,6 +43,7 @@ from etcdtui.procedures.states import StepState
 from etcdtui.text import format_size, join_with_and, sanitize
 
 ETCDCTL_TIMEOUT = 1800  # seconds; the member carries on after etcdctl gives up
+MIN_VOTERS_FOR_PAUSE = 3  # with fewer, quorum needs the member that is being defragmented
 REJOIN_TIMEOUT = 120.0  # seconds for a member to respond and catch up
 ETCDCTL_EXIT_MARGIN = 30.0  # extra seconds, so that etcdctl's own timeout expires first
 
@@ -63,6 +65,7 @@ class DefragmentTarget:
     directory: str
     hand_over: LeadershipTransfer | None = None
     led: bool = False
+    has_spare_vote: bool | None = None  # whether quorum held without it then; None in older records
 
     @property
     def key(self) -> str:
@@ -75,6 +78,13 @@ class DefragmentTarget:
     @property
     def database(self) -> DatabaseSize:
         return DatabaseSize(self.file, self.used)
+
+
+def summarise_downtime(targets: Sequence[DefragmentTarget]) -> LabelledLines:
+    """Return the "Down" line for a plan's summary, or nothing if the other members keep quorum."""
+    if any(target.has_spare_vote is False for target in targets):
+        return (("Down", "the API during each defragmentation, because quorum needs every member"),)
+    return ()
 
 
 def list_defragment_targets(
@@ -109,6 +119,7 @@ def list_defragment_targets(
                 name=member_health.member.label,
                 file=database.file,
                 used=database.used,
+                has_spare_vote=len(ordered_members) >= MIN_VOTERS_FOR_PAUSE,
                 host=host,
                 argv=make_defrag_command(access, url, f"{ETCDCTL_TIMEOUT}s"),
                 directory=layout.resolve(layout.jobs),
@@ -218,7 +229,13 @@ def make_member_conditions(
 @precheck(Refusal.STATE_CHANGED)
 def _check_can_pause(context: StepContext, target: DefragmentTarget, out_of_space: bool) -> CheckResult:
     """Check that the cluster can do without the member, and that its disk has space for a new database."""
-    return check_defragmentation(context.view(), target.member, out_of_space=out_of_space)
+    view = context.view()
+    result = check_defragmentation(view, target.member, out_of_space=out_of_space)
+    has_spare_vote = assess_cluster_health(view).quorum.voters >= MIN_VOTERS_FOR_PAUSE
+    if result.allowed and target.has_spare_vote and not has_spare_vote:
+        message = f"A member was removed, so the API would not respond while {target.name} is defragmented."
+        return CheckResult(False, f"{message} {advise_new_plan()}", code=Refusal.QUORUM_AT_RISK)
+    return result
 
 
 @precheck(Refusal.MEMBER_LEADS)

@@ -222,6 +222,7 @@ def build(
     safeguard_rows = missing_safeguards or (("Backup", decision.reused_backup or "taken first"),)
     summary = (
         *decision.gain,
+        *defragment_steps.summarise_downtime(targets),
         ("Alarm", f"{NOSPACE}: nothing can be written"),
         ("Database", f"{format_size(largest_database_bytes)} on {member_names}"),
         *safeguard_rows,
