@@ -256,8 +256,8 @@ def test_no_backup_is_removed_or_reported_as_exempt_while_the_cluster_id_is_unkn
     monkeypatch.setattr(cluster, "view", lambda: unknown)
     assert describe_exempt_backups(apply_retention_rules(unknown, cluster.backup_locations, NOW)) == ""
     assert list_removable_backups(unknown, cluster.backup_locations, NOW) == ()
-    ending, message, _ = run_prune(cluster, tmp_path)
-    assert ending is Ending.DONE and message.endswith("No backups needed to be removed.")
+    ending, message, _ = run_prune(cluster, tmp_path, UserAnswer(UserChoice.STOP))
+    assert ending is Ending.FAILED and "it is unknown which backups" in message
 
 
 def test_abandoned_partial_download_is_pruned_locally_but_not_on_the_host(
