@@ -91,13 +91,14 @@ def add_missing_members(world):
         world.has_foreign_override = True
         for resource in (ETCDS, *map(qualify_operator_resource, OTHER_OPERATOR_PODS)):
             redeploy(cluster, resource)
-    elif missing_count and not list_failed_members(cluster):
-        cluster.etcd.quorum.add_member(cluster.etcd.make_member_id(), spare_hosts[0].peer_url, learner=False)
-    if not cluster.has_operator:
-        start_added_members(cluster)
-        for member in cluster.state.members:
-            if member.learner and member.id in cluster.etcd.quorum.connected_ids:
-                cluster.etcd.quorum.promote_member(member.id)
+        return
+    quorum = cluster.etcd.quorum
+    for member in quorum.state.members:
+        if member.learner and member.id in quorum.connected_ids:
+            quorum.promote_member(member.id)
+    if missing_count and not list_failed_members(cluster):
+        quorum.add_member(cluster.etcd.make_member_id(), spare_hosts[0].peer_url, learner=True)
+    start_added_members(cluster)
 
 
 def start_added_members(cluster):

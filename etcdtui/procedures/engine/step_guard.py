@@ -58,7 +58,7 @@ class StepGuard:
         """Return why the step must not act now, or None. Raises a StepOutcome.
 
         A refusal that may clear by itself is waited out. If what the user confirmed has changed, they are
-        asked again. After either, everything is checked anew.
+        asked again. After either, everything is checked again.
         """
         session = self._session
         waited, waiting_for = Stopwatch(session.runtime), ""

@@ -20,7 +20,7 @@ USUAL_START_SECONDS = 240.0  # for etcd, and then for the API
 
 @dataclass(frozen=True, slots=True)
 class UndoOutlook:
-    """What to expect of an undo. ``warning`` is said before anything else."""
+    """What to expect of an undo. ``warning`` is shown before anything else."""
 
     lost: str
     down: str
