@@ -42,7 +42,7 @@ KINDS: Mapping[str, ProcedureKind] = {
     "replace": ProcedureKind("replace.replace_plan", attended=True),
     "requests": ProcedureKind("node_csrs.csr_plan", needs_locks=False),
     "restore": ProcedureKind("restore.plan", attended=True),
-    "restore-undone": ProcedureKind("restore.undo_plan", attended=True),
+    "restore-undone": ProcedureKind("restore.undo.undo_plan", attended=True),
     "upload": ProcedureKind("backup.upload_plan", needs_locks=False),
 }
 

@@ -92,7 +92,7 @@ def make_csr_request() -> PlanRequest:
 
 
 def make_undo_request(run_id: str, abandon: bool) -> PlanRequest:
-    from etcdtui.procedures.restore.undo_plan import UndoRequest
+    from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 
     return UndoRequest(run_id, abandon)
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.lab_monitor import LabMonitor, monitor_lab

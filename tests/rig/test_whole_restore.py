@@ -11,7 +11,7 @@ import pytest
 
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.plan import RestoreRequest
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState
 from tests.live.reflector import ApiConnection, Reflector

@@ -26,10 +26,10 @@ from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT, NEXT_STEPS_FACT
 from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import AWAITING_LEASE_MESSAGE, STEADY_SECONDS, OperatorWait
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from etcdtui.procedures.restore import undo_steps
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK
 from etcdtui.procedures.restore.steps import etcd_only, final_checks, rollout, running_rollout
 from etcdtui.procedures.restore.steps.stop_hosts import make_stop_pod_step
+from etcdtui.procedures.restore.undo import undo_steps
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject, start_rollout

@@ -15,7 +15,7 @@ from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.change_report import list_changes
 from etcdtui.procedures.restore.steps.final_checks import make_final_check_steps
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, GateKind, StepState
 from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.faults import inject

@@ -9,7 +9,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.restore.change_report import list_changes, summarise_changes
-from etcdtui.procedures.restore.undo_plan import ABANDON_REASON, UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import ABANDON_REASON, UndoRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData

@@ -13,7 +13,7 @@ from etcdtui.procedures.replace.guard_reminder import GuardRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests.sim.etcd import EtcdError
 from tests.simulation import by_hand, truth

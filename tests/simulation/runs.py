@@ -3,7 +3,7 @@
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.data import MemberData
 from tests.simulation import truth
 

@@ -24,7 +24,7 @@ from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardReques
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.cluster import NODE_3
 from tests.sim.faults import MEMBER_FAULTS
 from tests.sim.files import LAYOUT, File

@@ -21,7 +21,7 @@ from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.survey_data import SurveyProgress
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests.support.clusters import views
 from tests.support.restore import quorum_builders

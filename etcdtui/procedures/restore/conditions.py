@@ -36,7 +36,7 @@ from etcdtui.procedures.restore.steps.quorum_script import (
 )
 from etcdtui.procedures.restore.steps.run_script import check_restore_directory
 from etcdtui.procedures.restore.survey_data import is_host_reachable
-from etcdtui.procedures.restore.undo_gate import make_undo_by_restore_gate
+from etcdtui.procedures.restore.undo.undo_gate import make_undo_by_restore_gate
 from etcdtui.remote.etcdctl_client import EtcdctlClient
 from etcdtui.text import join_with_and, sanitize
 

@@ -8,10 +8,10 @@ from dataclasses import replace
 from unittest.mock import patch
 
 from etcdtui.model.membership.members import Member
-from etcdtui.procedures.restore import undo_files
 from etcdtui.procedures.restore.plan import build
 from etcdtui.procedures.restore.steps.moved_files import make_move_change
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo import undo_files
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import MemberData

@@ -8,8 +8,8 @@ from dataclasses import replace
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.restore import undo_plan
 from etcdtui.procedures.restore.decision import OldData, OldFile
+from etcdtui.procedures.restore.undo import undo_plan
 from tests.support.clusters.views import make_healthy_view, make_host_view
 from tests.support.restore import etcd_only_release, quorum_builders
 from tests.support.restore.builders import (

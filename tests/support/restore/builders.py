@@ -19,10 +19,11 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.engine.procedure import Procedure, Step
-from etcdtui.procedures.restore import plan, undo_plan
+from etcdtui.procedures.restore import plan
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.procedures.restore.undo_files import UndoParameters
+from etcdtui.procedures.restore.undo import undo_plan
+from etcdtui.procedures.restore.undo.undo_files import UndoParameters
 from tests.support.clusters.views import (
     NODE_NAMES,
     NOW,

@@ -11,7 +11,7 @@ import pytest
 
 from etcdtui.procedures.engine.events import Finished, StepChanged
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData

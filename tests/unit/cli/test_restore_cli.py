@@ -20,7 +20,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import survey
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.procedures.restore.undo_plan import UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from tests.support.procedures.fakes import FakeContext
 from tests.support.restore.builders import (

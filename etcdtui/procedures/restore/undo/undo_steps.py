@@ -43,12 +43,12 @@ from etcdtui.procedures.restore.steps.move_back import (
 )
 from etcdtui.procedures.restore.steps.running_rollout import make_wait_for_rollout_step
 from etcdtui.procedures.restore.steps.stop_hosts import make_start_confirmation_step, make_stop_host_steps
-from etcdtui.procedures.restore.undo_files import (
+from etcdtui.procedures.restore.undo.undo_files import (
     MovedFiles,
     check_data_is_of_one_cluster,
     check_old_data_exists,
 )
-from etcdtui.procedures.restore.undo_gate import make_current_undo_gate, make_undo_gate
+from etcdtui.procedures.restore.undo.undo_gate import make_current_undo_gate, make_undo_gate
 from etcdtui.text import join_with_and
 
 MOVE_RESTORED_DATA_REASON = "This makes way for the old data."

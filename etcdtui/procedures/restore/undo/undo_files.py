@@ -23,7 +23,7 @@ from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps.move_back import find_first_complete_path
-from etcdtui.procedures.restore.undo_gate import UndoOutlook, describe_move_back
+from etcdtui.procedures.restore.undo.undo_gate import UndoOutlook, describe_move_back
 from etcdtui.text import join_with_and
 
 

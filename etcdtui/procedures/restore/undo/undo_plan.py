@@ -49,23 +49,23 @@ from etcdtui.procedures.restore.step_order import make_backup_restore_steps, mak
 from etcdtui.procedures.restore.steps.final_checks import describe_missing_nodes
 from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
 from etcdtui.procedures.restore.survey import survey_hosts
-from etcdtui.procedures.restore.undo_by_restore import (
+from etcdtui.procedures.restore.undo.undo_by_restore import (
     decide_second_restore,
     find_old_data,
     iter_kept_data_locations,
 )
-from etcdtui.procedures.restore.undo_files import (
+from etcdtui.procedures.restore.undo.undo_files import (
     UndoParameters,
     check_data_is_of_one_cluster,
     locate_moved_files,
 )
-from etcdtui.procedures.restore.undo_gate import (
+from etcdtui.procedures.restore.undo.undo_gate import (
     UndoOutlook,
     describe_undo_by_restore,
     make_undo_by_restore_gate,
     make_undo_gate,
 )
-from etcdtui.procedures.restore.undo_steps import list_move_back_conditions, make_move_back_steps
+from etcdtui.procedures.restore.undo.undo_steps import list_move_back_conditions, make_move_back_steps
 from etcdtui.text import sanitize
 
 KIND = UNDO_KIND
