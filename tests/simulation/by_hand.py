@@ -93,6 +93,9 @@ def add_missing_members(world):
             redeploy(cluster, resource)
         return
     quorum = cluster.etcd.quorum
+    for host in quorum.hosts:
+        if host.pods["etcd"].manifest.restore and not missing_count:
+            host.install("etcd", FIRST_REVISION)
     for member in quorum.state.members:
         if member.learner and member.id in quorum.connected_ids:
             quorum.promote_member(member.id)
