@@ -149,8 +149,8 @@ def test_cluster_settles_once_the_two_hosts_lost_before_a_restore_are_rebuilt(si
     codes = {finding.code for finding in collect_findings(view, assess_cluster_health(view))}
     assert {FindingCode.MEMBERS_MISSING, FindingCode.QUORUM_GUARD_OFF} <= codes
     if source == "survivor":
-        assert FindingCode.RESTORE_POD in codes
-        assert finished.next_steps[0].startswith("Do not restart masternode1")
+        assert FindingCode.RESTORE_POD not in codes
+        assert cluster.hosts[NODE_1].pods["etcd"].manifest.restore is None
 
     for name in LOST_NODES:
         cluster.delete_object(NODES, name)

@@ -8,6 +8,7 @@ import posixpath
 import tarfile
 
 from etcdtui.model.cluster.etcd_versions import supports_revision_bump
+from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.procedures import move_aside
 from etcdtui.procedures.restore.steps import move_back, run_script
 from etcdtui.remote import host_download, upload
@@ -241,6 +242,23 @@ def pack_resources(shell, archive, resources, *manifests):
     if revisions:
         files[archive] = File(openshift_scripts.pack_resources(tuple(revisions)), shell.cluster.now)
     return 0
+
+
+@imitates("restore/usual_pod")
+def start_usual_pod(shell, manifest, resources, old_manifest):
+    files = shell.files
+    if manifest not in files or files[manifest].restore is not RestorePod.QUORUM:
+        return 0
+    paths = {
+        entry.revision: path
+        for path, entry in files.items()
+        if path.startswith(f"{resources}/etcd-pod-") and isinstance(entry, Manifest)
+    }
+    if not paths:
+        return shell.fail(f"{resources} has no revision of etcd")
+    source = paths.get(files[old_manifest].revision if old_manifest in files else None, paths[max(paths)])
+    files.copy_tree(source, manifest)
+    return shell.record("cp", source, manifest)
 
 
 @imitates("restore/returning_manifest")

@@ -13,6 +13,9 @@ from tests.simulation.trial import Outcome
 
 SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 120), "all": range(120, 440)}
 FOUND_BUGS = {
+    "restart of the quorum restore pod": "restore-quorum,4.19,5,ssh,resume,2004204,"
+    "old-data-deleted:0:130:question:left:20,learner-added:0:91:command:paused:200,"
+    "member-crashes:2:893:wait:killed:0",
     "prune without the cluster's ID": "prune,4.16,3,api,resume,1000168,nothing:0:468:command:running:20,"
     "member-freezes:2:468:command:away:0,nothing:0:30:wait:paused:0,api-refused:0:561:question:paused:0",
     "defragmentation of two voters": "nospace,4.19,3,api,resume,1000642,"

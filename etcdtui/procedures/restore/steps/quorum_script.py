@@ -49,6 +49,7 @@ from etcdtui.procedures.restore.steps.script_changes import (
     list_script_changes,
     make_script_change_reporter,
 )
+from etcdtui.procedures.restore.steps.usual_pod import make_usual_pod_step
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcd_data import read_database_position
 from etcdtui.text import format_number
@@ -62,6 +63,7 @@ def make_quorum_script_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         make_raise_revision_step(decision),
         _make_run_script_step(decision),
         _make_wait_for_etcd_step(decision),
+        make_usual_pod_step(decision),
     )
 
 

@@ -138,3 +138,13 @@ def test_etcd_without_the_bump_flag_is_reported_by_the_exit_code(root, tmp_path)
     for name in ("etcdctl", "etcdutl"):
         write_file(tmp_path / "tools" / name, "#!/bin/sh\necho ' --skip-hash-check'\n").chmod(0o700)
     assert raise_snapshot(root, b"snapshot", tmp_path / "tools") == (NO_BUMP_EXIT_CODE, None)
+
+
+@pytest.mark.parametrize(("former_revision", "expected"), [(9, 9), (2, 10)], ids=["kept", "pruned"])
+def test_only_the_quorum_restore_pod_is_replaced_with_the_usual_one(root, former_revision, expected):
+    revisions = {number: install_revision(root, "etcd", number) for number in (9, 10)}
+    former = write_file(root / "former.yaml", f"/static-pod-resources/etcd-pod-{former_revision}")
+    for text, result in (("etcd --force-new-cluster", revisions[expected].read_text()), ("newer", "newer")):
+        manifest = write_file(root / "manifests/etcd-pod.yaml", text)
+        assert run_script("usual_pod", manifest, root / "static-pod-resources", former).returncode == 0
+        assert manifest.read_text() == result and list(manifest.parent.iterdir()) == [manifest]

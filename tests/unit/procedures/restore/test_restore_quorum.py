@@ -41,7 +41,18 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
     assert decision.lost == "nothing: masternode2 has the newest data"
     assert restore_plan.kind == "quorum-restore" and restore_plan.needs_locks
     assert [k for k in list_step_keys(restore_plan) if not k.startswith(("stop", "aside"))] == [
-        *("check", "no rollout", "begin", "resources", "safe", "raise", "restore", "etcd", "api"),
+        *(
+            "check",
+            "no rollout",
+            "begin",
+            "resources",
+            "safe",
+            "raise",
+            "restore",
+            "etcd",
+            "usual pod",
+            "api",
+        ),
         *("asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),

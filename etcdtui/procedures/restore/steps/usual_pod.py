@@ -1,0 +1,61 @@
+"""Replaces the pod of quorum-restore.sh with etcd's usual pod, before any other member joins.
+
+That pod drops all other members at every start, so a crash or a reboot would split the cluster. The operator
+replaces it only after the others have joined, and not at all while a node is down.
+"""
+
+from __future__ import annotations
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepContext
+from etcdtui.procedures.restore.decision import QuorumDecision
+from etcdtui.procedures.restore.host_state import make_host_identity_check, read_restore_host_state
+from etcdtui.procedures.restore.steps.check_etcd import find_recovery_etcd_access, read_restored_status
+from etcdtui.shell import load_script
+
+RESTART_TIMEOUT = 600.0  # seconds; without the API, the kubelet can take minutes to start a pod
+USUAL_RESTART_SECONDS = 120.0
+
+
+def make_usual_pod_step(decision: QuorumDecision) -> Step:
+    node = decision.recovery
+    layout, host = node.layout, node.host
+    script = ("sh", "-c", load_script("restore/usual_pod"), "etcdtui-usual-pod")
+    paths = (
+        node.get_manifest_path("etcd"),
+        layout.resolve(layout.resources),
+        decision.get_moved_manifest_path(node, "etcd"),
+    )
+    return Step(
+        key="usual pod",
+        title=f"Start etcd's usual pod on {host}",
+        explanation="The script's pod would drop all other members at every restart.",
+        action=HostCommand((*layout.sudo, *script, *paths), repeatable=True),
+        host=host,
+        prechecks=(make_host_identity_check(node),),
+        already_done=_check_usual_pod_runs(decision),
+        goal=Goal(
+            _check_usual_pod_runs(decision),
+            RESTART_TIMEOUT,
+            usual_seconds=USUAL_RESTART_SECONDS,
+            alternatives=f"If this pod cannot start, run “sudo {decision.script_path}” on {host}, "
+            "then skip this step.",
+        ),
+        estimate=USUAL_RESTART_SECONDS,
+        changes=(StepChange("etcd runs in its usual pod", host=host),),
+        added_later=True,
+    )
+
+
+@deferred
+def _check_usual_pod_runs(context: StepContext, decision: QuorumDecision) -> CheckResult:
+    host = decision.recovery.host
+    # A restore pod has no container for etcdctl.
+    if "etcdctl" not in read_restore_host_state(decision, decision.recovery, context).running_containers:
+        return CheckResult(False, f"etcd's usual pod is not running on {host} yet.")
+    status = read_restored_status(decision, context, find_recovery_etcd_access(decision, context))
+    if isinstance(status, CheckResult):
+        return status
+    return CheckResult(True, f"etcd on {host} is running in its usual pod, and can be restarted safely.")
