@@ -7,6 +7,7 @@ from pathlib import Path
 from queue import SimpleQueue
 
 from etcdtui.procedures.backup.plan import BackupRequest
+from etcdtui.procedures.restore.undo_plan import UndoRequest
 
 from etcdtui.config import clusters
 from etcdtui.errors import NotAllowed
@@ -14,7 +15,6 @@ from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.procedure import Finished, StepChanged, UserAnswer
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
-from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice
 

@@ -6,6 +6,8 @@ import time
 from pathlib import Path
 from queue import SimpleQueue
 
+from etcdtui.procedures.restore.undo_plan import UndoRequest
+
 from etcdtui.config import clusters
 from etcdtui.errors import NotAllowed
 from etcdtui.monitoring import Cluster
@@ -13,7 +15,6 @@ from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
-from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import UserChoice
 

@@ -202,6 +202,15 @@ def parametrize_kills(*rows):
     return pytest.mark.parametrize(("case", "number", "written_share"), kills)
 
 
+def leave_when_settled(user, step):
+    """A step is skipped if the operator has done its work while etcdtui was dead."""
+    endings = {(step, StepState.DONE), (step, StepState.SKIPPED)}
+    user.when(
+        lambda event: isinstance(event, StepChanged) and (event.step, event.state) in endings,
+        lambda: user.run.leave(),
+    )
+
+
 def run_with_kills(simulate, case, number, written_share, last_step=None):
     """Resume after every kill, until the run ends or ``last_step`` is done."""
     cluster, etcdtui = simulate(lose_two_of_five, size=5) if case == TWO_OF_FIVE else simulate(planned(case))
@@ -210,7 +219,7 @@ def run_with_kills(simulate, case, number, written_share, last_step=None):
         kill_at_line_of_every_step(etcdtui, number, written_share, line_counts)
         start, user = etcdtui.resume if etcdtui.operations.list_runs() else etcdtui.run, make_user()
         if last_step:
-            user.leave_at(last_step, StepState.DONE)
+            leave_when_settled(user, last_step)
         if start(etcdtui.prepared, user):
             break
         cluster.advance_until(lambda: cluster.state)
