@@ -102,7 +102,9 @@ class Referee:
         ):
             self._fail(Property.ACCEPTED_COST, "dropped revisions that were written after its plan")
         self._check_journal(run, step_key, change, words)
-        if run.is_restore and change.effect in (Effect.RESTORE, Effect.START_ETCD):
+        # A new manifest for a member that is already serving starts no other cluster.
+        starts_etcd = change.effect is Effect.START_ETCD and not any(change.host in f.serving for f in window)
+        if run.is_restore and (starts_etcd or change.effect is Effect.RESTORE):
             started = {name for name, index in self._last_starts.items() if index > first}
             self._excused_hosts = started.union(*(facts.silent for facts in window))
 
