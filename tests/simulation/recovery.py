@@ -7,6 +7,7 @@ from enum import StrEnum
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.replace.guard_reminder import GuardRequest
@@ -132,6 +133,12 @@ def _try_request(world, request, advised=()):
 def _treat_cluster(world):
     """Take the mildest step that etcdtui offers. Return whether there was one."""
     cluster = world.cluster
+    if len(cluster.etcd.quorums) > 1:  # only after hosts were wrongly confirmed to be off
+        world.log("by hand: stop the old cluster, as etcdtui advises")
+        world.is_finished_by_hand = True
+        for host in min(cluster.etcd.quorums, key=lambda quorum: quorum.state.revision).hosts:
+            host.power_off(PowerState.DESTROYED)
+        return True
     if not cluster.api.is_up:
         survey = world.etcdtui.operations.survey_for_restore
         return (

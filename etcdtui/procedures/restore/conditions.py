@@ -118,8 +118,17 @@ def _check_all_members_planned(context: StepContext, decision: RestoreTargets) -
 
 @precheck(Refusal.CLUSTER_RUNS)
 def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    """Check that no reachable host outside the restored cluster runs etcd on data of its own."""
+    """Check that no host outside the restored cluster runs etcd on data of its own."""
     view = context.view()
+    restored_id = context.get_fact("etcd", "cluster_id")
+    for endpoint in view.endpoints:  # etcd may answer on a host that SSH does not reach
+        status = endpoint.status.get_if_fresh(view.now, endpoint.max_age)
+        if status and restored_id and status.cluster_id not in (0, restored_id):
+            return CheckResult(
+                False,
+                f"etcd at {sanitize(endpoint.url)} belongs to another cluster than the restored one. "
+                "Power its host off, then try again.",
+            )
     members = _list_restored_members(context, decision)
     reachable_hosts = {
         host.name for host in view.hosts if is_host_reachable(host) and host.access_method.has_host_access
