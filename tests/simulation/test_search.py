@@ -44,6 +44,13 @@ def test_case_that_found_a_bug_has_every_property(trials, bug):
 
 
 @pytest.mark.tier("ci")
+def test_restore_stops_if_etcd_answers_on_a_host_that_was_confirmed_to_be_off(trials):
+    events = "machine-set-activated:0:108:question:left:20,leader-changes:1:359:before:running:0"
+    result = trials.run(parse_case(f"restore-outage,4.16,3,ssh,resume,3005066,{events}"))
+    assert result.outcome is Outcome.RECOVERED, result.timeline
+
+
+@pytest.mark.tier("ci")
 @pytest.mark.parametrize("start", STARTS)
 def test_procedure_without_events_finishes(trials, start):
     """Refusing everything would be safe too. Some variants of a start have faults that stop the run."""

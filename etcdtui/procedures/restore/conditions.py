@@ -9,6 +9,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.hostnames import is_same_host
+from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.engine.conditions import refuse_as_unknown, select_steps
 from etcdtui.procedures.engine.deferred import precheck
@@ -120,15 +121,6 @@ def _check_all_members_planned(context: StepContext, decision: RestoreTargets) -
 def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that no host outside the restored cluster runs etcd on data of its own."""
     view = context.view()
-    restored_id = context.get_fact("etcd", "cluster_id")
-    for endpoint in view.endpoints:  # etcd may answer on a host that SSH does not reach
-        status = endpoint.status.get_if_fresh(view.now, endpoint.max_age)
-        if status and restored_id and status.cluster_id not in (0, restored_id):
-            return CheckResult(
-                False,
-                f"etcd at {sanitize(endpoint.url)} belongs to another cluster than the restored one. "
-                "Power its host off, then try again.",
-            )
     members = _list_restored_members(context, decision)
     reachable_hosts = {
         host.name for host in view.hosts if is_host_reachable(host) and host.access_method.has_host_access
@@ -148,6 +140,11 @@ def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> 
                 f"etcd is running on {node.host} with data that is not from the restored cluster. Power the "
                 f"host off, or move {node.get_manifest_path('etcd')} and then {node.member_directory} away.",
             )
+    # etcd may answer on a host that SSH does not reach. An old member list would blame the restored cluster.
+    if view.members.value and view.members.value.members == members:
+        for check in assess_cluster_health(view).invariants:
+            if check.invariant is Invariant.ONE_CLUSTER and check.state is InvariantState.VIOLATED:
+                return CheckResult(False, f"{check.summary}. Power off the old cluster, then try again.")
     return CheckResult(True, "No reachable host runs etcd with other data.")
 
 
