@@ -8,6 +8,8 @@ from enum import StrEnum
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.replace.guard_reminder import GuardRequest
@@ -133,10 +135,14 @@ def _try_request(world, request, advised=()):
 def _treat_cluster(world):
     """Take the mildest step that etcdtui offers. Return whether there was one."""
     cluster = world.cluster
-    if len(cluster.etcd.quorums) > 1:  # only after hosts were wrongly confirmed to be off
+    if len(cluster.etcd.quorums) > 1:  # the referee allows that only for hosts that were confirmed to be off
+        view = world.etcdtui.monitor.refresh_view(10)
+        if not assess_cluster_health(view).find_violation(Invariant.ONE_CLUSTER):
+            raise Violation(Property.NEXT_STEP, "a second cluster is not reported")
         world.log("by hand: stop the old cluster, as etcdtui advises")
         world.is_finished_by_hand = True
-        for host in min(cluster.etcd.quorums, key=lambda quorum: quorum.state.revision).hosts:
+        old = max(cluster.etcd.quorums, key=lambda quorum: quorum.state.origin == world.original_origin)
+        for host in old.hosts:
             host.power_off(PowerState.DESTROYED)
         return True
     if not cluster.api.is_up:

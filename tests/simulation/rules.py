@@ -81,7 +81,7 @@ def find_unaccepted_cost(run, change, facts):
         return ""
     if run.is_restore:
         return "although quorum was back" if facts.serving and not run.may_stop_quorum else ""
-    if change.effect is Effect.BLOCK_ETCD and "Down" in dict(run.procedure.summary):
+    if change.effect is Effect.BLOCK_ETCD and len(facts.voters) < 3 and "Down" in dict(run.procedure.summary):
         return ""  # the plan announced it
     if facts.needs_vote_of(change.host):
         return "that quorum depended on"

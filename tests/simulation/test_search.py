@@ -13,6 +13,9 @@ from tests.simulation.trial import Outcome
 
 SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 120), "all": range(120, 440)}
 FOUND_BUGS = {
+    "recovery host without a member": "undo-half-done,4.16,3,ssh,abandon,4004461,"
+    "member-removed:0:21:command:running:200,old-data-deleted:0:532:question:away:200,"
+    "old-data-deleted:3:483:command:killed:200",
     "restart of the quorum restore pod": "restore-quorum,4.19,5,ssh,resume,2004204,"
     "old-data-deleted:0:130:question:left:20,learner-added:0:91:command:paused:200,"
     "member-crashes:2:893:wait:killed:0",

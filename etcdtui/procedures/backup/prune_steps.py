@@ -256,14 +256,16 @@ class Pruner:
 
     def remove_confirmed(self, context: StepContext, report: Reporter) -> CheckResult:
         """Remove the backups that were listed and that the rules still allow to be removed."""
-        still_removable, exempt_note = self._find_removable(context)
-        removable = [candidate for candidate in still_removable if candidate.key in self._confirmed_keys]
         if not get_cluster_identity(context.view()).etcd_id:
             return CheckResult(
                 False,
                 "No member has responded, so it is unknown which backups are this cluster's. "
                 "Try again when one does.",
             )
+        still_removable, exempt_note = self._find_removable(context)
+        removable = [candidate for candidate in still_removable if candidate.key in self._confirmed_keys]
+        if still_removable and not self._confirmed_keys:
+            return CheckResult(False, "The old backups could not be listed for confirmation. Try again.")
         if not removable and not self._removed:
             return CheckResult(True, f"No backups needed to be removed. {exempt_note}".rstrip())
         self._queue = removable

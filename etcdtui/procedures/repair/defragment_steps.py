@@ -191,7 +191,7 @@ def _make_defragment_step(target: DefragmentTarget, out_of_space: bool) -> Step:
         title=f"Defragment {target.name}",
         explanation=f"{target.name} rewrites its database without the free pages "
         f"({target.database.description}). It does "
-        "not respond for several seconds per gigabyte, while the others serve the cluster.",
+        "not respond for several seconds per gigabyte.",
         action=HostJob(target.argv, directory=target.directory, explain=_make_failure_explainer(target)),
         host=target.host,
         prechecks=(_check_not_leader(target),),
@@ -232,8 +232,10 @@ def _check_can_pause(context: StepContext, target: DefragmentTarget, out_of_spac
     view = context.view()
     result = check_defragmentation(view, target.member, out_of_space=out_of_space)
     has_spare_vote = assess_cluster_health(view).quorum.voters >= MIN_VOTERS_FOR_PAUSE
-    if result.allowed and target.has_spare_vote and not has_spare_vote:
-        message = f"A member was removed, so the API would not respond while {target.name} is defragmented."
+    # Earlier releases did not record it, and announced no outage for a cluster of several members.
+    had_spare_vote = target.has_spare_vote is not False and target.hand_over is not None
+    if result.allowed and had_spare_vote and not has_spare_vote:
+        message = f"With so few members, the API would not respond while {target.name} is defragmented."
         return CheckResult(False, f"{message} {advise_new_plan()}", code=Refusal.QUORUM_AT_RISK)
     return result
 

@@ -141,10 +141,16 @@ def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> 
                 f"host off, or move {node.get_manifest_path('etcd')} and then {node.member_directory} away.",
             )
     # etcd may answer on a host that SSH does not reach. An old member list would blame the restored cluster.
-    if view.members.value and view.members.value.members == members:
-        for check in assess_cluster_health(view).invariants:
-            if check.invariant is Invariant.ONE_CLUSTER and check.state is InvariantState.VIOLATED:
-                return CheckResult(False, f"{check.summary}. Power off the old cluster, then try again.")
+    is_list_current = view.members.value is not None and view.members.value.members == members
+    invariants = assess_cluster_health(view).invariants
+    check = next(check for check in invariants if check.invariant is Invariant.ONE_CLUSTER)
+    if is_list_current and check.is_violated:
+        return CheckResult(False, f"{check.summary}. Power off those hosts, then try again.")
+    if decision.powered_off_others and (not is_list_current or check.state is InvariantState.PENDING):
+        names = join_with_and([node.host for node in decision.powered_off_others])
+        return refuse_as_unknown(
+            f"It is unknown whether etcd is running on {names}. Make sure that it is not, then try again."
+        )
     return CheckResult(True, "No reachable host runs etcd with other data.")
 
 

@@ -36,7 +36,7 @@ from etcdtui.openshift.restore_scripts import (
 )
 from etcdtui.procedures.backup.local_backups import read_cluster_version
 from etcdtui.procedures.restore.decision import ChosenBackup
-from etcdtui.procedures.restore.survey import Survey, find_node_name
+from etcdtui.procedures.restore.survey import Survey, find_client_url, find_node_name
 from etcdtui.text import format_number, format_size, join_with_and
 
 WAL_BYTES = 128 << 20  # what a restored member writes in addition to its database
@@ -277,10 +277,11 @@ def assess_hosts(
             unsuitable[host.name] = assessment
     newest_survivor = HostAssessment(tuple(suitable), unsuitable).newest_survivor
 
-    def rank_candidate(candidate: RecoveryHostCandidate) -> tuple[bool, int, int, int, str]:
-        """Rank a host, lowest first: not an arbiter, etcd running, newest data, has the backup, name."""
+    def rank_candidate(candidate: RecoveryHostCandidate) -> tuple[bool, bool, int, int, int, str]:
+        """Rank a host, lowest first: has a member, no arbiter, etcd running, newest data, has the backup."""
         survivor, facts = candidate.survivor, candidate.host.facts.value
         return (
+            not find_client_url(survey.view, candidate.host),
             facts is not None and facts.is_arbiter,
             0 if survivor is not None and survivor.running else 1,
             0 if newest_survivor is not None and survivor is newest_survivor else 1,

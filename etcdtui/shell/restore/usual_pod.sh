@@ -10,4 +10,6 @@ usual=$resources/${directory##*/}/etcd-pod.yaml
 [ -f "$usual" ] || usual=$(printf '%s\n' "$resources"/etcd-pod-[0-9]*/etcd-pod.yaml | sort -V | tail -n 1)
 [ -f "$usual" ] || { echo "$resources has no revision of etcd" >&2; exit 1; }
 echo "copying $usual to $manifest"
-cp -p -- "$usual" "$part" && sync && mv -f -- "$part" "$manifest"
+cp -p -- "$usual" "$part" && sync || exit 1
+# An installer may have written a newer revision in the meantime.
+if grep -q -e --force-new-cluster "$manifest"; then mv -f -- "$part" "$manifest"; else rm -f -- "$part"; fi

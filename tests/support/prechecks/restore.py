@@ -263,7 +263,7 @@ ALL_PODS = FROM_BACKUP | {
 QUORUM = COMMON_FAULTS | {
     "check": (*COMMON_FAULTS["check"], delete_quorum_script),
     "raise": (delete_data,),
-    "usual pod": (swap_machine,),
+    "usual pod": (swap_machine, start_installer),
     "restore": (
         *COMMON_FAULTS["restore"],
         delete_data,

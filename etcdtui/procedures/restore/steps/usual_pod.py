@@ -7,9 +7,11 @@ replaces it only after the others have joined, and not at all while a node is do
 from __future__ import annotations
 
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepContext, refuse_during_rollout
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.host_state import make_host_identity_check, read_restore_host_state
 from etcdtui.procedures.restore.steps.check_etcd import find_recovery_etcd_access, read_restored_status
@@ -34,19 +36,32 @@ def make_usual_pod_step(decision: QuorumDecision) -> Step:
         explanation="The script's pod would drop all other members at every restart.",
         action=HostCommand((*layout.sudo, *script, *paths), repeatable=True),
         host=host,
-        prechecks=(make_host_identity_check(node),),
+        prechecks=(make_host_identity_check(node), _check_can_restart(decision)),
         already_done=_check_usual_pod_runs(decision),
         goal=Goal(
             _check_usual_pod_runs(decision),
             RESTART_TIMEOUT,
             usual_seconds=USUAL_RESTART_SECONDS,
-            alternatives=f"If this pod cannot start, run “sudo {decision.script_path}” on {host}, "
-            "then skip this step.",
+            alternatives=f"Restart the kubelet on {host}, and read the pod's log. Only if no other member "
+            f"has joined, you can run {decision.script_path} there again and skip this step. "
+            "etcd must then not restart until the operator has replaced that pod.",
         ),
         estimate=USUAL_RESTART_SECONDS,
         changes=(StepChange("etcd runs in its usual pod", host=host),),
-        added_later=True,
+        added_on_resume=True,
     )
+
+
+@precheck(Refusal.ROLLOUT_RUNNING)
+def _check_can_restart(context: StepContext, decision: QuorumDecision) -> CheckResult:
+    """Check that no other restart is under way. Members may have joined while the run was interrupted."""
+    host = decision.recovery.host
+    if read_restore_host_state(decision, decision.recovery, context).installer_running:
+        return refuse_during_rollout(f"The etcd operator is installing a pod on {host}. Wait for it.")
+    quorum = assess_cluster_health(context.view()).quorum
+    if quorum.has_majority and quorum.healthy < quorum.voters and not quorum.fault_tolerance:
+        return refuse_during_rollout(f"Quorum depends on {host} now. Wait until all members are voting.")
+    return CheckResult(True, f"etcd on {host} can be restarted.")
 
 
 @deferred
