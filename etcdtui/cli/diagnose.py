@@ -178,10 +178,10 @@ def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
     """Return what to do about the diagnosed member, or "" if it has no problem."""
     from etcdtui.guidance.next_step import NextStepKind
     from etcdtui.model.advice.next_step import choose_next_step
-    from etcdtui.model.cluster.health import assess_cluster_health
+    from etcdtui.model.assessment.assessment import assess_cluster
     from etcdtui.model.diagnosis.causes import CLIENT_LOAD_CAUSES, format_default_step
 
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     row = health.find_member(diagnosis.member_id)
     if row is None or not diagnosis.has_problem:
         return ""

@@ -64,7 +64,8 @@ def _has_saved_hosts(cluster: str) -> bool:
 def _run_status_command(options: argparse.Namespace) -> int:
     """Wait for a confirmed verdict, diagnose the members, print the status, and return the health level."""
     from etcdtui.cli.status_text import format_status, status_to_json
-    from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+    from etcdtui.model.assessment.assessment import assess_cluster
+    from etcdtui.model.cluster.health import HealthLevel
     from etcdtui.model.cluster.measurements.slowness import has_any_slow_read, needs_profiling
     from etcdtui.model.findings.all_rules import collect_findings
     from etcdtui.monitoring.diagnoses import diagnose_members
@@ -106,7 +107,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
             cluster.wait,
             lambda latest_view: (
                 is_verdict_confirmed(latest_view)
-                and not assess_cluster_health(latest_view).needs_second_opinion
+                and not assess_cluster(latest_view).health.needs_second_opinion
             ),
             CONFIRMATION_SECONDS,
         )
@@ -114,7 +115,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
         # For an unhealthy cluster, the probes take the profile.
         if (
             log_check is not None
-            and assess_cluster_health(view).level is HealthLevel.HEALTHY
+            and assess_cluster(view).health.level is HealthLevel.HEALTHY
             and (needs_profiling(view) or has_any_slow_read(view) or log_check.wait() == Value(True))
         ):
             cluster.collect_profile()
@@ -127,7 +128,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
         view = replace(view, probes=latest_view.probes, profile=latest_view.profile)
     finally:
         cluster.close()
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     findings = collect_findings(view, health)
     if options.json:
         print(json.dumps(status_to_json(view, health, findings), indent=2))

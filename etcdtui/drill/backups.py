@@ -10,7 +10,8 @@ from pathlib import Path
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import CommandFailed
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.backup.backup_plan import BackupRequest
@@ -54,5 +55,5 @@ def _take_backup(cluster: Cluster, state_dir: Path) -> None:
 
 
 def _is_ready_for_backup(view: ClusterView) -> bool:
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     return health.level is HealthLevel.HEALTHY and all(host.facts.value is not None for host in view.hosts)

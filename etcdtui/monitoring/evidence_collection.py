@@ -10,7 +10,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.measurements.slowness import may_be_running
 from etcdtui.model.cluster.member_state import build_member_rows
 from etcdtui.model.cluster.probe import MemberProbeResult
@@ -115,7 +116,7 @@ class EvidenceCollection:
         _start_work("waiting for the sources", self._wait_for_sources).wait(SLOW_SOURCES_TIMEOUT)
         self._cluster.wait(has_verdict, self._seconds_left / 2)
         return self._cluster.wait(
-            lambda view: not view.query_host or assess_cluster_health(view).level is not HealthLevel.UNKNOWN,
+            lambda view: not view.query_host or assess_cluster(view).health.level is not HealthLevel.UNKNOWN,
             min(SECOND_OPINION_TIMEOUT, self._seconds_left / 2),
         )
 

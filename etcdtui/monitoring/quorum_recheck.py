@@ -5,7 +5,8 @@ from __future__ import annotations
 import time
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.cluster_state import ClusterState
@@ -29,7 +30,7 @@ class QuorumRecheck(Watcher):
     def poll(self) -> None:
         """Switch to another query host once the current one has seen the failures for long enough."""
         view = self.state.view()
-        health = assess_cluster_health(view)
+        health = assess_cluster(view).health
         failed_rows = _list_unconfirmed_failures(view, health)
         if not failed_rows:
             self._observing_host = ""

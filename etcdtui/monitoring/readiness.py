@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.measurements.slowness import MIN_WINDOW_SECONDS, has_signs_of_slowness
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
@@ -68,7 +69,7 @@ def is_verdict_confirmed(view: ClusterView) -> bool:
 
 def are_invariants_checked(view: ClusterView) -> bool:
     """Return whether no invariant is still being checked. Without a voting member, none is worth the wait."""
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     return not health.has_pending_checks or not any(row.is_voting for row in health.members)
 
 
@@ -113,7 +114,7 @@ def is_startup_finished(view: ClusterView) -> bool:
 
 def is_api_down_without_quorum(view: ClusterView) -> bool:
     """Return whether the API is failing, and cannot recover because etcd is known to have no quorum."""
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     has_lost_quorum = health.level is HealthLevel.NO_QUORUM and not health.is_stalled_with_leader
     return view.api.problem is not None and has_lost_quorum
 

@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import assess_cluster_health, is_host_outside_cluster
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import is_host_outside_cluster
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.membership.cluster_version import ClusterVersion
@@ -348,7 +349,7 @@ class WatchList:
         """Save the inventory, without hosts that are no longer in the cluster."""
         with self._save_lock:
             view = self._state.view()
-            health = assess_cluster_health(view)
+            health = assess_cluster(view).health
             removed_hosts = {host.name for host in view.hosts if is_host_outside_cluster(view, health, host)}
             self._saved_state.save_if_changed(
                 view, [host for host in self.registry.list_hosts() if host.name not in removed_hosts]

@@ -8,7 +8,8 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
@@ -33,7 +34,7 @@ def refuse_if_only_unknown(members: Iterable[MemberHealth]) -> CheckResult | Non
 
 def refuse_unconfirmed_member_list(view: ClusterView) -> CheckResult:
     """Return the refusal for a member list that no quorum has confirmed just now."""
-    if assess_cluster_health(view).level is HealthLevel.NO_QUORUM:
+    if assess_cluster(view).health.level is HealthLevel.NO_QUORUM:
         return refuse_as_unknown(
             "The member list cannot be confirmed, because the cluster has no quorum. "
             f"Diagnose a failed member ({format_diagnosis_hint('its row')}), then try again.",
@@ -50,7 +51,7 @@ def distinguish_unknown_members(context: StepContext, check: Check) -> CheckResu
     if result.allowed:
         return result
     for view in (before, context.view()):
-        members = assess_cluster_health(view).members
+        members = assess_cluster(view).health.members
         if not members:
             return refuse_unconfirmed_member_list(view)
         if unknown := refuse_if_only_unknown(members):

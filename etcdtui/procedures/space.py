@@ -18,13 +18,13 @@ from etcdtui.etcd.snapshot.space_usage import measure_space
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.database_growth import estimate_growth
 from etcdtui.model.advice.space_advice import advise_deletions, find_lowest_quota
 from etcdtui.model.advice.space_report import SpaceReport
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.database_growth import estimate_growth
 from etcdtui.model.cluster.database_usage import SpaceUsage, compare_groups
-from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.space.inventory import KeyInventory
 from etcdtui.model.space.tree import SpaceTree, build_tree
@@ -87,7 +87,7 @@ def build_cluster_report(cluster: Measurable, progress: ReadProgress) -> SpaceRe
 
 def assess_space(space: SpaceUsage, view: ClusterView) -> SpaceReport:
     """Build the report of the running cluster, with its quota and the advice on what to delete."""
-    rows = assess_cluster_health(view).members
+    rows = assess_cluster(view).health.members
     quota = find_lowest_quota(rows)
     days_left = estimate_growth(view, space.file, quota).days_left if quota else None
     return SpaceReport(view.name, space, quota, days_left, advise_deletions(space, rows))

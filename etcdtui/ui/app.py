@@ -17,7 +17,8 @@ from textual.screen import ModalScreen, Screen
 from textual.timer import Timer
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import ClusterHealth, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
@@ -190,7 +191,7 @@ class EtcdTui(AppActions, TerminalApp):
     def read_current_state(self) -> ScreenState:
         view = self.cluster.view()
         view = replace(view, history=view.history.add_events(self.controller.start_events))
-        health = assess_cluster_health(view)
+        health = assess_cluster(view).health
         for name in self.marks.unmark_removed_members(view):
             if self.controller.is_running:
                 continue  # the procedure reports it itself, and may be asking a question

@@ -57,7 +57,7 @@ def _read_snapshot(path: Path) -> None:
 
 
 def _list_backups(path: Path) -> None:
-    from etcdtui.model.cluster.health import assess_cluster_health
+    from etcdtui.model.cluster.health_rules import assess_cluster_health
     from etcdtui.model.findings.all_rules import collect_findings
     from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
     from etcdtui.monitoring.watchers.backup_watchers import LocalBackupsWatcher

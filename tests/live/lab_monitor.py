@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from etcdtui.config import clusters
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, assess_cluster_health
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Finding

@@ -8,8 +8,9 @@ from pathlib import Path
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.open_items import list_open_items
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.open_items import list_open_items
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.operator_activity import LEASE_PATH

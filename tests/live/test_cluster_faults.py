@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 
 from etcdtui.config import clusters
-from etcdtui.model.cluster.health import HealthLevel, MemberState, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel, MemberState
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster

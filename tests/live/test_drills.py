@@ -19,7 +19,8 @@ from etcdtui.drill.debrief import evaluate_drill
 from etcdtui.drill.definitions import Mistake
 from etcdtui.drill.observer import ObservedCluster
 from etcdtui.drill.run import DrillSession
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine

@@ -14,7 +14,7 @@ from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.backups.file_names import format_backup_directory_name
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.procedures.backup.manifests import encode_manifest
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer

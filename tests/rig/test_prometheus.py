@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.history import GraphMetric, MetricHistory
 from etcdtui.model.cluster.measurements.prometheus_data import HOUR, STEP_SECONDS_BY_SPAN
 from etcdtui.model.findings.all_rules import collect_findings

@@ -5,7 +5,8 @@ import pytest
 from etcdtui.drill.catalogue import DRILLS
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.advice.next_step import choose_next_step
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.diagnosis.report import diagnose_member
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.repair.member_plan import RepairRequest

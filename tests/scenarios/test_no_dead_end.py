@@ -18,7 +18,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed, advise_restore
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import get_diagnosis

@@ -10,9 +10,10 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import ETCDS, LEASES, NODES, SECRETS
 from etcdtui.lab.operators.leader_election import LEASE_NAME
 from etcdtui.model.advice.node_maintenance import check_take_down
-from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND, list_open_items
 from etcdtui.model.advice.risks import AcceptableRisk
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND, list_open_items
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode

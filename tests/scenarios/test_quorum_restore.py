@@ -5,8 +5,8 @@ import pytest
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import CSRS, NODES
 from etcdtui.lab.operators import csrs
-from etcdtui.model.advice.open_items import list_open_items
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.open_items import list_open_items
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.replace.guard_reminder import GuardRequest

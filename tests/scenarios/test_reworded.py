@@ -6,8 +6,8 @@ import pytest
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.model.sources.problems import Problem
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.procedure import Failure, Gate, Goal, JobStatus, Step

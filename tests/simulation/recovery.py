@@ -8,7 +8,7 @@ from enum import StrEnum
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.lab.hosts.fleet import PowerState
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest

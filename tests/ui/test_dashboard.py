@@ -11,7 +11,7 @@ from textual import events
 from textual.widget import Widget
 
 from etcdtui.model.cluster.backup_inventory import find_unavailable_locations
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import OperatorFacts, OperatorMemberReport
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView

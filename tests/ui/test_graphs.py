@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 from textual import events
 
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.history import (
     FAILED_READ,
     GraphMetric,

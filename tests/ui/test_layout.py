@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from rich.cells import cell_len
 from textual.geometry import Size
 
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.ui.dashboard import layout
 from etcdtui.ui.dashboard.latency import COLUMN_MIN_PANE_WIDTHS, render_latency_table
 from etcdtui.ui.dashboard.layout import PaneContents, arrange_panes

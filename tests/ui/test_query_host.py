@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
 from etcdtui.ui.dashboard.header import render_header

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
-from etcdtui.model.advice.surviving_data import DataPosition, Survivor
 from etcdtui.model.backups.locations import Location, LocationKind
+from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.journal.reader import JournalEntry, OperatorProcess, RunRecord

@@ -67,7 +67,7 @@ def test_logged_exception_fails_the_test_unless_it_is_marked(pytester, run_pytes
 
 SLOW_CLUSTER = """
 import subprocess, sys
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.findings.all_rules import collect_findings
 from tests.support.clusters.views import make_endpoint, make_view_with_endpoints

@@ -8,14 +8,9 @@ from dataclasses import dataclass
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.etcd_versions import find_defrag_defect
-from etcdtui.model.cluster.health import (
-    ClusterHealth,
-    MemberHealth,
-    MemberState,
-    assess_cluster_health,
-    describe_member_state,
-)
+from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.text import format_number, format_size, sanitize
@@ -72,7 +67,7 @@ def check_defragmentation(view: ClusterView, member_id: int, *, out_of_space: bo
     ``out_of_space`` means that the goal is to clear the NOSPACE alarm, so the alarm is no obstacle.
     The member may be the leader, because leadership is moved away first.
     """
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     row = health.find_member(member_id)
     if row is None:
         return CheckResult(False, f"The member list has no member {member_id:x}.")

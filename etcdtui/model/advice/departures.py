@@ -1,4 +1,4 @@
-"""Finds control plane nodes that still respond, but are going down or soon will. Pure.
+"""Decides whether a node can go down while others are cordoned, updated or deleted. Pure.
 
 A drain can take a long time between cordoning a node and rebooting it. Taking a second node down in the
 meantime loses quorum.
@@ -7,10 +7,10 @@ meantime loses quorum.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.reasons import WeightedReason, make_blocker, make_ok_reason, make_warning
+from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, PoolFacts
 from etcdtui.text import format_count, sanitize
 
@@ -43,41 +43,6 @@ def check_departing_nodes(facts: ApiFacts, name: str) -> Iterator[WeightedReason
         yield make_warning("It is unknown whether the machine-config operator is about to update nodes.")
     elif not other_departures and not rollouts:
         yield make_ok_reason("No other control plane node is cordoned, being updated or deleted.")
-
-
-@dataclass(frozen=True, slots=True)
-class Departure:
-    """A node that is going down, with the reason and what to do about it."""
-
-    node: str
-    reason: str
-    next_step: str
-
-
-def find_departures(facts: ApiFacts) -> tuple[Departure, ...]:
-    """Return the nodes that are going down."""
-    departures = (_find_departure(node) for node in facts.nodes)
-    return tuple(departure for departure in departures if departure is not None)
-
-
-def _find_departure(node: NodeFacts) -> Departure | None:
-    """Return why the node is going down and what to do about it, or None if it is not going down."""
-    name = sanitize(node.name, 100)
-    if node.deleting:
-        reason = f"{name} is being deleted."
-        next_step = "Wait until another node has taken its place."
-    elif node.update is NodeUpdate.FAILED:
-        reason = f"{name} could not be updated and may be drained again."
-        next_step = "Fix the update first."
-    elif node.update is NodeUpdate.RUNNING:
-        reason = f"{name} is being updated by the machine-config operator."
-        next_step = "Wait until it is back."
-    elif node.cordoned:
-        reason = f"{name} is cordoned."
-        next_step = f"Finish its maintenance, then run `oc adm uncordon {name}`."
-    else:
-        return None
-    return Departure(node.name, reason, next_step)
 
 
 def _check_target_node(target_node: NodeFacts) -> Iterator[WeightedReason]:

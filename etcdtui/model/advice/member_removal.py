@@ -13,14 +13,9 @@ from dataclasses import dataclass
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.etcd_versions import parse_version
-from etcdtui.model.cluster.health import (
-    HealthLevel,
-    MemberHealth,
-    MemberState,
-    assess_cluster_health,
-    describe_member_state,
-)
+from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.quorum import check_member_removal, compute_quorum, describe_quorum_after_removal
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
@@ -57,7 +52,7 @@ def assess_member_removal(
 
     Pass ``now`` in epoch seconds if the view may be outdated.
     """
-    rows = assess_cluster_health(view).members
+    rows = assess_cluster(view).health.members
     row = next((other for other in rows if other.member.id == target), None)
     members = [other.member for other in rows]
     voting_ids = [other.member.id for other in rows if other.is_voting]
@@ -169,7 +164,7 @@ def check_member_addition(
 
     ``version`` is the oldest etcd version in the cluster, by default the oldest that a member reports.
     """
-    rows = assess_cluster_health(view).members
+    rows = assess_cluster(view).health.members
     members = [other.member for other in rows]
     voting_ids = [other.member.id for other in rows if other.is_voting]
     quorum = compute_quorum(members, voting_ids)
@@ -228,7 +223,7 @@ def find_addition_blocker(view: ClusterView, *, operator: bool | None = None) ->
         operator = facts is not None and facts.has_etcd_operator
     if operator:
         return "the etcd operator"
-    oldest = _find_oldest_version(assess_cluster_health(view).members, "")
+    oldest = _find_oldest_version(assess_cluster(view).health.members, "")
     return "" if _can_add_while_degraded(oldest) else _describe_old_etcd(oldest)
 
 
@@ -237,7 +232,7 @@ def _find_general_obstacle(view: ClusterView, rows: tuple[MemberHealth, ...], no
     if view.read_only:
         return f"{view.name} is open in read-only mode"
     # Without quorum all data is stale, and a refresh would not help.
-    if assess_cluster_health(view).level is HealthLevel.NO_QUORUM:
+    if assess_cluster(view).health.level is HealthLevel.NO_QUORUM:
         return NO_QUORUM_REASON
     reference_time = view.now if now is None else max(now, view.now)
     member_list_age = view.members.age(reference_time)

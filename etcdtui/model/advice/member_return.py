@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.cluster.health import (
-    MemberHealth,
-    MemberState,
-    assess_cluster_health,
-    describe_member_state,
-)
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
@@ -25,7 +21,7 @@ def find_down_member(view: ClusterView, member_id: int) -> MemberHealth | None:
 
     Return None if it responds, could not be checked, or has only been silent for a moment.
     """
-    row = assess_cluster_health(view).find_member(member_id)
+    row = assess_cluster(view).health.find_member(member_id)
     if row is None or row.state not in DOWN_STATES:
         return None
     may_be_late = (
@@ -38,7 +34,7 @@ def find_down_member(view: ClusterView, member_id: int) -> MemberHealth | None:
 
 def check_member_recovered(view: ClusterView, member_id: int) -> CheckResult:
     """Check whether a member is healthy again, including its raft lag, its pod and its node."""
-    row = assess_cluster_health(view).find_member(member_id)
+    row = assess_cluster(view).health.find_member(member_id)
     if row is None:
         return CheckResult(False, f"{member_id:x} is no longer in the member list.")
     name = row.member.label
@@ -77,7 +73,7 @@ def describe_other_unhealthy_members(view: ClusterView, member_id: int) -> str:
     """Return a warning about other voters that are unhealthy while this member is down, or "" if there are
     none.
     """
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     other_voters = [row for row in health.members if row.member.id != member_id and not row.member.learner]
     unhealthy = [row for row in other_voters if not row.is_healthy]
     if not unhealthy:

@@ -14,25 +14,20 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.departures import check_departing_nodes
 from etcdtui.model.advice.member_return import DOWN_STATES, describe_failure_tolerance, is_pod_ready
 from etcdtui.model.advice.next_step import choose_next_step, describe_member_problem
-from etcdtui.model.advice.open_items import (
+from etcdtui.model.advice.reasons import Weight, WeightedReason, make_blocker, make_ok_reason, make_warning
+from etcdtui.model.advice.recent_backup import check_recent_backup
+from etcdtui.model.advice.violations import advise_on_violation
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, describe_member_state
+from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
+from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
+from etcdtui.model.cluster.open_items import (
     advise_enabling_quorum_guard,
     describe_restore_pod,
     find_restore_pods,
     is_revision_pending,
 )
-from etcdtui.model.advice.reasons import Weight, WeightedReason, make_blocker, make_ok_reason, make_warning
-from etcdtui.model.advice.recent_backup import check_recent_backup
-from etcdtui.model.advice.violations import advise_on_violation
-from etcdtui.model.cluster.health import (
-    ClusterHealth,
-    MemberHealth,
-    MemberState,
-    assess_cluster_health,
-    describe_member_state,
-)
-from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
-from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.topology import find_external_manager
@@ -76,7 +71,7 @@ def check_take_down(
 
     ``leadership_moves`` means that leadership is moved to another member first.
     """
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     row = health.find_member(member_id)
     if row is None:
         message = f"Do not take {member_id:x} down: it is not in the member list."
@@ -101,7 +96,7 @@ def check_take_down(
 
 def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> MaintenanceVerdict:
     """Check whether any single voter can go down now, and which. Members in ``done`` are skipped."""
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     rows = [
         candidate
         for candidate in health.members
@@ -367,7 +362,7 @@ def _check_etcd_operator(view: ClusterView, facts: ApiFacts) -> Iterator[Weighte
     if facts.quorum_guard_off:
         yield make_blocker(
             "The quorum guard is off, so a rollout could stop a second member. "
-            f"{advise_enabling_quorum_guard(view, assess_cluster_health(view))}",
+            f"{advise_enabling_quorum_guard(view, assess_cluster(view).health)}",
             Refusal.QUORUM_AT_RISK,
         )
     silence = view.now - facts.lease_renewed if facts.lease_renewed is not None else 0.0

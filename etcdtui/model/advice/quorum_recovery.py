@@ -12,8 +12,8 @@ from enum import IntEnum
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
+from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause

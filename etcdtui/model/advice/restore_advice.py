@@ -18,7 +18,14 @@ from etcdtui.model.advice.quorum_recovery import (
     format_choice_of_members,
     is_startable,
 )
-from etcdtui.model.advice.surviving_data import (
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.backups.locations import Backup
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.backup_inventory import describe_searched_directories, is_from_other_cluster
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, describe_member_state
+from etcdtui.model.cluster.member_state import MemberState
+from etcdtui.model.cluster.surplus_member import is_surplus_member
+from etcdtui.model.cluster.surviving_data import (
     BackupGap,
     Survivor,
     describe_survivor,
@@ -26,18 +33,6 @@ from etcdtui.model.advice.surviving_data import (
     measure_backup_gap,
     rank_survivors,
 )
-from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.backup_inventory import describe_searched_directories, is_from_other_cluster
-from etcdtui.model.cluster.health import (
-    ClusterHealth,
-    HealthLevel,
-    MemberHealth,
-    assess_cluster_health,
-    describe_member_state,
-)
-from etcdtui.model.cluster.member_state import MemberState
-from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.report import get_diagnosis
@@ -141,7 +136,7 @@ def advise_restore(
 
     ``quorum_hosts`` are the hosts that have quorum-restore.sh, or None if that is unknown.
     """
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     ranked = rank_survivors(survivors)
     newest = find_newest_survivor(ranked)
     gaps = tuple(

@@ -1,15 +1,8 @@
-"""Assesses the health of the whole cluster from a view: a level, the quorum and a one-sentence summary.
-
-Healthy means that all voters respond and that no invariant is violated.
-
-Quorum is reported as lost only if enough voters are known not to be voting: they report it themselves, their
-process is down, or two independent checks fail to reach them. A member that merely could not be queried is
-not evidence.
-"""
+"""The health of the whole cluster: a level, the quorum and a one-sentence summary."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from enum import IntEnum
 
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -17,27 +10,22 @@ from etcdtui.model.cluster.invariants.checks import (
     Invariant,
     InvariantCheck,
     InvariantState,
-    check_invariants,
     list_active_alarms,
 )
 from etcdtui.model.cluster.member_state import (
-    NO_QUORUM_STATES,
     MemberHealth,
     MemberState,
-    build_member_rows,
     is_latency_slow,
 )
-from etcdtui.model.cluster.quorum import Quorum, compute_quorum
-from etcdtui.model.cluster.topology import find_external_manager
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView, HostView
-from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
+from etcdtui.model.cluster.quorum import Quorum
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView, HostView
+from etcdtui.model.sources.problems import ACCESS_FAULTS
 
 __all__ = [
     "ClusterHealth",
     "HealthLevel",
     "MemberHealth",
     "MemberState",
-    "assess_cluster_health",
     "describe_member_state",
     "is_latency_slow",
 ]
@@ -139,121 +127,6 @@ class ClusterHealth:
         return self.level in (HealthLevel.NO_QUORUM, HealthLevel.UNKNOWN)
 
 
-def assess_cluster_health(view: ClusterView) -> ClusterHealth:
-    """Return the cluster's health as shown in the header and the member table."""
-    rows = build_member_rows(view)
-    health = replace(_assess_members(view, rows), invariants=check_invariants(view, rows))
-    if not health.violations or health.level not in (HealthLevel.HEALTHY, HealthLevel.DEGRADED):
-        return health
-    sentences = [f"{violation.summary}." for violation in health.violations]
-    if any(not row.is_voting and not row.member.learner for row in rows):
-        sentences.append(health.summary)
-    return replace(health, level=HealthLevel.DEGRADED, summary=" ".join(sentences))
-
-
-def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> ClusterHealth:
-    """Return the health according to the members' own states."""
-    voters = [row for row in rows if not row.member.learner]
-    quorum = compute_quorum([row.member for row in rows], [row.member.id for row in rows if row.is_voting])
-    # See ``ClusterHealth`` for the meaning of the age.
-    age = max((row.age for row in voters if row.is_voting and row.age is not None), default=None)
-    if age is None:
-        age = min((row.age for row in rows if row.age is not None), default=None)
-
-    def make_health(level: HealthLevel, summary: str) -> ClusterHealth:
-        return ClusterHealth(level, quorum, summary, "etcd", age, rows)
-
-    unhealthy = [row for row in voters if not row.is_healthy]
-    if quorum.has_majority:
-        if not unhealthy:
-            noun = "member" if quorum.voters == 1 else "members"
-            healthy_summary = f"{quorum.voters}/{quorum.voters} {noun} healthy"
-            node_count = _count_nodes_if_more_than_voters(view, quorum)
-            if node_count:
-                summary_with_nodes = f"{healthy_summary}, but the control plane has {node_count} nodes."
-                return replace(
-                    make_health(HealthLevel.DEGRADED, summary_with_nodes), expected_members=node_count
-                )
-            return make_health(HealthLevel.HEALTHY, f"{healthy_summary}.")
-        quorum_counts = f"{quorum.healthy} of {quorum.voters} healthy, {quorum.needed} needed"
-        return make_health(
-            HealthLevel.DEGRADED, f"{_describe_members(unhealthy)}. Quorum holds: {quorum_counts}."
-        )
-    voting = [row for row in voters if row.is_voting]
-    if voting:
-        # A confirmed read needs a quorum, even if the members that took part are unreachable from here.
-        read_summary = f"{_describe_members(unhealthy)}. {voting[0].member.label} still serves quorum reads."
-        awaiting_replies = all(
-            row.problem is None or row.problem.fault is Fault.NOT_QUERIED for row in unhealthy
-        )
-        return make_health(HealthLevel.UNKNOWN if awaiting_replies else HealthLevel.DEGRADED, read_summary)
-    non_voting_count = sum(1 for row in voters if _is_known_not_voting(view, row))
-    if voters and quorum.voters - non_voting_count < quorum.needed:
-        return make_health(
-            HealthLevel.NO_QUORUM,
-            f"{quorum.healthy} of {quorum.voters} members healthy, {quorum.needed} needed: "
-            f"{_describe_members(unhealthy)}.",
-        )
-    was_queried = any(
-        row.problem is not None and row.problem.fault is not Fault.NOT_QUERIED for row in voters
-    )
-    if was_queried and _is_query_host_reachable(view):
-        # etcd itself was queried, and the operator's report may be older.
-        return make_health(
-            HealthLevel.UNKNOWN, f"{_describe_members(unhealthy)}, seen from {view.query_host} only."
-        )
-    return _assess_from_operator_report(view, rows, quorum) or make_health(
-        HealthLevel.UNKNOWN, _explain_unknown_health(view)
-    )
-
-
-def _count_nodes_if_more_than_voters(view: ClusterView, quorum: Quorum) -> int:
-    """Return the number of control plane nodes if it exceeds the number of voters, and 0 otherwise.
-
-    The count comes from the last API response, however old, because nodes rarely change. Without one, the
-    configured hosts are counted, but only if the cluster cannot afford to lose a voter, because one of those
-    hosts may have been removed permanently.
-    """
-    facts = view.api.value
-    if facts is not None and facts.nodes:
-        count = max(len(facts.nodes), facts.replicas)  # a Node is deleted before its host is rebuilt
-    else:
-        count = 0 if quorum.fault_tolerance else len(view.hosts)
-    return count if count > quorum.voters else 0
-
-
-def _is_known_not_voting(view: ClusterView, row: MemberHealth) -> bool:
-    """Return whether the member is known not to be voting. One that is unreachable by only one path may still
-    vote.
-    """
-    if row.state in NO_QUORUM_STATES or row.state is MemberState.UNSTARTED:
-        return True
-    fault = row.problem.fault if row.problem else None
-    if fault in (Fault.REFUSED, Fault.DROPPED):
-        return True
-    if fault not in (Fault.SILENT, Fault.UNREACHABLE) or not _is_query_host_reachable(view):
-        return False
-    # Require a second piece of evidence: the member's host is unreachable too, the query ran on the
-    # member's own host, or two hosts got the same result. With only one query host, its result must do.
-    host = row.host
-    if host is not None and (host.link.problem is not None or host.name == view.query_host):
-        return True
-    was_checked_from_two_hosts = len(view.checked_from) >= 2
-    has_no_other_query_host = view.query_host_count <= 1 and view.query_host != ""
-    return was_checked_from_two_hosts or has_no_other_query_host
-
-
-def _is_query_host_reachable(view: ClusterView) -> bool:
-    query_host = next((host for host in view.hosts if host.name == view.query_host), None)
-    return (
-        query_host is not None and query_host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None
-    )
-
-
-def _describe_members(rows: list[MemberHealth]) -> str:
-    return ", ".join(f"{row.member.label} {describe_member_state(row.state)}" for row in rows)
-
-
 def is_host_outside_cluster(view: ClusterView, health: ClusterHealth, host: HostView) -> bool:
     """Return whether the host has neither a member nor a node, so it was replaced or is misconfigured."""
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
@@ -280,30 +153,6 @@ def describe_member_state(state: MemberState) -> str:
     }.get(state, f"is {state.value}")
 
 
-def _assess_from_operator_report(
-    view: ClusterView, rows: tuple[MemberHealth, ...], observed_quorum: Quorum
-) -> ClusterHealth | None:
-    """Return the health that the etcd operator reports through the API, or None if there is no current
-    report.
-    """
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    if facts is None or facts.member_report is None:
-        return None
-    report = facts.member_report
-    quorum = Quorum(max(report.members, observed_quorum.voters), report.available)
-    summary = f"The etcd operator reports: {report.message}. etcd itself was not queried."
-    node_count = 0
-    if not quorum.has_majority:
-        # Without a quorum the operator cannot update its report, so this one is outdated.
-        level = HealthLevel.UNKNOWN
-    elif quorum.healthy == quorum.voters:
-        node_count = _count_nodes_if_more_than_voters(view, quorum)
-        level = HealthLevel.DEGRADED if node_count else HealthLevel.HEALTHY
-    else:
-        level = HealthLevel.DEGRADED
-    return ClusterHealth(level, quorum, summary, "operator", view.api.age(view.now), rows, node_count)
-
-
 def advise_on_api_access(view: ClusterView) -> str:
     """Return what to do if the API login is what prevents querying etcd, and "" otherwise."""
     if any(host.access_method is AccessMethod.SSH for host in view.hosts):
@@ -314,35 +163,3 @@ def advise_on_api_access(view: ClusterView) -> str:
     if view.api.value and view.api.value.unreadable_parts and not view.hosts:
         return "Log in with the cluster-reader role, or specify a node: --ssh core@HOST"
     return ""
-
-
-def _explain_unknown_health(view: ClusterView) -> str:
-    """Return a sentence that says why etcd could not be queried."""
-    manager = find_external_manager(view)
-    if manager is not None and manager.is_hosted:
-        return f"Not in this cluster: {manager.reason}."
-    link_problems = [host.link.problem for host in view.hosts if host.link.problem]
-    if view.hosts and len(link_problems) == len(view.hosts):
-        return f"No host is reachable {view.hosts[0].access_method.via_phrase}: {link_problems[0].message}"
-    # Without a query host, explain why a host that is reachable cannot serve as one.
-    unusable_hosts = [
-        host
-        for host in view.hosts
-        if host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None and not view.query_host
-    ]
-    for host in unusable_hosts:
-        transport_status = (
-            "SSH works" if host.access_method is AccessMethod.SSH else "Access via the API works"
-        )
-        if host.facts.problem is not None:
-            return (
-                f"{transport_status}, but etcd cannot be queried from {host.name}: "
-                f"{host.facts.problem.message}"
-            )
-        if host.missing_tools:
-            return f"{transport_status}, but etcd cannot be queried from {host.name}: {host.missing_tools[0]}"
-    if view.api_configured and view.api.problem and not view.hosts:
-        return f"The API is not responding: {view.api.problem.message}"
-    if view.api.value and view.api.value.unreadable_parts and not view.hosts:
-        return "This login cannot see any control plane nodes."
-    return "No response yet."

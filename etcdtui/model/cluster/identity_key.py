@@ -1,10 +1,13 @@
-"""Cache key for values that are too expensive to compare."""
+"""Caching for values that are too expensive to compare."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import lru_cache, wraps
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
+R = TypeVar("R")
 
 
 class IdentityKey(Generic[T]):
@@ -20,3 +23,13 @@ class IdentityKey(Generic[T]):
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, IdentityKey) and self.value is other.value
+
+
+def cache_per_view(evaluate: Callable[[T], R]) -> Callable[[T], R]:
+    """Make a pure function of a view run once for each view, however many rules and panes ask for it."""
+
+    @lru_cache(maxsize=16)
+    def evaluate_key(key: IdentityKey[T]) -> R:
+        return evaluate(key.value)
+
+    return wraps(evaluate)(lambda view: evaluate_key(IdentityKey(view)))

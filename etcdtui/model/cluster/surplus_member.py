@@ -6,7 +6,7 @@ Such a member is removed without a replacement.
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.health import MemberHealth, MemberState, assess_cluster_health
+from etcdtui.model.cluster.health import MemberHealth, MemberState
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.delays import DelaySource
 from etcdtui.model.cluster.measurements.harm import NOTABLE_WAIT_SECONDS, SLOW_RESPONSE_SECONDS
 from etcdtui.model.cluster.measurements.slowness import get_recent_metrics, has_slow_fsyncs, is_cpu_starved

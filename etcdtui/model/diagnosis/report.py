@@ -8,7 +8,8 @@ from functools import lru_cache
 
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult, StartupPhase
 from etcdtui.model.cluster.view import ClusterView

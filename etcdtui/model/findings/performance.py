@@ -9,7 +9,7 @@ from itertools import pairwise
 from etcdtui import text
 from etcdtui.guidance.hints import HintStyle, ReadKey
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.database_growth import estimate_growth
+from etcdtui.model.cluster.database_growth import estimate_growth
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, is_latency_slow
 from etcdtui.model.cluster.measurements.expected_delays import Activity
 from etcdtui.model.cluster.measurements.growth_rate import compute_growth_rate

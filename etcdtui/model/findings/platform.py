@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.departures import find_departures
-from etcdtui.model.advice.open_items import advise_enabling_quorum_guard
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.open_items import advise_enabling_quorum_guard
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, OperatorMemberReport
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView

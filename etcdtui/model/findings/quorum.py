@@ -7,9 +7,13 @@ from collections.abc import Iterator
 from etcdtui import text
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, format_node_deletion_command, is_guard_blocking
 from etcdtui.model.advice.quorum_recovery import advise_quorum_recovery
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberState, advise_on_api_access
+from etcdtui.model.cluster.open_items import (
+    GUARD_OFF_COMMAND,
+    format_node_deletion_command,
+    is_guard_blocking,
+)
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcdtui.model.advice.open_items import (
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.open_items import (
     describe_blocked_rollout,
     describe_restore_pod,
     find_restore_pods,
     is_revision_pending,
 )
-from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.codes import FindingCode

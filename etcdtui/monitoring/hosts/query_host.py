@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
 from etcdtui.errors import Unreachable
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.remote.runner import Runner
 
@@ -82,7 +82,7 @@ class QueryHostSelector:
         """
         healthy_hosts = {
             row.host.name
-            for row in assess_cluster_health(self._state.view()).members
+            for row in assess_cluster(self._state.view()).health.members
             if row.is_healthy and row.host
         }
         with self._lock:

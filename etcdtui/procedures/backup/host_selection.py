@@ -7,16 +7,11 @@ from enum import IntEnum, auto
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.departures import find_departures
 from etcdtui.model.advice.member_return import is_pod_ready
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import (
-    HealthLevel,
-    MemberHealth,
-    MemberState,
-    advise_on_api_access,
-    assess_cluster_health,
-)
+from etcdtui.model.cluster.departures import find_departures
+from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState, advise_on_api_access
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
@@ -87,7 +82,7 @@ def require_backup_possible(view: ClusterView) -> None:
     if external_manager is not None and external_manager.is_hosted:
         message = f"No backup of {view.name} can be taken from here: {external_manager.reason}."
         raise NotAllowed(message, external_manager.hint, code=Refusal.MANAGED_ELSEWHERE)
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     if health.level is HealthLevel.NO_QUORUM:
         raise NotAllowed(
             f"{view.name} has no quorum: {health.summary} cluster-backup.sh needs a working cluster.",
@@ -160,7 +155,7 @@ def summarise_rollout_state(view: ClusterView) -> str:
 
 def list_unhealthy_members(view: ClusterView) -> list[str]:
     """Return the members that are known not to vote. An alarm or different data is reported separately."""
-    rows = assess_cluster_health(view).members
+    rows = assess_cluster(view).health.members
     return [row.member.label for row in rows if not row.is_voting and row.state is not MemberState.UNKNOWN]
 
 
@@ -304,7 +299,7 @@ def list_data_warnings(view: ClusterView) -> list[str]:
     doubtful = (Invariant.ONE_CLUSTER, Invariant.SAME_REVISION)
     return [
         f"{check.summary}."
-        for check in assess_cluster_health(view).invariants
+        for check in assess_cluster(view).health.invariants
         if check.invariant in doubtful and check.state in (InvariantState.VIOLATED, InvariantState.PENDING)
     ]
 
@@ -339,7 +334,7 @@ def find_member_on_host(view: ClusterView, host: HostView) -> MemberHealth | Non
     """Return the member that runs on a host. OpenShift names each member after its node."""
     hostname = host.facts.value.hostname if host.facts.value else ""
     names = {name for name in (host.node, host.name, hostname) if name}
-    rows = (row for row in assess_cluster_health(view).members if view.is_name_owner(row.member))
+    rows = (row for row in assess_cluster(view).health.members if view.is_name_owner(row.member))
     return next((row for row in rows if row.member.name in names), None)
 
 

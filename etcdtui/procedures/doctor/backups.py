@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from etcdtui.model.advice.rehearsals import RehearsalState, assess_rehearsals, find_last_rehearsed_backup
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, LocationKind
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
-from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.backup_copies import check_latest_verified_backup
 from etcdtui.model.findings.finding import Finding, Severity
@@ -18,7 +18,7 @@ _REHEARSAL_EXPLANATION = "That restores it into a temporary etcd on this machine
 
 def find_backup_finding(view: ClusterView) -> Finding | None:
     """Return the finding about the last verified backup, or None while locations are still being listed."""
-    return next(check_latest_verified_backup(view, assess_cluster_health(view)), None)
+    return next(check_latest_verified_backup(view, assess_cluster(view).health), None)
 
 
 def check_backups(view: ClusterView) -> list[DoctorResult]:

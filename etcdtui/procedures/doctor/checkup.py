@@ -11,8 +11,9 @@ from pathlib import Path
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import Cancelled, ConfigError, InternalError, TimedOut
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import assess_cluster_health, is_host_outside_cluster
+from etcdtui.model.cluster.health import is_host_outside_cluster
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
@@ -209,7 +210,7 @@ def are_hosts_known(view: ClusterView) -> bool:
 def _check_hosts(cluster: Cluster, config: ClusterConfig) -> list[DoctorResult]:
     """Check all hosts in parallel over SSH. Those for which SSH is not set up are checked through the API."""
     view = cluster.view()
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     configured_names = {host.name for host in config.hosts}
     current_hosts = [
         host

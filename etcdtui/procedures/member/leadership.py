@@ -11,7 +11,8 @@ from etcdtui.etcd import stderr_causes
 from etcdtui.etcd.commands import ClientAccess, make_move_leader_command
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health, describe_member_state
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import MemberHealth, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader, list_unreachable_followers
@@ -93,7 +94,7 @@ def plan_leadership_transfer(
 
     Raises NotAllowed.
     """
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     member_health = health.find_member(member_id)
     leader = health.leader
     if member_health is None:
@@ -185,7 +186,7 @@ def _make_transfer_gate(leader_name: str, transfer: LeadershipTransfer) -> Gate:
 
 def check_can_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
     """Check that the member can become leader, according to the view."""
-    member_health = assess_cluster_health(view).find_member(member_id)
+    member_health = assess_cluster(view).health.find_member(member_id)
     if member_health is not None and not member_health.is_healthy:
         state = describe_member_state(member_health.state)
         return CheckResult(False, f"{name} {state}: it cannot become leader.")
@@ -213,7 +214,7 @@ def _check_new_leader_is_eligible(context: StepContext, transfer: LeadershipTran
 @precheck(Refusal.STATE_CHANGED)
 def check_still_leader(context: StepContext, member_id: int, name: str) -> CheckResult:
     """Check that the member to which the command is sent is still the leader."""
-    leader = assess_cluster_health(context.view()).leader
+    leader = assess_cluster(context.view()).health.leader
     if leader is None:
         return refuse_as_unknown(
             "There is no known leader right now. Try again when one is elected.", Refusal.STATE_CHANGED
@@ -226,7 +227,7 @@ def check_still_leader(context: StepContext, member_id: int, name: str) -> Check
 @deferred
 def check_other_member_leads(context: StepContext, member_id: int, name: str) -> CheckResult:
     """Check that another member is the leader, so that this one can stop."""
-    leader = assess_cluster_health(context.view()).leader
+    leader = assess_cluster(context.view()).health.leader
     if leader is None:
         return CheckResult(False, "There is no known leader right now.")
     if leader.member.id == member_id:
@@ -236,7 +237,7 @@ def check_other_member_leads(context: StepContext, member_id: int, name: str) ->
 
 @deferred
 def check_leadership_moved(context: StepContext, transfer: LeadershipTransfer) -> CheckResult:
-    leader = assess_cluster_health(context.view()).leader
+    leader = assess_cluster(context.view()).health.leader
     if leader is None:
         return CheckResult(False, "There is no known leader right now.")
     if leader.member.id != transfer.to:

@@ -20,7 +20,8 @@ from etcdtui.model.advice.member_return import (
 )
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
 from etcdtui.model.advice.reasons import Weight
-from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
 from etcdtui.procedures.cluster_checks import distinguish_unknown_members
@@ -83,7 +84,7 @@ def plan_maintenance(
     If the member must not go down now, the plan carries a warning and its first step refuses. Raises
     NotAllowed for an unknown member.
     """
-    member_health = assess_cluster_health(view).find_member(member_id)
+    member_health = assess_cluster(view).health.find_member(member_id)
     if member_health is None:
         raise NotAllowed(
             f"{view.name} has no known member {member_id:x}.",

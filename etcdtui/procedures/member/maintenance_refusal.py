@@ -7,13 +7,14 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import DOWN_STATES
 from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.quorum_recovery import advise_quorum_recovery
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
 
 
 def find_maintenance_refusal(view: ClusterView, member_id: int) -> NotAllowed | None:
     """Return a refusal if the member is already down or quorum is lost. Otherwise, return None."""
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     member_health = health.find_member(member_id)
     quorum_lost = health.level is HealthLevel.NO_QUORUM
     if member_health is None:

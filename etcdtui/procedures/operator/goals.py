@@ -7,7 +7,7 @@ from typing import Any
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.advice.member_return import is_pod_ready
-from etcdtui.model.advice.open_items import find_restore_pods, is_revision_pending, list_open_items
+from etcdtui.model.cluster.open_items import find_restore_pods, is_revision_pending, list_open_items
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.openshift import operator_activity
 from etcdtui.openshift.operators import (

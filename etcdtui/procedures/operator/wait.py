@@ -13,8 +13,8 @@ from typing import Any
 
 from etcdtui.errors import EtcdTuiError, Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, describe_blocked_rollout, is_guard_blocking
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.open_items import GUARD_OFF_COMMAND, describe_blocked_rollout, is_guard_blocking
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.openshift.api_objects import ETCD_PATH, parse_conditions
 from etcdtui.openshift.operator_activity import LEASE_PATH, LOG_COMMAND, parse_lease_renewal_time
@@ -175,7 +175,7 @@ def _suggest_next_step(view: ClusterView) -> str:
         return ""
     if stuck_target := describe_blocked_rollout(view, facts):
         return f"For now {stuck_target.state}. {stuck_target.next_step}"
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     if health.expected_members and is_guard_blocking(facts, health):
         return f"The quorum guard is blocking the rollout. To turn the quorum guard off: {GUARD_OFF_COMMAND}"
     return ""

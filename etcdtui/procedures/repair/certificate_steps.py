@@ -10,8 +10,8 @@ from etcdtui.errors import ConfigError, NotAllowed, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.next_step import NEW_CERTIFICATE_ADVICE
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
-from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.probe import MemberProbeResult, Port
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift import operators, quorum_guard
@@ -130,7 +130,7 @@ def _list_rejected_secrets(probe: MemberProbeResult, decision: RepairDecision) -
 def _list_expiring_secrets(cluster: ClusterAccess, decision: RepairDecision) -> list[str]:
     """List the secrets of the certificates that expire soon."""
     view = cluster.view()
-    member_health = assess_cluster_health(view).find_member(decision.member)
+    member_health = assess_cluster(view).health.find_member(decision.member)
     if member_health is None or member_health.host is None:
         return []
     facts = member_health.host.facts.value

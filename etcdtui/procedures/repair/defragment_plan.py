@@ -19,7 +19,8 @@ from etcdtui.model.advice.defragmentation import (
     order_for_defragmentation,
 )
 from etcdtui.model.advice.risks import AcceptableRisk, list_restart_risks, make_version_defect_risk
-from etcdtui.model.cluster.health import advise_on_api_access, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import advise_on_api_access
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import ACCESS_FAULTS
 from etcdtui.openshift.operators import DISABLE_DEFRAG_PATH
@@ -74,7 +75,7 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
     defragmenting could lose data or quorum.
     """
     refuse_if_externally_managed(view, "defragmenting is not allowed")
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     databases = {
         member_health: database
         for member_health in order_for_defragmentation(health)

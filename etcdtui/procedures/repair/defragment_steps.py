@@ -15,7 +15,8 @@ from etcdtui.model.advice.defragmentation import (
     get_database_size,
     order_for_defragmentation,
 )
-from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health, describe_member_state
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import MemberHealth, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.etcd_pod import has_exec_prefix
@@ -94,7 +95,7 @@ def list_defragment_targets(
 
     Raises Unreachable if no host can run etcdctl.
     """
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     ordered_members = order_for_defragmentation(health)
     host, access = cluster.find_etcdctl()
     layout = cluster.get_layout(host)
@@ -231,7 +232,7 @@ def _check_can_pause(context: StepContext, target: DefragmentTarget, out_of_spac
     """Check that the cluster can do without the member, and that its disk has space for a new database."""
     view = context.view()
     result = check_defragmentation(view, target.member, out_of_space=out_of_space)
-    has_spare_vote = assess_cluster_health(view).quorum.voters >= MIN_VOTERS_FOR_PAUSE
+    has_spare_vote = assess_cluster(view).health.quorum.voters >= MIN_VOTERS_FOR_PAUSE
     # Earlier releases did not record it, and announced no outage for a cluster of several members.
     had_spare_vote = target.has_spare_vote is not False and target.hand_over is not None
     if result.allowed and had_spare_vote and not has_spare_vote:
@@ -242,7 +243,7 @@ def _check_can_pause(context: StepContext, target: DefragmentTarget, out_of_spac
 
 @precheck(Refusal.MEMBER_LEADS)
 def _check_not_leader(context: StepContext, target: DefragmentTarget) -> CheckResult:
-    health = assess_cluster_health(context.view())
+    health = assess_cluster(context.view()).health
     if health.leader is not None and health.leader.member.id == target.member and len(health.members) > 1:
         return CheckResult(
             False,
@@ -255,7 +256,7 @@ def _check_not_leader(context: StepContext, target: DefragmentTarget) -> CheckRe
 @deferred
 def _check_defragmented(context: StepContext, target: DefragmentTarget, out_of_space: bool) -> CheckResult:
     """Check that the database has few free pages, and that the member has caught up with the leader."""
-    member_health = assess_cluster_health(context.view()).find_member(target.member)
+    member_health = assess_cluster(context.view()).health.find_member(target.member)
     database = get_database_size(member_health) if member_health is not None else None
     if member_health is None or database is None:
         return CheckResult(False, f"{target.name} is not reporting its database size.")
@@ -303,7 +304,7 @@ def make_final_check_step(targets: Sequence[DefragmentTarget]) -> Step:
     """Return the step that checks all members at the end and reports the space freed."""
 
     def check_all_members_vote(context: StepContext) -> CheckResult:
-        health = assess_cluster_health(context.view())
+        health = assess_cluster(context.view()).health
         lagging_names = [
             member_health.member.label
             for member_health in health.members

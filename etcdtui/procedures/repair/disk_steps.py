@@ -8,8 +8,8 @@ from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.disk_forecast import forecast_disk_space
-from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
@@ -83,7 +83,7 @@ def find_superseded_data(
     That is the data of replaced members, if the cluster has quorum without them, and backups that have a
     verified copy off the cluster.
     """
-    usages = list(replaced_member_data) if assess_cluster_health(view).quorum.has_majority else []
+    usages = list(replaced_member_data) if assess_cluster(view).health.quorum.has_majority else []
     for backup in drop_unavailable_locations(view).known_backups:
         if backup.is_off_cluster:
             copies = [copy for copy in backup.copies if copy.location.is_host and copy.file_set.host == host]
@@ -154,7 +154,7 @@ def _check_still_superseded(
     replaced_prefix = f"{decision.layout.resolve(decision.layout.data)}-replaced-"
     replaced_member_data = [usage for usage in deletable if usage.path.startswith(replaced_prefix)]
     view = context.refresh_backup_listings(DISK_USAGE_TIMEOUT)
-    if replaced_member_data and not assess_cluster_health(view).quorum.has_majority:
+    if replaced_member_data and not assess_cluster(view).health.quorum.has_majority:
         return refuse_unconfirmed_member_list(view)
     safe_paths = {usage.path for usage in find_superseded_data(view, decision.host, replaced_member_data)}
     needed_paths = [usage.path for usage in deletable if usage.path not in safe_paths]
@@ -195,7 +195,7 @@ def _check_disk_has_space(context: StepContext, decision: RepairDecision) -> Che
     if disk is None:
         return CheckResult(False, f"The disk of {decision.host} could not be read.")
     view = context.view()
-    member_health = assess_cluster_health(view).find_member(decision.member)
+    member_health = assess_cluster(view).health.find_member(decision.member)
     disk_space = None
     if member_health is not None and member_health.host is not None:
         disk_space = forecast_disk_space(view, member_health.host, disk)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import check_member_recovered
-from etcdtui.model.cluster.health import MemberState, assess_cluster_health, describe_member_state
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import MemberState, describe_member_state
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
@@ -67,7 +68,7 @@ def make_common_conditions(decision: RepairDecision, keys: frozenset[str]) -> tu
 def is_member_listed(view: ClusterView, member_id: int) -> bool | None:
     """Return whether the member is in the current member list, or None if no voter confirms that list."""
     member_list = view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS)
-    has_voter = any(row.is_voting and row.is_current for row in assess_cluster_health(view).members)
+    has_voter = any(row.is_voting and row.is_current for row in assess_cluster(view).health.members)
     if member_list is None or not has_voter:
         return None
     return any(member.id == member_id for member in member_list.members)
@@ -94,7 +95,7 @@ def check_quorum_holds_without_member(context: StepContext, decision: RepairDeci
 
 def check_can_stop_etcd(view: ClusterView, member_id: int, cause: Cause) -> CheckResult:
     """Check that stopping this member's etcd now would not lose quorum."""
-    members = assess_cluster_health(view).members
+    members = assess_cluster(view).health.members
     other_voters = [
         member_health
         for member_health in members
@@ -141,7 +142,7 @@ def check_other_members_healthy(context: StepContext, decision: RepairDecision) 
     """Check that all other members are healthy, as is required before every member is restarted."""
     other_members = [
         member_health
-        for member_health in assess_cluster_health(context.view()).members
+        for member_health in assess_cluster(context.view()).health.members
         if member_health.member.id != decision.member
     ]
     if unknown := refuse_if_only_unknown(other_members):

@@ -11,7 +11,8 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.risks import list_restart_risks
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health, describe_member_state
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel, describe_member_state
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
 from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member
@@ -48,7 +49,7 @@ class RepairRequest:
         """
         view, cluster, member_id = context.view, context.cluster, self.member_id
         refuse_if_externally_managed(view, "repairs are not allowed")
-        if assess_cluster_health(view).find_member(member_id) is None:
+        if assess_cluster(view).health.find_member(member_id) is None:
             raise NotAllowed(
                 f"{view.name} has no known member {member_id:x}.",
                 "Wait until its members are shown, then choose one of them.",
@@ -58,7 +59,7 @@ class RepairRequest:
         view = cluster.view()
         view = replace(view, probes={**view.probes, member_id: probe})
         # Until the members responded, this member may only have been inferred from a host's files.
-        member_health = assess_cluster_health(view).find_member(member_id)
+        member_health = assess_cluster(view).health.find_member(member_id)
         if member_health is None:
             raise NotAllowed(
                 f"The member list of {view.name} has changed in the meantime.",
@@ -73,15 +74,15 @@ class RepairRequest:
             csr_procedure = _plan_csr_approval(context, member_health.member.name)
             if csr_procedure:
                 return csr_procedure
-        next_step = choose_next_step(view, assess_cluster_health(view), member_health)
+        next_step = choose_next_step(view, assess_cluster(view).health, member_health)
         concerns_only_member = (
             next_step.member_id == member_id
-            and assess_cluster_health(view).level is not HealthLevel.NO_QUORUM
+            and assess_cluster(view).health.level is not HealthLevel.NO_QUORUM
         )
         # If the next step depends on the other members, diagnose them too and choose again.
         if not (concerns_only_member or _is_repair_of_member(next_step, member_id)):
             view = replace(view, probes={**diagnose_members(cluster).probes, member_id: probe})
-            next_step = choose_next_step(view, assess_cluster_health(view), member_health)
+            next_step = choose_next_step(view, assess_cluster(view).health, member_health)
         should_repair = _is_repair_of_member(next_step, member_id)
         if should_repair and diagnosis.cause is Cause.QUOTA:
             return NospaceRequest().plan(context)
@@ -178,7 +179,7 @@ def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: Next
     if diagnosis.is_repairable:
         unhealthy_members = [
             member_health
-            for member_health in assess_cluster_health(view).members
+            for member_health in assess_cluster(view).health.members
             if not member_health.is_healthy and member_health.member.label != diagnosis.name
         ]
         others_text = join_with_and(

@@ -13,8 +13,9 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.defragmentation import NOSPACE, get_database_size
 from etcdtui.model.advice.space_advice import TARGET_QUOTA_RATIO
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.etcd_versions import can_delete_over_quota
-from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
+from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.procedures.cluster_checks import CONNECTION_ADVICE
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
@@ -29,7 +30,7 @@ COMPACTION_SETTLE_SECONDS = 3.0
 
 def _read_alarms_by_member(context: StepContext) -> dict[str, tuple[str, ...]]:
     """Return each member's alarms. Members that do not respond are left out."""
-    members = assess_cluster_health(context.view()).members
+    members = assess_cluster(context.view()).health.members
     return {
         member_health.member.label: member_health.status.alarms
         for member_health in members
@@ -72,7 +73,7 @@ def check_no_alarms(context: StepContext) -> CheckResult:
 
 def check_below_quota(context: StepContext) -> CheckResult:
     """Check that every database file is below its quota, which is when etcd accepts writes."""
-    members = assess_cluster_health(context.view()).members
+    members = assess_cluster(context.view()).health.members
     for member_health in members:
         if get_database_size(member_health) is None:
             message = (
@@ -104,7 +105,7 @@ def check_below_quota(context: StepContext) -> CheckResult:
 
 def make_near_quota_gate(context: StepContext) -> Gate:
     """Return a gate that warns before the alarm is disarmed, if the alarm may soon return."""
-    members = assess_cluster_health(context.view()).members
+    members = assess_cluster(context.view()).health.members
     nearly_full_members = _describe_members_over_quota_share(members, TARGET_QUOTA_RATIO)
     if not nearly_full_members:
         return Gate()
@@ -154,7 +155,7 @@ class CompactionSettledCheck:
 
     def __call__(self, context: StepContext) -> CheckResult:
         view = context.view()
-        members = assess_cluster_health(view).members
+        members = assess_cluster(view).health.members
         used_bytes = {
             member_health.member.id: database.used
             for member_health in members

@@ -16,8 +16,9 @@ from etcdtui.guidance.hints import ReadKey
 from etcdtui.local_files import ProgressMeter
 from etcdtui.model.advice.defragmentation import get_database_size
 from etcdtui.model.advice.space_advice import advise_deletions, describe_reclaimable_space, find_lowest_quota
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.database_usage import SpaceUsage
-from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
+from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import (
@@ -58,7 +59,7 @@ def predict_gain(
     cluster: Measurable, view: ClusterView, clock: Callable[[], float] = time.monotonic
 ) -> GainPrediction:
     """Measure how much space the repair will free. If that fails or takes too long, give a lower bound."""
-    members = assess_cluster_health(view).members
+    members = assess_cluster(view).health.members
     started = clock()
     fraction_done = 0.0
 
@@ -133,7 +134,7 @@ def _measure_gain(context: StepContext, report: Reporter, database_bytes: int) -
         raise
     except EtcdTuiError as error:  # the repair does not depend on it
         return pass_with_warnings("", f"Not measured: {error}")
-    gain_rows = _format_gain_rows(space, assess_cluster_health(context.view()).members)
+    gain_rows = _format_gain_rows(space, assess_cluster(context.view()).health.members)
     _, gain_text = gain_rows[0]
     return CheckResult(True, f"{GAIN_LABEL}: {gain_text}.", {"gain": [list(row) for row in gain_rows]})
 

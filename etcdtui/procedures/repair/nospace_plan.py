@@ -25,9 +25,10 @@ from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.defragmentation import NOSPACE, check_defragmentation, describe_known_defects
 from etcdtui.model.advice.risks import list_restart_risks, make_version_defect_risk
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
-from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
+from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.backup import backup_plan
@@ -102,7 +103,7 @@ class NospaceRequest:
 def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: str, now: float) -> Procedure:
     """Plan to clear the NOSPACE alarm. Raises NotAllowed if it is not raised, or if a member is unhealthy."""
     refuse_if_externally_managed(view, f"the {NOSPACE} alarm cannot be cleared")
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     responding_members = [
         member_health for member_health in health.members if member_health.is_current and member_health.status
     ]
@@ -194,7 +195,7 @@ def _decide_commands(
         disarm=make_alarm_disarm_command(access, urls),
         put=make_put_command(access, TEST_KEY, "written after the alarm NOSPACE", urls),
         delete=make_delete_command(access, TEST_KEY, urls),
-        defect=" ".join(describe_known_defects(assess_cluster_health(view), view.hints)),
+        defect=" ".join(describe_known_defects(assess_cluster(view).health, view.hints)),
         locks=bool(_find_ssh_hosts(view)),
     )
 

@@ -16,8 +16,9 @@ from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import MAX_VIEW_AGE_SECONDS, assess_member_removal
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
-from etcdtui.model.cluster.health import HealthLevel, MemberState, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel, MemberState
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
@@ -97,7 +98,7 @@ def check_still_surplus(context: StepContext, decision: ReplaceDecision) -> Chec
 def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that no other member has failed since the plan was made. The next steps need all of them."""
     rows = [
-        row for row in assess_cluster_health(context.view()).members if row.member.id != decision.target.id
+        row for row in assess_cluster(context.view()).health.members if row.member.id != decision.target.id
     ]
     if not rows:
         return refuse_unconfirmed_member_list(context.view())
@@ -138,7 +139,7 @@ def _is_rolling_out_after_removal(view: ClusterView, decision: ReplaceDecision) 
     return (
         rollout is not None
         and rollout.status == "True"
-        and assess_cluster_health(view).find_member(first_removed.id) is None
+        and assess_cluster(view).health.find_member(first_removed.id) is None
     )
 
 
@@ -164,7 +165,7 @@ def check_member_list_matches_plan(decision: ReplaceDecision, view: ClusterView)
     member_list, target = view.members.value, decision.target
     list_age = view.members.age(view.now)
     if member_list is None or list_age is None or list_age > MAX_VIEW_AGE_SECONDS:
-        if assess_cluster_health(view).level is HealthLevel.NO_QUORUM:
+        if assess_cluster(view).health.level is HealthLevel.NO_QUORUM:
             return refuse_unconfirmed_member_list(view)
         return refuse_as_unknown(
             f"The member list is {format_duration(list_age)} old. Another member may have failed since, "
@@ -246,7 +247,7 @@ def check_member_removed(context: StepContext, decision: ReplaceDecision) -> Che
         member_list is None
         or list_age is None
         or list_age > MAX_VIEW_AGE_SECONDS
-        or not assess_cluster_health(view).quorum.has_majority
+        or not assess_cluster(view).health.quorum.has_majority
     ):
         return refuse_unconfirmed_member_list(view)
     if other_cluster := _refuse_other_cluster(decision, member_list.cluster_id):
@@ -307,7 +308,7 @@ def _refuse_other_cluster(decision: ReplaceDecision, cluster_id: int) -> CheckRe
 def check_removed_everywhere(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Query each remaining member directly, and check that none still lists the removed one."""
     remaining = [
-        row for row in assess_cluster_health(context.view()).members if row.member.id != decision.target.id
+        row for row in assess_cluster(context.view()).health.members if row.member.id != decision.target.id
     ]
     queryable = [row for row in remaining if not row.member.learner and row.member.client_urls]
     voters = [row for row in queryable if row.member.id not in decision.ailing]
@@ -354,7 +355,7 @@ def _build_removal_gate(decision: ReplaceDecision, view: ClusterView, now: float
 
 def describe_quorum_after_removal(view: ClusterView, member_id: int) -> str:
     """Describe the quorum without this member, compared with the current one."""
-    rows = assess_cluster_health(view).members
+    rows = assess_cluster(view).health.members
     voting = [row.member.id for row in rows if row.is_voting]
     before = compute_quorum([row.member for row in rows], voting)
     after = compute_quorum([row.member for row in rows if row.member.id != member_id], voting)

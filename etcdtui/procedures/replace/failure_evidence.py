@@ -11,13 +11,9 @@ from dataclasses import dataclass
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import (
-    MemberHealth,
-    MemberState,
-    assess_cluster_health,
-    describe_member_state,
-)
+from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Port
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
@@ -105,7 +101,7 @@ def weigh_evidence(name: str, observations: Sequence[FailureEvidence]) -> CheckR
 
 def collect_view_evidence(view: ClusterView, target: Member) -> tuple[FailureEvidence, ...]:
     """Collect evidence from the current view: etcd via the query host, the member's own host, and the API."""
-    row = assess_cluster_health(view).find_member(target.id)
+    row = assess_cluster(view).health.find_member(target.id)
     if row is None:
         return ()
     return (
@@ -205,7 +201,7 @@ def _collect_api_evidence(view: ClusterView, target: Member) -> list[FailureEvid
 
 def _collect_operator_evidence(view: ClusterView, facts: ApiFacts, target: Member) -> list[FailureEvidence]:
     """Return whether the etcd operator reports the member as unhealthy, as a piece of evidence."""
-    if facts.member_report is None or not assess_cluster_health(view).quorum.has_majority:
+    if facts.member_report is None or not assess_cluster(view).health.quorum.has_majority:
         return []  # without a quorum the operator's conditions are outdated
     if _is_reported_unhealthy(facts.member_report.message, target):
         return [
@@ -216,7 +212,7 @@ def _collect_operator_evidence(view: ClusterView, facts: ApiFacts, target: Membe
     if target.learner and target.started:
         return []  # only a voter is sure to be named when it fails
     description = f"the etcd operator says “{facts.member_report.message}” and does not name it"
-    row = assess_cluster_health(view).find_member(target.id)
+    row = assess_cluster(view).health.find_member(target.id)
     is_recent = row is not None and row.since is not None and view.now - row.since < MAX_OPERATOR_LAG_SECONDS
     return [FailureEvidence("the etcd operator", False, description, may_lag=is_recent)]
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure
@@ -77,7 +77,7 @@ class GuardRequest:
 
 def describe_missing_members(reminder: GuardReminder, view: ClusterView) -> str:
     """Return a warning if the cluster still lacks members, which the quorum guard could keep from joining."""
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     # The number of nodes is not enough, because the user deletes those that are off before rebuilding them.
     expected_voters = max(health.expected_members, reminder.awaited_voters)
     if not 0 < health.quorum.voters < expected_voters:
@@ -93,7 +93,7 @@ def is_reminder_due(reminder: GuardReminder, view: ClusterView) -> bool:
     """Return whether to prompt unasked. A guard that is off on purpose stays off until all members vote."""
     if not reminder.awaited_voters:
         return True
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     expected_voters = max(health.expected_members, reminder.awaited_voters)
     return health.all_voters_healthy and health.quorum.voters >= expected_voters
 

@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection, Sequence
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.advice.open_items import advise_on_unready_node
+from etcdtui.model.cluster.open_items import advise_on_unready_node
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.openshift import oc_command

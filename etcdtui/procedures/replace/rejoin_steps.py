@@ -14,12 +14,8 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import check_member_addition
 from etcdtui.model.advice.member_return import is_pod_ready
-from etcdtui.model.cluster.health import (
-    MemberHealth,
-    MemberState,
-    assess_cluster_health,
-    describe_member_state,
-)
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.key_hashes import HashVerdict
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
@@ -59,7 +55,7 @@ def list_new_members(decision: ReplaceDecision, view: ClusterView) -> list[Membe
     known_ids = {member.id for member in (*decision.members, *decision.together)}
     rows = [
         row
-        for row in assess_cluster_health(view).members
+        for row in assess_cluster(view).health.members
         if row.member.listed and row.member.id not in known_ids
     ]
     # The earlier replacements are voters by now, so they sort first.
@@ -228,7 +224,7 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
 def _describe_blocking_members(decision: ReplaceDecision, view: ClusterView) -> str:
     """Describe the unhealthy members that keep the operator from adding a new one."""
     rows = [
-        row for row in assess_cluster_health(view).members if not row.member.learner and not row.is_voting
+        row for row in assess_cluster(view).health.members if not row.member.learner and not row.is_voting
     ]
     names = [f"{row.member.label} {describe_member_state(row.state)}" for row in rows if row.member.listed]
     if not names or not decision.platform.operator:
@@ -354,7 +350,7 @@ def _check_cluster_healthy(context: StepContext, decision: ReplaceDecision) -> C
     Members that had already failed when the plan was made are not expected to be healthy.
     """
     view = context.view()
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     voters = [row for row in health.members if not row.member.learner]
     checked = [row for row in health.members if row.member.id not in decision.ailing]
     unhealthy = [

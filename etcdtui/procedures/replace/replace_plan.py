@@ -15,8 +15,9 @@ from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import ClientAccess, make_member_add_command, make_member_remove_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import find_addition_blocker
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.etcd_versions import parse_version
-from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
+from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
@@ -156,7 +157,7 @@ def _require_removable_member(
     view: ClusterView, member_id: int, marked: Collection[int], cluster: ClusterAccess, now: float
 ) -> tuple[MemberHealth, RemovalJudgement]:
     """Return the health and the judgement of a member that is down and may be removed. Raises NotAllowed."""
-    row = assess_cluster_health(view).find_member(member_id)
+    row = assess_cluster(view).health.find_member(member_id)
     if row is None:
         raise NotAllowed(
             f"{view.name} has no known member {member_id:x}.",
@@ -185,7 +186,7 @@ def _include_other_failed_members(
     refuser = find_addition_blocker(view, operator=first.platform.operator)
     if not refuser:
         return (first,), []
-    rows = {member_id: assess_cluster_health(view).find_member(member_id) for member_id in first.ailing}
+    rows = {member_id: assess_cluster(view).health.find_member(member_id) for member_id in first.ailing}
     names = join_with_and([row.member.label for row in rows.values() if row])
     if not set(first.ailing) <= set(marked):
         raise NotAllowed(
@@ -235,7 +236,7 @@ def _build_decision(
     """Decide how to remove or replace one member: the case, the platform's part, and the etcdctl commands."""
     target, member_list = row.member, view.members.value
     assert member_list is not None
-    other_members = [other for other in assess_cluster_health(view).members if other.member.id != target.id]
+    other_members = [other for other in assess_cluster(view).health.members if other.member.id != target.id]
     urls = [
         other.member.client_urls[0] for other in other_members if other.is_voting and other.member.client_urls
     ]

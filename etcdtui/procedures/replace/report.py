@@ -8,7 +8,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import build_open_item_facts
@@ -84,6 +84,6 @@ def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepCont
 
 
 def _describe_cluster_health(context: StepContext) -> str:
-    quorum = assess_cluster_health(context.view()).quorum
+    quorum = assess_cluster(context.view()).health.quorum
     failures = format_count(quorum.fault_tolerance, "failure")
     return f"{quorum.healthy}/{quorum.voters} members healthy, tolerates {failures}."

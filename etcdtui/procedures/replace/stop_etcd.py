@@ -10,7 +10,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.changes import StepChange, filter_recorded_changes
@@ -146,7 +146,7 @@ def _resolve_mount(decision: ReplaceDecision, context: StepContext) -> ReplaceDe
 def advise_restart(decision: ReplaceDecision, context: StepContext) -> str:
     """Say how to start the old member again if this run has stopped it and quorum is lost. May be empty."""
     stop, aside = (context.get_step_history(decision.format_step_key(key)) for key in ("stop", "aside"))
-    if not stop.has_started or assess_cluster_health(context.view()).quorum.has_majority:
+    if not stop.has_started or assess_cluster(context.view()).health.quorum.has_majority:
         return ""
     command = f"sudo mv -n {decision.moved_manifest_path} {decision.manifest_path}"
     if aside.succeeded:

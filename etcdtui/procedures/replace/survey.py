@@ -8,7 +8,7 @@ from typing import Any
 
 from etcdtui.errors import EtcdTuiError, Forbidden, InvalidObject, NotAllowed, NotFound
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.replaced_machine import find_unexpected_hostname
 from etcdtui.model.membership.members import Member
@@ -32,14 +32,14 @@ from etcdtui.text import sanitize
 
 def determine_case(view: ClusterView, target: Member) -> ReplacementCase:
     """Return the case of the official documentation that applies. Raises NotAllowed if none does."""
-    row = assess_cluster_health(view).find_member(target.id)
+    row = assess_cluster(view).health.find_member(target.id)
     host = row.host if row else None
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     nodes = facts.nodes if facts else ()
     node = next((candidate for candidate in nodes if candidate.name == target.name), None)
     hostname = host.facts.value.hostname if host is not None and host.facts.value is not None else ""
     foreign_hostname = (
-        find_unexpected_hostname(assess_cluster_health(view), row, hostname) if row is not None else ""
+        find_unexpected_hostname(assess_cluster(view).health, row, hostname) if row is not None else ""
     )
     own_host_answers = (
         host is not None

@@ -9,7 +9,8 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import RemovalVerdict, assess_member_removal
 from etcdtui.model.advice.next_step import STOP_BEFORE_REPLACING_ADVICE, list_blocking_nospace_members
-from etcdtui.model.cluster.health import MemberHealth, MemberState, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import MemberHealth, MemberState
 from etcdtui.model.cluster.probe import MachineInfo, MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
@@ -43,7 +44,7 @@ def judge_removal(
     ``probe`` is the member's last probe. Without one it is unknown whether a smaller repair is enough.
     """
     verdict = assess_member_removal(view, member_id, marked, now=now)
-    row = assess_cluster_health(view).find_member(member_id)
+    row = assess_cluster(view).health.find_member(member_id)
     if row is None:
         return RemovalJudgement(
             RemovalStatus.REFUSED,
@@ -136,7 +137,7 @@ def _allow_unless_nospace(
     view: ClusterView, verdict: RemovalVerdict, *, only_removed: bool
 ) -> RemovalJudgement:
     """Allow the removal, but advise against it if a NOSPACE alarm would make its steps fail."""
-    if not list_blocking_nospace_members(view, assess_cluster_health(view), needs_operator=not only_removed):
+    if not list_blocking_nospace_members(view, assess_cluster(view).health, needs_operator=not only_removed):
         return RemovalJudgement(
             RemovalStatus.ALLOWED, verdict.summary, verdict.member_counts, is_removal_only=only_removed
         )

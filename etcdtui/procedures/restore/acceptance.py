@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 from etcdtui.model.advice.risks import AcceptableRisk
-from etcdtui.model.advice.surviving_data import (
-    Survivor,
-    find_newest_survivor,
-    format_backup_label,
-    measure_backup_gap,
-)
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.backups.verification import DATABASE_COPY_CAVEAT
 from etcdtui.model.cluster.backup_inventory import get_cluster_identity, is_from_other_cluster
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.surviving_data import (
+    Survivor,
+    find_newest_survivor,
+    format_backup_label,
+    measure_backup_gap,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK, ChosenBackup
 
@@ -39,7 +40,7 @@ def list_restore_risks(
 
 def _find_quorum_risk(view: ClusterView) -> AcceptableRisk | None:
     """Return the risk of restoring a cluster that may still be working."""
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     if health.level is HealthLevel.NO_QUORUM:
         return None
     if health.level is HealthLevel.UNKNOWN:

@@ -7,7 +7,8 @@ from urllib.parse import urlsplit
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.membership.members import Member
@@ -78,7 +79,7 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
 @precheck(Refusal.CLUSTER_RUNS)
 def check_quorum_as_accepted(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the cluster has no quorum, unless the user agreed to stop a working one."""
-    health = assess_cluster_health(context.view())
+    health = assess_cluster(context.view()).health
     if health.level is HealthLevel.NO_QUORUM:
         return CheckResult(True, f"etcd has no quorum. {health.summary}")
     if context.get_accepted(QUORUM_ACCEPTED):
@@ -142,7 +143,7 @@ def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> 
             )
     # etcd may answer on a host that SSH does not reach. An old member list would blame the restored cluster.
     is_list_current = view.members.value is not None and view.members.value.members == members
-    invariants = assess_cluster_health(view).invariants
+    invariants = assess_cluster(view).health.invariants
     check = next(check for check in invariants if check.invariant is Invariant.ONE_CLUSTER)
     if is_list_current and check.is_violated:
         return CheckResult(False, f"{check.summary}. Power off those hosts, then try again.")

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 
 from etcdtui.errors import NotFound, Unreachable
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
-from etcdtui.model.advice.surviving_data import DataPosition
+from etcdtui.model.cluster.surviving_data import DataPosition
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
 from etcdtui.procedures.restore.decision import ControlPlaneNode

@@ -8,8 +8,8 @@ from dataclasses import dataclass, replace
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore_advice import RestoreAdvice, advise_restore
 from etcdtui.model.advice.risks import AcceptableRisk
-from etcdtui.model.advice.surviving_data import BackupGap, Survivor
 from etcdtui.model.backups.locations import Backup
+from etcdtui.model.cluster.surviving_data import BackupGap, Survivor
 from etcdtui.procedures.restore import selection
 from etcdtui.procedures.restore.acceptance import NEWER_DATA_RISK, list_restore_risks
 from etcdtui.procedures.restore.survey import Survey

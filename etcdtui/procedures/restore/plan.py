@@ -9,9 +9,9 @@ from typing import ClassVar
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import RestoreAdvice, advise_restore, describe_missing_ssh
-from etcdtui.model.advice.surviving_data import find_newest_survivor, has_comparable_revisions
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.surviving_data import find_newest_survivor, has_comparable_revisions
 from etcdtui.model.cluster.topology import PACEMAKER, find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift import releases

@@ -14,9 +14,10 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.restore_advice import advise_restore
 from etcdtui.model.advice.risks import AcceptableRisk
-from etcdtui.model.advice.surviving_data import Survivor, find_newest_survivor, rank_survivors
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.revision_bump import format_revision_count
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.surviving_data import Survivor, find_newest_survivor, rank_survivors
 from etcdtui.openshift.restore_scripts import can_restore_quorum
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
@@ -81,7 +82,7 @@ def plan_quorum_restore(
     """
     view = survey.view
     require_restore_possible(view, survey.has_pacemaker)
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     if health.level is HealthLevel.UNKNOWN:
         raise NotAllowed(
             f"It is unknown whether {view.name} has quorum. If it has, a quorum restore would "

@@ -16,16 +16,16 @@ from etcdtui.guidance.current_hints import (
     format_key_hint,
 )
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.surviving_data import (
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
+from etcdtui.model.backups.manifest import Manifest
+from etcdtui.model.backups.revision_bump import format_revision_count
+from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
+from etcdtui.model.cluster.surviving_data import (
     Survivor,
     find_newest_survivor,
     format_backup_label,
     has_comparable_revisions,
 )
-from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
-from etcdtui.model.backups.manifest import Manifest
-from etcdtui.model.backups.revision_bump import format_revision_count
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.monitoring.saved_inventory import get_inventory_path
 from etcdtui.openshift.restore_scripts import (

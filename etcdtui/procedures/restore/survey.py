@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.surviving_data import Survivor
+from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift.host.host_output import make_script_error
 from etcdtui.openshift.paths import Layout

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, InternalError, NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
-from etcdtui.model.advice.surviving_data import DataPosition, Survivor
+from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES
 from etcdtui.model.diagnosis.report import get_diagnosis

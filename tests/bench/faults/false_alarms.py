@@ -13,7 +13,8 @@ from pathlib import Path
 from etcdtui.cli.cluster import make_cluster
 from etcdtui.cli.session import ETCD_CONNECT_TIMEOUT, SOURCES_TIMEOUT, wait_for_sources
 from etcdtui.config.clusters import load_config
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity

@@ -6,14 +6,14 @@ import time
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from etcdtui.model.advice.surviving_data import (
-    DataPosition,
-    Survivor,
-)
 from etcdtui.model.backups.host_files import BackupSet, ListedFile
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
+from etcdtui.model.cluster.surviving_data import (
+    DataPosition,
+    Survivor,
+)
 from tests.support.clusters.views import NOW, make_member
 
 MEMBERS = tuple(make_member(n) for n in (1, 2, 3))

@@ -8,11 +8,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import etcdtui.lab
-from etcdtui.model.advice.surviving_data import DataPosition, Survivor
 from etcdtui.model.backups.host_files import BackupSet, ListedFile
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
+from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.readings import Reading

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdtui.model.advice.surviving_data import Survivor
+from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import HostReport

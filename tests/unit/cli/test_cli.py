@@ -20,7 +20,7 @@ from etcdtui.cli.status_text import format_status, status_to_json
 from etcdtui.config import clusters
 from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.sources.readings import Reading
 from etcdtui.stores.directory import DirectorySettings

@@ -17,7 +17,7 @@ from etcdtui.cli.main import main
 from etcdtui.cli.runs.plan_text import print_plan
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.cli.status_text import format_status
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.engine.events import Finished, StepChanged

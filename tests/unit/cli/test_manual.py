@@ -23,7 +23,8 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.lab.__main__ import build_lab_parser
 from etcdtui.manual.pages import FORMER_TOPICS, PAGES_DIRECTORY, TOPIC_GROUPS, find_page, list_pages
 from etcdtui.model.backups.manifest import manifest_to_json
-from etcdtui.model.cluster.health import MemberState, assess_cluster_health
+from etcdtui.model.cluster.health import MemberState
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.openshift.paths import Layout

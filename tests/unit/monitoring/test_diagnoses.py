@@ -10,7 +10,7 @@ import pytest
 
 from etcdtui.cli.status_text import status_to_json
 from etcdtui.guidance.next_step import NextStepKind
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.view import ClusterView

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member.leadership import LeadershipRequest

@@ -18,7 +18,7 @@ import pytest
 
 from etcdtui.errors import CommandFailed, ConfigError, UnexpectedOutput
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings

@@ -11,8 +11,8 @@ from functools import partial
 from typing import Any
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.advice.open_items import find_restore_pods
 from etcdtui.model.cluster import platform
+from etcdtui.model.cluster.open_items import find_restore_pods
 from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.api_objects import ETCD_PATH, OPERATORS_PATH, parse_operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND

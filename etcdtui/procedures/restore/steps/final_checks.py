@@ -10,15 +10,16 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_return import is_pod_ready
-from etcdtui.model.advice.open_items import (
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.key_hashes import HashVerdict
+from etcdtui.model.cluster.open_items import (
     GUARD_ON_COMMAND,
     describe_restore_pod,
     find_restore_pods,
     format_node_deletion_command,
     list_open_items,
 )
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
-from etcdtui.model.cluster.key_hashes import HashVerdict
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.deferred import deferred
@@ -140,7 +141,7 @@ def _make_cluster_health_check(decision: RestoreTargets) -> Check:
 
 @deferred
 def _check_members_healthy(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    health = assess_cluster_health(context.view())
+    health = assess_cluster(context.view()).health
     healthy_names = {
         member_health.member.name for member_health in health.members if member_health.is_healthy
     }
@@ -158,7 +159,7 @@ def _check_cluster_healthy(context: StepContext, decision: RestoreTargets) -> Ch
     if not members_check.allowed:
         return members_check
     view = context.view()
-    health = assess_cluster_health(view)
+    health = assess_cluster(view).health
     cluster = _RecoveryHostAccess(context, decision)
     host, access = cluster.find_etcdctl()
     try:
@@ -264,7 +265,7 @@ def list_clients_to_restart(decision: RestoreTargets, context: StepContext) -> d
 def _report_watch_risk(context: StepContext, decision: RestoreTargets, *, ends_run: bool) -> CheckResult:
     watch_risk = assess_stale_watches(decision, context)
     if ends_run:  # No step follows, so lead with the result.
-        health_message = assess_cluster_health(context.view()).summary
+        health_message = assess_cluster(context.view()).health.summary
         message = f"{decision.cluster} continues with the data of {decision.recovery.host}. {health_message}"
         return CheckResult(True, message, report_remaining_tasks(decision, context.view()))
     return CheckResult(True, f"{watch_risk.summary}: {watch_risk.explanation}.")
@@ -325,7 +326,7 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
 
     The list is empty if no host was off, or if all are back by now.
     """
-    health, facts = assess_cluster_health(view), view.api.value
+    health, facts = assess_cluster(view).health, view.api.value
     healthy_members = {
         member_health.member.name for member_health in health.members if member_health.is_healthy
     }

@@ -9,7 +9,7 @@ from dataclasses import replace
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.host_selection import RESERVE_BYTES
@@ -119,7 +119,7 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
     if decision.old_data:
         result, lost_writes = "has the data from before the restore again", "since the restore"
     owner_advice = f"Have application owners check what was written {lost_writes}. {saved_message}"
-    message = f"{decision.cluster} {result}. {assess_cluster_health(view).summary}"
+    message = f"{decision.cluster} {result}. {assess_cluster(view).health.summary}"
     advice = [owner_advice]
     if decision.old_data:
         directory = locate_local_backup(decision, context)
@@ -150,7 +150,7 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     watch_risk = assess_stale_watches(decision, context)
     if not watch_risk.clients_may_be_stale:  # otherwise it is listed among the remaining tasks
         yield f"- {watch_risk.summary}: {watch_risk.explanation}."
-    yield f"- {assess_cluster_health(view).summary}"
+    yield f"- {assess_cluster(view).health.summary}"
     members = view.members.value
     if members is not None:
         member_labels = [f"{member.label} ({member.hex_id})" for member in members.members]

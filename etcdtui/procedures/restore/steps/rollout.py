@@ -12,8 +12,9 @@ from typing import Any
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health, describe_member_state
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel, describe_member_state
+from etcdtui.model.cluster.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
@@ -134,7 +135,7 @@ def _make_guard_off_step(decision: RestoreTargets) -> Step:
 @deferred
 def _check_all_vote(context: StepContext) -> CheckResult:
     """Check whether all members vote already, as a resumed run may find, even for hosts that were off."""
-    health = assess_cluster_health(context.refresh_view(REFRESH_TIMEOUT))
+    health = assess_cluster(context.refresh_view(REFRESH_TIMEOUT)).health
     # Without the API's nodes, one healthy member would pass for the whole cluster.
     return CheckResult(health.level is HealthLevel.HEALTHY and health.quorum.voters > 1, health.summary)
 
@@ -256,7 +257,7 @@ def make_members_joined_check(decision: RestoreTargets) -> Check:
     def check(context: StepContext) -> CheckResult:
         members_by_name = {
             member_health.member.name or member_health.member.label: member_health
-            for member_health in assess_cluster_health(context.view()).members
+            for member_health in assess_cluster(context.view()).health.members
         }
         voter_names = sorted(
             node_name

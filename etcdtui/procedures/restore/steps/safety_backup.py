@@ -11,7 +11,7 @@ from collections.abc import Callable
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import stderr_causes
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.advice.surviving_data import find_newest_survivor
+from etcdtui.model.cluster.surviving_data import find_newest_survivor
 from etcdtui.procedures.backup import verify_on_host
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred

@@ -12,8 +12,8 @@ from etcdtui.errors import CommandFailed, NotAllowed
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.surviving_data import DataPosition
 from etcdtui.model.backups.manifest import ManifestFile
+from etcdtui.model.cluster.surviving_data import DataPosition
 from etcdtui.procedures.backup.verify_on_host import list_backup_directory
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import RunHistory

@@ -10,7 +10,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.surviving_data import DataPosition
+from etcdtui.model.cluster.surviving_data import DataPosition
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob
 from etcdtui.procedures.restore.databases import (

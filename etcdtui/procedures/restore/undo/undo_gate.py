@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import WARNING_FACT, Gate, LabelledLines, StepContext
 from etcdtui.procedures.restore.chosen_backup import VERIFY_STEP_KEY, get_backup
@@ -80,7 +81,7 @@ def make_undo_gate(targets: RestoreTargets, outlook: UndoOutlook) -> Gate:
 @deferred
 def make_current_undo_gate(context: StepContext, targets: RestoreTargets, outlook: UndoOutlook) -> Gate:
     """Return the gate with the cluster's state. It is asked again if a cluster that was down recovers."""
-    gate, health = make_undo_gate(targets, outlook), assess_cluster_health(context.view())
+    gate, health = make_undo_gate(targets, outlook), assess_cluster(context.view()).health
     gate = replace(gate, facts=(*gate.facts, ("Now", health.summary)))
     if health.level is HealthLevel.NO_QUORUM:
         return gate

@@ -13,7 +13,7 @@ from typing import ClassVar
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import RunHistory, build_history
@@ -201,7 +201,7 @@ def _make_undo_parameters(
         beside=tuple(
             node.host for node in restore.stopped_nodes if can_move_data_out(context.view, node.host)
         ),
-        has_quorum=assess_cluster_health(context.view).quorum.has_majority,
+        has_quorum=assess_cluster(context.view).health.quorum.has_majority,
         failed_before_etcd=script.has_started and not may_have_started_etcd(script),
     )
     # With the same paths, this undo finds the files that an abandoned one has moved away.

@@ -16,8 +16,9 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.open_items import describe_blocked_rollout
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.open_items import describe_blocked_rollout
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
 from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.procedures.engine.conditions import select_steps
@@ -192,7 +193,7 @@ def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> C
     """
     view = context.view()
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    is_unhealthy = assess_cluster_health(view).level is not HealthLevel.HEALTHY
+    is_unhealthy = assess_cluster(view).health.level is not HealthLevel.HEALTHY
     cannot_settle = is_unhealthy or (facts and describe_blocked_rollout(view, facts))
     if cannot_settle:
         return CheckResult(True, "The etcd operator is working again.")
@@ -233,7 +234,7 @@ def make_wait_for_old_cluster_step(
         )
 
     def check(context: StepContext) -> CheckResult:
-        health = assess_cluster_health(context.view())
+        health = assess_cluster(context.view()).health
         if health.quorum.has_majority:
             if has_operator:
                 operator_check = operator_wait(context)

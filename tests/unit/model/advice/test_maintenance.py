@@ -21,7 +21,7 @@ from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, PodFacts, PoolFacts

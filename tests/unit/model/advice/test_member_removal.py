@@ -9,7 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.model.advice.member_removal import assess_member_removal, check_member_addition
-from etcdtui.model.cluster.health import HealthLevel, MemberState, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel, MemberState
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView
 from etcdtui.model.membership.members import Member, MemberList

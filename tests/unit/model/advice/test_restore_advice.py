@@ -18,9 +18,9 @@ from etcdtui.model.advice.restore_advice import (
     advise_restore,
     describe_missing_ssh,
 )
-from etcdtui.model.advice.surviving_data import DataPosition, find_newest_survivor
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.probe import HostInspection, MemberProbeResult
+from etcdtui.model.cluster.surviving_data import DataPosition, find_newest_survivor
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem

@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.model.cluster.health import HealthLevel, MemberState, assess_cluster_health, is_latency_slow
+from etcdtui.model.cluster.health import HealthLevel, MemberState, is_latency_slow
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.member_state import MEDIAN_WINDOW_SAMPLES
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, OperatorCondition, OperatorMemberReport

@@ -6,7 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.platform import OperatorMemberReport
 from etcdtui.model.cluster.view import ClusterView, EndpointView

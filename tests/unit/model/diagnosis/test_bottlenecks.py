@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import (
     AccountRequests,

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.advice.next_step import choose_next_step
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PortState
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import AccountRequests, AuditSample, PeerLink, ResourceScope

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, NodeFacts, TimeSource
 from etcdtui.model.cluster.probe import (

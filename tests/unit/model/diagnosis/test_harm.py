@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from hypothesis import given, strategies
 
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.harm import HarmLevel, assess_harm
 from etcdtui.model.cluster.measurements.history import FAILED_READ
 from etcdtui.model.cluster.measurements.latency import LatencySeries

@@ -11,8 +11,7 @@ from hypothesis import strategies as st
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.quorum_recovery import Prospect, assess_quorum_outlook
-from etcdtui.model.advice.surviving_data import Survivor
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.host_evidence import DataMounts, HostEvidence, HostMessage, PodContainer
 from etcdtui.model.cluster.probe import (
     ConnectionAttempt,
@@ -24,6 +23,7 @@ from etcdtui.model.cluster.probe import (
     Port,
 )
 from etcdtui.model.cluster.restore_pod import RestorePod
+from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import format_observations, list_host_observations
 from etcdtui.model.diagnosis.report import Cause, Confidence, RecommendedAction, diagnose_member

@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.prometheus_data import FiringAlert, PrometheusData
 from etcdtui.model.cluster.member_state import is_latency_slow

@@ -10,7 +10,8 @@ import pytest
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,

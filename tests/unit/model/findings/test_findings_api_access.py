@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Finding

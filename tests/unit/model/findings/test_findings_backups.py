@@ -12,7 +12,7 @@ from etcdtui.cli.status_text import status_to_json
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.verification import Check, CheckOutcome
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import Certificate, NodeFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import RULES, Severity

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import OperatorMemberReport
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.findings.all_rules import collect_findings

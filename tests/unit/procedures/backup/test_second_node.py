@@ -12,7 +12,7 @@ from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.locations import LOCAL_MACHINE
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import DiskSpace
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.membership.members import MemberList

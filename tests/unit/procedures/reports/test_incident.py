@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.history import FAILED_READ, GraphMetric, MetricHistory, TimelineEvent
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.view import ClusterView

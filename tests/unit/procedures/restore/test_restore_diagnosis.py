@@ -6,8 +6,8 @@ import pytest
 
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed, advise_restore
-from etcdtui.model.advice.surviving_data import DataPosition
 from etcdtui.model.cluster.probe import ContainerInfo, HostInspection, MemberProbeResult
+from etcdtui.model.cluster.surviving_data import DataPosition
 from etcdtui.procedures.restore import survey_data
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (

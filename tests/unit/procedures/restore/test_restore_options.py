@@ -8,8 +8,8 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import Unreachable
-from etcdtui.model.advice.surviving_data import DataPosition
 from etcdtui.model.backups.locations import Location, LocationKind
+from etcdtui.model.cluster.surviving_data import DataPosition
 from etcdtui.procedures.restore import survey, survey_data
 from etcdtui.procedures.restore.options import RestoreOptions, build_restore_options, list_host_options
 from etcdtui.procedures.restore.survey_data import SurveyProgress

@@ -10,7 +10,8 @@ from etcdtui.cli.session import find_member
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.advice.restore_advice import advise_restore
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings

@@ -6,7 +6,8 @@ import pytest
 
 from etcdtui.errors import Unreachable
 from etcdtui.model.advice.node_maintenance import check_take_down_any
-from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.api_caches import CacheCheck, CacheState, CacheSurvey, ObjectVersions
 from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.cluster.probe import MemberProbeResult

@@ -10,7 +10,8 @@ from etcdtui.cli.status_text import format_status
 from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.node_maintenance import check_take_down_any
 from etcdtui.model.advice.reasons import Weight
-from etcdtui.model.cluster.health import HealthLevel, MemberState, assess_cluster_health
+from etcdtui.model.cluster.health import HealthLevel, MemberState
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PortState
 from etcdtui.model.cluster.probe import MemberProbeResult

@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.health import ClusterHealth, assess_cluster_health
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE, ApiFacts
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import (

@@ -1,0 +1,1 @@
+"""The one assessment of a cluster, which every command, pane and planner reads."""

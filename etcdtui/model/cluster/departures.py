@@ -1,0 +1,43 @@
+"""Finds control plane nodes that still respond, but are going down or soon will."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate
+from etcdtui.text import sanitize
+
+
+@dataclass(frozen=True, slots=True)
+class Departure:
+    """A node that is going down, with the reason and what to do about it."""
+
+    node: str
+    reason: str
+    next_step: str
+
+
+def find_departures(facts: ApiFacts) -> tuple[Departure, ...]:
+    """Return the nodes that are going down."""
+    departures = (_find_departure(node) for node in facts.nodes)
+    return tuple(departure for departure in departures if departure is not None)
+
+
+def _find_departure(node: NodeFacts) -> Departure | None:
+    """Return why the node is going down and what to do about it, or None if it is not going down."""
+    name = sanitize(node.name, 100)
+    if node.deleting:
+        reason = f"{name} is being deleted."
+        next_step = "Wait until another node has taken its place."
+    elif node.update is NodeUpdate.FAILED:
+        reason = f"{name} could not be updated and may be drained again."
+        next_step = "Fix the update first."
+    elif node.update is NodeUpdate.RUNNING:
+        reason = f"{name} is being updated by the machine-config operator."
+        next_step = "Wait until it is back."
+    elif node.cordoned:
+        reason = f"{name} is cordoned."
+        next_step = f"Finish its maintenance, then run `oc adm uncordon {name}`."
+    else:
+        return None
+    return Departure(node.name, reason, next_step)
