@@ -74,6 +74,7 @@ class Cause(StrEnum):
     WRONG_HOSTNAME = "wrong-host-name"
     RESOURCE_LIMIT = "resource-limit"
     CRASH_LOOP = "crash-loop"
+    ETCD_BUG = "etcd-bug"
     FROZEN = "frozen"
     DEFRAGMENTING = "being-defragmented"
     HUNG = "hangs"
@@ -234,6 +235,9 @@ REMEDIES: dict[Cause, Remedy] = {
     ),
     Cause.CRASH_LOOP: Remedy(
         RecommendedAction.REPAIR, "Read its log ({logs}) and the evidence from its host"
+    ),
+    Cause.ETCD_BUG: Remedy(
+        RecommendedAction.REPAIR, "Keep the member. Report the stack in its log ({logs}), and update etcd"
     ),
     Cause.FROZEN: Remedy(
         RecommendedAction.RESTART,
