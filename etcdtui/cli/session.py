@@ -19,6 +19,7 @@ from etcdtui.text import join_with_and, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
+    from etcdtui.model.cluster.nodes import ClusterNode
     from etcdtui.model.cluster.view import ClusterView
     from etcdtui.model.membership.members import Member
     from etcdtui.monitoring import Cluster
@@ -101,21 +102,37 @@ def list_members(view: ClusterView) -> tuple[Member, ...]:
     )
 
 
-def find_member(view: ClusterView, node: str) -> Member:
-    """Return the member on this node, or with this ID, address or label. Raises ConfigError, NotAllowed."""
-    members = list_members(view)
-    node_by_host = {host.name: host.node for host in view.hosts}
-    names = {node, node_by_host.get(node, "")} - {""}
-    for member in members:
-        matches_id_or_address = node in (member.hex_id, member.address)
-        matches_label = node == member.label and member.label != member.name
-        if matches_id_or_address or matches_label or (member.name in names and view.is_name_owner(member)):
-            return member
-    known_names = join_with_and(sorted(member.label for member in members))
+def find_node(view: ClusterView, name: str) -> ClusterNode:
+    """Return the node with this name, or whose member has this ID, address or label.
+
+    Raises ConfigError or NotAllowed.
+    """
+    from etcdtui.model.assessment.assessment import assess_cluster
+
+    list_members(view)
+    nodes = [node for node in assess_cluster(view).nodes if node.name]
+    for node in nodes:
+        member_names = (
+            (node.row.member.hex_id, node.row.member.address, node.row.member.label) if node.row else ()
+        )
+        if name in (node.name, *member_names) or (node.host is not None and name == node.host.name):
+            return node
+    known_names = join_with_and(sorted(sanitize(node.name) for node in nodes))
     raise ConfigError(
-        f"There is no member called {sanitize(node)}. Known members: {known_names}.",
+        f"There is no node or member called {sanitize(name)}. Known names: {known_names}.",
         f"Use a node name from: {format_cli_command('status')}",
     )
+
+
+def find_member(view: ClusterView, name: str) -> Member:
+    """Return the member of that node. Raises ConfigError, or NotAllowed with the next step."""
+    from etcdtui.model.assessment.assessment import assess_cluster
+
+    node, assessment = find_node(view, name), assess_cluster(view)
+    if node.row is not None:
+        return node.row.member
+    problem = next(problem for problem in assessment.problems if problem.node.name == node.name)
+    raise NotAllowed(f"{problem.summary}.", code=Refusal.NO_REPAIR, next_step=problem.step)
 
 
 def run_to_completion(

@@ -40,6 +40,11 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         help=f"how long to wait for responses (default: {DEFAULT_TIMEOUT:g}, "
         f"and up to {ETCD_CONNECT_TIMEOUT:g} for etcd)",
     )
+    command.add_argument(
+        "--fail-on",
+        choices=("warning", "critical"),
+        help="exit with 1 only for a finding that is at least this severe, even if all members vote",
+    )
     command.set_defaults(run=_run_status_command, error_exit_code=EXIT_UNKNOWN)
 
 
@@ -63,11 +68,10 @@ def _has_saved_hosts(cluster: str) -> bool:
 
 def _run_status_command(options: argparse.Namespace) -> int:
     """Wait for a confirmed verdict, diagnose the members, print the status, and return the health level."""
-    from etcdtui.cli.status_text import format_status, status_to_json
+    from etcdtui.cli.status_text import choose_exit_code, format_status, status_to_json
     from etcdtui.model.assessment.assessment import assess_cluster
     from etcdtui.model.cluster.health import HealthLevel
     from etcdtui.model.cluster.measurements.slowness import has_any_slow_read, needs_profiling
-    from etcdtui.model.findings.all_rules import collect_findings
     from etcdtui.monitoring.diagnoses import diagnose_members
     from etcdtui.monitoring.logged_delays import has_any_member_logged_delays
     from etcdtui.monitoring.readiness import (
@@ -128,14 +132,14 @@ def _run_status_command(options: argparse.Namespace) -> int:
         view = replace(view, probes=latest_view.probes, profile=latest_view.profile)
     finally:
         cluster.close()
-    health = assess_cluster(view).health
-    findings = collect_findings(view, health)
+    assessment = assess_cluster(view)
+    exit_code = choose_exit_code(assessment, options.fail_on)
     if options.json:
-        print(json.dumps(status_to_json(view, health, findings), indent=2))
+        print(json.dumps({**status_to_json(assessment), "exit_code": exit_code}, indent=2))
     else:
-        for line in format_status(view, health, findings):
+        for line in format_status(assessment):
             print(wrap_for_terminal(line))
         connection_problem = view.api.problem or any(host.link.problem for host in view.hosts)
         if connection_problem and (log_hint := suggest_log_file()):
             print(f"  {log_hint}")
-    return int(health.level)
+    return exit_code

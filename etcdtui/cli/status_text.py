@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
 
 from etcdtui import text
+from etcdtui.cli.next_steps import format_next_steps, step_to_json
+from etcdtui.model.assessment.assessment import Assessment, assess_cluster
+from etcdtui.model.assessment.headline import format_member_count
 from etcdtui.model.backups.locations import Backup, LocationView
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import choose_status_label, format_member_count
+from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
 from etcdtui.model.sources.readings import Reading
 from etcdtui.terminal_output import ColouredText, Tone
 
@@ -36,11 +38,21 @@ _LEVEL_TONES = {
 }
 
 
-def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, ...]) -> dict[str, Any]:
+def choose_exit_code(assessment: Assessment, fail_on: str | None) -> int:
+    """Return the health level. With ``fail_on``, the findings decide between healthy and degraded."""
+    level = assessment.health.level
+    if fail_on is None or level in (HealthLevel.NO_QUORUM, HealthLevel.UNKNOWN):
+        return int(level)
+    failing = (Severity.CRITICAL, Severity(fail_on))
+    return int(any(finding.severity in failing for finding in assessment.findings))
+
+
+def status_to_json(assessment: Assessment) -> dict[str, Any]:
     """Return the status in the format that the manual's json page documents.
 
     Sizes are in bytes, ages in seconds and latencies in milliseconds.
     """
+    view, health, findings = assessment.view, assessment.health, assessment.findings
     leader = health.leader
     api = view.api.value
     last_verified = find_latest_verified_backup(view)
@@ -49,6 +61,7 @@ def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Fin
         "cluster": view.name,
         "at": view.now,
         "verdict": health.level.json_value,
+        "headline": assessment.headline[0],
         "exit_code": int(health.level),
         "sentence": health.summary,
         "source": health.source,
@@ -56,7 +69,7 @@ def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Fin
         "voters": health.quorum.voters,
         "voters_well": health.quorum.healthy,
         "quorum": health.quorum.needed if health.quorum.voters else None,
-        "can_lose": health.quorum.fault_tolerance,
+        "can_lose": assessment.dependable_quorum.fault_tolerance,
         "leader": leader.member.name if leader else None,
         "asked_through": view.query_host or None,
         "platform_version": api.version if api else None,
@@ -92,6 +105,7 @@ def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Fin
         ],
         "known_backups": [_backup_to_json(backup, view) for backup in view.known_backups],
         "last_proven": _backup_to_json(last_verified, view) if last_verified else None,
+        "next_steps": [step_to_json(step) for step in assessment.next_steps],
         "findings": [
             {
                 "code": finding.code,
@@ -108,16 +122,18 @@ def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Fin
     }
 
 
-def format_status(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, ...]) -> Iterator[str]:
+def format_status(assessment: Assessment) -> Iterator[str]:
     """Yield the verdict, the members and the findings as lines, with untrusted text sanitized."""
-    quorum = health.quorum
+    view, health, quorum = assessment.view, assessment.health, assessment.health.quorum
     if health.source == "operator":
         voters = f"etcd operator: {quorum.healthy}/{quorum.voters} available"
     elif health.write_outage:
         voters = f"{health.write_outage}, {format_member_count(health)}"
     else:
-        voters = f"{format_member_count(health)}, {describe_fault_tolerance(view, quorum)}"
-    label, level = choose_status_label(health, findings)
+        voters = (
+            f"{format_member_count(health)}, {describe_fault_tolerance(view, assessment.dependable_quorum)}"
+        )
+    label, level = assessment.headline
     name = text.sanitize(view.name)
     yield ColouredText(
         (name, Tone.STRONG), ": ", (label, _LEVEL_TONES[level]), f", {voters}" if quorum.voters else ""
@@ -129,13 +145,17 @@ def format_status(view: ClusterView, health: ClusterHealth, findings: tuple[Find
     if api_only_hosts:
         yield f"  Reachable only through the API: {text.join_with_and(api_only_hosts)}."
     yield from _format_member_table(health)
-    for finding in findings:
+    # A single step is shown with its finding.
+    steps = assessment.next_steps if len(assessment.next_steps) > 1 else ()
+    for finding in group_findings_by_cause(assessment.findings):
         if finding.code is not FindingCode.HEALTHY:  # its checks are listed below
-            yield from _format_finding(finding)
+            is_listed = any(finding.next_step == step.message for step in steps)
+            yield from _format_finding(replace(finding, next_step="") if is_listed else finding)
     if is_confirmed_healthy:
         for check in health.invariants:
             symbol = ("✓", Tone.GOOD) if check.state is InvariantState.HOLDS else ("?", Tone.WARN)
             yield ColouredText("  ", symbol, f" {text.sanitize(check.summary)}.")
+    yield from format_next_steps(steps)
 
 
 def _format_member_table(health: ClusterHealth) -> Iterator[str]:
@@ -180,7 +200,7 @@ def _format_finding(finding: Finding) -> Iterator[str]:
 def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
     status = row.status
     endpoint = row.endpoint
-    diagnosis = get_diagnosis(view, row.member.id)
+    diagnosis = assess_cluster(view).get_diagnosis(row.member.id)
     return {
         "id": row.member.hex_id,
         "name": row.member.name,

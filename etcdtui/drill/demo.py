@@ -14,9 +14,8 @@ from etcdtui.drill.backups import LOCATION_POLL_TIMEOUT, open_backup_session
 from etcdtui.drill.fault_menu import DemoFault, plan_faults
 from etcdtui.errors import EtcdTuiError
 from etcdtui.lab.demo import Lab
-from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.monitoring import Cluster
@@ -122,16 +121,16 @@ class _DemoOperations(Operations):
         return super().plan(request, view)
 
 
-def collect_lab_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
+def collect_lab_findings(assessment: Assessment) -> tuple[Finding, ...]:
     """Return the usual findings, without the advice to upgrade the lab's etcd."""
     return _collapse_advice(
-        collect_findings(view, health),
+        assessment.findings,
         {FindingCode.ETCD_DEFECT},
         "The lab's etcd is old, which is fine here.",
     )
 
 
-def collect_demo_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
+def collect_demo_findings(assessment: Assessment) -> tuple[Finding, ...]:
     """Return the lab's findings, without advice about the speed of this machine.
 
     Warnings are kept, such as the one caused by the slow disk in the fault menu.
@@ -140,7 +139,7 @@ def collect_demo_findings(view: ClusterView, health: ClusterHealth) -> tuple[Fin
     upload_in_progress = (FindingCode.UPLOAD_MISSING, Severity.ADVICE)  # the demo is still taking that backup
     findings = tuple(
         finding
-        for finding in collect_lab_findings(view, health)
+        for finding in collect_lab_findings(assessment)
         if (finding.code, finding.severity) != upload_in_progress
     )
     return _collapse_advice(findings, latency_codes, "This machine is slower than a real control plane.")

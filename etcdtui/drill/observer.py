@@ -7,8 +7,8 @@ from collections.abc import Callable
 from typing import Any
 
 from etcdtui.drill.facts import RecordedDiagnosis
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.diagnosis.report import diagnose_member
 from etcdtui.monitoring import Cluster
 
 
@@ -23,7 +23,7 @@ class ObservedCluster:
         self, member_id: int, on_progress: Callable[[MemberProbeResult], None], /
     ) -> MemberProbeResult:
         probe = self._cluster.probe_member(member_id, on_progress)
-        diagnosis = diagnose_member(self._cluster.view(), member_id, probe)
+        diagnosis = assess_cluster(self._cluster.view()).diagnose(member_id, probe)
         with self._lock:
             self._on_diagnosis(RecordedDiagnosis(self._cluster.now(), diagnosis.name, diagnosis.cause))
         return probe

@@ -43,6 +43,10 @@ class HintStyle:
         cluster_options = self.cluster_options or ()
         return shlex.join(("etcdtui", *cluster_options, *subcommand.split(), *arguments))
 
+    def format_command(self, key: WriteKey) -> str:
+        """Format the key's command line, or its ``:`` command if it exists only in the dashboard."""
+        return key.command if key.command.startswith(":") else self.format_cli_command(key.command)
+
     def format_help_command(self, page: str) -> str:
         """Format the command that opens a page of the manual."""
         return self.choose_wording(f":help {page}", f"etcdtui help {page}")

@@ -7,20 +7,31 @@ from enum import StrEnum
 
 
 class NextStepKind(StrEnum):
-    """The etcdtui command that takes the step, or what the user has to do instead."""
+    """The etcdtui command that takes the step, or what to do instead. The values appear in JSON output."""
 
     DIAGNOSE = "diagnose"
     REPAIR = "repair"
     REPLACE = "replace"
     RESTORE = "restore"
+    APPROVE = "approve-csr"
+    GUARD = "guard-on"
+    RESUME = "resume"
+    UNDO = "undo"
+    BACKUP = "backup"
     WAIT = "wait"  # for something that resolves itself
     MANUAL = "by-hand"
 
 
 @dataclass(frozen=True, slots=True)
 class NextStep:
-    """A next step. ``message`` describes it to the user, and ``member_id`` is the member that it concerns."""
+    """A next step. ``message`` describes it to the user, and the other fields to a program."""
 
     kind: NextStepKind
     message: str
     member_id: int | None = None
+    node: str = ""
+    command: str = ""  # one that starts with a colon is typed in the dashboard
+    host: str = ""  # where the command runs, unless that can be anywhere
+    problem: str = ""  # the cause, or else the code of the finding, that the step deals with
+    wait_seconds: float | None = None  # after this long, a wait is overdue
+    fallback: NextStep | None = None  # if a manual step turns out to be impossible

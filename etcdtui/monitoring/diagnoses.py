@@ -11,8 +11,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.measurements.slowness import needs_profiling
-from etcdtui.model.cluster.member_state import MemberState, build_member_rows
+from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import are_hosts_inspected
@@ -70,12 +72,21 @@ def diagnose_members(
 
 
 def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:
-    """Return a mapping from each unhealthy member's ID to whether the member responds."""
-    ignored_states = (MemberState.LEARNER, MemberState.UNKNOWN)
+    """Return whether each member responds that is unhealthy, or whose node, pod or peer port is."""
+    assessment = assess_cluster(view)
+    closed_ports = assessment.health.find_violation(Invariant.PEERS_REACHABLE)
+    facts = view.current_api_facts
+    unready_names = {node.name for node in facts.nodes if not node.ready} if facts else set()
     return {
         row.member.id: row.is_current
-        for row in build_member_rows(view)
-        if not row.is_healthy and row.state not in ignored_states
+        for row in assessment.health.members
+        if row.state not in (MemberState.LEARNER, MemberState.UNKNOWN)
+        and (
+            not row.is_healthy
+            or row.member.name in unready_names
+            or (facts and row.pod and row.pod.waiting)
+            or (closed_ports and row.member.id in closed_ports.member_ids)
+        )
     }
 
 

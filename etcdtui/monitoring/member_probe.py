@@ -17,9 +17,11 @@ from typing import Any, Protocol
 from urllib.parse import urlsplit
 
 from etcdtui.errors import NotFound, UnexpectedOutput
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.measurements.slowness import may_be_running, needs_profiling
 from etcdtui.model.cluster.member_state import build_member_rows
+from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.probe import (
     ConnectionAttempt,
     ContainerInfo,
@@ -29,7 +31,6 @@ from etcdtui.model.cluster.probe import (
 )
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.check_names import EVIDENCE_CHECK, LOAD_CHECK, MACHINE_CHECK, OWN_HOST_CHECK
-from etcdtui.model.diagnosis.report import is_diagnosis_final
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring.hosts.query_host import QueryHost
@@ -129,7 +130,8 @@ class _ProbeRun:
         self._clock = prober.clock
         self._on_progress = on_progress
         self._member = member
-        self._own_host = view.find_member_host(member)
+        member_node = find_member_node(view, member.id)
+        self._own_host = member_node.host if member_node else None
         self._targets = _list_targets(member)
         self._hosts = view.hosts
         node = self._own_host.node if self._own_host and self._own_host.node else member.name
@@ -175,8 +177,8 @@ class _ProbeRun:
         if EVIDENCE_CHECK in self._probe.pending and self._probe.own_host is not None:
             return False  # the host responds, and its evidence may change the cause
         profile_pending = LOAD_CHECK in self._probe.pending
-        return is_diagnosis_final(
-            self._cluster.view(), self._member.id, self._probe, profiling=profile_pending
+        return assess_cluster(self._cluster.view()).is_diagnosis_final(
+            self._member.id, self._probe, profiling=profile_pending
         )
 
     def _plan_checks(self) -> list[tuple[str, Callable[[], MemberProbeResult]]]:

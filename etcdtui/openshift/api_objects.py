@@ -4,7 +4,7 @@ missing and invalid values are skipped."""
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, TypeVar
 
@@ -20,6 +20,7 @@ from etcdtui.errors import (
 from etcdtui.etcd import cluster_version
 from etcdtui.model.cluster.platform import (
     ApiFacts,
+    MachineFacts,
     NodeFacts,
     NodeUpdate,
     OperatorCondition,
@@ -113,6 +114,7 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
         installed=installed,
         conditions=conditions,
         nodes=_add_machines(nodes, machine_objects),
+        machines=tuple(_parse_machines(machine_objects)),
         other_nodes=other_nodes,
         pods=pods,
         operators=operators,
@@ -166,6 +168,24 @@ def _add_machines(nodes: Iterable[NodeFacts], machine_objects: Sequence[Any]) ->
         replace(node, deleting=node.deleting or node.name in leaving, machine=names.get(node.name, ""))
         for node in nodes
     )
+
+
+def _parse_machines(documents: Iterable[Any]) -> Iterator[MachineFacts]:
+    phases = machine_api.MachinePhase
+    for document in documents:
+        if machine := machine_api.parse_machine(document):
+            yield MachineFacts(
+                machine.name,
+                machine.node or next(iter(machine.names), ""),
+                machine.phase in (phases.NONE, phases.PROVISIONING, phases.PROVISIONED),
+                machine.deleting,
+                _parse_lifecycle_time(document),
+            )
+
+
+def _parse_lifecycle_time(document: Any) -> float | None:
+    meta = dict_at(document, "metadata")
+    return parse_timestamp(meta.get("deletionTimestamp") or meta.get("creationTimestamp"))
 
 
 def _parse_node_statuses(etcd: Any, latest: int) -> tuple[tuple[str, ...], str]:
@@ -377,6 +397,7 @@ def _parse_node(node: Mapping[str, Any], name: str) -> NodeFacts:
         update=_parse_node_update(dict_at(meta, "annotations")),
         deleting=bool(meta.get("deletionTimestamp")),
         disk_pressure=has_disk_pressure(node),
+        changed_at=_parse_lifecycle_time(node),
     )
 
 

@@ -143,8 +143,10 @@ def parse_csrs(items: Iterable[Any]) -> tuple[CertificateRequest, ...]:
     )
 
 
-def count_pending_csrs(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now: float) -> int:
-    """Count the pending kubelet requests. Return 0 if the API or the permissions do not show them.
+def list_pending_csr_nodes(
+    get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now: float
+) -> tuple[str, ...]:
+    """Return the node of each pending kubelet request, as far as the API and the permissions show them.
 
     A recent request counts only if it may come from a control plane node, because those of new workers are
     approved within minutes.
@@ -168,12 +170,13 @@ def count_pending_csrs(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts
 
     for path in (V1_PATH, V1BETA1_PATH):
         try:
-            return sum(needs_attention(dict_at(item)) for item in get_list(path))
+            requests = (parse_csr(item) for item in map(dict_at, get_list(path)) if needs_attention(item))
+            return tuple(request.node if request else "" for request in requests)
         except NotFound:
             continue
         except EtcdTuiError:
             break
-    return 0
+    return ()
 
 
 def check_approvable(

@@ -46,12 +46,6 @@ def build_redeployment_patch(reason: str) -> dict[str, Any]:
     return {"spec": {"forceRedeploymentReason": reason}}
 
 
-def format_redeployment_command(pod: str) -> str:
-    """Return the command with which a user makes the operator of a static pod install a new revision."""
-    patch = """'{"spec":{"forceRedeploymentReason":"recovery-'$(date +%s)'"}}'"""
-    return f"oc patch {pod.replace('-', '')} cluster --type=merge -p {patch}"
-
-
 def get_redeployment_reason(resource: Mapping[str, Any]) -> str:
     """Return the reason of the last forced rollout, or "" if there was none."""
     return text_at(resource, "spec", "forceRedeploymentReason")

@@ -18,9 +18,6 @@ from textual.timer import Timer
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.finding import Finding
 from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
 from etcdtui.ui.actions import AppActions, CommandProvider
 from etcdtui.ui.background import CallFinished, close_with_timeout
@@ -52,12 +49,6 @@ CLOSE_TIMEOUT = 0.8  # seconds to wait for connections to close on exit
 GC_FREEZE_DELAY_SECONDS = 8.0  # by then, all required modules are loaded
 
 
-def _collect_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
-    from etcdtui.model.findings.all_rules import collect_findings  # not needed for the first frame
-
-    return collect_findings(view, health)
-
-
 class EtcdTui(AppActions, TerminalApp):
     """The application for one etcd cluster."""
 
@@ -70,7 +61,7 @@ class EtcdTui(AppActions, TerminalApp):
         self,
         cluster: ClusterPort,
         procedures: ProcedurePort[Any],
-        findings: FindingsCollector = _collect_findings,
+        findings: FindingsCollector = lambda assessment: assessment.findings,
         *,
         contexts: ContextsPort | None = None,
         clock: Callable[[], float] = time.monotonic,
@@ -200,7 +191,7 @@ class EtcdTui(AppActions, TerminalApp):
             return ScreenState(view, health, read_only=self.cluster.read_only, is_connecting=True)
         visible_findings = [
             finding
-            for finding in self.collect_findings(view, health)
+            for finding in self.collect_findings(assess_cluster(view))
             if not self.controller.is_own_lock_finding(finding)
         ]
         findings = add_host_key_steps(visible_findings, self.cluster.unknown_host_keys())

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from etcdtui.errors import HostKeyUnknown
-from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.restore.options import RestoreOptions
     from etcdtui.procedures.restore.survey_data import SurveyProgressCallback
 
-FindingsCollector = Callable[[ClusterView, ClusterHealth], tuple[Finding, ...]]
+FindingsCollector = Callable[[Assessment], tuple[Finding, ...]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
+from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
@@ -46,6 +47,10 @@ class ScreenState:
     marks: tuple[Mark, ...] = ()
     is_connecting: bool = False
     finding_events: tuple[FindingEvent, ...] = ()
+
+    @property
+    def assessment(self) -> Assessment:
+        return assess_cluster(self.view)
 
     @property
     def paused_badge(self) -> Line:

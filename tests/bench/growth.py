@@ -80,13 +80,15 @@ def _list_backups(path: Path) -> None:
 
 def _list_api_objects(path: Path) -> None:
     from etcdtui.openshift.api_objects import collect_api_facts
-    from etcdtui.openshift.csrs import count_pending_csrs
+    from etcdtui.openshift.csrs import list_pending_csr_nodes
     from etcdtui.remote.kubernetes.api_client import ApiClient
 
     with closing(ApiClient(str(path / "kubeconfig"))) as api:
         api.load()
         facts = collect_api_facts(api.get_list, api.get)
-        _check_count(path, {len(facts.other_nodes), count_pending_csrs(api.get_list, facts, float("inf"))})
+        _check_count(
+            path, {len(facts.other_nodes), len(list_pending_csr_nodes(api.get_list, facts, float("inf")))}
+        )
 
 
 def _read_host_keys(path: Path) -> None:

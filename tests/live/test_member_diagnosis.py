@@ -11,6 +11,7 @@ import pytest
 
 from etcdtui.model.cluster.health import MemberState
 from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.diagnosis.report import (
     Cause,
     Confidence,
@@ -18,7 +19,6 @@ from etcdtui.model.diagnosis.report import (
     LayerStatus,
     RecommendedAction,
     ReplacementScenario,
-    diagnose_member,
 )
 from tests.live.lab_monitor import LabMonitor, ObservedState, monitor_lab
 from tests.live.labs import Lab

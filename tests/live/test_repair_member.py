@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.model.diagnosis.report import Cause, DiagnosisReport, diagnose_member
+from etcdtui.model.diagnosis.member_rules import diagnose_member
+from etcdtui.model.diagnosis.report import Cause, DiagnosisReport
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.service import Operations

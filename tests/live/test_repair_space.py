@@ -9,7 +9,7 @@ import pytest
 
 from etcdtui.etcd.commands import make_etcdctl_command
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.defragmentation import get_database_size, has_only_nospace_alarm
+from etcdtui.model.advice.defragmentation import get_database_size
 from etcdtui.model.cluster.etcd_versions import find_defrag_defect
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.procedures.engine.events import Finished
@@ -74,7 +74,7 @@ def test_nospace_repair_succeeds_only_after_the_oversized_keys_are_deleted(tmp_p
         def repair() -> Finished:
             observed = monitor.wait_until(
                 lambda observed: all(
-                    r.is_current and has_only_nospace_alarm(r) for r in observed.health.members
+                    r.is_current and r.has_only_nospace_alarm for r in observed.health.members
                 )
             )
             return plan_and_run(monitor, RepairRequest(observed.health.members[0].member.id), tmp_path)

@@ -4,10 +4,10 @@ import pytest
 
 from etcdtui.drill.catalogue import DRILLS
 from etcdtui.guidance.next_step import NextStepKind
-from etcdtui.model.advice.next_step import choose_next_step
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.diagnosis.report import diagnose_member
+from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
@@ -36,8 +36,7 @@ def start_drill(simulate, name, faults, **options):
     view = diagnose_members(etcdtui.monitor, extra_ids=ids.values())
     for host, member_id in ids.items():
         assert diagnose_member(view, member_id, view.probes[member_id]).cause in causes[host]
-    health = assess_cluster_health(view)
-    advice = {host: choose_next_step(view, health, health.find_member(ids[host])).kind for host in ids}
+    advice = {host: assess_cluster(view).get_step(ids[host]).kind for host in ids}
     return cluster, etcdtui, advice
 
 

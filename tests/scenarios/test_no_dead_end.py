@@ -15,13 +15,13 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed, advise_restore
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.report import get_diagnosis
+from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
@@ -175,7 +175,7 @@ class Commands:
     def diagnose(self, member_id):
         row = self.health.find_member(member_id)
         assert row is not None
-        return choose_next_step(self.view, self.health, row)
+        return assess_cluster(self.view).get_step(row.member.id)
 
     def find_cause(self, member_id):
         diagnosis = get_diagnosis(self.view, member_id or 0)

@@ -10,7 +10,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import SECRETS
 from etcdtui.model.cluster.platform import TimeSource
-from etcdtui.model.diagnosis.causes import CAUSES_NEEDING_SSH, REPAIRABLE_CAUSES, Cause
+from etcdtui.model.diagnosis.causes import CAUSES_NEEDING_SSH, REPAIR_GOALS, Cause
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.operators import list_node_secret_names
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state
@@ -114,7 +114,7 @@ def assert_repaired(cluster, etcdtui, fault):
 
 def test_every_repairable_cause_is_tested():
     causes = {MEMBER_FAULTS[fault].cause for fault in REPAIRS}
-    assert causes == REPAIRABLE_CAUSES - {Cause.QUOTA} == set(REPAIR_BY_CAUSE)
+    assert causes == set(REPAIR_GOALS) - {Cause.QUOTA} == set(REPAIR_BY_CAUSE)
 
 
 @pytest.mark.parametrize(

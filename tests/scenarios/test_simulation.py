@@ -5,7 +5,7 @@ import pytest
 from etcdtui.errors import AuthFailed
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.diagnosis.report import diagnose_member
+from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members

@@ -196,8 +196,8 @@ class Monitor:
         if source != self._api_source:
             reader = ApiReader(cluster)
             facts = api_objects.collect_api_facts(reader.get_list, reader.get)
-            pending_count = csrs.count_pending_csrs(reader.get_list, facts, self.now())
-            self._api_source, self._api_facts = source, replace(facts, pending_csrs=pending_count)
+            csr_nodes = csrs.list_pending_csr_nodes(reader.get_list, facts, self.now())
+            self._api_source, self._api_facts = source, replace(facts, csr_nodes=csr_nodes)
         self._state.set_api_facts(self._api_facts)
         for node in self._api_facts.nodes:
             if node.name not in self._transports:

@@ -10,7 +10,7 @@ from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.etcd_versions import find_defrag_defect
-from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, describe_member_state
+from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.text import format_number, format_size, sanitize
@@ -91,7 +91,7 @@ def _list_obstacles(
     )
     for other in health.members:
         name = other.member.label
-        is_healthy_enough = other.is_healthy or (out_of_space and has_only_nospace_alarm(other))
+        is_healthy_enough = other.is_healthy or (out_of_space and other.has_only_nospace_alarm)
         if other.member.learner:
             yield (
                 Refusal.QUORUM_AT_RISK,
@@ -123,11 +123,6 @@ def _list_obstacles(
             Refusal.DISK_FULL,
             f"{shortage} Free up space on its host. To see what uses it: sudo du -xh /var",
         )
-
-
-def has_only_nospace_alarm(row: MemberHealth) -> bool:
-    """Return whether the NOSPACE alarm is this member's only problem."""
-    return row.state is MemberState.ALARM and row.status is not None and row.status.alarms == (NOSPACE,)
 
 
 def describe_known_defects(health: ClusterHealth, hints: HintStyle) -> tuple[str, ...]:

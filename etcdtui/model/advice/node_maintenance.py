@@ -13,10 +13,8 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.departures import check_departing_nodes
 from etcdtui.model.advice.member_return import DOWN_STATES, describe_failure_tolerance, is_pod_ready
-from etcdtui.model.advice.next_step import choose_next_step, describe_member_problem
 from etcdtui.model.advice.reasons import Weight, WeightedReason, make_blocker, make_ok_reason, make_warning
 from etcdtui.model.advice.recent_backup import check_recent_backup
-from etcdtui.model.advice.violations import advise_on_violation
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
@@ -32,12 +30,12 @@ from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import (
-    API_MAX_AGE_SECONDS,
     ETCDCTL_MAX_AGE_SECONDS,
     HOST_MAX_AGE_SECONDS,
     ClusterView,
 )
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
+from etcdtui.model.problems.violations import advise_on_violation
 from etcdtui.text import format_count, format_duration, format_number, join_with_and, sanitize
 
 # The etcd operator's lease lasts 137 s, so a longer time without a renewal is suspicious.
@@ -78,8 +76,9 @@ def check_take_down(
         return MaintenanceVerdict(False, message, (WeightedReason(Weight.BLOCKER, message),))
     name = row.member.label
     if row.state in DOWN_STATES or row.state is MemberState.UNSTARTED:
-        message = f"{describe_member_problem(view, row)}. Take no other node down until it is healthy."
-        return MaintenanceVerdict(False, message, (_make_unhealthy_member_reason(view, health, row),))
+        problem = assess_cluster(view).find_problem(member_id)
+        message = f"{problem.summary if problem else name}. Take no other node down until it is healthy."
+        return MaintenanceVerdict(False, message, (_make_unhealthy_member_reason(view, row),))
     case = _MaintenanceCase(view, health, row, leadership_moves)
     reasons = tuple(_check_external_manager(case))
     if not reasons:  # the rules only apply if etcd is not managed externally
@@ -203,12 +202,13 @@ class _MaintenanceCase:
         """The quorum while the member is down."""
         members = [row.member for row in self.health.members]
         return compute_quorum(
-            members, [row.member.id for row in self.other_voters if row.is_voting and row.is_current]
+            members,
+            [row.member.id for row in self.other_voters if row.is_voting and not self.is_about_to_fail(row)],
         )
 
-    @property
-    def api_facts(self) -> ApiFacts | None:
-        return self.view.api.get_if_fresh(self.view.now, API_MAX_AGE_SECONDS)
+    def is_about_to_fail(self, row: MemberHealth) -> bool:
+        problems = assess_cluster(self.view).problems
+        return any(problem.endangers_vote and problem.node.member_id == row.member.id for problem in problems)
 
 
 def _check_quorum(case: _MaintenanceCase) -> Iterator[WeightedReason]:
@@ -230,9 +230,11 @@ def _check_quorum(case: _MaintenanceCase) -> Iterator[WeightedReason]:
             Refusal.QUORUM_AT_RISK,
         )
     elif not remaining.has_majority:
-        yield make_blocker(
-            f"Quorum would be lost: {healthy_count}, {remaining.needed} needed.", Refusal.QUORUM_AT_RISK
-        )
+        failing = join_with_and([row.member.label for row in case.other_voters if case.is_about_to_fail(row)])
+        message = f"Quorum would be lost: {healthy_count}, {remaining.needed} needed."
+        if failing:
+            message = f"Quorum would depend on {failing}, which may fail at any moment."
+        yield make_blocker(message, Refusal.QUORUM_AT_RISK)
     elif case.row.member.learner:
         yield make_ok_reason(f"{case.name} is a learner: the quorum does not change.")
     else:
@@ -250,16 +252,14 @@ def _check_target_member(case: _MaintenanceCase) -> Iterator[WeightedReason]:
         yield make_warning(f"{case.name} {describe_member_state(state)} already.")
 
 
-def _make_unhealthy_member_reason(
-    view: ClusterView, health: ClusterHealth, row: MemberHealth
-) -> WeightedReason:
-    next_step = choose_next_step(view, health, row)
-    return WeightedReason(
-        Weight.BLOCKER,
-        f"{describe_member_problem(view, row)}. {next_step.message}",
-        Refusal.MEMBER_UNHEALTHY,
-        next_step,
-    )
+def _make_unhealthy_member_reason(view: ClusterView, row: MemberHealth) -> WeightedReason:
+    problem = assess_cluster(view).find_problem(row.member.id)
+    if problem is None:
+        return make_blocker(
+            f"{row.member.label} {describe_member_state(row.state)}.", Refusal.MEMBER_UNHEALTHY
+        )
+    message = f"{problem.summary}. {problem.step.message}"
+    return WeightedReason(Weight.BLOCKER, message, Refusal.MEMBER_UNHEALTHY, problem.step)
 
 
 def _check_other_members(case: _MaintenanceCase) -> Iterator[WeightedReason]:
@@ -267,8 +267,8 @@ def _check_other_members(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     healthy_members = []
     for row in case.other_voters:
         name = row.member.label
-        if not row.is_healthy or not row.is_current:
-            yield _make_unhealthy_member_reason(case.view, case.health, row)
+        if not row.is_healthy or not row.is_current or case.is_about_to_fail(row):
+            yield _make_unhealthy_member_reason(case.view, row)
         elif row.lag is None:
             yield make_blocker(f"The lag of {name} is unknown.", Refusal.STALE_DATA)
         elif row.lag > MAX_LAG_ENTRIES:
@@ -288,7 +288,7 @@ def _check_other_members(case: _MaintenanceCase) -> Iterator[WeightedReason]:
             if row.member.started:
                 yield make_warning(f"{row.member.label} is a learner, so a membership change is in progress.")
             else:
-                yield _make_unhealthy_member_reason(case.view, case.health, row)
+                yield _make_unhealthy_member_reason(case.view, row)
 
 
 def _check_leadership(case: _MaintenanceCase) -> Iterator[WeightedReason]:
@@ -331,7 +331,7 @@ def _check_invariants(case: _MaintenanceCase) -> Iterator[WeightedReason]:
 def _check_platform(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     """Check what only the API shows: departing nodes, rollouts, the etcd operator, and nodes and pods."""
     view = case.view
-    facts = case.api_facts
+    facts = view.current_api_facts
     if not view.api_configured:
         yield make_warning("Rollouts and nodes were not checked: no API is configured.")
         return

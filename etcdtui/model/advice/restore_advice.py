@@ -9,15 +9,6 @@ from typing import Final
 
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStepKind
-from etcdtui.model.advice.defragmentation import NOSPACE, has_only_nospace_alarm
-from etcdtui.model.advice.next_step import choose_next_step
-from etcdtui.model.advice.quorum_recovery import (
-    Prospect,
-    QuorumOutlook,
-    assess_quorum_outlook,
-    format_choice_of_members,
-    is_startable,
-)
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -35,7 +26,14 @@ from etcdtui.model.cluster.surviving_data import (
 )
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.diagnosis.report import get_diagnosis
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.problems.quorum_outlook import (
+    Prospect,
+    QuorumOutlook,
+    assess_quorum_outlook,
+    format_choice_of_members,
+    is_startable,
+)
 from etcdtui.text import join_with_and
 
 LEVELS_WITH_QUORUM: Final = (HealthLevel.HEALTHY, HealthLevel.DEGRADED)
@@ -188,21 +186,24 @@ def _assess_need(
             (Alternative(manager.hint.rstrip(".")),),
         )
     if health.level is HealthLevel.UNKNOWN:
-        title = "Check the hosts and the network"
-        return RestoreNeed.UNKNOWN, "Quorum cannot be checked.", (Alternative(title, health.summary),)
+        alternative = Alternative("Check the hosts and the network", health.summary)
+        first = next(iter(assess_cluster(view).problems), None)
+        if first is not None and first.diagnosis is not None:
+            alternative = Alternative(
+                first.summary, first.step.message, AlternativeKind.START, first.node.member_id
+            )
+        return RestoreNeed.UNKNOWN, "Quorum cannot be checked.", (alternative,)
     if health.level is HealthLevel.NO_QUORUM:
         return _assess_need_without_quorum(view, assess_quorum_outlook(view, health, ranked))
     state = "etcd is healthy" if health.level is HealthLevel.HEALTHY else "etcd has quorum"
     unhealthy = [row for row in health.members if not row.is_healthy and not row.member.learner]
     alternatives = [
-        _make_repair_alternative(view, health, row) for row in unhealthy if not has_only_nospace_alarm(row)
+        _make_repair_alternative(view, health, row) for row in unhealthy if not row.has_only_nospace_alarm
     ]
-    nospace_rows = [row for row in unhealthy if has_only_nospace_alarm(row)]
-    if nospace_rows:
-        instruction = view.hints.advise_repair(
-            f"clear the {NOSPACE} alarm", view.read_only, nospace_rows[0].member.label
-        )
-        alternatives.append(Alternative("Free space in the database", instruction))
+    problems = assess_cluster(view).problems
+    if nospace := next((problem for problem in problems if problem.cause is Cause.QUOTA), None):
+        alternatives.append(Alternative("Free space in the database", nospace.step.message))
+    alternatives += [Alternative(p.summary, p.step.message) for p in problems if p.node.row is None][:1]
     if any(backup_gap.comparable for backup_gap in gaps):
         alternatives.append(make_recover_alternative(view.hints))
     return RestoreNeed.NO, f"{state}. {_describe_smallest_loss(view, gaps)}", tuple(alternatives)
@@ -228,10 +229,11 @@ def _describe_smallest_loss(view: ClusterView, gaps: Sequence[BackupGap]) -> str
 def _make_repair_alternative(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> Alternative:
     """Return the advice to replace, remove, repair or wait for an unhealthy member."""
     name = row.member.label
-    diagnosis = get_diagnosis(view, row.member.id)
-    kind = choose_next_step(view, health, row).kind
+    diagnosis = assess_cluster(view).get_diagnosis(row.member.id)
+    step = assess_cluster(view).get_step(row.member.id)
+    kind = step.kind if step and step.member_id == row.member.id else None
     reason = f"{diagnosis.headline}." if diagnosis else f"It {describe_member_state(row.state)}."
-    if diagnosis is None or kind is NextStepKind.REPLACE:
+    if diagnosis is None or kind is NextStepKind.REPLACE or diagnosis.is_host_presumed_lost:
         verb = "Replace" if diagnosis else "Repair or replace"
         if is_surplus_member(view, row.member):
             verb = "Remove"
@@ -268,7 +270,7 @@ def _assess_need_without_quorum(view: ClusterView, outlook: QuorumOutlook) -> _A
     check_etcd = _make_diagnosis_alternative(
         f"Check etcd on {names}", "Quorum may return without a restore.", rows[0]
     )
-    diagnosis = get_diagnosis(view, rows[0].member.id)
+    diagnosis = assess_cluster(view).get_diagnosis(rows[0].member.id)
     if diagnosis is not None and not diagnosis.is_repairable:
         reason = f"{diagnosis.headline}. Its data may be intact."
     else:

@@ -1,19 +1,105 @@
-"""Turns a view into its assessment."""
+"""Turns a view into its assessment: view → nodes → problems → findings → next steps.
+
+Each part is computed when it is first read. A procedure's checks often need only the health, and the first
+frame must not wait for the rules to be imported.
+"""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING
 
-from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.guidance.next_step import NextStep
+from etcdtui.model.assessment.headline import choose_status_label
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
+from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
+from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import Finding
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.diagnosis.causes import Cause
+    from etcdtui.model.diagnosis.report import DiagnosisReport
+    from etcdtui.model.problems.problem import NodeProblem
 
 
 @dataclass(frozen=True, eq=False)
 class Assessment:
     view: ClusterView
     health: ClusterHealth
+
+    @property
+    def nodes(self) -> tuple[ClusterNode, ...]:
+        return join_nodes(self.view)
+
+    @cached_property
+    def problems(self) -> tuple[NodeProblem, ...]:
+        """The problems of all nodes, in the order in which to solve them."""
+        from etcdtui.model.problems.ordering import list_problems
+
+        return list_problems(self.view)
+
+    @cached_property
+    def findings(self) -> tuple[Finding, ...]:
+        """Those problems, and everything else that is noteworthy, most serious first."""
+        from etcdtui.model.findings.all_rules import collect_findings
+
+        return collect_findings(self.view, self.health)
+
+    @cached_property
+    def next_steps(self) -> tuple[NextStep, ...]:
+        from etcdtui.model.assessment.next_steps import list_next_steps
+
+        return list_next_steps(self.view, self.health, self.findings)
+
+    @cached_property
+    def headline(self) -> tuple[str, HealthLevel]:
+        return choose_status_label(self.health, self.findings)
+
+    @cached_property
+    def dependable_quorum(self) -> Quorum:
+        """The quorum without the members that are about to fail."""
+        from etcdtui.model.problems.ordering import compute_dependable_quorum
+
+        return compute_dependable_quorum(self.view)
+
+    @property
+    def quorum_step(self) -> NextStep | None:
+        """The step towards a lost quorum, or None if it is not lost."""
+        return next((f.action for f in self.findings if f.code is FindingCode.QUORUM_LOST), None)
+
+    def find_problem(self, member_id: int, *causes: Cause) -> NodeProblem | None:
+        """Return the member's first problem, or its first with one of these causes."""
+        own_problems = (problem for problem in self.problems if problem.node.member_id == member_id)
+        return next((problem for problem in own_problems if not causes or problem.cause in causes), None)
+
+    def get_diagnosis(self, member_id: int) -> DiagnosisReport | None:
+        """Return what explains the member's state best, or None if it is healthy or needs a probe."""
+        from etcdtui.model.diagnosis.member_rules import get_diagnosis
+
+        return get_diagnosis(self.view, member_id)
+
+    def get_step(self, member_id: int) -> NextStep | None:
+        """Return the step for that diagnosis, or else for any other problem of the member."""
+        diagnosis = self.get_diagnosis(member_id)
+        problem = self.find_problem(member_id, diagnosis.cause) if diagnosis else self.find_problem(member_id)
+        return problem.step if problem else None
+
+    def diagnose(self, member_id: int, probe: MemberProbeResult) -> DiagnosisReport:
+        """Return the member's diagnosis with this probe, even if it is healthy or the probe is unfinished."""
+        from etcdtui.model.diagnosis.member_rules import diagnose_member
+
+        return diagnose_member(self.view, member_id, probe)
+
+    def is_diagnosis_final(self, member_id: int, probe: MemberProbeResult, *, profiling: bool) -> bool:
+        from etcdtui.model.diagnosis.member_rules import is_diagnosis_final
+
+        return is_diagnosis_final(self.view, member_id, probe, profiling=profiling)
 
 
 @cache_per_view

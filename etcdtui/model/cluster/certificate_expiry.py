@@ -44,11 +44,11 @@ def find_overdue_certificates(facts: HostFacts, now: float) -> list[Certificate]
 
 
 def find_expiring_certificates(facts: HostFacts, node: str, now: float) -> dict[str, Certificate]:
-    """Return the overdue certificates that are still valid, keyed by secret name."""
+    """Return the overdue certificates of the node's member, keyed by secret name."""
     by_secret_name: dict[str, Certificate] = {}
     for certificate in find_overdue_certificates(facts, now):
         secret_name = get_secret_name(certificate, node)
-        if secret_name and certificate.not_after > now:
+        if secret_name:
             by_secret_name[secret_name] = certificate
     return by_secret_name
 

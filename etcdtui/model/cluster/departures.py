@@ -15,6 +15,7 @@ class Departure:
     node: str
     reason: str
     next_step: str
+    ends_by_itself: bool
 
 
 def find_departures(facts: ApiFacts) -> tuple[Departure, ...]:
@@ -40,4 +41,4 @@ def _find_departure(node: NodeFacts) -> Departure | None:
         next_step = f"Finish its maintenance, then run `oc adm uncordon {name}`."
     else:
         return None
-    return Departure(node.name, reason, next_step)
+    return Departure(node.name, reason, next_step, node.deleting or node.update is NodeUpdate.RUNNING)

@@ -87,6 +87,11 @@ class MemberHealth:
         return self.is_current and self.state is not MemberState.FOREIGN
 
     @property
+    def has_only_nospace_alarm(self) -> bool:
+        has_alarm = self.state is MemberState.ALARM
+        return has_alarm and self.status is not None and self.status.alarms == ("NOSPACE",)
+
+    @property
     def quota(self) -> int | None:
         """The database quota in bytes, from the member's status or, before etcd 3.6, from its metrics."""
         if self.status and self.status.quota:
@@ -250,7 +255,7 @@ def _determine_state(
         return MemberState.LEARNER, None, None
     reads = endpoint.reads.get_if_fresh(view.now, endpoint.max_age)
     if reads is None or reads.linearizable is None:
-        if endpoint.reads.problem is None and endpoint.reads.read_at is None:
+        if reads is None and endpoint.reads.problem is None:  # a reading that expired is no failure
             return MemberState.UNKNOWN, None, None
         problem = endpoint.reads.problem or Problem(
             Fault.NO_QUORUM_READ, f"{member.label} has not completed a quorum read recently."

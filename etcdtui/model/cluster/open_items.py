@@ -21,8 +21,9 @@ from etcdtui.model.cluster.view import (
     HOST_MAX_AGE_SECONDS,
     ClusterView,
 )
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.text import format_duration, join_with_and, sanitize
 
+ROLLOUT_OVERDUE_SECONDS = 3600.0  # one takes about ten minutes, and several may follow each other
 _GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {QUORUM_GUARD_OVERRIDE: True}}})
 GUARD_OFF_COMMAND = f"oc patch etcd/cluster --type=merge -p '{_GUARD_OFF_PATCH}'"
 # This is the documented command. It removes all overrides, because even an empty set blocks OpenShift
@@ -85,8 +86,9 @@ def is_guard_blocking(facts: ApiFacts, health: ClusterHealth) -> bool:
 def format_node_deletion_command(facts: ApiFacts | None, name: str) -> str:
     """Return the command that deletes a node. If it has a Machine, deleting that also deletes the Node."""
     node = facts.find_node(name) if facts else None
-    if node is not None and node.machine:
-        return f"oc delete machine -n openshift-machine-api {sanitize(node.machine, 253)}"
+    machines = (m.name for m in (facts.machines if facts else ()) if name in (m.node, m.name))
+    if machine := node.machine if node else next(machines, ""):
+        return f"oc delete machine -n openshift-machine-api {sanitize(machine, 253)}"
     return f"oc delete node {sanitize(name, 253)}"
 
 
@@ -110,13 +112,18 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
 
 
 def describe_blocked_rollout(view: ClusterView, facts: ApiFacts) -> OpenItem | None:
-    """Return an open item if the rollout is waiting for a node that is not Ready.
+    """Return an open item if the rollout is waiting for a node that is not Ready, or is overdue.
 
     The operator's installer prefers a node that is down, and waits for it indefinitely.
     """
     node = facts.find_node(facts.installing_node)
     if node is None or node.ready:
-        return None
+        condition = facts.find_condition("NodeInstallerProgressing")
+        since = condition.changed_at if condition and condition.status == "True" else None
+        if not facts.nodes_behind or since is None or view.now - since < ROLLOUT_OVERDUE_SECONDS:
+            return None
+        state = f"the rollout has not finished after {format_duration(view.now - since)}"
+        return OpenItem(state, "To see why, run: oc describe clusteroperator etcd")
     state = f"the rollout is waiting for {sanitize(node.name, 100)}, which is not Ready"
     return OpenItem(state, advise_on_unready_node(view, node.name))
 
@@ -157,3 +164,9 @@ def advise_enabling_quorum_guard(view: ClusterView, health: ClusterHealth) -> st
             f"{instruction[:1].lower()}{instruction[1:]}"
         )
     return instruction
+
+
+def format_redeployment_command(pod: str) -> str:
+    """Return the command with which a user makes the operator of a static pod install a new revision."""
+    patch = """'{"spec":{"forceRedeploymentReason":"recovery-'$(date +%s)'"}}'"""
+    return f"oc patch {pod.replace('-', '')} cluster --type=merge -p {patch}"

@@ -199,6 +199,18 @@ class NodeFacts:
     deleting: bool = False
     disk_pressure: bool = False
     machine: str = ""  # the name of its Machine, if it has one
+    changed_at: float | None = None  # when its deletion began, or else when it was created
+
+
+@dataclass(frozen=True, slots=True)
+class MachineFacts:
+    """A control plane Machine. ``node`` is the name that its Node has or will have, if that is known."""
+
+    name: str
+    node: str = ""
+    provisioning: bool = False
+    deleting: bool = False
+    changed_at: float | None = None  # as for a node
 
 
 @dataclass(frozen=True, slots=True)
@@ -285,7 +297,8 @@ class ApiFacts:
     replicas: int = 0  # expected number of control plane nodes; 0 if unknown
     # The control plane topology, such as HighlyAvailable, DualReplica or External. Empty if unknown.
     topology: str = ""
-    pending_csrs: int = 0  # kubelet certificate requests awaiting approval
+    machines: tuple[MachineFacts, ...] = ()
+    csr_nodes: tuple[str, ...] = ()  # the node of each kubelet certificate request that awaits approval
     authenticated: bool = True  # the server's TLS certificate was verified
     # A message for each part of the API that could not be read (missing permission or resource type).
     unreadable_parts: tuple[str, ...] = ()

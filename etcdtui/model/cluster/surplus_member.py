@@ -7,10 +7,9 @@ Such a member is removed without a replacement.
 from __future__ import annotations
 
 from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
-
-BOOTSTRAP_MEMBER_NAME = "etcd-bootstrap"  # the installer's member, on a machine that is not a node
 
 
 def is_surplus_member(view: ClusterView, member: Member) -> bool:

@@ -156,6 +156,13 @@ class ClusterView:
         """
         return bool(self.openshift.cluster_id) and not self.openshift.version
 
+    @property
+    def current_api_facts(self) -> ApiFacts | None:
+        return self.api.get_if_fresh(self.now, API_MAX_AGE_SECONDS)
+
+    def add_probe(self, member_id: int, probe: MemberProbeResult) -> ClusterView:
+        return replace(self, probes={**self.probes, member_id: probe})
+
     def find_endpoint(self, member: Member) -> EndpointView | None:
         """Return the member's endpoint, matched by member ID if that is known, and otherwise by URL."""
         by_id = next((endpoint for endpoint in self.endpoints if endpoint.member_id == member.id), None)
@@ -188,7 +195,7 @@ class ClusterView:
 
         A former member whose name has been reused has no host.
         """
-        return self._find_host_by_name(member.name) if self.is_name_owner(member) else None
+        return self.find_host(member.name) if self.is_name_owner(member) else None
 
     def is_name_owner(self, member: Member) -> bool:
         """Return whether the host, node and pod with the member's name belong to this member."""
@@ -208,7 +215,7 @@ class ClusterView:
         if len(namesakes) < 2:
             return member
         nodes = self.api.value.nodes if self.api.value else ()
-        host = self._find_host_by_name(member.name)
+        host = self.find_host(member.name)
         node_addresses = [node.address for node in nodes if node.name == member.name]
         if not node_addresses:
             node_addresses = [host.address if host else ""]
@@ -218,7 +225,7 @@ class ClusterView:
         last_to_respond = max(namesakes, key=self._get_last_response_time)
         return last_to_respond if self._get_last_response_time(last_to_respond) else None
 
-    def _find_host_by_name(self, name: str) -> HostView | None:
+    def find_host(self, name: str) -> HostView | None:
         return next((host for host in self.hosts if name and name in (host.node, host.name)), None)
 
     def _get_last_response_time(self, member: Member) -> float:

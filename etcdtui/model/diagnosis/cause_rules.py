@@ -7,18 +7,18 @@ They are ordered by how much they explain. The rules for members that do not res
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from etcdtui.model.cluster.certificate_expiry import advise_signer_rotation
 from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
-from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
 from etcdtui.model.cluster.probe import ConnectionAttempt, Port
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.diagnosis import (
-    early_warning_rules,
     exit_rules,
     host_rules,
     invariant_rules,
+    peer_url_rules,
     slow_rules,
     unreachable_rules,
 )
@@ -31,6 +31,7 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.diagnosis.reversible_causes import gate_irreversible_advice
+from etcdtui.model.diagnosis.routine_rules import diagnose_routine_work, diagnose_shutdown
 from etcdtui.model.diagnosis.uninspected_host_rules import diagnose_uninspected_host
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.problems import Fault
@@ -47,12 +48,19 @@ _CAUSE_BY_VERIFY_CODE = {
 
 def determine_cause(evidence: Evidence) -> Diagnosis:
     """Return the diagnosis that explains most of the evidence."""
-    for rule in _RULES:
-        diagnosis = rule(evidence)
-        if diagnosis is not None:
-            return gate_irreversible_advice(evidence, diagnosis)
     summary = f"{evidence.name} {describe_member_state(evidence.row.state)}: cause unknown"
-    return Diagnosis(Cause.UNKNOWN, summary, confidence=Confidence.UNSURE, based_on_timeout=True)
+    unknown = Diagnosis(Cause.UNKNOWN, summary, confidence=Confidence.UNSURE, based_on_timeout=True)
+    diagnosis = next(filter(None, (rule(evidence) for rule in _RULES)), unknown)
+    return diagnose_routine_work(evidence, diagnosis.cause) or gate_irreversible_advice(evidence, diagnosis)
+
+
+def determine_cause_without_probe(evidence: Evidence) -> Diagnosis | None:
+    """Return the cause if the view alone shows it."""
+    if evidence.row.has_only_nospace_alarm:
+        return _diagnose_alarm(evidence)
+    if evidence.row.state is MemberState.LEARNER:
+        return _diagnose_catching_up(evidence)
+    return diagnose_routine_work(evidence)
 
 
 def _diagnose_other_etcd_at_address(evidence: Evidence) -> Diagnosis | None:
@@ -173,21 +181,6 @@ def _diagnose_changed_hostname(evidence: Evidence) -> Diagnosis | None:
     confidence = Confidence.CERTAIN if is_blank and node_is_down else Confidence.LIKELY
     summary = f"another machine has {evidence.name}'s address: {evidence.unexpected_hostname}"
     return Diagnosis(Cause.ADDRESS_REUSED, summary, tuple(reasons), confidence)
-
-
-def _diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
-    if evidence.row.member.started:
-        return None
-    step = ""
-    if evidence.row.member.learner:
-        step = "Start it, or remove it if no node is joining. It does not vote"
-    return Diagnosis(
-        Cause.UNSTARTED,
-        f"{evidence.name} was added, but never started",
-        ("the member list has no name for it",),
-        Confidence.CERTAIN,
-        step,
-    )
 
 
 def _diagnose_invalid_certificate(evidence: Evidence) -> Diagnosis | None:
@@ -351,29 +344,12 @@ def _diagnose_kubelet(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(Cause.KUBELET_STOPPED, summary, reasons, step=START_KUBELET_WITHOUT_API_STEP)
 
 
-def diagnose_clock_skew(evidence: Evidence) -> Diagnosis | None:
-    """Detect a host whose clock differs from this machine's, unless all other hosts agree with that host."""
-    offset, error = evidence.clock_reading
-    if offset is None or abs(offset) <= MAX_CLOCK_SKEW_SECONDS:
-        return None
-    other_host_facts = [
-        host.facts.value
-        for host in evidence.view.hosts
-        if host is not evidence.row.host and host.facts.value is not None
-    ]
-    other_offsets = [facts.clock_offset for facts in other_host_facts if facts.clock_offset is not None]
-    agreeing_host_count = sum(facts.clock_agrees_with(offset, error) for facts in other_host_facts)
-    if other_offsets and agreeing_host_count == len(other_offsets):
-        return None  # if all hosts agree, the local clock is wrong
-    direction = "ahead" if offset > 0 else "behind"
-    margin = f", give or take {error:.1f} s" if error else ""
-    reasons = [f"{offset:+z.1f} s compared with this machine{margin}"]
-    if other_offsets:
-        formatted_offsets = [f"{other_offset:+z.1f} s" for other_offset in other_offsets]
-        reasons.append(f"the other hosts: {join_with_and(formatted_offsets)}")
-    confidence = Confidence.CERTAIN if other_offsets else Confidence.LIKELY
-    summary = f"the clock on {evidence.name} is {abs(offset):.0f} s {direction}"
-    return Diagnosis(Cause.CLOCK_SKEW, summary, tuple(reasons), confidence)
+def _find_host_condition(cause: Cause, evidence: Evidence) -> Diagnosis | None:
+    return next((condition for condition in evidence.host_conditions if condition.cause is cause), None)
+
+
+def _diagnose_upcoming_failure(evidence: Evidence) -> Diagnosis | None:
+    return next(iter(evidence.host_conditions), None) if evidence.row.is_healthy else None
 
 
 def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
@@ -425,13 +401,14 @@ def _rate_confidence(evidence: Evidence) -> Confidence:
 
 _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     _diagnose_other_etcd_at_address,
+    peer_url_rules.diagnose_wrong_peer_url,
+    peer_url_rules.diagnose_unstarted_member,
     host_rules.diagnose_changed_address,
     _diagnose_former_member,
     _diagnose_surplus_member,
     _diagnose_duplicate_names_down,
     host_rules.diagnose_wrong_hostname,
     _diagnose_changed_hostname,
-    _diagnose_unstarted_member,
     unreachable_rules.diagnose_changed_host_key,
     unreachable_rules.diagnose_machine_down,
     host_rules.diagnose_unusable_filesystem,
@@ -441,7 +418,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     exit_rules.diagnose_fatal_log_message,
     unreachable_rules.diagnose_waiting_to_join,
     unreachable_rules.diagnose_missing_manifest,
-    unreachable_rules.diagnose_full_disk,
+    partial(_find_host_condition, Cause.DISK_FULL),
     host_rules.diagnose_memory_kill,
     exit_rules.diagnose_exited_process,
     exit_rules.diagnose_repeated_exits,
@@ -452,6 +429,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     _diagnose_tls_failure,
     invariant_rules.diagnose_stalled_writes,
     _diagnose_missing_leader,
+    diagnose_shutdown,
     unreachable_rules.diagnose_starting_container,
     unreachable_rules.diagnose_partial_reachability,
     diagnose_uninspected_host,
@@ -461,10 +439,10 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     _diagnose_alarm,
     host_rules.diagnose_runtime_down,
     _diagnose_kubelet,
-    diagnose_clock_skew,
+    partial(_find_host_condition, Cause.CLOCK_SKEW),
     slow_rules.diagnose_slowness,
     _diagnose_catching_up,
-    early_warning_rules.diagnose_upcoming_failure,
+    _diagnose_upcoming_failure,
     invariant_rules.diagnose_stale_api_server,
     slow_rules.get_bottleneck,
     _diagnose_healthy_member,

@@ -112,6 +112,18 @@ class Cause(StrEnum):
     HOST_OVERLOADED = "host-overloaded"
     QUOTA = "quota-reached"
     CANNOT_PROBE = "cannot-be-asked"
+    WRONG_PEER_URL = "wrong-peer-url"
+    STOPPING = "stopping"
+    ROLLOUT = "rollout"
+    NODE_UPDATE = "node-update"
+    EXCHANGE = "node-exchange"
+    NO_MEMBER = "no-member"
+    GUARD_BLOCKS = "blocked-by-quorum-guard"
+    NODE_LOST = "node-lost"
+    NODE_MISSING = "node-missing"
+    MACHINE_MISSING = "machine-missing"
+    CSR_PENDING = "csr-pending"
+    POD_MISSING = "pod-missing"
 
     @property
     def label(self) -> str:
@@ -124,8 +136,7 @@ class Remedy:
 
     ``step`` is the next safe step and starts with a verb; see ``format_default_step``. ``command`` is ready
     to copy, and performs the step or shows what it needs. It must be run on the member's host unless
-    ``runs_anywhere`` is set. {id}, {name}, {container}, {disk}, {mount} and {secret} are replaced with the
-    member's values.
+    ``runs_anywhere`` is set. Fields such as {id} and {disk} are replaced with the member's values.
     """
 
     advice: RecommendedAction
@@ -156,15 +167,17 @@ REMEDIES: dict[Cause, Remedy] = {
         RecommendedAction.LEAVE, "First restore access to a host, over SSH or the API"
     ),
     Cause.NOT_LISTED: Remedy(RecommendedAction.LEAVE, "Compare the member list with what you expect"),
-    Cause.UNSTARTED: Remedy(RecommendedAction.WAIT, "Wait for it to start. It already counts toward quorum"),
-    Cause.STARTING: Remedy(RecommendedAction.WAIT, "Wait up to 3 minutes. Do not restart it"),
+    Cause.UNSTARTED: Remedy(
+        RecommendedAction.WAIT, "Wait up to 10 minutes for it to start, or else remove it"
+    ),
+    Cause.STARTING: Remedy(RecommendedAction.WAIT, "Wait up to 3 minutes for it to start. Do not restart it"),
     Cause.NOT_ADDED_YET: Remedy(
         RecommendedAction.WAIT,
-        "Wait 5 minutes for the etcd operator to add it, then read the operator's log",
+        "Wait up to 15 minutes for the etcd operator to add it, then read the operator's log",
         "oc logs -n openshift-etcd-operator deploy/etcd-operator",
         runs_anywhere=True,
     ),
-    Cause.CATCHING_UP: Remedy(RecommendedAction.WAIT, "Wait for it to catch up. Do not change other members"),
+    Cause.CATCHING_UP: Remedy(RecommendedAction.WAIT, "Wait up to 10 minutes for it to catch up"),
     Cause.NO_QUORUM: Remedy(RecommendedAction.LEAVE, "Start the other members first"),
     Cause.CUT_OFF: Remedy(
         RecommendedAction.REPAIR, "Open port 2380 between the control plane hosts, both ways"
@@ -244,7 +257,9 @@ REMEDIES: dict[Cause, Remedy] = {
         "Stop its container so the kubelet restarts it",
         "sudo crictl stop {container}",
     ),
-    Cause.DEFRAGMENTING: Remedy(RecommendedAction.WAIT, "Wait until it has finished. Do not restart it"),
+    Cause.DEFRAGMENTING: Remedy(
+        RecommendedAction.WAIT, "Wait up to 10 minutes for it to finish. Do not restart it"
+    ),
     Cause.HUNG: Remedy(
         RecommendedAction.RESTART,
         "Stop its container so the kubelet restarts it",
@@ -339,6 +354,16 @@ REMEDIES: dict[Cause, Remedy] = {
         RecommendedAction.WAIT, "Wait, then diagnose again{again}. Do not restart etcd"
     ),
     Cause.QUOTA: Remedy(RecommendedAction.REPAIR, "Compact, defragment, then disarm the alarm"),
+    Cause.WRONG_PEER_URL: Remedy(
+        RecommendedAction.REPAIR,
+        "Correct its URL in the member list",
+        "etcdctl member update {id} --peer-urls={peer_url}",
+        runs_anywhere=True,
+    ),
+    Cause.STOPPING: Remedy(RecommendedAction.WAIT, "Wait up to 3 minutes for it to stop and start again"),
+    Cause.ROLLOUT: Remedy(RecommendedAction.WAIT, "Wait up to 5 minutes for it to come back"),
+    Cause.NODE_UPDATE: Remedy(RecommendedAction.WAIT, "Wait up to 20 minutes for it to come back"),
+    Cause.EXCHANGE: Remedy(RecommendedAction.WAIT, "Wait up to an hour for the exchange to finish"),
 }
 
 
@@ -356,25 +381,37 @@ def format_default_step(cause: Cause, hints: HintStyle) -> str:
     )
 
 
-REPAIRABLE_CAUSES = frozenset(
-    {
-        Cause.PROCESS_EXITED,
-        Cause.KUBELET_STOPPED,
-        Cause.FROZEN,
-        Cause.HUNG,
-        Cause.MANIFEST_MISSING,
-        Cause.CERTIFICATE_EXPIRED,
-        Cause.CERTIFICATE_UNTRUSTED,
-        Cause.CERTIFICATE_NAME_MISMATCH,
-        Cause.CERTIFICATE_EXPIRING,
-        Cause.CLOCK_SKEW,
-        Cause.NO_TIME_SERVER,
-        Cause.DISK_FULL,
-        Cause.DISK_ALMOST_FULL,
-        Cause.QUOTA,
-    }
+CERTIFICATE_CAUSES = (
+    Cause.CERTIFICATE_EXPIRED,
+    Cause.CERTIFICATE_UNTRUSTED,
+    Cause.CERTIFICATE_NAME_MISMATCH,
+    Cause.CERTIFICATE_EXPIRING,
 )
-"""The causes for which etcdtui can plan a repair."""
+REPAIR_GOALS = {
+    **dict.fromkeys(CERTIFICATE_CAUSES, "renew its certificates"),
+    **dict.fromkeys((Cause.FROZEN, Cause.HUNG), "restart its etcd"),
+    **dict.fromkeys((Cause.DISK_FULL, Cause.DISK_ALMOST_FULL), "free space"),
+    Cause.PROCESS_EXITED: "start the kubelet, which starts etcd",
+    Cause.KUBELET_STOPPED: "start the kubelet",
+    Cause.MANIFEST_MISSING: "move etcd-pod.yaml back",
+    Cause.CLOCK_SKEW: "sync it with its time server",
+    Cause.NO_TIME_SERVER: "start or check chrony",
+    Cause.QUOTA: "free space (compact, defragment, disarm the alarm)",
+}
+"""The causes for which etcdtui can plan a repair, and what that repair does."""
+
+WAIT_SECONDS = {
+    **dict.fromkeys((Cause.STILL_PROBING, Cause.STARTING, Cause.STOPPING), 180.0),
+    **dict.fromkeys((Cause.UNSTARTED, Cause.CATCHING_UP, Cause.DEFRAGMENTING, Cause.COMPACTING), 600.0),
+    Cause.ROLLOUT: 300.0,
+    Cause.NOT_ADDED_YET: 900.0,
+    Cause.NODE_UPDATE: 1200.0,  # as long as the alert etcdMembersDown waits
+    Cause.EXCHANGE: 3600.0,
+}
+"""The causes that end by themselves, and how long they may take."""
+
+ROUTINE_CAUSES = frozenset({Cause.ROLLOUT, Cause.NODE_UPDATE, Cause.DEFRAGMENTING, Cause.EXCHANGE})
+"""Work in progress, which is not a fault."""
 
 CLIENT_LOAD_CAUSES = frozenset({Cause.LARGE_READS, Cause.WRITE_LOAD})
 
@@ -441,6 +478,7 @@ class Diagnosis:
     culprits: tuple[Culprit, ...] = ()
     alternative_causes: tuple[Cause, ...] = ()  # causes that the evidence does not rule out
     log_entries: tuple[LogSignature, ...] = ()  # the log messages that the diagnosis relies on
+    is_manual: bool = False  # the usual repair for the cause does not apply
     shows_corruption: bool = False  # etcd found data and could not decode it
     may_need_replacement: bool = False  # if the recommended checks find nothing that can be repaired
 

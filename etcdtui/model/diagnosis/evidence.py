@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
 from etcdtui.model.cluster.host_evidence import HostEvidence
+from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.platform import NodeFacts, TimeSource
 from etcdtui.model.cluster.probe import (
     ConnectionAttempt,
@@ -18,6 +19,8 @@ from etcdtui.model.cluster.probe import (
 )
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.diagnosis.causes import Diagnosis
+from etcdtui.model.diagnosis.host_conditions import diagnose_host_conditions
 from etcdtui.model.diagnosis.replaced_machine import find_unexpected_hostname
 from etcdtui.model.membership.members import parse_url_host
 from etcdtui.model.sources.problems import Fault
@@ -129,6 +132,27 @@ class Evidence:
     def host_evidence(self) -> HostEvidence:
         """The general evidence from the host. If none was collected, every part counts as not checked."""
         return self.probe.host_evidence or HostEvidence()
+
+    @property
+    def host_conditions(self) -> list[Diagnosis]:
+        return diagnose_host_conditions(self.view, self.row.member.name, self.row.host, self.probe.own_host)
+
+    @property
+    def expected_peer_url(self) -> str:
+        """The peer URL that etcd on the member's node uses or waits for, or "" if it is unknown."""
+        if self.host_container and self.host_container.peer_url:
+            return self.host_container.peer_url
+        node = find_member_node(self.view, self.row.member.id)
+        others = (row.member for row in self.health.members if row.member.name)
+        ports = {member.address.rpartition(":")[2] for member in others}
+        if (
+            self.row.member.started
+            or not (node and node.api_node and node.api_node.address)
+            or len(ports) != 1
+        ):
+            return ""
+        address = node.api_node.address
+        return f"https://{f'[{address}]' if ':' in address else address}:{ports.pop()}"
 
     @property
     def has_data(self) -> bool | None:

@@ -162,7 +162,8 @@ def check_memory(evidence: Evidence) -> CauseCheck:
     """Check whether etcd was last killed for lack of memory."""
     exited = evidence.last_exited_container
     if exited is None:
-        return _RULED_OUT if evidence.is_container_running else _NOT_CHECKED
+        has_no_pod = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest is False
+        return _RULED_OUT if evidence.is_container_running or has_no_pod else _NOT_CHECKED
     if exited.reason == "OOMKilled":
         return _found("the container runtime reports OOMKilled")
     if exited.exit_code != 137:  # the kernel uses SIGKILL
@@ -261,7 +262,7 @@ def gate_irreversible_advice(evidence: Evidence, diagnosis: Diagnosis) -> Diagno
 
 def _list_relevant_causes(evidence: Evidence, diagnosis: Diagnosis) -> tuple[ReversibleCause, ...]:
     """Return the reversible causes that could lead to this diagnosis."""
-    if evidence.row.is_current or diagnosis.cause is Cause.MACHINE_GONE:
+    if evidence.row.is_current or diagnosis.cause in (Cause.MACHINE_GONE, Cause.UNSTARTED):
         return ()  # its host works, or there is none
     if diagnosis.cause is Cause.FORMER_MEMBER:
         has_only_new_url = evidence.host_runs_other_member and evidence.same_name_member is None

@@ -6,6 +6,8 @@ missing, crashing or frozen process, and a broken network path.
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel, describe_member_state
 from etcdtui.model.cluster.probe import ConnectionAttempt, MachineInfo, StartupPhase
@@ -17,7 +19,7 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.sources.problems import Fault
-from etcdtui.text import format_duration, format_size, join_with_and
+from etcdtui.text import format_duration, join_with_and
 
 # How long the kubelet lets etcd's container start up (startupProbe) before restarting it.
 STARTUP_PROBE_SECONDS = 190.0
@@ -189,6 +191,16 @@ def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
     ):
         return None
     missing_reason = f"{own_host.manifest_path} is missing"
+    if evidence.has_data is False:  # with its manifest back, etcd would only crash
+        diagnosis = Diagnosis(
+            Cause.DATA_WIPED,
+            f"{evidence.name}'s host has neither etcd's manifest nor its data",
+            ("it was installed anew, or a replacement or restore was begun", missing_reason),
+        )
+        if moved_data := evidence.host_evidence.moved_data:
+            step = f"If {moved_data} is this member's latest data, move it back"
+            return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR, may_need_replacement=True)
+        return diagnosis
     if evidence.is_container_running:
         # etcd closes its ports first, and may take 30 seconds to exit.
         return Diagnosis(
@@ -202,21 +214,6 @@ def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
         (missing_reason, "no etcd container is running", *describe_connection_errors(evidence)),
         Confidence.CERTAIN,
     )
-
-
-def diagnose_full_disk(evidence: Evidence) -> Diagnosis | None:
-    own_host = evidence.probe.own_host
-    facts = evidence.row.host.facts.value if evidence.row.host else None
-    probed_disk = own_host.disk if own_host else None
-    disk = probed_disk or (facts.data_disk if facts else None)
-    if disk is None or not disk.is_full:
-        return None
-    free_space = f"{format_size(disk.free)} of {format_size(disk.total)} free on {disk.path}"
-    if disk.inodes_free == 0:
-        free_space += ", no inodes left"
-    etcd_status = "etcd is still up" if evidence.is_responding else "etcd is down"
-    summary = f"{evidence.name}'s etcd disk is full; {etcd_status}"
-    return Diagnosis(Cause.DISK_FULL, summary, (free_space,), Confidence.CERTAIN)
 
 
 def diagnose_defragmentation(evidence: Evidence) -> Diagnosis | None:

@@ -28,6 +28,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.findings.firing_alerts import make_alert_findings
 from etcdtui.model.findings.slow_leader import offer_leadership_transfer
+from etcdtui.model.problems.ordering import list_problems
 from etcdtui.text import sanitize
 
 RULES: tuple[Rule, ...] = (
@@ -58,12 +59,13 @@ def collect_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding,
     rules = quorum.RULES if is_hosted else RULES
     rule_findings = [finding for rule in rules for finding in _run_rule(rule, view, health)]
     merged = merge_effects([*rule_findings, *make_alert_findings(view, rule_findings)])
-    return tuple(
-        sorted(
-            merged,
-            key=lambda candidate: (_SEVERITY_RANK[candidate.severity], candidate.code.rank, candidate.key),
-        )
-    )
+    steps = [problem.step for problem in list_problems(view)]
+
+    def rank(finding: Finding) -> tuple[int, int, int, str]:
+        turn = steps.index(finding.action) if finding.action in steps else len(steps)
+        return _SEVERITY_RANK[finding.severity], finding.code.rank, turn, finding.key
+
+    return tuple(sorted(merged, key=rank))
 
 
 def _run_rule(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Finding]:
@@ -117,6 +119,8 @@ def _attach_effects(finding: Finding, effects: Sequence[Finding]) -> Finding:
     evidence = " ".join(part for part in evidence_parts if part)
     severities = [finding.severity, *(effect.severity for effect in effects)]
     worst_severity = min(severities, key=lambda severity: _SEVERITY_RANK[severity])
+    if finding.is_routine and worst_severity is not Severity.CRITICAL:
+        worst_severity = finding.severity
     harms_clients = any(candidate.harms_clients for candidate in (finding, *effects))
     return replace(
         finding,

@@ -22,6 +22,8 @@ class FindingCode(StrEnum):
     MEMBERS_MISSING = "members-missing", 1
     RESTORE_POD = "restore-pod", 1
     HEALTHY = "healthy", 9
+    WORK_IN_PROGRESS = "work-in-progress", 1
+    MEMBER_AT_RISK = "member-at-risk", 2
     MEMBER_FAILED = "member-failed", 2
     ALARM_NOSPACE = "alarm-nospace", 1
     ALARM_CORRUPT = "alarm-corrupt", 1

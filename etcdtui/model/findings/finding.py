@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
@@ -13,6 +13,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import Member
+from etcdtui.text import join_with_and
 
 if TYPE_CHECKING:
     from etcdtui.model.diagnosis.causes import Cause
@@ -62,6 +63,7 @@ class Finding:
     alert: Alert | None = None
     harms_clients: bool = False  # even as mere advice, it rules out the label HEALTHY
     effect_keys: tuple[str, ...] = ()
+    is_routine: bool = False  # work in progress, whose expected effects are not warnings
 
 
 Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]
@@ -94,3 +96,18 @@ def list_failed_members(health: ClusterHealth) -> tuple[MemberHealth, ...]:
 def is_only_missing_leader(health: ClusterHealth, row: MemberHealth) -> bool:
     """Return whether the member is running, and its only problem is that the cluster has lost quorum."""
     return row.is_running and health.level is HealthLevel.NO_QUORUM
+
+
+def group_findings_by_cause(findings: Iterable[Finding]) -> list[Finding]:
+    """Merge the findings that have the same cause on different nodes into the first of them."""
+    groups: dict[object, list[Finding]] = {}
+    for finding in findings:
+        is_known = finding.subject and finding.cause not in (None, "unknown", "crash-loop")
+        groups.setdefault((finding.code, finding.cause) if is_known else finding.key, []).append(finding)
+    grouped = []
+    for first, *others in groups.values():
+        if names := join_with_and([other.subject for other in others]):
+            evidence = " ".join((first.evidence, *(other.summary for other in others)))
+            first = replace(first, summary=f"{first.summary} Also on {names}.", evidence=evidence)
+        grouped.append(first)
+    return grouped

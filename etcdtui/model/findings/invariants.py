@@ -3,12 +3,11 @@ ports and stale API servers."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
+from dataclasses import replace
 
 from etcdtui import text
 from etcdtui.guidance.hints import ReadKey
-from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.model.advice.violations import advise_on_violation
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.invariants.checks import (
     Invariant,
@@ -26,18 +25,46 @@ from etcdtui.model.findings.finding import (
     Severity,
     make_failed_member_key,
 )
+from etcdtui.model.problems.ordering import find_problem, list_problems
+from etcdtui.model.problems.violations import advise_on_violation
+
+# The code, key and cause of the finding about each violated invariant.
+_VIOLATIONS = {
+    Invariant.ONE_CLUSTER: (FindingCode.CLUSTER_IDS_DIFFER, SPLIT_CLUSTER_FINDING_KEY, None),
+    Invariant.WRITES_COMMIT: (FindingCode.WRITES_STALLED, "writes-stalled", Cause.WRITES_STALLED),
+    Invariant.SAME_REVISION: (FindingCode.REVISIONS_DIFFER, "revisions", Cause.DIVERGED),
+    Invariant.PEERS_REACHABLE: (FindingCode.PEER_PORT_CLOSED, "peer-ports", Cause.PEER_PORT_CLOSED),
+    Invariant.API_CURRENT: (FindingCode.API_STALE, "api-stale", Cause.API_STALE),
+}
+_EXPLANATIONS = {
+    Invariant.ONE_CLUSTER: "One of them was restored or bootstrapped on its own",
+    Invariant.WRITES_COMMIT: "The cluster still has quorum",
+    Invariant.SAME_REVISION: "What a client reads depends on the member that it asks",
+    Invariant.PEERS_REACHABLE: "A member can keep voting like this, but may not catch up after a restart",
+    Invariant.API_CURRENT: "The usual cause is that etcd's revision went backwards in a restore or an undo",
+}
 
 
-def check_split_cluster(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    if violation := health.find_violation(Invariant.ONE_CLUSTER):
-        yield Finding(
-            FindingCode.CLUSTER_IDS_DIFFER,
-            SPLIT_CLUSTER_FINDING_KEY,
-            Severity.CRITICAL,
-            f"{violation.summary}.",
-            _join_sentences((*violation.details, "One of them was restored or bootstrapped on its own")),
-            advise_on_violation(view, health, violation),
-        )
+def check_violations(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    for violation in health.violations:
+        if violation.invariant not in _VIOLATIONS:
+            continue
+        code, key, cause = _VIOLATIONS[violation.invariant]
+        evidence = " ".join(f"{line}." for line in (*violation.details, _EXPLANATIONS[violation.invariant]))
+        step = advise_on_violation(view, health, violation)
+        finding = Finding(code, key, Severity.CRITICAL, f"{violation.summary}.", evidence, step, cause=cause)
+        at_fault = [row.member for row in health.members if row.member.id in violation.member_ids]
+        if cause is Cause.WRITES_STALLED and health.leader:
+            finding = replace(finding, member_id=health.leader.member.id)
+        if cause in (Cause.DIVERGED, Cause.PEER_PORT_CLOSED) and at_fault:
+            names = text.join_with_and([member.label for member in at_fault])
+            finding = replace(finding, subject=names, member_id=at_fault[0].id)
+        if cause is Cause.PEER_PORT_CLOSED:
+            if find_problem(view, finding.member_id, Cause.WRONG_PEER_URL):
+                cause = Cause.WRONG_PEER_URL
+            failure_keys = tuple(map(make_failed_member_key, at_fault))
+            finding = replace(finding, severity=Severity.WARNING, effect_of=failure_keys, cause=cause)
+        yield finding
 
 
 def check_alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -53,10 +80,11 @@ def check_alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 
 def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
-    alarmed_row = next(row for row in health.members if row.is_running and row.status and row.status.alarms)
-    goal = "free space (compact, defragment, disarm the alarm)"
-    step = view.hints.advise_repair(goal, view.read_only, alarmed_row.member.label, row="a member")
-    action = NextStep(NextStepKind.REPAIR, step, alarmed_row.member.id)
+    problems = list_problems(view)
+    first = next((problem for problem in problems if problem.cause is Cause.QUOTA), None) or next(
+        iter(problems), None
+    )
+    action = first.step if first else None
     return Finding(
         FindingCode.ALARM_NOSPACE,
         "alarm-nospace",
@@ -64,7 +92,7 @@ def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
         "Alarm NOSPACE: the database is full and etcd is rejecting writes.",
         "An alarm on one member blocks writes in the whole cluster. Check the database sizes after each "
         "step, and write a test key at the end.",
-        action.message,
+        action.message if action else "",
         cause=Cause.QUOTA,
         action=action,
     )
@@ -97,77 +125,4 @@ def _make_corrupt_finding(view: ClusterView, health: ClusterHealth, violation: I
     )
 
 
-def check_commits(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    if violation := health.find_violation(Invariant.WRITES_COMMIT):
-        yield Finding(
-            FindingCode.WRITES_STALLED,
-            "writes-stalled",
-            Severity.CRITICAL,
-            f"{violation.summary}, although the cluster has quorum.",
-            _join_sentences(violation.details),
-            advise_on_violation(view, health, violation),
-            member_id=health.leader.member.id if health.leader else None,
-            cause=Cause.WRITES_STALLED,
-        )
-
-
-def check_revisions(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    if violation := health.find_violation(Invariant.SAME_REVISION):
-        minority = [row.member for row in health.members if row.member.id in violation.member_ids]
-        yield Finding(
-            FindingCode.REVISIONS_DIFFER,
-            "revisions",
-            Severity.CRITICAL,
-            f"{violation.summary}.",
-            _join_sentences((*violation.details, "What a client reads depends on the member that it asks")),
-            advise_on_violation(view, health, violation),
-            text.join_with_and([member.label for member in minority]),
-            member_id=minority[0].id if minority else None,
-            cause=Cause.DIVERGED,
-        )
-
-
-def check_peer_ports(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    if violation := health.find_violation(Invariant.PEERS_REACHABLE):
-        at_fault = [row.member for row in health.members if row.member.id in violation.member_ids]
-        risk = "A member can keep voting over the other connections, but may not catch up after a restart"
-        yield Finding(
-            FindingCode.PEER_PORT_CLOSED,
-            "peer-ports",
-            Severity.WARNING,
-            f"{violation.summary}.",
-            _join_sentences((*violation.details, risk)),
-            advise_on_violation(view, health, violation),
-            text.join_with_and([member.label for member in at_fault]),
-            member_id=at_fault[0].id,
-            effect_of=tuple(make_failed_member_key(member) for member in at_fault),
-            cause=Cause.PEER_PORT_CLOSED,
-        )
-
-
-def check_api_caches(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    if violation := health.find_violation(Invariant.API_CURRENT):
-        explanation = "The usual cause is that etcd's revision went backwards in a restore or an undo"
-        yield Finding(
-            FindingCode.API_STALE,
-            "api-stale",
-            Severity.CRITICAL,
-            f"{violation.summary}.",
-            _join_sentences((*violation.details, explanation)),
-            advise_on_violation(view, health, violation),
-            cause=Cause.API_STALE,
-        )
-
-
-def _join_sentences(sentences: Iterable[str]) -> str:
-    return " ".join(f"{sentence}." for sentence in sentences)
-
-
-RULES: tuple[Rule, ...] = (
-    check_split_cluster,
-    check_alarms,
-    check_commits,
-    check_revisions,
-    check_peer_ports,
-    check_api_caches,
-)
+RULES: tuple[Rule, ...] = (check_violations, check_alarms)

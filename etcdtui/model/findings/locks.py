@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.guidance.hints import HintStyle
+from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_STALE_SECONDS, Lock
@@ -43,6 +44,13 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
     for run, (lock, host_names) in locks_by_run.items():
         is_abandoned = lock.is_stale or bool(lock.end_reason)
+        step, action = _advise_on_lock(lock, view.read_only, view.hints), None
+        if is_abandoned and lock.recovery_key is not None:
+            kind = NextStepKind.UNDO if lock.recovery_key is WriteKey.UNDO_RESTORE else NextStepKind.RESUME
+            command = view.hints.format_command(lock.recovery_key)
+            action = NextStep(
+                kind, f"{_summarize_lock(lock)} {step}", command=command, problem=FindingCode.LOCK_LEFT
+            )
         yield Finding(
             FindingCode.LOCK_LEFT if is_abandoned else FindingCode.LOCK_HELD,
             f"lock-{run}",
@@ -50,7 +58,8 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             _summarize_lock(lock),
             f"{lock.description} The lock is on {text.join_with_and(host_names)}. "
             "While it is held, other procedures that change the cluster are refused.",
-            _advise_on_lock(lock, view.read_only, view.hints),
+            step,
+            action=action,
         )
 
 

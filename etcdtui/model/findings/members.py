@@ -7,13 +7,15 @@ from collections.abc import Iterator
 from etcdtui import text
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.etcd_versions import list_known_defects
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.diagnosis.report import Cause, get_diagnosis
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES
+from etcdtui.model.diagnosis.member_rules import get_diagnosis
+from etcdtui.model.diagnosis.missing_member_rules import is_exchange_running
+from etcdtui.model.diagnosis.report import Cause, DiagnosisReport
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
@@ -22,13 +24,22 @@ from etcdtui.model.findings.finding import (
     Rule,
     Severity,
     is_only_missing_leader,
+    list_failed_members,
     make_failed_member_key,
 )
+from etcdtui.model.problems.ordering import find_problem, list_problems
 from etcdtui.model.sources.problems import Fault
 
 HOST_DOWN_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})
-MAX_RESTART_SECONDS = 180.0  # of a member in a rollout
-_RESTART_CAUSES = (Cause.STARTING, Cause.UNKNOWN)
+FIRST_DIAGNOSIS_SECONDS = 15.0  # until then, a silent member on a working host may only be defragmenting
+# Of a voting member's problems, only a probe finds these.
+_RISK_CAUSES = (
+    Cause.KUBELET_STOPPED,
+    Cause.KUBELET_FAILING,
+    Cause.RUNTIME_DOWN,
+    Cause.OUT_OF_MEMORY,
+    Cause.CRASH_LOOP,
+)
 
 
 def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -36,10 +47,11 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
     for row in health.members:
         if row.is_healthy or row.state in {MemberState.LEARNER, MemberState.ALARM, MemberState.DIVERGED}:
             continue  # these have rules of their own
-        if row.state is MemberState.UNKNOWN and (not row.problem or row.problem.fault is Fault.NOT_QUERIED):
-            continue  # a finding about its host explains this
         report = get_diagnosis(view, row.member.id)
-        action = choose_next_step(view, health, row)
+        problem = find_problem(view, row.member.id, report.cause if report else None)
+        if problem is None:
+            continue  # it was not queried, which a finding about its host explains
+        action = problem.step
         summary = f"{row.member.label}: {_describe_symptom(row)}"
         duration = row.format_problem_duration(view.now)
         evidence = [
@@ -47,20 +59,18 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             f"Ongoing for {duration}." if duration else "",
         ]
         # If it never started, the symptom says it all.
-        if report is not None and row.member.started:
+        if report is not None and (row.member.started or report.cause is Cause.WRONG_PEER_URL):
             summary = f"{report.headline}."
             if report.reasons:
                 evidence.append(f"Evidence: {report.reasons[0].rstrip('.')}.")
-        if _is_being_updated(view, row) and (report is None or report.cause in _RESTART_CAUSES):
-            summary = f"{summary.rstrip('.')}. The etcd operator is updating it."
-            evidence.append("A rollout restarts every member in turn.")
-        is_mild = row.state is MemberState.UNSTARTED or (
-            report is not None and report.cause is Cause.DEFRAGMENTING
+        is_joining = (
+            row.member.learner and action.kind is NextStepKind.WAIT and is_exchange_running(view, health)
         )
+        is_routine = is_joining or (problem.cause in ROUTINE_CAUSES and len(list_failed_members(health)) == 1)
         yield Finding(
-            FindingCode.MEMBER_FAILED,
+            FindingCode.WORK_IN_PROGRESS if is_routine else FindingCode.MEMBER_FAILED,
             make_failed_member_key(row.member),
-            Severity.WARNING if is_mild else Severity.CRITICAL,
+            Severity.ADVICE if is_routine else _rate_failure(view, row, report),
             summary,
             " ".join(filter(None, evidence)),
             _format_next_step(health, row, action, view.hints),
@@ -70,21 +80,38 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             cause=report.cause if report else None,
             action=action,
             alert=Alert.NO_LEADER if row.state in NO_QUORUM_STATES else Alert.MEMBERS_DOWN,
+            is_routine=is_routine,
         )
 
 
-def _is_being_updated(view: ClusterView, row: MemberHealth) -> bool:
-    """Return whether the member is stopped while the etcd operator installs a revision on its Ready node.
+def _rate_failure(view: ClusterView, row: MemberHealth, report: DiagnosisReport | None) -> Severity:
+    is_new = (
+        row.since is not None
+        and view.now - row.since < FIRST_DIAGNOSIS_SECONDS
+        and not row.predates_monitoring
+    )
+    is_host_up = row.host is not None and row.host.link.problem is None
+    may_be_paused = report is None and row.state is MemberState.UNRESPONSIVE and is_new and is_host_up
+    return Severity.WARNING if may_be_paused or row.state is MemberState.UNSTARTED else Severity.CRITICAL
 
-    The installer also waits for a member that has failed, so only a short outage of known length counts.
-    """
-    if row.since is None or row.predates_monitoring or view.now - row.since > MAX_RESTART_SECONDS:
-        return False
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    if facts is None or row.state is not MemberState.DOWN or facts.installing_node != row.member.name:
-        return False
-    node = facts.find_node(facts.installing_node)
-    return node is not None and bool(node.ready)
+
+def check_members_at_risk(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report voting members that are likely to stop, or that nothing would start again."""
+    for problem in list_problems(view):
+        row, report = problem.node.row, problem.diagnosis
+        if row and report and row.is_voting and report.cause in _RISK_CAUSES:
+            yield Finding(
+                FindingCode.MEMBER_AT_RISK,
+                make_failed_member_key(row.member),
+                Severity.WARNING,
+                f"{report.headline}.",
+                f"Evidence: {'; '.join(report.reasons)}.",
+                problem.step.message,
+                report.name,
+                member_id=row.member.id,
+                cause=report.cause,
+                action=problem.step,
+            )
 
 
 def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep, hints: HintStyle) -> str:
@@ -101,7 +128,7 @@ def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep
         and not health.quorum.fault_tolerance
         and health.quorum.voters > 1
     )
-    if not has_no_tolerance:
+    if not has_no_tolerance and action.problem not in ROUTINE_CAUSES:
         return action.message
     step = f"Do not reboot other nodes. {action.message}"
     if action.kind is NextStepKind.DIAGNOSE:  # on the command line, the command must come last
@@ -177,7 +204,7 @@ def check_learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
             yield Finding(
                 FindingCode.LEARNER,
                 f"learner-{row.member.hex_id}",
-                Severity.WARNING,
+                Severity.ADVICE if is_exchange_running(view, health) else Severity.WARNING,
                 f"{row.member.label} is a learner and does not vote yet.",
                 (
                     f"{lag_note} The etcd operator will promote it. "
@@ -203,7 +230,7 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         yield Finding(
             FindingCode.VERSIONS_DIFFER,
             "versions",
-            Severity.WARNING,
+            Severity.ADVICE if view.api.value and view.api.value.nodes_behind else Severity.WARNING,
             "Members run different versions of etcd.",
             members_by_version,
             "Wait: this is normal during an update. Make no other changes meanwhile.",
@@ -254,6 +281,7 @@ def check_leaders(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
 
 RULES: tuple[Rule, ...] = (
     check_failed_members,
+    check_members_at_risk,
     check_reported_errors,
     check_learners,
     check_version_skew,

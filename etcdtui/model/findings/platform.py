@@ -139,7 +139,7 @@ def _list_degraded_operator_causes(facts: ApiFacts, health: ClusterHealth, name:
         if name == "etcd" or (name in CONTROL_PLANE_OPERATORS and row.member.name in down_nodes)
     )
     member_names = {row.member.name for row in health.members}
-    if name in CONTROL_PLANE_OPERATORS and down_nodes - member_names:
+    if name == "etcd" or (name in CONTROL_PLANE_OPERATORS and down_nodes - member_names):
         return (*failed_member_keys, "voters")  # the key of the finding about missing members
     return failed_member_keys
 
@@ -188,23 +188,24 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if without_member:
             node_list = text.join_with_and(list(map(text.sanitize, without_member)))
             details.append(f"Nodes without a member: {node_list}.")
-        details_hint = view.hints.choose_wording(" Press Enter for details.", "")
+        failure_keys = [
+            make_failed_member_key(row.member)
+            for row in list_failed_members(health)
+            if row.member.name not in node_names
+        ]
         yield Finding(
             FindingCode.NODES_DIFFER,
             "nodes",
             Severity.WARNING,
             "The member list does not match the control plane nodes.",
             " ".join(details),
-            f"Normal while a member is being replaced.{details_hint}",
-            effect_of=("voters",) if not without_node else (),
+            "Unless a member is being replaced, restart the kubelet of each host that has no node.",
+            effect_of=tuple(failure_keys if without_node else ["voters", *failure_keys]),
         )
     for node in facts.nodes:
         if not node.ready:
             member = members.get(node.name)
-            if member:
-                step = view.hints.advise_diagnosis(member.label)
-            else:
-                step = view.hints.choose_wording("Press Enter to see why.", "")
+            step = f"To see why, run: oc describe node {text.sanitize(node.name)}"
             yield Finding(
                 FindingCode.NODE_NOT_READY,
                 f"node-{node.name}",
@@ -214,7 +215,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 step,
                 node.name,
                 member_id=member.id if member else None,
-                effect_of=(make_failed_member_key(member),) if member else ("voters",),
+                effect_of=(make_failed_member_key(member), f"leaving-{node.name}") if member else ("voters",),
             )
         elif node.disk_pressure:
             yield Finding(
@@ -235,6 +236,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "Do not take another control plane node down in the meantime.",
             departure.next_step,
             departure.node,
+            is_routine=departure.ends_by_itself,
         )
     for pod in facts.pods:
         if pod.waiting:
@@ -246,10 +248,10 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"Pod {text.sanitize(pod.name)}: {text.sanitize(pod.waiting)}, "
                 f"{text.format_count(pod.restarts, 'restart')}.",
                 f"{pod.ready} of {pod.containers} containers ready.",
-                view.hints.advise_diagnosis(member.label) if member else "",
+                f"To see why, run: oc describe pod -n openshift-etcd {text.sanitize(pod.name)}",
                 pod.node,
                 member_id=member.id if member else None,
-                effect_of=(make_failed_member_key(member),) if member else (),
+                effect_of=(make_failed_member_key(member),) if member else ("voters",),
             )
 
 
@@ -282,12 +284,12 @@ def _advise_ssh_fallback(view: ClusterView) -> str:
 def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report pending kubelet certificate requests. A rebuilt node cannot join until they are approved."""
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    if facts is not None and facts.pending_csrs:
+    if facts is not None and facts.csr_nodes:
         yield Finding(
             FindingCode.CSRS_PENDING,
             "csrs",
             Severity.WARNING,
-            f"{text.format_count(facts.pending_csrs, 'certificate request')} pending.",
+            f"{text.format_count(len(facts.csr_nodes), 'certificate request')} pending.",
             "A node joins when its CSRs are approved: first the client, then the serving certificate.",
             "Review and approve them: "
             f"{view.hints.format_write_key(WriteKey.CERTIFICATE_REQUESTS, view.read_only)}",

@@ -5,18 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.hints import ReadKey
-from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.quorum_recovery import advise_quorum_recovery
+from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberState, advise_on_api_access
-from etcdtui.model.cluster.open_items import (
-    GUARD_OFF_COMMAND,
-    format_node_deletion_command,
-    is_guard_blocking,
-)
-from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from etcdtui.model.diagnosis.missing_member_rules import is_exchange_running
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
@@ -29,13 +24,15 @@ from etcdtui.model.findings.finding import (
     list_failed_members,
     make_failed_member_key,
 )
+from etcdtui.model.problems.ordering import compute_dependable_quorum, list_problems
+from etcdtui.model.problems.quorum_step import choose_quorum_step
 
 
 def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the state of the whole cluster, unless it is healthy."""
     manager = find_external_manager(view)
     if health.level is HealthLevel.NO_QUORUM:
-        action = advise_quorum_recovery(view, health)
+        action = choose_quorum_step(view, health, list_problems(view))
         source_note = f" Seen from {view.query_host}." if view.query_host else ""
         summary = "Quorum lost: etcd is rejecting writes and the API is down."
         if health.is_stalled_with_leader:
@@ -61,19 +58,22 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             manager.hint,
         )
     elif health.level is HealthLevel.UNKNOWN:
+        diagnosed = (problem for problem in list_problems(view) if problem.cause in CERTIFICATE_CAUSES)
+        step = next(
+            (problem.step for problem in diagnosed if problem.cause is not Cause.CERTIFICATE_EXPIRING), None
+        )
         yield Finding(
             FindingCode.STATE_UNKNOWN,
             "unknown",
             Severity.CRITICAL,
             "The state of etcd is unknown.",
             health.summary,
-            advise_on_api_access(view)
+            (step.message if step else advise_on_api_access(view))
             or "First restore access to a host or the API; see the other findings.",
             effect_of=(NO_LOGIN_FINDING_KEY, NO_NETWORK_FINDING_KEY),
+            action=step,
         )
-    elif health.expected_members:
-        yield _make_missing_members_finding(view, health)
-    elif _has_no_fault_tolerance(health):
+    elif _has_no_fault_tolerance(health) and not health.expected_members:
         names = text.join_with_and([row.member.label for row in list_failed_members(health)])
         yield Finding(
             FindingCode.NO_TOLERANCE,
@@ -86,77 +86,34 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
 
 
-def _make_missing_members_finding(view: ClusterView, health: ClusterHealth) -> Finding:
-    tolerance = health.quorum.fault_tolerance
+def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report in one finding the nodes that have no voter."""
+    problems = [p for p in list_problems(view) if p.node.row is None or p.node.row.member.learner]
+    lacks_member = health.quorum.has_majority and any(problem.node.row is None for problem in problems)
+    if not health.expected_members and not lacks_member:
+        return
+    tolerance = compute_dependable_quorum(view).fault_tolerance
     tolerance_note = (
         f"{_format_failure_count(tolerance)} tolerated" if tolerance else "one failure loses quorum"
     )
     member_count = text.format_count(health.quorum.voters, "member")
-    step, further_advice = _advise_adding_members(view, health)
-    reboot_advice = f"Before any reboot: {view.hints.format_key(ReadKey.MAINTENANCE)}."
-    return Finding(
-        FindingCode.MEMBERS_MISSING,
+    node_count = health.expected_members or len(join_nodes(view))
+    summary = f"{member_count} for {node_count} control plane nodes: {tolerance_note}."
+    action = problems[0].step if problems else None
+    step = action.message if action else "Compare the member list with the nodes."
+    is_routine = is_exchange_running(view, health) and (action is None or action.kind is NextStepKind.WAIT)
+    yield Finding(
+        FindingCode.WORK_IN_PROGRESS if is_routine else FindingCode.MEMBERS_MISSING,
         "voters",
-        Severity.WARNING,
-        f"{member_count} for {health.expected_members} control plane nodes: {tolerance_note}.",
-        " ".join((health.summary, *further_advice, reboot_advice)),
-        step,
+        Severity.ADVICE if is_routine else Severity.WARNING,
+        "A control plane node is being exchanged." if is_routine else summary,
+        " ".join((health.summary, *(f"{problem.summary}." for problem in problems))),
+        f"Do not reboot other nodes. {step}",
         effect_of=(SPLIT_CLUSTER_FINDING_KEY,),
+        cause=problems[0].cause if problems else None,
+        action=action,
+        is_routine=is_routine,
     )
-
-
-def _advise_adding_members(view: ClusterView, health: ClusterHealth) -> tuple[str, tuple[str, ...]]:
-    """Return the step that adds the missing members, and any further advice."""
-    learners = [row.member.label for row in health.members if row.member.learner]
-    if any(row.member.learner and not row.member.started for row in health.members):
-        return "Start the learner, or remove it if no node is joining. Do not reboot nodes.", ()
-    if learners:
-        return f"Wait for {text.join_with_and(learners)} to catch up and vote. Do not reboot any node.", ()
-    if (manager := find_external_manager(view)) and manager.recovery_hint:
-        return manager.recovery_hint, ()
-    facts = view.api.value
-    if facts is None:
-        if _has_operator_files(view):
-            return "Make the API reachable: the etcd operator adds the members through it.", ()
-        return "Add a member on the other nodes: etcdctl member add", ()
-    return _advise_adding_members_from_api(view, health, facts)
-
-
-def _has_operator_files(view: ClusterView) -> bool:
-    """Return whether any host has the backup script, which OpenShift's etcd operator installs."""
-    return any(host.facts.value is not None and host.facts.value.has_backup_script for host in view.hosts)
-
-
-def _advise_adding_members_from_api(
-    view: ClusterView, health: ClusterHealth, facts: ApiFacts
-) -> tuple[str, tuple[str, ...]]:
-    """Return the step that adds the missing members and any further advice, based on their nodes."""
-    member_names = {row.member.name for row in health.members if row.member.listed}
-    # Without a member list, any node may be the one that has a member.
-    nodes_without_member = [node for node in facts.nodes if member_names and node.name not in member_names]
-    names = (
-        text.join_with_and([text.sanitize(node.name) for node in nodes_without_member]) or "the other nodes"
-    )
-    replaced_hint = "If another host has taken a node's place, delete that node."
-    approve = view.hints.format_write_key(WriteKey.CERTIFICATE_REQUESTS, view.read_only)
-    if down_nodes := [node.name for node in nodes_without_member if not node.ready]:
-        down_names = text.join_with_and(list(map(text.sanitize, down_nodes)))
-        rebuild_hint = f"Then rebuild {down_names} with empty disks, and approve the CSRs ({approve})."
-        reason = (
-            "The operator keeps waiting for a node that is down. A rebuilt host cannot reuse its old Node."
-        )
-        delete_command = format_node_deletion_command(facts, down_nodes[0])
-        step = f"If {text.sanitize(down_nodes[0])} is gone for good, delete it: {delete_command}"
-        return step, (reason, rebuild_hint)
-    if not facts.has_etcd_operator:
-        return f"Add a member on {names}: etcdctl member add", (replaced_hint,)
-    if is_guard_blocking(facts, health) and health.quorum.voters < len(facts.nodes):
-        reason = f"The quorum guard is keeping the etcd operator from adding {names}."
-        return f"Turn the quorum guard off until all vote: {GUARD_OFF_COMMAND}", (reason,)
-    if health.quorum.voters >= len(facts.nodes):
-        missing_nodes = text.format_count(health.expected_members - len(facts.nodes), "missing node")
-        return f"Build the {missing_nodes} with empty disks, then approve the CSRs: {approve}", ()
-    return f"Wait for the etcd operator to add {names}. Do not reboot any node.", (replaced_hint,)
 
 
 def _has_no_fault_tolerance(health: ClusterHealth) -> bool:
@@ -175,7 +132,7 @@ def _format_failure_count(count: int) -> str:
 def check_all_healthy(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report that all members are healthy."""
     if health.level is HealthLevel.HEALTHY and health.source == "etcd" and health.leader is not None:
-        tolerated = health.quorum.fault_tolerance
+        tolerated = compute_dependable_quorum(view).fault_tolerance
         manager = find_external_manager(view)
         if manager and manager.failure_handling:
             tolerance_note = f"{manager.failure_handling.capitalize()}."
@@ -191,4 +148,4 @@ def check_all_healthy(view: ClusterView, health: ClusterHealth) -> Iterator[Find
         )
 
 
-RULES: tuple[Rule, ...] = (check_quorum, check_all_healthy)
+RULES: tuple[Rule, ...] = (check_quorum, check_missing_members, check_all_healthy)

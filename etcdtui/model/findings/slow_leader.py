@@ -8,8 +8,8 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import SLOW_CAUSES
+from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.next_leader import find_faster_leader
-from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.open_items import (
     describe_blocked_rollout,
     describe_restore_pod,
     find_restore_pods,
+    format_redeployment_command,
     is_revision_pending,
 )
 from etcdtui.model.cluster.restore_pod import RestorePod
@@ -28,6 +30,14 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
     for node, kind in find_restore_pods(view).items():
         status = describe_restore_pod(node, kind)
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1
+        action = None
+        is_idle = facts and not facts.nodes_behind and not is_revision_pending(view, facts.revision_voters)
+        if is_idle and health.level is HealthLevel.HEALTHY:
+            command = format_redeployment_command("etcd")
+            message = f"To replace the restore pod, run: {command}"
+            action = NextStep(
+                NextStepKind.MANUAL, message, node=node, command=command, problem=FindingCode.RESTORE_POD
+            )
         yield Finding(
             FindingCode.RESTORE_POD,
             f"restore-pod-{node}",
@@ -36,6 +46,7 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
             f"The etcd operator will replace it in its next rollout.{requirements}",
             status.next_step,
             node,
+            action=action,
         )
 
 

@@ -104,11 +104,11 @@ class ApiWatcher(Watcher):
             with suppress(Forbidden, NotFound):
                 self._on_nodes(parse_nodes(api.get_list(NODES_PATH, FROM_CACHE_QUERY)))
             self._has_listed_nodes = True
-        from etcdtui.openshift.csrs import count_pending_csrs  # imported late to speed up startup
+        from etcdtui.openshift.csrs import list_pending_csr_nodes  # imported late to speed up startup
 
         facts = collect_api_facts(api.get_list, api.get)
-        pending = count_pending_csrs(api.get_list, facts, self.state.clock())
-        facts = replace(facts, pending_csrs=pending, authenticated=api.is_server_verified)
+        pending = list_pending_csr_nodes(api.get_list, facts, self.state.clock())
+        facts = replace(facts, csr_nodes=pending, authenticated=api.is_server_verified)
         self._is_healthy = True
         self._next_facts_at = time.monotonic() + FACTS_INTERVAL
         self.state.set_api_facts(facts)

@@ -15,13 +15,13 @@ from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState,
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
+from etcdtui.model.cluster.open_items import format_redeployment_command
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, DiskSpace, HostFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView, HostView
+from etcdtui.model.diagnosis.host_conditions import is_local_clock_wrong
 from etcdtui.model.diagnosis.next_leader import is_slow_or_overloaded
-from etcdtui.model.findings.hosts import is_local_clock_wrong
 from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
-from etcdtui.openshift.operators import format_redeployment_command
 from etcdtui.openshift.paths import Layout
 from etcdtui.text import format_duration, format_milliseconds, format_size, join_with_and, sanitize
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 from etcdtui.errors import NotAllowed, NothingToDo
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import DOWN_STATES
-from etcdtui.model.advice.next_step import choose_next_step
-from etcdtui.model.advice.quorum_recovery import advise_quorum_recovery
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
@@ -14,7 +12,8 @@ from etcdtui.model.cluster.view import ClusterView
 
 def find_maintenance_refusal(view: ClusterView, member_id: int) -> NotAllowed | None:
     """Return a refusal if the member is already down or quorum is lost. Otherwise, return None."""
-    health = assess_cluster(view).health
+    assessment = assess_cluster(view)
+    health = assessment.health
     member_health = health.find_member(member_id)
     quorum_lost = health.level is HealthLevel.NO_QUORUM
     if member_health is None:
@@ -27,10 +26,10 @@ def find_maintenance_refusal(view: ClusterView, member_id: int) -> NotAllowed | 
         return NotAllowed(
             f"Do not take {name} down: quorum is lost.",
             code=Refusal.NO_QUORUM,
-            next_step=advise_quorum_recovery(view, health),
+            next_step=assessment.quorum_step,
         )
+    warning = "Do not take another node down until it is healthy."
     if quorum_lost:
-        message = f"{name} is already down. Quorum is lost, so do not take another node down."
-        return NothingToDo(message, advise_quorum_recovery(view, health).message)
-    message = f"{name} is already down. Do not take another node down until it is healthy."
-    return NothingToDo(message, choose_next_step(view, health, member_health).message)
+        warning = "Quorum is lost, so do not take another node down."
+    step = assessment.quorum_step or assessment.get_step(member_id)
+    return NothingToDo(f"{name} is already down. {warning}", step.message if step else "")

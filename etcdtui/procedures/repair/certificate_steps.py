@@ -9,7 +9,6 @@ from typing import Any
 from etcdtui.errors import ConfigError, NotAllowed, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.next_step import NEW_CERTIFICATE_ADVICE
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.probe import MemberProbeResult, Port
@@ -58,7 +57,7 @@ def decide_certificate_renewal(
     except (ConfigError, NotFound) as exc:
         raise NotAllowed(
             f"{decision.what}. This cluster has no OpenShift etcd operator that could issue a new one.",
-            NEW_CERTIFICATE_ADVICE,
+            f"Issue it manually. See {cluster.view().hints.format_help_command('certificates')}",
             code=Refusal.NO_REPAIR,
         ) from exc
     operator_check = _check_operator_can_issue(cluster)

@@ -8,8 +8,9 @@ from etcdtui.errors import NotAllowed
 from etcdtui.etcd.stderr_causes import find_last_error_line
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.diagnosis.report import describe_clock_problem
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift.host import chrony
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -118,7 +119,7 @@ def _check_clock_in_sync(context: StepContext, decision: RepairDecision) -> Chec
     probe = context.probe_member(decision.member, lambda progress: None)
     if probe.own_host is None or probe.own_host.clock_offset is None:
         return CheckResult(False, f"The clock of {decision.host} could not be read.")
-    clock_problem = describe_clock_problem(context.view(), decision.member, probe)
-    if clock_problem:
-        return CheckResult(False, f"{clock_problem}.")
+    assessment = assess_cluster(context.view().add_probe(decision.member, probe))
+    if problem := assessment.find_problem(decision.member, Cause.CLOCK_SKEW, Cause.NO_TIME_SERVER):
+        return CheckResult(False, f"{problem.summary}.")
     return CheckResult(True, f"The clock of {decision.host} is correct.")

@@ -15,7 +15,6 @@ from etcdtui.model.advice.defragmentation import (
     check_defragmentation,
     describe_known_defects,
     get_database_size,
-    has_only_nospace_alarm,
     order_for_defragmentation,
 )
 from etcdtui.model.advice.risks import AcceptableRisk, list_restart_risks, make_version_defect_risk
@@ -93,7 +92,7 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
             code=Refusal.STALE_DATA,
         )
     for member_health in databases:
-        if has_only_nospace_alarm(member_health):
+        if member_health.has_only_nospace_alarm:
             raise NotAllowed(
                 f"Defragmenting alone does not clear the {NOSPACE} alarm.",
                 get_hint_style().advise_repair("clear the alarm", False, member_health.member.label),

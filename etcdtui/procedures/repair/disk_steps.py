@@ -13,7 +13,6 @@ from etcdtui.model.cluster.disk_forecast import forecast_disk_space
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.report import diagnose_member
 from etcdtui.openshift.host.disk_usage import (
     DiskUsage,
     PathSize,
@@ -200,7 +199,7 @@ def _check_disk_has_space(context: StepContext, decision: RepairDecision) -> Che
     if member_health is not None and member_health.host is not None:
         disk_space = forecast_disk_space(view, member_health.host, disk)
     # etcd's log may report a full disk before df does, for example with a filesystem quota.
-    is_full = disk.is_full or diagnose_member(view, decision.member, probe).cause is Cause.DISK_FULL
+    is_full = disk.is_full or assess_cluster(view).diagnose(decision.member, probe).cause is Cause.DISK_FULL
     is_still_running_out = (
         decision.cause is Cause.DISK_ALMOST_FULL and disk_space is not None and disk_space.is_running_out
     )

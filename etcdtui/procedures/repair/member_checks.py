@@ -10,7 +10,6 @@ from etcdtui.model.cluster.health import MemberState, describe_member_state
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.report import diagnose_member
 from etcdtui.openshift.host.repair_scripts import StaticPodState, build_state_script, parse_state
 from etcdtui.procedures import accept_steps
 from etcdtui.procedures.cluster_checks import CONNECTION_ADVICE, refuse_if_only_unknown
@@ -28,7 +27,9 @@ HOST_QUERY_TIMEOUT = 20.0  # seconds for one request to a host
 def check_cause_unchanged(context: StepContext, decision: RepairDecision) -> CheckResult:
     """Check that a new probe still finds the cause that the repair was planned for."""
     probe = context.probe_member(decision.member, lambda progress: None)
-    diagnosis = diagnose_member(context.view(), decision.member, probe)
+    assessment = assess_cluster(context.view().add_probe(decision.member, probe))
+    problem = assessment.find_problem(decision.member, decision.cause)
+    diagnosis = (problem.diagnosis if problem else None) or assessment.diagnose(decision.member, probe)
     has_host_access = probe.own_host is not None and probe.own_host.has_host_access
     if decision.argv and not has_host_access:  # a command must not run on a host that could not be read
         reason = probe.own_host_problem or "Only etcd's pod was read."

@@ -9,13 +9,12 @@ from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.risks import list_restart_risks
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.health import HealthLevel, describe_member_state
+from etcdtui.model.cluster.health import describe_member_state
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
-from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member
+from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
@@ -56,8 +55,7 @@ class RepairRequest:
                 code=Refusal.BAD_REQUEST,
             )
         probe = cluster.probe_member(member_id, lambda progress: None)
-        view = cluster.view()
-        view = replace(view, probes={**view.probes, member_id: probe})
+        view = cluster.view().add_probe(member_id, probe)
         # Until the members responded, this member may only have been inferred from a host's files.
         member_health = assess_cluster(view).health.find_member(member_id)
         if member_health is None:
@@ -67,23 +65,21 @@ class RepairRequest:
                 code=Refusal.STATE_CHANGED,
             )
         context = replace(context, view=view)
-        diagnosis = diagnose_member(view, member_id, probe)
+        diagnosis = assess_cluster(view).diagnose(member_id, probe)
         # To the API, a kubelet that waits for its certificate looks like a stopped one.
         may_await_certificate = diagnosis.cause is Cause.KUBELET_STOPPED and diagnosis.needs_ssh
         if diagnosis.cause is Cause.HEALTHY or may_await_certificate:
             csr_procedure = _plan_csr_approval(context, member_health.member.name)
             if csr_procedure:
                 return csr_procedure
-        next_step = choose_next_step(view, assess_cluster(view).health, member_health)
-        concerns_only_member = (
-            next_step.member_id == member_id
-            and assess_cluster(view).health.level is not HealthLevel.NO_QUORUM
-        )
-        # If the next step depends on the other members, diagnose them too and choose again.
-        if not (concerns_only_member or _is_repair_of_member(next_step, member_id)):
+        problem = assess_cluster(view).find_problem(member_id)
+        if problem is not None and problem.must_wait:  # what comes first depends on the other members
             view = replace(view, probes={**diagnose_members(cluster).probes, member_id: probe})
-            next_step = choose_next_step(view, assess_cluster(view).health, member_health)
-        should_repair = _is_repair_of_member(next_step, member_id)
+            problem = assess_cluster(view).find_problem(member_id)
+        if problem is None:
+            raise NothingToDo(f"{diagnosis.headline}: no repair is needed.")
+        diagnosis, next_step = problem.diagnosis or diagnosis, problem.step
+        should_repair = next_step.kind is NextStepKind.REPAIR and not problem.must_wait
         if should_repair and diagnosis.cause is Cause.QUOTA:
             return NospaceRequest().plan(context)
         if should_repair and diagnosis.next_leader_id is not None:
@@ -161,14 +157,8 @@ def _plan_csr_approval(context: PlanContext, node_name: str) -> Procedure | None
         return None
 
 
-def _is_repair_of_member(next_step: NextStep, member_id: int) -> bool:
-    return next_step.kind == NextStepKind.REPAIR and next_step.member_id == member_id
-
-
 def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: NextStep) -> NotAllowed:
     """Return the error that explains why there is no repair, and what to do instead."""
-    if not diagnosis.has_problem:
-        return NothingToDo(f"{diagnosis.headline}: no repair is needed.")
     evidence = f" Evidence: {diagnosis.reasons[0].rstrip('.')}." if diagnosis.reasons else ""
     if diagnosis.needs_ssh:
         return NotAllowed(
@@ -188,7 +178,9 @@ def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: Next
                 for member_health in unhealthy_members
             ]
         )
-        reason = f"It cannot be repaired while {others_text}" if others_text else "Its host is unknown"
+        reason = (
+            f"It cannot be repaired while {others_text}" if others_text else "etcdtui cannot repair it now"
+        )
         return NotAllowed(
             f"{diagnosis.headline}. {reason}.", code=Refusal.MEMBER_UNHEALTHY, next_step=next_step
         )

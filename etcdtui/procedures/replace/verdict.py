@@ -8,16 +8,16 @@ from dataclasses import replace
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import RemovalVerdict, assess_member_removal
-from etcdtui.model.advice.next_step import STOP_BEFORE_REPLACING_ADVICE, list_blocking_nospace_members
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth, MemberState
 from etcdtui.model.cluster.probe import MachineInfo, MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import RecommendedAction
-from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member
+from etcdtui.model.diagnosis.causes import REPAIR_GOALS, Cause, RecommendedAction
+from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.membership.members import Member
+from etcdtui.model.problems.remedies import STOP_BEFORE_REPLACING_ADVICE, list_blocking_nospace_members
 from etcdtui.procedures.engine.procedure import ManualCommand
 from etcdtui.procedures.replace.decision import ReplacementCase
 from etcdtui.procedures.replace.failure_evidence import (
@@ -92,10 +92,12 @@ def judge_removal(
             hint=_advise_on_live_member(row, observations),
             code=Refusal.MEMBER_ALIVE,
         )
-    if is_surplus_member(view, row.member):
+    unstarted = assess_cluster(view).diagnose(member_id, probe) if probe and not row.member.started else None
+    if is_surplus_member(view, row.member) or (unstarted and unstarted.advice is RecommendedAction.REMOVE):
         return _allow_unless_nospace(view, verdict, only_removed=True)
     if not row.member.started:
-        message = f"a control plane node may need {row.member.label}. Wait until it starts."
+        step = unstarted.step if unstarted else "Diagnose it first"
+        message = f"a control plane node may need {row.member.label}. {step}."
         return RemovalJudgement(
             RemovalStatus.DISCOURAGED,
             _format_not_recommended(message),
@@ -115,7 +117,7 @@ def judge_removal(
     if probe is None:
         message = f"Diagnosing {row.member.label}: a restart may be enough."
         return RemovalJudgement(RemovalStatus.DIAGNOSING, message, verdict.member_counts)
-    diagnosis = diagnose_member(view, member_id, probe)
+    diagnosis = assess_cluster(view).diagnose(member_id, probe)
     if not has_host and diagnosis.advice is not RecommendedAction.REMOVE:
         finding = diagnosis.summary.removeprefix(f"{diagnosis.name} ")
         message = f"Cannot remove {row.member.label}: {finding}."
@@ -123,6 +125,15 @@ def judge_removal(
         return RemovalJudgement(
             RemovalStatus.REFUSED, message, verdict.member_counts, hint, code=Refusal.MEMBER_ALIVE
         )
+    first = assess_cluster(view.add_probe(member_id, probe)).find_problem(member_id)
+    if (
+        first is not None
+        and first.diagnosis is not None
+        and first.cause in (Cause.DISK_FULL, Cause.CLOCK_SKEW)
+    ):
+        return _recommend_smaller_repair(
+            first.diagnosis, verdict.member_counts
+        )  # the new member needs that too
     if diagnosis.advice in {RecommendedAction.REPLACE, RecommendedAction.REMOVE}:
         return _allow_unless_nospace(view, verdict, only_removed=diagnosis.advice is RecommendedAction.REMOVE)
     if diagnosis.is_host_presumed_lost:
@@ -170,7 +181,7 @@ def _recommend_smaller_repair(diagnosis: DiagnosisReport, quorum_after: str) -> 
     command = ManualCommand(diagnosis.command, diagnosis.host) if diagnosis.command else None
     if diagnosis.is_repairable:
         key = f"F on {diagnosis.name}"
-        message = f"{diagnosis.summary}. Press {key} to {diagnosis.step[:1].lower()}{diagnosis.step[1:]}."
+        message = f"{diagnosis.summary}. Press {key} to {REPAIR_GOALS.get(diagnosis.cause, 'repair it')}."
         warning = f"{diagnosis.summary}. {diagnosis.step}: press Esc, then {key}."
     else:
         sentences = filter(None, (diagnosis.summary, diagnosis.step, diagnosis.conditional_replacement))

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from etcdtui import __version__
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.history import GraphMetric, find_peaks
 from etcdtui.model.cluster.measurements.metric_display import (
@@ -25,7 +26,6 @@ from etcdtui.model.cluster.measurements.metric_display import (
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.cleared_findings import is_fault_solved
 from etcdtui.model.findings.finding import Finding
-from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS
 from etcdtui.procedures.reports.incident_chart import FindingEvent, draw_chart
 from etcdtui.text import format_count, format_duration, format_number, format_size, sanitize, sanitize_lines
@@ -124,7 +124,7 @@ def format_markdown(incident: Incident, runs: Iterable[RunRecord], logs: LogSnap
 def _format_current_state(incident: Incident) -> Iterator[str]:
     """Yield the section with the cluster's status, a table of its members, and the current findings."""
     view, health = incident.view, incident.health
-    status_label, _ = choose_status_label(health, incident.findings)
+    status_label, _ = assess_cluster(view).headline
     yield from ("## Current state", "", f"**{status_label}.** {_escape_markdown(health.summary)}", "")
     yield from (
         "| Member | ID | State | Role | Database / in use | Lag | etcd |",

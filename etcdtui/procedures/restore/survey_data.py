@@ -12,10 +12,10 @@ from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, InternalError, NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES
-from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.membership.members import EndpointStatus, Member, MemberList
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.parallel import BackgroundCall, Finished, Outcome, Timeout, Value
@@ -152,7 +152,7 @@ def _make_survivor(
     foreign = bool(listed_ids and stored_ids and listed_ids.isdisjoint(stored_ids))
     if status is not None and member_list is not None and member_list.cluster_id and status.cluster_id:
         foreign = foreign or status.cluster_id != member_list.cluster_id
-    diagnosis = get_diagnosis(view, member.id) if member and status is None else None
+    diagnosis = assess_cluster(view).get_diagnosis(member.id) if member and status is None else None
     written_at: float | None
     if disk:
         written_at = disk.modified_at - (clock_offset or 0.0)

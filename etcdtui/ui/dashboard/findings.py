@@ -11,7 +11,7 @@ from textual.binding import BindingType
 
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
 from etcdtui.text import sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.dashboard.header import list_findings_outside_banner, needs_banner
@@ -71,7 +71,7 @@ def list_pane_findings(state: ScreenState) -> list[Finding]:
     """Return the findings for the pane. Of the good news, only the last backup adds to the header."""
     return [
         finding
-        for finding in list_findings_outside_banner(state)
+        for finding in group_findings_by_cause(list_findings_outside_banner(state))
         if finding.severity is not Severity.GOOD or finding.code is FindingCode.BACKUP_GOOD
     ]
 

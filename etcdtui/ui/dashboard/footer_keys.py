@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState
+from etcdtui.model.cluster.health import HealthLevel, MemberHealth
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
 from etcdtui.procedures.replace.judgement import RemovalStatus
@@ -95,10 +95,8 @@ def _choose_key_for_member(state: ScreenState, row: MemberHealth) -> str:
     if next_mark and next_mark.member_id == member_id and next_mark.judgement.status is RemovalStatus.ALLOWED:
         return "enter" if _is_replacement_conditional(state, member_id) else "X"
     if member_id in state.view.probes and not row.is_healthy:
-        from etcdtui.model.advice.next_step import choose_next_step  # not needed for the first frame
-
-        return _choose_key_for_step(state, choose_next_step(state.view, state.health, row), member_id)
-    if _lacks_only_space(row):
+        return _choose_key_for_step(state, state.assessment.get_step(row.member.id), member_id)
+    if row.has_only_nospace_alarm:
         return "enter" if state.read_only else "F"  # the alarm's finding names no member
     finding = next((finding for finding in state.findings if finding.member_id == member_id), None)
     return _choose_key_for_step(state, finding.action, member_id) if finding is not None else ""
@@ -121,18 +119,9 @@ def _choose_key_for_step(state: ScreenState, step: NextStep | None, member_id: i
 
 def _is_replacement_conditional(state: ScreenState, member_id: int) -> bool:
     """Return whether the diagnosis asks the user to try or check something before a replacement."""
-    from etcdtui.model.diagnosis.report import get_diagnosis  # not needed for the first frame
 
-    diagnosis = get_diagnosis(state.view, member_id)
+    diagnosis = state.assessment.get_diagnosis(member_id)
     return diagnosis is not None and bool(diagnosis.conditional_replacement)
-
-
-def _lacks_only_space(row: MemberHealth) -> bool:
-    if row.state is not MemberState.ALARM:
-        return False
-    from etcdtui.model.advice.defragmentation import has_only_nospace_alarm  # not needed for the first frame
-
-    return has_only_nospace_alarm(row)
 
 
 def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_key: str) -> list[KeyHint]:
@@ -197,7 +186,7 @@ def _shorten_first_marked_name(state: ScreenState) -> str:
 
 
 def _may_need_replacement(state: ScreenState, row: MemberHealth) -> bool:
-    return not (row.is_healthy or state.health.level is HealthLevel.NO_QUORUM or _lacks_only_space(row))
+    return not (row.is_healthy or state.health.level is HealthLevel.NO_QUORUM or row.has_only_nospace_alarm)
 
 
 def _may_need_repair(state: ScreenState, row: MemberHealth) -> bool:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from etcdtui.model.assessment.headline import (
+    describe_missing_checks,
+    format_member_count,
+)
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import choose_status_label, describe_missing_checks, format_member_count
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
 from etcdtui.text import format_duration, sanitize
@@ -72,7 +75,7 @@ def render_health(state: ScreenState) -> Line:
         text = f"  {responded_count} of {len(health.members)} members responded" if health.members else ""
         waited = f" · {format_duration(state.view.now - state.view.started)}"
         return (" ○ CONNECTING", Role.MUTED), (text, Role.PLAIN), (waited, Role.MUTED)
-    label, level = choose_status_label(health, state.findings)
+    label, level = state.assessment.headline
     symbol, role = LEVEL_SYMBOLS[level]
     has_voters = health.quorum.voters > 0
     spans: list[Span] = [(f" {symbol} {label}", role)]
@@ -88,8 +91,9 @@ def render_health(state: ScreenState) -> Line:
         if health.level is HealthLevel.NO_QUORUM:
             spans.append((f"{health.quorum.needed} needed", Role.BAD))
         else:
-            text = describe_fault_tolerance(state.view, health.quorum)
-            spans.append((text, Role.PLAIN if health.quorum.fault_tolerance else Role.WARN))
+            quorum = state.assessment.dependable_quorum
+            text = describe_fault_tolerance(state.view, quorum)
+            spans.append((text, Role.PLAIN if quorum.fault_tolerance else Role.WARN))
     if missing_checks := describe_missing_checks(health):
         spans += [(" · ", Role.MUTED), (missing_checks, Role.WARN)]
     spans.append((" · ", Role.MUTED))

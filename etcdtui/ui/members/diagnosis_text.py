@@ -8,6 +8,7 @@ from dataclasses import replace
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.measurements.profile import AuditSample
+from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES
 from etcdtui.model.diagnosis.host_evidence_text import format_observations
 from etcdtui.model.diagnosis.report import (
     Cause,
@@ -43,7 +44,7 @@ _CAUSE_SYMBOLS = {
     Cause.HEALTHY: ("●", Role.GOOD),
     Cause.STILL_PROBING: ("…", Role.MUTED),
     Cause.WAITING_FOR_MEMBER: ("▲", Role.WARN),
-    Cause.STARTING: ("…", Role.WARN),
+    **dict.fromkeys((Cause.STARTING, Cause.STOPPING, *ROUTINE_CAUSES), ("…", Role.WARN)),
     # These causes have not made the member fail yet.
     **dict.fromkeys(
         (Cause.CERTIFICATE_EXPIRING, Cause.NO_TIME_SERVER, Cause.DISK_ALMOST_FULL), ("▲", Role.WARN)
@@ -57,10 +58,12 @@ _CONFIDENCE_LABELS = {
 }
 
 
-def apply_next_step(diagnosis: DiagnosisReport, next_step: NextStep) -> DiagnosisReport:
+def apply_next_step(diagnosis: DiagnosisReport, next_step: NextStep | None) -> DiagnosisReport:
     """Return the diagnosis. If its usual remedy is not possible now, the next step replaces it."""
-    next_step_is_repair = next_step.kind is NextStepKind.REPAIR
-    if next_step.member_id == diagnosis.member_id and diagnosis.is_repairable == next_step_is_repair:
+    if next_step is None:
+        return diagnosis
+    is_own_step = next_step.member_id == diagnosis.member_id and next_step.problem == diagnosis.cause
+    if is_own_step and diagnosis.is_repairable == (next_step.kind is NextStepKind.REPAIR):
         return diagnosis
     return replace(diagnosis, step=next_step.message, command="")
 
@@ -85,7 +88,7 @@ def render_conclusion(
     plan_key = None  # the key that plans the next step, if that step is for this member
     if (
         next_step is not None
-        and next_step.member_id == diagnosis.member_id
+        and (next_step.member_id, next_step.problem) == (diagnosis.member_id, diagnosis.cause)
         and not diagnosis.conditional_replacement
     ):
         plan_key = _NEXT_STEP_KEYS.get(next_step.kind)

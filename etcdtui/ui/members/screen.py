@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from enum import Enum
 from typing import ClassVar
 
@@ -14,9 +13,9 @@ from textual.screen import ModalScreen
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import NextStep
-from etcdtui.model.advice.next_step import choose_next_step
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
-from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member
+from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.text import format_duration
 from etcdtui.ui import keys, requests
 from etcdtui.ui.background import CallFinished, run_in_background
@@ -273,15 +272,15 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         probe = self._probe
         if row is None or probe is None or not probe.is_complete:
             return None
-        view = replace(state.view, probes={**state.view.probes, self.member_id: probe})
-        return choose_next_step(view, state.health, row)
+        view = state.view.add_probe(self.member_id, probe)
+        return assess_cluster(view).get_step(row.member.id)
 
     def _get_diagnosis(self, state: ScreenState) -> DiagnosisReport:
         """Diagnose the member. If its usual remedy is not possible now, the next step replaces it."""
         probe = self._probe or MemberProbeResult(started_at=state.view.now)
-        diagnosis = diagnose_member(state.view, self.member_id, probe)
+        diagnosis = state.assessment.diagnose(self.member_id, probe)
         next_step = self._choose_next_step(state)
-        return diagnosis if next_step is None else apply_next_step(diagnosis, next_step)
+        return apply_next_step(diagnosis, next_step)
 
     def _describe_progress(self) -> str:
         if self._probe_finished_at is None:

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.cluster.health import MemberHealth, MemberState
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.layers import LayerStatus, check_layers
-from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.text import sanitize
 from etcdtui.ui.finding_text import make_finding_entry
@@ -19,9 +17,9 @@ from etcdtui.ui.screen_state import ScreenState
 
 def render_member_verdict(state: ScreenState, row: MemberHealth) -> list[Paragraph]:
     """Render the cause and the next step. Without a diagnosis, render the member's findings or its state."""
-    diagnosis = get_diagnosis(state.view, row.member.id)
+    diagnosis = state.assessment.get_diagnosis(row.member.id)
     if diagnosis is not None:
-        next_step = choose_next_step(state.view, state.health, row)
+        next_step = state.assessment.get_step(row.member.id)
         return render_conclusion(
             apply_next_step(diagnosis, next_step), next_step, state.read_only, is_narrow=True
         )
@@ -48,7 +46,7 @@ def render_member_verdict(state: ScreenState, row: MemberHealth) -> list[Paragra
 
 def render_member_layers(state: ScreenState, row: MemberHealth) -> tuple[list[Paragraph], list[Paragraph]]:
     """Render the layers twice: each on its own, and with those that passed on a single line."""
-    diagnosis = get_diagnosis(state.view, row.member.id)
+    diagnosis = state.assessment.get_diagnosis(row.member.id)
     if diagnosis is not None:
         layers = diagnosis.layers
     else:

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from rich.cells import cell_len
 
 from etcdtui.model.cluster.health import MemberHealth
-from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.text import format_milliseconds, format_number, format_size, sanitize
 from etcdtui.ui.rendering.latency_bars import render_sparkline
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, measure_width
@@ -56,7 +55,7 @@ class MemberStatusBar(Bar):
         if table_rows > max_rows:
             self.set_builder(lambda width: render_member_summary(state, width)[:max_rows])
             return len(self.lines)
-        label, level = choose_status_label(state.health, state.findings)
+        label, level = state.assessment.headline
         title = f"Members · {LEVEL_SYMBOLS[level][0]} {label}"
         if state.paused_seconds is not None:
             title += " · PAUSED"

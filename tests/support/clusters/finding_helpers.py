@@ -73,7 +73,7 @@ def make_faulty_views() -> list[ClusterView]:
         OperatorFacts("kube-controller-manager", True, True, False, "3 nodes at revision 7"),
     )
     faulty_api = make_api_reading(
-        nodes=nodes, pods=pods, operators=operators, quorum_guard_off=True, pending_csrs=2
+        nodes=nodes, pods=pods, operators=operators, quorum_guard_off=True, csr_nodes=("worker1", "worker2")
     )
     large_status = make_member_status(2, db_size=7 * 1024 * MIB, db_in_use=1024 * MIB, raft_applied=1)
     slow_disk = DiskMetrics(0.812, 0.4, 0.3, 1, 8 * 1024 * MIB, 10.0, fsync=Timing(40, 0.01, 0.812))

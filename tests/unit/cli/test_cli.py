@@ -18,10 +18,10 @@ from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.dashboard import open_dashboard
 from etcdtui.cli.status_text import format_status, status_to_json
 from etcdtui.config import clusters
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.sources.readings import Reading
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.factory import BackupsConfig, StoreConfig
@@ -250,8 +250,7 @@ def test_cluster_from_a_kubeconfig_is_named_after_its_server(tmp_path):
 class TestStatus:
     def test_status_json_has_the_health_verdict_member_faults_backups_and_leader(self):
         view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
-        health = assess_cluster_health(view)
-        status = status_to_json(view, health, collect_findings(view, health))
+        status = status_to_json(assess_cluster(view))
         assert json.loads(json.dumps(status)) == status
         assert (status["verdict"], status["exit_code"], status["can_lose"]) == ("DEGRADED", 1, 0)
         assert [m["fault"] for m in status["members"]] == [None, None, "refused"]
@@ -287,14 +286,13 @@ class TestStatus:
     def test_status_text_of_a_healthy_cluster_counts_its_members_once_and_lists_each_check(self):
         view = make_healthy_view()
         health = assess_cluster_health(view)
-        output = "\n".join(format_status(view, health, collect_findings(view, health)))
+        output = "\n".join(format_status(assess_cluster(view)))
         assert output.count("3/3") == 1
         assert health.invariants and all(output.count(check.summary) == 1 for check in health.invariants)
 
     def test_status_text_escapes_terminal_control_sequences(self):
         view = make_healthy_view(name="\x1b[2J[/red]")
-        health = assess_cluster_health(view)
-        lines = list(format_status(view, health, collect_findings(view, health)))
+        lines = list(format_status(assess_cluster(view)))
         assert lines[0].startswith("\\x1b[2J[/red]: HEALTHY, 3/3 healthy, tolerates 1 failure")
         assert not any("\x1b" in line for line in lines)
 

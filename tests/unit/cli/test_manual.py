@@ -22,11 +22,10 @@ from etcdtui.errors import ConfigError
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.lab.__main__ import build_lab_parser
 from etcdtui.manual.pages import FORMER_TOPICS, PAGES_DIRECTORY, TOPIC_GROUPS, find_page, list_pages
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.manifest import manifest_to_json
 from etcdtui.model.cluster.health import MemberState
-from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.findings.alerts import Alert
-from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores import factory
 from tests.support.backups.sample_manifest import FULL_MANIFEST
@@ -264,8 +263,7 @@ def test_configuration_examples_load_without_errors(page, tmp_path):
 
 def test_documented_json_fields_and_metrics_match_the_code():
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
-    health = assess_cluster_health(view)
-    status = status_to_json(view, health, collect_findings(view, health))
+    status = status_to_json(assess_cluster(view))
     status_section = extract_section(find_page("json").text, "Status")
     assert set(extract_first_column_names(status_section)) == set(status)
     entry_fields = re.findall(r"Each entry in `(\w+)` has(.*?)\.\n", status_section, re.DOTALL)

@@ -4,14 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.advice.next_step import choose_next_step
-from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PortState
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import AccountRequests, AuditSample, PeerLink, ResourceScope
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
-from etcdtui.model.diagnosis.report import diagnose_member
+from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.membership.members import Traffic
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
@@ -141,12 +140,9 @@ def test_timeouts_of_members_that_follow_a_leader_are_not_blamed_on_the_network(
     timed_out = Reading(None, None, Problem(Fault.NO_QUORUM_READ, "The read timed out."), NOW - 13)
     view = make_view_with_endpoints(*[make_endpoint(n, reads=timed_out) for n in (1, 2, 3)])
     view = replace(view, probes=dict.fromkeys(MEMBER_IDS, MemberProbeResult(NOW, duration=1)))
-    health = assess_cluster_health(view)
     report = diagnose(view, THIRD_ID)
     assert report.confidence is Confidence.UNSURE and Cause.WRITE_LOAD in report.alternative_causes
-    assert choose_next_step(view, health, health.find_member(THIRD_ID)).message.startswith(
-        "Look for heavy load"
-    )
+    assert assess_cluster(view).get_step(THIRD_ID).message.startswith("Look for heavy load")
 
 
 def test_members_without_a_leader_have_certainly_lost_quorum():

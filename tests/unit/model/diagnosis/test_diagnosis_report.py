@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
@@ -29,7 +30,8 @@ from etcdtui.model.cluster.probe import (
     StartupPhase,
 )
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import REMEDIES, REPAIRABLE_CAUSES
+from etcdtui.model.diagnosis.causes import REMEDIES, REPAIR_GOALS
+from etcdtui.model.diagnosis.member_rules import diagnose_member, is_diagnosis_final
 from etcdtui.model.diagnosis.report import (
     Cause,
     Confidence,
@@ -37,9 +39,6 @@ from etcdtui.model.diagnosis.report import (
     LayerStatus,
     RecommendedAction,
     ReplacementScenario,
-    describe_clock_problem,
-    diagnose_member,
-    is_diagnosis_final,
 )
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.membership.members import MemberList
@@ -749,11 +748,15 @@ def test_clock_skew_is_diagnosed_only_if_the_clock_differs_from_the_other_hosts(
     )
 
 
+def find_clock_problem(view, member_id, probe):
+    return assess_cluster(view.add_probe(member_id, probe)).find_problem(member_id, Cause.CLOCK_SKEW)
+
+
 def test_clock_problem_is_still_described_when_another_cause_ranks_higher():
     late = make_probe(make_attempts(REFUSED), make_inspection(make_exited_container(143), clock_offset=-90.0))
     assert diagnose_node3(NODE3_DOWN, late).cause is Cause.PROCESS_EXITED
-    assert describe_clock_problem(NODE3_DOWN, 0xA3, late) == "The clock on masternode3 is 90 s behind"
-    assert not describe_clock_problem(
+    assert find_clock_problem(NODE3_DOWN, 0xA3, late).summary == "The clock on masternode3 is 90 s behind"
+    assert not find_clock_problem(
         NODE3_DOWN, 0xA3, make_probe(make_attempts(REFUSED), make_inspection(make_exited_container(143)))
     )
 
@@ -1329,7 +1332,7 @@ def test_client_port_that_serves_no_http_is_not_a_fault():
 def test_every_repairable_cause_has_a_repair_procedure():
     from etcdtui.procedures.repair.member_plan import REPAIR_BY_CAUSE
 
-    assert {*REPAIR_BY_CAUSE, Cause.QUOTA} == REPAIRABLE_CAUSES
+    assert {*REPAIR_BY_CAUSE, Cause.QUOTA} == set(REPAIR_GOALS)
 
 
 def test_conclusion_is_labelled_likely_when_the_cause_is_not_certain():

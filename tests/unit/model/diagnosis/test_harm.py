@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 from hypothesis import given, strategies
 
+from etcdtui.model.assessment.headline import choose_status_label
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.harm import HarmLevel, assess_harm
 from etcdtui.model.cluster.measurements.history import FAILED_READ
@@ -13,11 +14,10 @@ from etcdtui.model.cluster.measurements.profile import LogEventKind
 from etcdtui.model.cluster.measurements.slowness import has_any_slow_read
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
-from etcdtui.model.diagnosis.report import diagnose_member
+from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Severity
-from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import Timing, Traffic
 from etcdtui.model.sources.readings import Reading
 from tests.support.clusters.profiles import (

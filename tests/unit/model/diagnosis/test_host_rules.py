@@ -9,8 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.etcd.log_signatures import find_signatures
-from etcdtui.model.advice.next_step import choose_next_step
-from etcdtui.model.advice.quorum_recovery import Prospect, assess_quorum_outlook
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.host_evidence import DataMounts, HostEvidence, HostMessage, PodContainer
 from etcdtui.model.cluster.probe import (
@@ -26,8 +25,10 @@ from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import format_observations, list_host_observations
-from etcdtui.model.diagnosis.report import Cause, Confidence, RecommendedAction, diagnose_member
+from etcdtui.model.diagnosis.member_rules import diagnose_member
+from etcdtui.model.diagnosis.report import Cause, Confidence, RecommendedAction
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
+from etcdtui.model.problems.quorum_outlook import Prospect, assess_quorum_outlook
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.replace.verdict import judge_removal
@@ -310,8 +311,7 @@ def test_topics_that_could_not_be_checked_are_listed_as_such():
 def test_advice_to_check_first_says_when_to_replace_the_member_only_if_there_is_quorum(probe, condition):
     def advise(view):
         view = replace(view, probes={0xA3: probe})
-        health = assess_cluster_health(view)
-        return choose_next_step(view, health, health.find_member(0xA3))
+        return assess_cluster(view).get_step(0xA3)
 
     assert f". {condition}: press X on masternode3." in advise(replace(NODE3_DOWN, read_only=False)).message
     assert advise(replace(NODE3_DOWN, read_only=True)).message.endswith(f"{condition}: see :help replace")

@@ -12,7 +12,8 @@ import pytest
 from etcdtui.errors import EtcdTuiError, NotFound, TimedOut
 from etcdtui.model.cluster.probe import MemberProbeResult, Port
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.report import Cause, RecommendedAction, diagnose_member
+from etcdtui.model.diagnosis.member_rules import diagnose_member
+from etcdtui.model.diagnosis.report import Cause, RecommendedAction
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading

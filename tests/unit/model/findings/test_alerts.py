@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from etcdtui.model.assessment.headline import choose_status_label
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
@@ -18,7 +19,6 @@ from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import DiskMetrics, MethodCalls, PeerRoundTrip, Timing
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.readiness import has_enough_metrics

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from etcdtui.guidance.hints import HintStyle
+from etcdtui.model.assessment.headline import choose_status_label
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import HealthLevel
@@ -27,7 +28,6 @@ from etcdtui.model.findings import all_rules
 from etcdtui.model.findings.all_rules import collect_findings, merge_effects
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import DiskMetrics, MemberList, Timing
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
@@ -765,7 +765,7 @@ def test_lost_quorum_finding_names_only_members_on_reachable_hosts():
 
 
 def test_pending_certificate_requests_are_reported():
-    finding = get_finding(make_healthy_view(api=make_api_reading(pending_csrs=2)), "csrs")
+    finding = get_finding(make_healthy_view(api=make_api_reading(csr_nodes=("worker1", "worker2"))), "csrs")
     assert finding.summary == "2 certificate requests pending." and ":csr" in finding.next_step
 
 
@@ -853,7 +853,7 @@ def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch)
             "Otherwise, run :help restore to see how to restore.",
         ),
         (
-            make_healthy_view(api=make_api_reading(pending_csrs=2)),
+            make_healthy_view(api=make_api_reading(csr_nodes=("worker1", "worker2"))),
             "csrs",
             "Review and approve them: oc adm certificate approve NAME",
         ),

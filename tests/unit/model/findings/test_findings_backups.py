@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdtui.cli.status_text import status_to_json
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.verification import Check, CheckOutcome
@@ -297,7 +298,7 @@ def test_status_json_lists_the_locations_and_the_latest_verified_backup():
         make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(1)),
     )
     health = assess_cluster_health(view)
-    document = status_to_json(view, health, collect_findings(view, health))
+    document = status_to_json(assess_cluster(view))
     assert json.loads(json.dumps(document)) == document
     assert [(p["kind"], p["name"], p["answers"]) for p in document["places"]] == [
         ("here", "here", True),

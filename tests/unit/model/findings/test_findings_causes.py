@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.model.assessment.headline import choose_status_label
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import Certificate, NodeFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import RULES, Severity
-from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.model.assessment.headline import choose_status_label
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import OperatorMemberReport
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.readings import Reading
 from tests.support.clusters.views import (

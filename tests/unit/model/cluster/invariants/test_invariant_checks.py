@@ -7,19 +7,20 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.cli.status_text import format_status
-from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.node_maintenance import check_take_down_any
 from etcdtui.model.advice.reasons import Weight
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.assessment.headline import describe_missing_checks
 from etcdtui.model.cluster.health import HealthLevel, MemberState
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PortState
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
-from etcdtui.model.diagnosis.report import Cause, RecommendedAction, diagnose_member
+from etcdtui.model.diagnosis.member_rules import diagnose_member
+from etcdtui.model.diagnosis.report import Cause, RecommendedAction
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.headline import describe_missing_checks
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.readiness import are_invariants_checked
@@ -211,7 +212,7 @@ class TestDifferentData:
         view = replace(make_view_with_endpoints(*endpoints), probes={0xA3: EMPTY_PROBE})
         health = assess_cluster_health(view)
         assert diagnose_member(view, 0xA1, EMPTY_PROBE).advice is RecommendedAction.REPLACE
-        assert "Do not remove any yet" in choose_next_step(view, health, health.members[2]).message
+        assert "Do not remove any yet" in assess_cluster(view).get_step(0xA3).message
         assert FindingCode.REVISIONS_DIFFER in {finding.code for finding in collect_findings(view, health)}
         assert isinstance(
             host_selection.assess_host(view, view.hosts[2], Layout(), 1), host_selection.BackupCandidate

@@ -9,15 +9,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import IntEnum
 
-from etcdtui.guidance.hints import ReadKey
-from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
 from etcdtui.model.cluster.surviving_data import Survivor
-from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause
-from etcdtui.model.diagnosis.report import get_diagnosis
+from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause, RecommendedAction
+from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.text import join_with_and
 
@@ -103,6 +99,8 @@ def _assess_voter(
         return Prospect.RESPONDING
     diagnosis = get_diagnosis(view, row.member.id)
     by_cause = _PROSPECT_BY_CAUSE.get(diagnosis.cause) if diagnosis else None
+    if diagnosis is not None and diagnosis.advice is RecommendedAction.REMOVE:
+        return Prospect.LOST
     if by_cause is Prospect.LOST and diagnosis is not None and diagnosis.may_need_replacement:
         by_cause = Prospect.DATA_UNCERTAIN  # a reversible cause has not been ruled out
     link = row.host.link if row.host else None
@@ -134,52 +132,6 @@ def is_startable(view: ClusterView, row: MemberHealth) -> bool:
     """Return whether etcdtui can start this member, as far as is known."""
     diagnosis = get_diagnosis(view, row.member.id)
     return diagnosis.is_repairable if diagnosis else row.state is MemberState.DOWN
-
-
-def advise_quorum_recovery(view: ClusterView, health: ClusterHealth) -> NextStep:
-    """Return how to regain quorum. A restore is the last resort, because it loses all writes since the
-    backup.
-    """
-    manager = find_external_manager(view)
-    if manager is not None and manager.recovery_hint:
-        return NextStep(NextStepKind.MANUAL, manager.recovery_hint)
-    outlook = assess_quorum_outlook(view, health)
-    restore_step = view.hints.format_instruction(WriteKey.RESTORE, "restore", view.read_only)
-    if outlook.prospect is Prospect.LOST:
-        return NextStep(NextStepKind.RESTORE, f"Too few members can come back. {restore_step}")
-    restore_clause = f"{restore_step[:1].lower()}{restore_step[1:]}"
-    fallback = view.hints.choose_wording(
-        f"Otherwise, {restore_clause}",
-        f"Otherwise, restore from a backup: {view.hints.format_write_key(WriteKey.RESTORE, view.read_only)}",
-    )
-    if outlook.prospect <= Prospect.WAITING_FOR_PEERS:
-        waiting = outlook.select_members(Prospect.WAITING_FOR_PEERS)
-        running = waiting or outlook.select_members(Prospect.RESPONDING)
-        message = view.hints.choose_wording(
-            "Press Enter to diagnose each member.",
-            f"Find the cause with {view.hints.format_key(ReadKey.DIAGNOSE)}.",
-        )
-        return NextStep(NextStepKind.DIAGNOSE, f"{message} {fallback}", running[0].member.id)
-    rows = [row for prospect, row in outlook.voters if Prospect.STOPPED <= prospect <= outlook.prospect]
-    missing = outlook.count_missing_votes(Prospect.STOPPED)
-    startable = [row for row in rows if is_startable(view, row)]
-    row_hint = "its row" if missing == 1 else "each row"
-    if outlook.prospect is Prospect.HOST_DOWN:
-        kind = NextStepKind.MANUAL
-        message = f"Bring back {format_choice_of_members(rows, missing)} (no data loss)."
-    elif outlook.prospect is Prospect.STOPPED and len(startable) >= missing:
-        kind = NextStepKind.REPAIR
-        names = format_choice_of_members(startable, missing)
-        repair_hint = view.hints.format_repair_hint(row_hint, view.read_only)
-        message = view.hints.choose_wording(
-            view.hints.advise_repair("start etcd (no data loss)", view.read_only, "NODE", row=names),
-            f"Start etcd on {names}: {repair_hint} (no data loss).",
-        )
-    else:
-        kind = NextStepKind.DIAGNOSE
-        names = format_choice_of_members(rows, missing)
-        message = f"Repair etcd on {names} ({view.hints.format_diagnosis_hint(row_hint)})."
-    return NextStep(kind, f"{message} {fallback}", rows[0].member.id)
 
 
 def format_choice_of_members(rows: Sequence[MemberHealth], count: int) -> str:

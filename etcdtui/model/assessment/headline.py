@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.invariants.checks import InvariantState
@@ -21,7 +21,7 @@ _CLIENT_VISIBLE_CODES = frozenset(
 )
 
 
-def choose_status_label(health: ClusterHealth, findings: Iterable[Finding]) -> tuple[str, HealthLevel]:
+def choose_status_label(health: ClusterHealth, findings: Sequence[Finding]) -> tuple[str, HealthLevel]:
     """Return the status label, and the level whose symbol is shown with it.
 
     HEALTHY requires that etcd itself was queried, that nothing is critical, and that no member has a warning.
@@ -31,8 +31,15 @@ def choose_status_label(health: ClusterHealth, findings: Iterable[Finding]) -> t
         return "NO WRITES", HealthLevel.NO_QUORUM
     if health.level is HealthLevel.HEALTHY and health.source == "operator":
         return "NOT CHECKED", HealthLevel.UNKNOWN
-    if health.level is HealthLevel.HEALTHY and any(map(_affects_cluster_status, findings)):
+    if health.level is HealthLevel.HEALTHY and any(map(affects_cluster_status, findings)):
         return "WARNING", HealthLevel.DEGRADED
+    is_updating = any(finding.code is FindingCode.WORK_IN_PROGRESS for finding in findings)
+    if (
+        is_updating
+        and health.level is HealthLevel.DEGRADED
+        and not any(map(affects_cluster_status, findings))
+    ):
+        return "UPDATING", health.level
     return health.level.label, health.level
 
 
@@ -51,9 +58,7 @@ def describe_missing_checks(health: ClusterHealth) -> str:
     return f"{format_count(count, 'check')} not made"
 
 
-def _affects_cluster_status(finding: Finding) -> bool:
-    if finding.host_key:  # this awaits the user's decision and says nothing about etcd
-        return False
+def affects_cluster_status(finding: Finding) -> bool:
     is_member_warning = finding.member_id is not None and finding.severity is Severity.WARNING
     is_visible_to_clients = finding.harms_clients or finding.code in _CLIENT_VISIBLE_CODES
     cannot_restart = finding.code is FindingCode.RESTORE_POD

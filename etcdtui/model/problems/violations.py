@@ -7,6 +7,7 @@ from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantCheck, list_removed_alarm_members
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import DISARM_COMMAND, Cause, format_default_step
+from etcdtui.model.problems.ordering import list_problems
 
 
 def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: InvariantCheck) -> str:
@@ -31,4 +32,7 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
             step = format_default_step(Cause.API_STALE, view.hints)
             return f"{step}. See {view.hints.format_help_command('health')}"
         case Invariant.PEERS_REACHABLE:
+            for problem in list_problems(view):
+                if problem.cause is Cause.WRONG_PEER_URL:
+                    return f"{problem.summary}. {problem.step.message}"
             return "Open the peer port in the hosts' firewalls, both ways. Do not reboot any node until then."

@@ -1,0 +1,31 @@
+"""Formats the cluster's next steps for status and diagnose. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from etcdtui.guidance.next_step import NextStep
+from etcdtui.terminal_output import ColouredText, Tone
+from etcdtui.text import sanitize
+
+
+def step_to_json(step: NextStep) -> dict[str, Any]:
+    return {
+        "action": step.kind,
+        "node": step.node or None,
+        "command": step.command or None,
+        "run_on": step.host or None,
+        "sentence": step.message,
+        "problem": step.problem or None,
+        "wait_seconds": step.wait_seconds,
+        "fallback": step_to_json(step.fallback) if step.fallback else None,
+    }
+
+
+def format_next_steps(steps: Sequence[NextStep]) -> Iterator[str]:
+    if steps:
+        yield ColouredText(("Next steps, in this order:" if len(steps) > 1 else "Next step:", Tone.STRONG))
+    for number, step in enumerate(steps, 1):
+        node = f"{step.node}: " if step.node not in step.message else ""
+        yield ColouredText(f"  {number}. ", (sanitize(f"{node}{step.message}", 2000), Tone.ACTION))

@@ -1,0 +1,105 @@
+"""Makes one ordered list from the steps for the nodes and those for the rest of the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.nodes import find_member_node, join_nodes
+from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
+from etcdtui.model.problems.ordering import find_problem, list_problems
+from etcdtui.model.problems.remedies import choose_remedy
+from etcdtui.text import format_duration
+
+# Until these are dealt with, a step for a node would fail or do harm.
+_FIRST_CODES = (
+    FindingCode.HOSTED,
+    FindingCode.NO_HOST_REACHABLE,
+    FindingCode.EXEC_FORBIDDEN,
+    FindingCode.LOCK_HELD,
+    FindingCode.CLUSTER_IDS_DIFFER,
+    FindingCode.LOCK_LEFT,
+    FindingCode.QUORUM_LOST,
+)
+_WAIT_SECONDS_BY_CODE = {
+    **dict.fromkeys((FindingCode.OPERATOR_PROGRESSING, FindingCode.ROLLOUT_DUE), ROLLOUT_OVERDUE_SECONDS),
+    **dict.fromkeys((FindingCode.LOCK_HELD, FindingCode.NODE_LEAVING, FindingCode.VERSIONS_DIFFER), 3600.0),
+    FindingCode.MEMBER_LAGS: 600.0,
+    FindingCode.LEADERS_DIFFER: 30.0,
+}
+# These follow everything else, in this order, and only once all members vote and no rollout is running.
+_LAST_COMMANDS = {
+    FindingCode.QUORUM_GUARD_OFF: (NextStepKind.GUARD, WriteKey.QUORUM_GUARD),
+    FindingCode.BACKUP_MISSING: (NextStepKind.BACKUP, WriteKey.BACKUP),
+    FindingCode.BACKUP_OLD: (NextStepKind.BACKUP, WriteKey.BACKUP),
+}
+_COMMANDS = {
+    FindingCode.CSRS_PENDING: (NextStepKind.APPROVE, WriteKey.CERTIFICATE_REQUESTS),
+    **_LAST_COMMANDS,
+}
+
+
+def list_next_steps(
+    view: ClusterView, health: ClusterHealth, findings: Sequence[Finding]
+) -> tuple[NextStep, ...]:
+    """Return the steps that are possible now. Taking the first may make further ones possible."""
+    first = [finding for code in _FIRST_CODES for finding in findings if finding.code is code]
+    steps = [finding.action or _derive_step(view, finding) for finding in first]
+    steps += [problem.step for problem in list_problems(view) if not problem.must_wait]
+    rest = [finding for finding in findings if finding.code not in (*_FIRST_CODES, *_LAST_COMMANDS)]
+    # Other findings are often effects of a pending certificate request or a rollout.
+    rest.sort(key=lambda finding: (finding.code not in _COMMANDS, finding.code not in _WAIT_SECONDS_BY_CODE))
+    is_rollout_stuck = any(finding.code is FindingCode.ROLLOUT_STUCK for finding in findings)
+    for finding in rest:
+        if not (is_rollout_stuck and finding.code is FindingCode.OPERATOR_PROGRESSING):
+            steps.append(finding.action or _derive_step(view, finding))
+    if health.level is HealthLevel.HEALTHY and not any(step and step.wait_seconds for step in steps):
+        steps += [_derive_step(view, f) for code in _LAST_COMMANDS for f in findings if f.code is code]
+    unique_steps: dict[tuple[str, str], NextStep] = {}
+    for step in filter(None, steps):
+        is_cluster_wide = step.problem == Cause.QUOTA or step.kind is NextStepKind.APPROVE
+        topic = step.kind if step.kind is NextStepKind.APPROVE else step.problem
+        unique_steps.setdefault((topic, "" if is_cluster_wide else step.node), step)
+    return tuple(unique_steps.values())
+
+
+def _derive_step(view: ClusterView, finding: Finding) -> NextStep | None:
+    """Return the finding's advice as a step, or None if it is optional or another step covers it."""
+    step = NextStep(
+        NextStepKind.MANUAL, finding.next_step, finding.member_id, problem=finding.cause or finding.code
+    )
+    if any(node.name == finding.subject for node in join_nodes(view)):
+        step = replace(step, node=finding.subject)
+    if finding.code in _COMMANDS:
+        kind, key = _COMMANDS[finding.code]
+        return replace(step, kind=kind, command=view.hints.format_command(key))
+    if finding.code is FindingCode.NODE_LEAVING and not finding.is_routine:
+        return step
+    if seconds := _WAIT_SECONDS_BY_CODE.get(finding.code):
+        message = f"{finding.summary} Wait up to {format_duration(seconds)}, and do not reboot other nodes."
+        return replace(step, kind=NextStepKind.WAIT, message=message, wait_seconds=seconds)
+    is_only_caution = finding.code in (
+        FindingCode.NO_TOLERANCE,
+        FindingCode.LOCK_LEFT,
+        FindingCode.RESTORE_POD,
+    )
+    if finding.severity not in URGENT_SEVERITIES or not finding.next_step or is_only_caution:
+        return None
+    if any(problem.cause is finding.cause for problem in list_problems(view) if problem.cause):
+        return None
+    if finding.member_id is None or finding.cause:
+        return step
+    if find_problem(view, finding.member_id):
+        return None
+    if finding.member_id in view.probes:  # the probe found nothing, so another diagnosis would not help
+        return step if finding.code in (FindingCode.NODE_NOT_READY, FindingCode.POD_WAITING) else None
+    node = find_member_node(view, finding.member_id)
+    return choose_remedy(view, assess_cluster_health(view), node, None) if node else None

@@ -1,0 +1,91 @@
+"""Joins the members, Nodes, Machines, certificate requests and known hosts into control plane nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.identity_key import cache_per_view
+from etcdtui.model.cluster.member_state import MemberHealth
+from etcdtui.model.cluster.platform import ApiFacts, MachineFacts, NodeFacts
+from etcdtui.model.cluster.view import ClusterView, HostView
+
+USUAL_NODE_COUNT = 3
+BOOTSTRAP_MEMBER_NAME = "etcd-bootstrap"  # the installer's member, on a machine that is not a node
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterNode:
+    """A control plane node. Any part may be missing, and a node of which nothing is left has no name."""
+
+    name: str
+    row: MemberHealth | None = None
+    host: HostView | None = None
+    api_node: NodeFacts | None = None
+    machine: MachineFacts | None = None
+    has_pending_csr: bool = False
+
+    @property
+    def member_id(self) -> int | None:
+        return self.row.member.id if self.row else None
+
+    @property
+    def is_being_deleted(self) -> bool:
+        return any(part.deleting for part in (self.api_node, self.machine) if part)
+
+    @property
+    def changed_at(self) -> float:
+        """When its Node or Machine was last created or marked for deletion, or 0 if that is unknown."""
+        return max((part.changed_at or 0.0 for part in (self.api_node, self.machine) if part), default=0.0)
+
+
+@cache_per_view
+def join_nodes(view: ClusterView) -> tuple[ClusterNode, ...]:
+    """Return a node for each member, followed by the nodes that should have a member but have none."""
+    rows = assess_cluster_health(view).members
+    free_nodes = _list_nodes_without_started_member(view, rows)
+    nodes = []
+    for row in rows:
+        member = row.member
+        node = ClusterNode(member.label)
+        if member.name and view.is_name_owner(member):
+            node = _collect_parts(view, member.name)
+        elif not member.started and free_nodes:
+            at_address = (n for n in free_nodes if n.api_node and n.api_node.address == member.host_address)
+            node = next(at_address, free_nodes[0])
+            free_nodes.remove(node)
+        nodes.append(replace(node, name=node.name or member.label, row=row))
+    return (*nodes, *free_nodes)
+
+
+def find_member_node(view: ClusterView, member_id: int) -> ClusterNode | None:
+    return next((node for node in join_nodes(view) if node.member_id == member_id), None)
+
+
+def _collect_parts(view: ClusterView, name: str) -> ClusterNode:
+    facts = view.api.value or ApiFacts()  # however old, because nodes rarely change
+    return ClusterNode(
+        name,
+        host=view.find_host(name),
+        api_node=facts.find_node(name),
+        machine=next((machine for machine in facts.machines if name == (machine.node or machine.name)), None),
+        has_pending_csr=name in facts.csr_nodes,
+    )
+
+
+def _list_nodes_without_started_member(view: ClusterView, rows: Sequence[MemberHealth]) -> list[ClusterNode]:
+    if not rows or not all(row.member.listed for row in rows):
+        return []
+    member_names = {row.member.name for row in rows} - {"", BOOTSTRAP_MEMBER_NAME}
+    facts = view.api.value or ApiFacts()
+    api_names = [node.name for node in facts.nodes] + [m.node or m.name for m in facts.machines]
+    if member_names.isdisjoint(api_names):
+        api_names = []  # the members are not named after these nodes
+    nodes = [_collect_parts(view, name) for name in dict.fromkeys(api_names) if name not in member_names]
+    # A configured host may have been retired, so it counts only where a node is known to be missing.
+    expected_count = facts.replicas or min(len(view.hosts), max(USUAL_NODE_COUNT, len(rows)))
+    host_names = (host.node or host.name for host in view.hosts)
+    spare_names = (name for name in host_names if name not in member_names and name not in api_names)
+    missing_count = expected_count - len(member_names) - sum(not node.is_being_deleted for node in nodes)
+    return nodes + [_collect_parts(view, next(spare_names, "")) for _ in range(missing_count)]

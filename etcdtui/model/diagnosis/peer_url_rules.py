@@ -1,0 +1,57 @@
+"""Rules for an entry of the member list that no etcd can use, or that none has used yet."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdtui.model.cluster.invariants.checks import Invariant
+from etcdtui.model.cluster.nodes import find_member_node
+from etcdtui.model.cluster.surplus_member import is_surplus_member
+from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
+from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.membership.members import parse_url_host
+
+
+def diagnose_wrong_peer_url(evidence: Evidence) -> Diagnosis | None:
+    member, own_url = evidence.row.member, evidence.expected_peer_url
+    if not own_url or not member.listed or not member.peer_urls or own_url in member.peer_urls:
+        return None
+    if any(own_url in row.member.peer_urls for row in evidence.health.members):
+        return None
+    if evidence.row.is_current:  # an old cluster may list a name that works as well as the address
+        violation = evidence.health.find_violation(Invariant.PEERS_REACHABLE)
+        if violation is None or member.id not in violation.member_ids:
+            return None
+    elif member.started and parse_url_host(own_url) != member.host_address:
+        return None  # the host has another address, which other rules explain
+    node = find_member_node(evidence.view, member.id)
+    name = node.name if node else evidence.name
+    summary = f"{name} is listed with the peer URL {member.peer_urls[0]} instead of {own_url}"
+    reason = "its peers connect to the listed URL, and its etcd starts only if its own URL is listed"
+    confidence = Confidence.CERTAIN if member.started else Confidence.LIKELY
+    return Diagnosis(Cause.WRONG_PEER_URL, summary, (reason,), confidence)
+
+
+def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
+    member = evidence.row.member
+    if member.started or is_surplus_member(evidence.view, member):
+        return None
+    summary = f"{evidence.name} was added, but never started"
+    reasons = (
+        "the member list has no name for it",
+        "it does not vote" if member.learner else "it counts toward quorum",
+    )
+    diagnosis = Diagnosis(Cause.UNSTARTED, summary, reasons, Confidence.CERTAIN)
+    node = find_member_node(evidence.view, member.id)
+    if node is not None and (node.host or node.api_node or node.machine):
+        if evidence.is_container_running or not evidence.probe.own_host_problem:
+            return diagnosis
+        step = f"Bring {node.name} back so that it can start"
+        return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR, may_need_replacement=True)
+    return replace(
+        diagnosis,
+        summary=f"{summary}, and belongs to no known host",
+        confidence=Confidence.LIKELY,
+        step="Remove it, unless a new node is joining at that URL",
+        advice=RecommendedAction.REMOVE,
+    )

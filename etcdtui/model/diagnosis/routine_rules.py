@@ -1,0 +1,72 @@
+"""Recognises a member that is away for routine work. That is a fault only when it is overdue."""
+
+from __future__ import annotations
+
+from etcdtui.model.cluster.member_state import MemberState
+from etcdtui.model.cluster.platform import NodeUpdate
+from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause, Diagnosis
+from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.text import format_duration
+
+SHUTDOWN_SECONDS = 60.0  # etcd closes its ports first, and the kubelet kills it 30 s later
+BOOT_SECONDS = 300.0  # until a host has started its container runtime and its kubelet
+
+# What the other rules conclude during a restart of etcd, and during a reboot.
+_RESTART_CAUSES = frozenset({Cause.UNKNOWN, Cause.STOPPING, Cause.STARTING, Cause.HUNG, Cause.CUT_OFF})
+_REBOOT_CAUSES = _RESTART_CAUSES | {Cause.NODE_DOWN, Cause.NETWORK, Cause.HOST_OVERLOADED}
+_SERVICE_CAUSES = frozenset({Cause.PROCESS_EXITED, Cause.RUNTIME_DOWN, Cause.KUBELET_FAILING})
+
+
+def diagnose_shutdown(evidence: Evidence) -> Diagnosis | None:
+    """Detect an etcd that has closed its ports because it was asked to stop."""
+    container = evidence.container
+    if container is None or not container.is_running or evidence.is_responding:
+        return None
+    host_now = evidence.probe.started_at + (evidence.clock_offset or 0.0)
+    signal = next((entry for entry in container.signatures if entry.name == "ended"), None)
+    manifest_age = evidence.host_evidence.manifest_age
+    if signal is not None and host_now - (signal.at or 0.0) < SHUTDOWN_SECONDS:
+        reason = f"its log: {signal.line}"
+    elif manifest_age is not None and manifest_age < min(
+        2 * SHUTDOWN_SECONDS, evidence.container_uptime or 0
+    ):
+        reason = f"its manifest was replaced {format_duration(manifest_age)} ago"
+    else:
+        return None
+    return Diagnosis(Cause.STOPPING, f"etcd on {evidence.name} is stopping", (reason,))
+
+
+def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKNOWN) -> Diagnosis | None:
+    """Return the rollout or reboot that explains the apparent cause, if all other members are voting."""
+    row, name = evidence.row, evidence.name
+    away = [other for other in evidence.health.members if not other.is_voting and not other.member.learner]
+    if row.problem is None or [other.member for other in away] != [row.member]:
+        return None
+    facts = evidence.view.api.value  # a request may fail while one API server restarts
+    if facts is None or (evidence.view.api.age(evidence.view.now) or 0.0) > BOOT_SECONDS:
+        return None
+    node = facts.find_node(row.member.name)
+    if (
+        node is None
+        or not evidence.health.quorum.has_majority
+        or row.state in (MemberState.FOREIGN, MemberState.TLS_ERROR)
+    ):
+        return None
+    seconds_away = evidence.seconds_in_state
+    if (node.update is NodeUpdate.RUNNING or node.cordoned) and node.update is not NodeUpdate.FAILED:
+        is_booting = (evidence.host_evidence.uptime or BOOT_SECONDS) < BOOT_SECONDS
+        if apparent_cause in (*_SERVICE_CAUSES, Cause.HUNG):
+            is_expected = is_booting or seconds_away < SHUTDOWN_SECONDS
+        else:
+            is_expected = apparent_cause in _REBOOT_CAUSES
+        if is_expected and not node.deleting and seconds_away < WAIT_SECONDS[Cause.NODE_UPDATE]:
+            purpose = "an update" if node.update else "maintenance"
+            reason = "the machine-config operator is updating it" if node.update else "its node is cordoned"
+            return Diagnosis(Cause.NODE_UPDATE, f"{name} is down for {purpose}", (reason,))
+    # The installer also waits for a member that has failed, so the new manifest must be recent.
+    manifest_age = evidence.host_evidence.manifest_age
+    is_recent = (seconds_away if manifest_age is None else manifest_age) < WAIT_SECONDS[Cause.ROLLOUT]
+    if facts.installing_node == node.name and node.ready and is_recent and apparent_cause in _RESTART_CAUSES:
+        reason = "the etcd operator is installing a new revision, which restarts every member in turn"
+        return Diagnosis(Cause.ROLLOUT, f"etcd on {name} is restarting in a rollout", (reason,))
+    return None

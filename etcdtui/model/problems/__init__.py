@@ -1,0 +1,1 @@
+"""The problems of the control plane nodes, each with its step, in the order in which to solve them."""

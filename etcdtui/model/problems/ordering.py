@@ -1,0 +1,211 @@
+"""Lists the problems of all nodes in the order in which to solve them.
+
+A problem that has to wait refers only to a step that is possible now, so advice cannot lead in a circle.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from enum import IntEnum
+from functools import partial
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.identity_key import cache_per_view
+from etcdtui.model.cluster.member_state import MemberHealth, MemberState
+from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
+from etcdtui.model.cluster.quorum import Quorum, check_member_removal
+from etcdtui.model.cluster.surplus_member import is_surplus_member
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause, RecommendedAction
+from etcdtui.model.diagnosis.member_rules import diagnose_all_members
+from etcdtui.model.diagnosis.missing_member_rules import diagnose_missing_member
+from etcdtui.model.diagnosis.report import DiagnosisReport
+from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
+from etcdtui.model.problems.problem import NodeProblem
+from etcdtui.model.problems.quorum_outlook import Prospect, QuorumOutlook, assess_quorum_outlook
+from etcdtui.model.problems.quorum_step import choose_quorum_step
+from etcdtui.model.problems.remedies import choose_remedy, list_blocking_nospace_members, make_manual_repair
+from etcdtui.model.sources.problems import Fault
+
+# These end when another member's problem does.
+_DEPENDENT_CAUSES = (Cause.NO_QUORUM, Cause.WAITING_FOR_MEMBER)
+# No member runs for long on such a host, whether it is repaired, replaced or restored.
+_PREREQUISITE_CAUSES = (Cause.DISK_FULL, Cause.CLOCK_SKEW)
+
+
+class _Urgency(IntEnum):
+    KEEP_VOTE = 0
+    REPAIR_FAILED_MEMBER = 1
+    ATTEND_FAILED_MEMBER = 2
+    REPAIR_VOTER = 3  # before a replacement, whose rollout restarts it
+    REMOVE = 4
+    REPLACE = 5
+    DELETE_NODE = 6  # the operator's installer waits for it
+    ADD_MEMBER = 7
+    AWAIT_MEMBER = 8
+    IMPROVE = 9
+
+
+@cache_per_view
+def list_problems(view: ClusterView) -> tuple[NodeProblem, ...]:
+    """Return the problems that can be dealt with now, most urgent first, and then those that must wait."""
+    health = assess_cluster_health(view)
+    problems = [
+        NodeProblem(node, diagnosis, choose_remedy(view, health, node, diagnosis))
+        for node in join_nodes(view)
+        for diagnosis in _list_diagnoses(view, health, node)
+    ]
+    outlook = assess_quorum_outlook(view, health) if health.level is HealthLevel.NO_QUORUM else None
+    candidates = [problem for problem in problems if _has_own_step(problem, outlook)]
+    obstacles = {problem: _list_obstacles(view, health, problem) for problem in candidates}
+    ready_ids = {problem.node.member_id for problem in candidates if not obstacles[problem]}
+    chosen: dict[NodeProblem, NodeProblem] = {}
+    for problem in candidates:
+        if any(other.node is problem.node for other in chosen):
+            continue  # one step at a time on each node
+        if not obstacles[problem]:
+            chosen[problem] = problem
+        elif _can_be_repaired_manually(problem) and not any(
+            row.member.id in ready_ids for row in obstacles[problem]
+        ):
+            chosen[problem] = replace(problem, step=make_manual_repair(view, problem.step))
+    ready = sorted(chosen.values(), key=partial(_rank_problem, outlook))
+    waiting = (problem for problem in problems if problem not in chosen)
+    return (*ready, *(_defer_problem(view, health, problem, ready) for problem in waiting))
+
+
+def find_problem(view: ClusterView, member_id: int | None, cause: Cause | None = None) -> NodeProblem | None:
+    """Return the member's first problem, or the one with this cause."""
+    own_problems = (problem for problem in list_problems(view) if problem.node.member_id == member_id)
+    return next((problem for problem in own_problems if cause in (None, problem.cause)), None)
+
+
+def compute_dependable_quorum(view: ClusterView) -> Quorum:
+    """Return the quorum without the members that are about to fail."""
+    quorum = assess_cluster_health(view).quorum
+    failing_ids = {problem.node.member_id for problem in list_problems(view) if problem.endangers_vote}
+    return replace(quorum, healthy=quorum.healthy - len(failing_ids))
+
+
+def _list_diagnoses(
+    view: ClusterView, health: ClusterHealth, node: ClusterNode
+) -> list[DiagnosisReport | None]:
+    row = node.row
+    if row is None:
+        return [diagnose_missing_member(view, health, node)]
+    main, *others = diagnose_all_members(view)[row.member.id]
+    was_queried = row.state is not MemberState.UNKNOWN or bool(
+        row.problem and row.problem.fault is not Fault.NOT_QUERIED
+    )
+    diagnoses = [main, *others] if main or (was_queried and not row.is_healthy) else others
+    return sorted(diagnoses, key=lambda report: report is None or report.cause not in _PREREQUISITE_CAUSES)
+
+
+def _has_own_step(problem: NodeProblem, outlook: QuorumOutlook | None) -> bool:
+    """Return whether the step helps now. Without quorum, it must help to regain that."""
+    diagnosis, row = problem.diagnosis, problem.node.row
+    if outlook is None or problem.cause in (*_DEPENDENT_CAUSES, *_PREREQUISITE_CAUSES):
+        return problem.cause not in _DEPENDENT_CAUSES
+    if outlook.prospect is Prospect.LOST or row is None or row.member.learner:
+        return False
+    if diagnosis is None:
+        return not row.is_running or outlook.prospect <= Prospect.WAITING_FOR_PEERS
+    can_wait = diagnosis.cause in (Cause.DISK_ALMOST_FULL, Cause.NO_TIME_SERVER, Cause.CERTIFICATE_EXPIRING)
+    return not can_wait and diagnosis.advice not in IRREVERSIBLE_ACTIONS
+
+
+def _list_obstacles(view: ClusterView, health: ClusterHealth, problem: NodeProblem) -> list[MemberHealth]:
+    """Return the other members whose problems must be solved before this step can be taken."""
+    row, kind = problem.node.row, problem.step.kind
+    others = [other for other in health.members if other is not row and not other.is_healthy]
+    failed = [other for other in others if not other.is_voting and not other.member.learner]
+    if row is None:  # the operator adds no member while another is unhealthy
+        return [other for other in others if not other.member.learner]
+    if kind is NextStepKind.REPAIR:
+        if problem.cause in CERTIFICATE_CAUSES:  # a renewal restarts every member
+            return others
+        if problem.cause is Cause.QUOTA:  # a defragmentation pauses every member
+            return [other for other in others if not other.has_only_nospace_alarm]
+        if health.level is HealthLevel.NO_QUORUM:
+            return []
+        if problem.cause is Cause.HUNG and health.quorum.healthy and not health.quorum.has_majority:
+            return failed  # a hung member may still be voting
+        return list_blocking_nospace_members(view, health, needs_operator=False)
+    if kind is not NextStepKind.REPLACE or problem.diagnosis is None:
+        return []
+    voting_ids = [other.member.id for other in health.members if other.is_voting]
+    if not check_member_removal(
+        [other.member for other in health.members], voting_ids, row.member.id
+    ).allowed:
+        return failed
+    if not row.member.learner and (learners := [other for other in others if other.member.learner]):
+        return learners
+    is_replacement = problem.diagnosis.advice is not RecommendedAction.REMOVE
+    if is_replacement and (surplus := [other for other in failed if is_surplus_member(view, other.member)]):
+        return surplus
+    return list_blocking_nospace_members(view, health, needs_operator=is_replacement)
+
+
+def _can_be_repaired_manually(problem: NodeProblem) -> bool:
+    return (
+        problem.cause in (Cause.QUOTA, *CERTIFICATE_CAUSES)
+        and problem.cause is not Cause.CERTIFICATE_EXPIRING
+    )
+
+
+def _rank_problem(outlook: QuorumOutlook | None, problem: NodeProblem) -> tuple[int, _Urgency]:
+    prospects = (prospect for prospect, row in (outlook.voters if outlook else ()) if row is problem.node.row)
+    return max(next(prospects, Prospect.LOST), Prospect.STOPPED), _rate_urgency(problem)
+
+
+def _rate_urgency(problem: NodeProblem) -> _Urgency:
+    row, kind = problem.node.row, problem.step.kind
+    if kind is NextStepKind.REPLACE:
+        is_removal = problem.diagnosis and problem.diagnosis.advice is RecommendedAction.REMOVE
+        return _Urgency.REMOVE if is_removal else _Urgency.REPLACE
+    if row is None or row.member.learner:
+        if problem.cause is Cause.NODE_LOST:
+            return _Urgency.DELETE_NODE
+        return _Urgency.AWAIT_MEMBER if kind is NextStepKind.WAIT else _Urgency.ADD_MEMBER
+    if problem.endangers_vote:
+        return _Urgency.KEEP_VOTE
+    if not row.is_voting:
+        return _Urgency.REPAIR_FAILED_MEMBER if kind is NextStepKind.REPAIR else _Urgency.ATTEND_FAILED_MEMBER
+    restart_obstacles = (
+        Cause.KUBELET_STOPPED,
+        Cause.KUBELET_FAILING,
+        Cause.RUNTIME_DOWN,
+        Cause.WRONG_PEER_URL,
+        Cause.PEER_PORT_CLOSED,
+    )
+    return (
+        _Urgency.REPAIR_VOTER
+        if not row.is_healthy or problem.cause in restart_obstacles
+        else _Urgency.IMPROVE
+    )
+
+
+def _defer_problem(
+    view: ClusterView, health: ClusterHealth, problem: NodeProblem, ready: Sequence[NodeProblem]
+) -> NodeProblem:
+    """Give the problem the step that comes before it: on its own node, or else in the cluster."""
+    first = next((other for other in ready if other.node is problem.node), None)
+    if first is None and health.level is HealthLevel.NO_QUORUM:
+        return replace(problem, step=choose_quorum_step(view, health, ready), must_wait=True)
+    first = first or next(iter(ready), None)
+    if first is None and problem.cause is Cause.WAITING_FOR_MEMBER:  # that member was not probed
+        return problem
+    if first is None:
+        message = "Wait a minute for the state of the other members to be known."
+        return replace(problem, step=NextStep(NextStepKind.WAIT, message, wait_seconds=60.0), must_wait=True)
+    subject = first.node.name
+    if first.node is problem.node:
+        subject = "the full disk" if first.cause is Cause.DISK_FULL else "its other problem"
+    if first.cause is Cause.QUOTA:
+        subject = "the NOSPACE alarm"
+    later = ", then replace the member" if problem.step.kind is NextStepKind.REPLACE else ""
+    step = replace(first.step, message=f"Deal with {subject} first{later}. {first.step.message}")
+    return replace(problem, step=step, must_wait=True)

@@ -1,0 +1,45 @@
+"""A problem of one control plane node."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdtui.guidance.next_step import NextStep
+from etcdtui.model.cluster.health import describe_member_state
+from etcdtui.model.cluster.member_state import MemberState
+from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from etcdtui.model.diagnosis.report import DiagnosisReport
+
+# A member that still votes with one of these may stop at any moment, or could not reconnect.
+_IMMINENT_FAILURE_CAUSES = frozenset(
+    {Cause.DISK_FULL, Cause.OUT_OF_MEMORY, Cause.CRASH_LOOP, *CERTIFICATE_CAUSES}
+) - {Cause.CERTIFICATE_EXPIRING}
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class NodeProblem:
+    """``step`` is possible now. If the problem ``must_wait``, it is the step of the one that comes first."""
+
+    node: ClusterNode
+    diagnosis: DiagnosisReport | None  # None for an unhealthy member that was not probed yet
+    step: NextStep
+    must_wait: bool = False
+
+    @property
+    def cause(self) -> Cause | None:
+        return self.diagnosis.cause if self.diagnosis else None
+
+    @property
+    def summary(self) -> str:
+        """The cause, or the member's state until that is known, without a full stop."""
+        state = self.node.row.state if self.node.row else MemberState.UNKNOWN
+        return (
+            self.diagnosis.headline if self.diagnosis else f"{self.node.name} {describe_member_state(state)}"
+        )
+
+    @property
+    def endangers_vote(self) -> bool:
+        return (
+            self.node.row is not None and self.node.row.is_voting and self.cause in _IMMINENT_FAILURE_CAUSES
+        )

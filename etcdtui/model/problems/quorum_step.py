@@ -1,0 +1,46 @@
+"""Chooses the step towards a lost quorum. A restore loses writes, so it is the last resort."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.topology import find_external_manager
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import FIND_OVERLOAD_STEP, Cause
+from etcdtui.model.problems.problem import NodeProblem
+from etcdtui.model.problems.quorum_outlook import Prospect, assess_quorum_outlook, format_choice_of_members
+from etcdtui.model.problems.remedies import make_restore_step
+
+
+def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Sequence[NodeProblem]) -> NextStep:
+    make_manual_step = partial(NextStep, NextStepKind.MANUAL, problem=Cause.NO_QUORUM)
+    manager = find_external_manager(view)
+    if manager is not None and manager.recovery_hint:
+        return make_manual_step(manager.recovery_hint)
+    outlook, restore = assess_quorum_outlook(view, health), make_restore_step(view)
+    ready = [problem for problem in problems if not problem.must_wait]
+    if outlook.prospect is Prospect.LOST:
+        step = ready[0].step if ready else restore  # a restore needs disk space and a correct clock
+        lead = "Too few members can come back" + (", so prepare for a restore" if ready else "")
+        return replace(step, message=f"{lead}. {step.message}")
+    if not ready and health.is_stalled_with_leader:
+        return make_manual_step(f"{FIND_OVERLOAD_STEP}.")
+    if not ready:
+        return make_manual_step("Enough members are running. Check port 2380 between them, both ways.")
+    step = ready[0].step
+    rows = [row for prospect, row in outlook.voters if Prospect.STOPPED <= prospect <= outlook.prospect]
+    names = format_choice_of_members(rows, outlook.count_missing_votes(Prospect.STOPPED))
+    if ready[0].node.row in outlook.select_members(Prospect.HOST_DOWN):
+        otherwise = f"Otherwise, {restore.message[:1].lower()}{restore.message[1:]}"
+        step = make_manual_step("", step.member_id, step.node, problem=Cause.NODE_DOWN)
+        return replace(step, message=f"Bring back {names} (no data loss). {otherwise}", fallback=restore)
+    lead = f"Repair {names or step.node} before you consider a restore."
+    if step.kind is NextStepKind.MANUAL:
+        return replace(step, message=f"{lead} {step.node}: {step.message}", fallback=restore)
+    return replace(
+        step, message=f"{step.node}: {step.message}" if step.wait_seconds else f"{lead} {step.message}"
+    )

@@ -1,0 +1,138 @@
+"""Turns a diagnosis into the step that cures it, regardless of the other nodes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.member_state import MemberHealth
+from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.topology import find_external_manager
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import (
+    CERTIFICATE_CAUSES,
+    REPAIR_GOALS,
+    WAIT_SECONDS,
+    Cause,
+    RecommendedAction,
+)
+from etcdtui.model.diagnosis.report import DiagnosisReport
+from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
+
+CERTIFICATE_DIRECTORY = "/etc/kubernetes/static-pod-resources/etcd-certs/secrets/etcd-all-certs"
+STOP_BEFORE_REPLACING_ADVICE = (
+    "Before you replace it, stop its etcd by moving etcd-pod.yaml out of /etc/kubernetes/manifests."
+)
+ROLLOUT_WAIT_SECONDS = 1800.0
+
+
+def choose_remedy(
+    view: ClusterView, health: ClusterHealth, node: ClusterNode, diagnosis: DiagnosisReport | None
+) -> NextStep:
+    hints, row = view.hints, node.row
+    label = row.member.label if row else node.name
+    if diagnosis is None:
+        command = hints.format_cli_command("diagnose", label)
+        return NextStep(
+            NextStepKind.DIAGNOSE, hints.advise_diagnosis(label), node.member_id, node.name, command
+        )
+    make_step = partial(NextStep, member_id=node.member_id, node=node.name, problem=diagnosis.cause)
+    if diagnosis.cause is Cause.CSR_PENDING or (node.has_pending_csr and node.api_node is None):
+        key = WriteKey.CERTIFICATE_REQUESTS
+        message = hints.format_instruction(key, "review and approve its CSRs", view.read_only)
+        return make_step(NextStepKind.APPROVE, message, command=key.command, problem=Cause.CSR_PENDING)
+    is_alarm_doubted = diagnosis.cause is Cause.DIVERGED and diagnosis.advice is RecommendedAction.LEAVE
+    if (
+        row
+        and health.level is not HealthLevel.NO_QUORUM
+        and _is_reported_corrupt(health, row)
+        and not is_alarm_doubted
+    ):
+        page = hints.format_help_command("replace")
+        message = f"Stop its etcd, disarm the CORRUPT alarm, then replace it. See {page}"
+        return make_step(NextStepKind.MANUAL, message, problem=Cause.DIVERGED)
+    if diagnosis.is_repairable and find_external_manager(view) is None:
+        goal = REPAIR_GOALS.get(diagnosis.cause, "transfer leadership")
+        message = hints.advise_repair(goal, view.read_only, label)
+        step = make_step(NextStepKind.REPAIR, message, command=hints.format_cli_command("fix", label))
+        return _check_operator_can_issue(view, step) if diagnosis.cause in CERTIFICATE_CAUSES else step
+    message = f"{diagnosis.step}: {diagnosis.command}" if diagnosis.command else f"{diagnosis.step}."
+    if diagnosis.advice is RecommendedAction.WAIT and diagnosis.cause in WAIT_SECONDS:
+        return make_step(NextStepKind.WAIT, message, wait_seconds=WAIT_SECONDS[diagnosis.cause])
+    manual_step = make_step(NextStepKind.MANUAL, message, command=diagnosis.command, host=diagnosis.host)
+    instruction = hints.choose_wording(
+        f"Press {WriteKey.REPLACE.key} on {label}.",
+        f"Run {WriteKey.MARK.command} and {hints.format_key(WriteKey.REPLACE)}.",
+    )
+    if view.read_only:
+        instruction = f"See {hints.format_help_command('replace')}"
+    replacement = make_step(NextStepKind.REPLACE, instruction, command=WriteKey.REPLACE.command)
+    if diagnosis.conditional_replacement:
+        attempt = f"{diagnosis.step} ({diagnosis.command})" if diagnosis.command else diagnosis.step
+        message = (
+            f"{attempt}. {diagnosis.conditional_replacement}: {instruction[:1].lower()}{instruction[1:]}"
+        )
+        return replace(manual_step, message=message, fallback=replacement)
+    if row is None or diagnosis.advice not in IRREVERSIBLE_ACTIONS:
+        return manual_step
+    if row.is_current:
+        return replace(manual_step, message=f"{message} {STOP_BEFORE_REPLACING_ADVICE}")
+    return replace(replacement, message=f"{diagnosis.step}. {instruction}")
+
+
+def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:
+    """Return the renewal of a certificate, or what to do instead if the operator cannot issue one now."""
+    facts = view.current_api_facts
+    if facts is None or not facts.has_etcd_operator:
+        return make_manual_repair(view, renewal)
+    if not facts.nodes_behind or (facts.release and facts.release < (4, 17)):
+        return renewal
+    if renewal.problem != Cause.CERTIFICATE_EXPIRING:  # the rollout would wait for this member forever
+        return make_manual_repair(view, renewal)
+    message = "Wait up to 30 minutes for the rollout. Until it ends, the operator issues no certificates."
+    return replace(
+        renewal, kind=NextStepKind.WAIT, message=message, command="", wait_seconds=ROLLOUT_WAIT_SECONDS
+    )
+
+
+def make_manual_repair(view: ClusterView, step: NextStep) -> NextStep:
+    """Return how to renew a certificate or free space when the cluster is too unhealthy for the repair."""
+    if step.problem == Cause.QUOTA:
+        page, message = "maintenance", "Free space manually on the running members."
+    else:
+        page = "certificates"
+        message = f"Issue certificates for {step.node}, or put its own back, in {CERTIFICATE_DIRECTORY}."
+    command = view.hints.format_help_command(page)
+    return replace(step, kind=NextStepKind.MANUAL, message=f"{message} See {command}", command=command)
+
+
+def make_restore_step(view: ClusterView) -> NextStep:
+    message = view.hints.format_instruction(WriteKey.RESTORE, "restore", view.read_only)
+    command = view.hints.format_cli_command(WriteKey.RESTORE.command)
+    return NextStep(NextStepKind.RESTORE, message, command=command, problem=Cause.NO_QUORUM)
+
+
+def _is_reported_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
+    """Return whether a CORRUPT alarm names this member.
+
+    Such a member must not be started, and the alarm rejects the writes that its replacement needs.
+    """
+    statuses = (other.status for other in health.members if other.is_current and other.status)
+    return any(row.member.id in status.corrupt_members for status in statuses)
+
+
+def list_blocking_nospace_members(
+    view: ClusterView, health: ClusterHealth, *, needs_operator: bool
+) -> list[MemberHealth]:
+    """Return the members whose NOSPACE alarm blocks a procedure.
+
+    During the alarm the API rejects writes. A procedure needs them if it relies on the etcd operator
+    (``needs_operator``), or if it reaches a host through a debug pod.
+    """
+    uses_operator = needs_operator and view.api.value is not None and view.api.value.has_etcd_operator
+    needs_api_writes = uses_operator or any(host.access_method is not AccessMethod.SSH for host in view.hosts)
+    return [row for row in health.members if needs_api_writes and row.has_only_nospace_alarm]
