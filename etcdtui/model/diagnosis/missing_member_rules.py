@@ -22,7 +22,6 @@ from etcdtui.model.diagnosis.causes import (
     Cause,
     Confidence,
     Diagnosis,
-    RecommendedAction,
     format_default_step,
 )
 from etcdtui.model.diagnosis.report import DiagnosisReport
@@ -41,7 +40,7 @@ def diagnose_missing_member(view: ClusterView, health: ClusterHealth, node: Clus
         obstacle.cause,
         obstacle.confidence,
         f"{name} has no member: {obstacle.summary}",
-        RecommendedAction.WAIT if obstacle.cause in WAIT_SECONDS else RecommendedAction.REPAIR,
+        REMEDIES[obstacle.cause].advice,
         obstacle.step or format_default_step(obstacle.cause, view.hints),
         obstacle.command or "",
         reasons=obstacle.reasons,
@@ -61,7 +60,9 @@ def is_exchange_running(view: ClusterView, health: ClusterHealth) -> bool:
 def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, name: str) -> Diagnosis:
     facts = view.current_api_facts
     if (manager := find_external_manager(view)) and manager.recovery_hint:
-        return Diagnosis(Cause.NO_MEMBER, manager.reason, step=manager.recovery_hint)
+        return Diagnosis(
+            Cause.NO_MEMBER, manager.reason, step="Let pacemaker start etcd", command="sudo pcs status"
+        )
     if not health.quorum.has_majority:
         return Diagnosis(Cause.NO_QUORUM, "none can be added without quorum")
     # OpenShift's etcd operator installs the backup script.
@@ -69,8 +70,7 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         step = "Make the API reachable: the etcd operator adds the members through it"
         return Diagnosis(Cause.NO_MEMBER, "only the API can show why", (), Confidence.UNSURE, step)
     if facts is None or not facts.has_etcd_operator:
-        step = f"Add a member on {name}"
-        return Diagnosis(Cause.NO_MEMBER, "no operator adds one", step=step, command="etcdctl member add")
+        return Diagnosis(Cause.NO_MEMBER, "no operator adds one", command="etcdctl member add")
     if is_exchange_running(view, health):
         return Diagnosis(
             Cause.EXCHANGE, f"it is {'leaving' if node.is_being_deleted else 'joining'} in an exchange"
@@ -81,14 +81,10 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         step = "Delete the node that is not needed, or read the operator's log"
         return Diagnosis(Cause.NO_MEMBER, "the cluster has enough", step=step, command=_OPERATOR_LOG_COMMAND)
     if facts.machines and node.machine is None and facts.release >= (4, 11):
-        step = f"Create a Machine with the address of {name}, modelled on another node's"
-        return Diagnosis(Cause.MACHINE_MISSING, "the operator ignores a node without a Machine", step=step)
+        return Diagnosis(Cause.MACHINE_MISSING, "the operator ignores a node without a Machine")
     if is_guard_blocking(facts, health):
-        summary, step = (
-            "the quorum guard is blocking the operator",
-            "Turn the quorum guard off until all vote",
-        )
-        return Diagnosis(Cause.GUARD_BLOCKS, summary, (), Confidence.CERTAIN, step, GUARD_OFF_COMMAND)
+        summary = "the quorum guard is blocking the operator"
+        return Diagnosis(Cause.GUARD_BLOCKS, summary, (), Confidence.CERTAIN, command=GUARD_OFF_COMMAND)
     is_rollout_due = bool(facts.nodes_behind) or is_revision_pending(view, facts.revision_voters)
     host_facts = node.host.facts.value if node.host else None
     has_pod = facts.find_pod_on_node(node.name) is not None
@@ -98,7 +94,7 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         has_pod = "etcd-pod.yaml" in host_facts.manifests
     if not has_pod and not is_rollout_due and view.now - node.changed_at > NODE_STARTUP_SECONDS:
         summary, command = "it has no etcd pod, and no rollout is due", format_redeployment_command("etcd")
-        return Diagnosis(Cause.POD_MISSING, summary, step="Force a redeployment of etcd", command=command)
+        return Diagnosis(Cause.POD_MISSING, summary, command=command)
     return Diagnosis(
         Cause.NOT_ADDED_YET, "the etcd operator has yet to add it", command=_OPERATOR_LOG_COMMAND
     )
@@ -108,7 +104,7 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
     """Diagnose a node whose Node does not exist, is not Ready, or is being deleted."""
     age, machine = view.now - node.changed_at, node.machine
     if node.has_pending_csr or (not node.name and facts.csr_nodes):
-        return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending", step="Review and approve it")
+        return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending")
     is_changing = node.is_being_deleted or (machine is not None and machine.provisioning)
     if is_changing and age < WAIT_SECONDS[Cause.EXCHANGE]:
         summary = f"it is being {'deleted' if node.is_being_deleted else 'created'}"
@@ -127,16 +123,9 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
         summary, step = "its host is up, but is not a Ready node", f"Restart the kubelet on {name}"
         return Diagnosis(Cause.KUBELET_FAILING, summary, step=step, command="sudo systemctl restart kubelet")
     if node.api_node is not None or machine is not None:
-        reasons = (
-            "the operator keeps waiting for a node that is down",
-            "a rebuilt host cannot reuse its old Node",
-        )
-        step, command = (
-            f"If {name} is gone for good, delete it",
-            format_node_deletion_command(facts, node.name),
-        )
-        return Diagnosis(Cause.NODE_LOST, "its node is down", reasons, step=step, command=command)
-    step = (
-        "Create a Machine, modelled on another node's" if facts.machines else "Build a host with empty disks"
-    )
-    return Diagnosis(Cause.NODE_MISSING, "its Node does not exist", step=f"{step}, then approve its CSRs")
+        reason = "the operator waits for a node that is down, and a rebuilt host cannot reuse its Node"
+        step = f"If {name} is gone for good, delete it"
+        command = format_node_deletion_command(facts, node.name)
+        return Diagnosis(Cause.NODE_LOST, "its node is down", (reason,), step=step, command=command)
+    step = "Create a Machine, modelled on another node's" if facts.machines else ""
+    return Diagnosis(Cause.NODE_MISSING, "its Node does not exist", step=step)

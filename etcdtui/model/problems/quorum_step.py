@@ -7,10 +7,11 @@ from dataclasses import replace
 from functools import partial
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import FIND_OVERLOAD_STEP, Cause
+from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, FIND_OVERLOAD_STEP, Cause
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, assess_quorum_outlook, format_choice_of_members
 from etcdtui.model.problems.remedies import make_restore_step
@@ -38,9 +39,13 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
         otherwise = f"Otherwise, {restore.message[:1].lower()}{restore.message[1:]}"
         step = make_manual_step("", step.member_id, step.node, problem=Cause.NODE_DOWN)
         return replace(step, message=f"Bring back {names} (no data loss). {otherwise}", fallback=restore)
-    lead = f"Repair {names or step.node} before you consider a restore."
-    if step.kind is NextStepKind.MANUAL:
-        return replace(step, message=f"{lead} {step.node}: {step.message}", fallback=restore)
-    return replace(
-        step, message=f"{step.node}: {step.message}" if step.wait_seconds else f"{lead} {step.message}"
+    names_node = (
+        step.kind in (NextStepKind.REPAIR, NextStepKind.DIAGNOSE) or step.problem in CERTIFICATE_CAUSES
     )
+    instruction = step.message if names_node else f"{step.node}: {step.message}"
+    key = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)
+    message = view.hints.choose_wording(
+        f"{instruction.removesuffix('.')}. Restoring ({key}) comes last.",
+        f"Repair {names or step.node} before you consider a restore. {instruction}",
+    )
+    return replace(step, message=message, fallback=restore if step.kind is NextStepKind.MANUAL else None)

@@ -266,7 +266,7 @@ class TestStatus:
                 new,
             )
         )
-        status = status_to_json(view, assess_cluster_health(view), ())
+        status = status_to_json(assess_cluster(view))
         assert [entry["reach"] for entry in status["hosts"]] == ["ssh", "api", "local", None]
 
     def test_status_text_lists_hosts_that_are_reachable_only_through_the_api(self):
@@ -277,7 +277,7 @@ class TestStatus:
                 make_host_view(3, access_method=AccessMethod.API, link=Reading()),
             )
         )
-        lines = list(format_status(view, assess_cluster_health(view), ()))
+        lines = list(format_status(assess_cluster(view)))
         assert lines[1] == "  Reachable only through the API: masternode2."
         assert "through the API" not in "".join(
             format_status(make_healthy_view(), assess_cluster_health(make_healthy_view()), ())

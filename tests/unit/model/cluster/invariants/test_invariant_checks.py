@@ -103,7 +103,7 @@ def test_violation_degrades_the_verdict_leads_the_findings_and_blocks_maintenanc
     assert diagnose_member(view, 0xA0 + number, EMPTY_PROBE).cause is cause
     verdict = check_take_down_any(view)
     assert not verdict.allowed and verdict.get_messages(Weight.BLOCKER)
-    assert "healthy" not in next(format_status(view, health, ())).lower()
+    assert "healthy" not in next(format_status(assess_cluster(view))).lower()
     assert health.summary.startswith(violation.summary)
 
 
@@ -117,7 +117,7 @@ def test_violation_degrades_the_verdict_leads_the_findings_and_blocks_maintenanc
 )
 def test_status_says_first_that_no_write_is_accepted(view, reason):
     health = assess_cluster_health(view)
-    assert next(format_status(view, health, ())) == f"prod: NO WRITES, {reason}, 3/3 voting"
+    assert next(format_status(assess_cluster(view))) == f"prod: NO WRITES, {reason}, 3/3 voting"
 
 
 class TestAlarms:
