@@ -123,13 +123,17 @@ class ApiServers:
 
     @property
     def is_up(self):
-        return not self.is_down and bool(self._etcd.quorums) and bool(self.list_pods())
+        return not self.is_down and self._can_reach_etcd() and bool(self.list_pods())
+
+    def _can_reach_etcd(self):
+        quorum = self._etcd.quorum
+        return quorum is not None and any(host.has_valid_certificate("serving") for host in quorum.hosts)
 
     def find_error(self):
         """Return the error of any request that etcdtui makes now, or None."""
         if self.is_unreachable or self.is_down or not self.list_pods():
             return errors.ConnectionRefused("The API api.prod:6443 refuses the connection.")
-        if self.is_hanging or not self._etcd.quorums:
+        if self.is_hanging or not self._can_reach_etcd():
             return errors.RequestTimedOut(
                 f"The API api.prod:6443 did not respond within {REQUEST_TIMEOUT:g} s."
             )

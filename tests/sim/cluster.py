@@ -30,7 +30,6 @@ STEP_SECONDS = 4.0  # on average, between two rounds of the kubelets and control
 WRITES_PER_STEP = 8
 OPENSHIFT_ID = "11111111-2222-3333-4444-555555555555"
 NODE_1, NODE_2, NODE_3 = "masternode1", "masternode2", "masternode3"
-CERTIFICATE_EXPIRED, CERTIFICATE_UNTRUSTED = 10, 20  # openssl's verify codes
 
 
 class SimulatedCluster:
@@ -135,6 +134,7 @@ class SimulatedCluster:
                 host.install(pod, FIRST_REVISION)
                 host.start_pod(pod, host.booted_at)
             host.etcd.data = host.files[DATA] = MemberData(member.id, state, modified=self.now)
+            host.etcd_installed_at = host.etcd.ready_at = host.booted_at
         self.etcd.settle()
         self.nodes.step()
         self.operators.issue_certificates()
@@ -269,11 +269,7 @@ class SimulatedCluster:
     def check_serving_certificate(self, host):
         """Return openssl's verify code."""
         certificate = host.certificates.get("serving")
-        if certificate is None:
-            return 0
-        if certificate.not_after < self.now:
-            return CERTIFICATE_EXPIRED
-        return 0 if certificate.is_trusted else CERTIFICATE_UNTRUSTED
+        return certificate.verify(self.now) if certificate else 0
 
     def list_etcd_containers(self, host):
         return ("etcd", "etcd-readyz") if host.pods["etcd"].manifest.restore else self.release.containers

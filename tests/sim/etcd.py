@@ -116,9 +116,8 @@ class Etcd:
         groups = {}
         for host in self._hosts.values():
             if host.is_etcd_working:
-                groups.setdefault(
-                    (host.etcd.data.state.origin, host.is_partitioned and host.name), []
-                ).append(host)
+                is_alone = host.is_partitioned or not host.has_valid_certificate("peer")
+                groups.setdefault((host.etcd.data.state.origin, is_alone and host.name), []).append(host)
         quorums = filter(None, map(self._form_quorum, groups.values()))
         self.quorums = sorted(quorums, key=lambda quorum: -len(quorum.hosts))
 
@@ -137,6 +136,7 @@ class Etcd:
             return None
         for host in hosts:
             host.etcd.data.state = state
+            host.etcd.ready_at = host.etcd.ready_at or self._scheduler.now()
         for previous in self.quorums:
             if previous.state.origin == state.origin and previous.leader_id in voter_ids:
                 previous.state, previous.hosts = state, hosts
@@ -159,7 +159,7 @@ class Etcd:
                 if now - etcd.started_at >= START_SECONDS and host.pods["etcd"].stops_at is None:
                     self._start_member(host)
                     self.settle()
-            elif host.crash_line or etcd.data.damage or not host.disk.free:
+            elif host.crash_lines or etcd.data.damage or not host.disk.free:
                 host.end_etcd(2, self._explain_crash(host, etcd.data))
                 self.settle()
             else:
@@ -202,26 +202,29 @@ class Etcd:
 
     def _start_member(self, host):
         restore = host.pods["etcd"].manifest.restore
-        if line := self._explain_crash(host, host.data):
+        if restore is None:
+            self._discover_cluster(host)
+        elif line := self._explain_crash(host, host.data):
             host.end_etcd(2, line)
         elif restore is RestorePod.BACKUP:
             self._restore_snapshot(host)
-        elif restore is RestorePod.QUORUM:
-            self._force_new_cluster(host)
         else:
-            self._discover_cluster(host)
+            self._force_new_cluster(host)
 
     def _explain_crash(self, host, data):
         if not host.disk.free:
             return f"write {DATA}/wal/0.tmp: no space left on device"
-        return host.crash_line or (data.damage if data else "")
+        if host.crash_lines:
+            return host.crash_lines[0]
+        return data.damage if data else ""
 
     def _discover_cluster(self, host):
         """Follow the rules of OpenShift's discover-etcd-initial-cluster."""
         quorum, etcd = None if host.is_partitioned else self.quorum, host.etcd
         if quorum is None:
+            etcd.awaits_member = False
             if host.data:
-                etcd.data = host.data
+                self._open_data(host)
             else:
                 host.end_etcd(1, "failed to create etcd client: context deadline exceeded")
             return
@@ -231,16 +234,26 @@ class Etcd:
             if self._scheduler.now() - etcd.started_at > JOIN_TIMEOUT:
                 host.end_etcd(1, f'member "{host.peer_url}" not found in member list')
         elif member.started and host.data:
-            etcd.data = host.data
+            self._open_data(host)
         elif member.started:
             line = f'member "{host.peer_url}" dataDir has been destroyed and must be removed from the cluster'
             host.end_etcd(1, line)
         elif host.data:
-            host.files.move(DATA, f"{DATA}-removed-archive-{self._scheduler.now():.0f}")
-            host.end_etcd(1, f'member "{host.peer_url}" is unstarted but previous members dataDir exists')
+            archive = f"{DATA}-removed-archive-{self._scheduler.now():.0f}"
+            host.files.move(DATA, archive)
+            line = f'member "{host.peer_url}" is unstarted but previous members dataDir exists'
+            host.end_etcd(1, f'{line}: archiving to "{archive}"')
+        elif line := self._explain_crash(host, None):
+            host.end_etcd(2, line)
         else:
             quorum.update_member(member.id, name=host.name, client_urls=(host.client_url,))
             etcd.data = host.files[DATA] = MemberData(member.id, quorum.state)
+
+    def _open_data(self, host):
+        if line := self._explain_crash(host, host.data):
+            host.end_etcd(2, line)
+        else:
+            host.etcd.data = host.data
 
     def _restore_snapshot(self, host):
         if host.files.list_directory(LAYOUT.data):

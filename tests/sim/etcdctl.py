@@ -41,7 +41,7 @@ def _connect(shell, endpoints):
     ]
     for host in hosts:
         is_reachable = host is shell.host or not (host.is_partitioned or shell.host.is_partitioned)
-        if is_reachable and host.is_etcd_working and not cluster.check_serving_certificate(host):
+        if is_reachable and host.is_etcd_answering and not cluster.check_serving_certificate(host):
             return host
     shell.sleep(DIAL_SECONDS)
     raise EtcdError(_NO_ANSWER)

@@ -15,6 +15,11 @@ from tests.sim.files import DATA, MANIFESTS
 from tests.sim.operators import DAY
 
 SETTLE_SECONDS = 120  # until the API and the operator have noticed a fault
+CRASH_LINES = {
+    Cause.PORT_TAKEN: "listen tcp 0.0.0.0:2380: bind: address already in use",
+    Cause.OUT_OF_MEMORY: "fatal error: runtime: out of memory",
+    Cause.FILESYSTEM_ERROR: "read member/snap/db: input/output error",
+}
 
 
 @dataclass(frozen=True)
@@ -35,7 +40,11 @@ def _stall(kind):
 
 
 def _damage(line):
-    return lambda cluster, host: setattr(host.data, "damage", line)
+    return lambda cluster, host: host.data and setattr(host.data, "damage", line)
+
+
+def _crash(cause):
+    return lambda cluster, host: setattr(host, "crash_lines", (*host.crash_lines, CRASH_LINES[cause]))
 
 
 def _change_certificate(**changes):
@@ -59,7 +68,7 @@ def _move_manifest(cluster, host):
 
 def _fill_disk(free_percent):
     return lambda cluster, host: setattr(
-        host, "disk", replace(host.disk, free=host.disk.total * free_percent // 100)
+        host, "disk", replace(host.disk, free=min(host.disk.free, host.disk.total * free_percent // 100))
     )
 
 
@@ -70,11 +79,6 @@ def _skew_clock(cluster, host):
 def _wipe(cluster, host):
     host.files.remove(DATA)
     host.end_etcd(137)
-
-
-def _unmount(cluster, host):
-    host.is_data_mount_missing = True
-    _wipe(cluster, host)
 
 
 MEMBER_FAULTS = {
@@ -95,13 +99,9 @@ MEMBER_FAULTS = {
     "kubelet": MemberFault(Cause.KUBELET_STOPPED, _set(kubelet="inactive")),
     "clock": MemberFault(Cause.CLOCK_SKEW, _skew_clock),
     "chrony": MemberFault(Cause.NO_TIME_SERVER, _set(time_source=TimeSource())),
-    "port": MemberFault(
-        Cause.PORT_TAKEN, _set(crash_line="listen tcp 0.0.0.0:2380: bind: address already in use")
-    ),
-    "memory": MemberFault(Cause.OUT_OF_MEMORY, _set(crash_line="fatal error: runtime: out of memory")),
-    "file system": MemberFault(
-        Cause.FILESYSTEM_ERROR, _set(crash_line="read member/snap/db: input/output error"), None
-    ),
+    "port": MemberFault(Cause.PORT_TAKEN, _crash(Cause.PORT_TAKEN)),
+    "memory": MemberFault(Cause.OUT_OF_MEMORY, _crash(Cause.OUT_OF_MEMORY)),
+    "file system": MemberFault(Cause.FILESYSTEM_ERROR, _crash(Cause.FILESYSTEM_ERROR), None),
     "panic": MemberFault(
         Cause.CRASH_LOOP, _damage("panic: runtime error: invalid memory address or nil pointer"), None
     ),
@@ -120,7 +120,7 @@ MEMBER_FAULTS = {
     "machine gone": MemberFault(
         Cause.MACHINE_GONE, lambda cluster, host: host.power_off(PowerState.DESTROYED), False
     ),
-    "not mounted": MemberFault(Cause.NOT_MOUNTED, _unmount, None),
+    "not mounted": MemberFault(Cause.NOT_MOUNTED, lambda cluster, host: host.unmount_data(), None),
 }
 
 

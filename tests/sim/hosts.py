@@ -29,6 +29,8 @@ class EtcdContainer:
     finished_at: float | None = None
     exit_code: int | None = None
     last_line: str = ""
+    ready_at: float | None = None  # etcd answers no client until it has been part of a quorum
+    signalled_at: float | None = None  # when etcd logged that it shuts down
 
     @property
     def is_running(self):
@@ -56,6 +58,8 @@ class Host:
         self.files = HostFiles()
         self.files.make_directory(LAYOUT.data)
         self.pods, self.etcd = {}, None  # ``etcd`` is its latest container
+        self.previous_etcd = None  # of the same pod
+        self.etcd_installed_at = self.booted_at  # when its manifest was written
         self.certificates = {}  # by kind
         self.jobs, self.lock = {}, None
         self.debug_pods = set()
@@ -67,9 +71,10 @@ class Host:
         self.is_runtime_up = True
         self.is_partitioned = False  # from its peers and the API servers, but not from etcdtui
         self.is_slow = False
-        self.crash_line = ""  # etcd exits with this line at every start
+        self.crash_lines = ()  # etcd exits with the first of these at every start
         self.disk = DiskSpace("/var", 100 * GIB, 50 * GIB)
-        self.data_is_mount_point = self.is_data_mount_missing = False
+        self.data_is_mount_point = False
+        self.unmounted_files = None  # those on etcd's disk, while that is not mounted
         self.clock_offset, self.time_source = 0.0, TimeSource("ntp1", 0.0, 60.0)
         self.foreign_containers = []  # (name, namespace, pod) of running containers that are not OpenShift's
         self.script_forgets_pods = False  # cluster-restore.sh starts only etcd
@@ -100,6 +105,25 @@ class Host:
     def is_etcd_working(self):
         return self.is_etcd_listening and not self.etcd.stall
 
+    @property
+    def is_etcd_answering(self):
+        return self.is_etcd_working and self.etcd.ready_at is not None
+
+    def has_valid_certificate(self, kind):
+        certificate = self.certificates.get(kind)
+        return certificate is None or not certificate.verify(self._scheduler.now())
+
+    def unmount_data(self):
+        self.end_etcd(137)
+        self.unmounted_files = {path: self.files.pop(path) for path in self.files.list_tree(LAYOUT.data)}
+        self.files.make_directory(LAYOUT.data)
+
+    def mount_data(self):
+        """The disk hides whatever was written below its mount point meanwhile."""
+        self.files.remove(LAYOUT.data)
+        self.files.update(self.unmounted_files)
+        self.unmounted_files = None
+
     def power_off(self, power=PowerState.OFF):
         self.power, self.is_installer_running = power, False
         self.end_etcd(255)
@@ -126,6 +150,8 @@ class Host:
         self.files[f"{LAYOUT.resources}/{pod}-pod-{revision}/{pod}-pod.yaml"] = Manifest(revision)
         self.files[MANIFESTS[pod]] = Manifest(revision)
         self.files.remove(f"{LAYOUT.resources}/{pod}-pod-{revision - KEPT_REVISIONS}")
+        if pod == "etcd":
+            self.etcd_installed_at = self._scheduler.now()
 
     def run_kubelet(self):
         now, can_start_pods = self._scheduler.now(), self.can_start_pods
@@ -140,6 +166,8 @@ class Host:
             elif pod.manifest is not manifest and pod.manifest != manifest and can_start_pods:
                 is_slow_to_stop = name == "etcd" and self.is_etcd_listening
                 pod.stops_at = now + (ETCD_STOP_SECONDS if is_slow_to_stop else POD_STOP_SECONDS)
+                if is_slow_to_stop and not self.etcd.stall:
+                    self.etcd.signalled_at = now
         if can_start_pods and "etcd" in self.pods and self.pods["etcd"].stops_at is None:
             self._restart_etcd_after_backoff(now)
 
@@ -160,4 +188,5 @@ class Host:
             self._start_etcd(now, etcd.attempt + 1)
 
     def _start_etcd(self, now, attempt):
+        self.previous_etcd = self.etcd if attempt else None
         self.etcd = EtcdContainer(self._scheduler.random.randbytes(32).hex(), now, attempt)

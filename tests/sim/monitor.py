@@ -206,9 +206,7 @@ class Monitor:
     # -- Members
 
     def _find_host(self, url):
-        return next(
-            (host for host in self._cluster.hosts.values() if url in (host.client_url, host.peer_url)), None
-        )
+        return observations.find_host(self._cluster, url)
 
     def _read_endpoints(self):
         self._read_links()
@@ -277,13 +275,18 @@ class Monitor:
 
     def _survey_network(self, view, sources, responding):
         now, members = self.now(), view.members.value.members
-        hosts = {member.id: self._find_host(member.peer_urls[0]) for member in members}
+        hosts = {
+            member.id: self._find_host(member.client_urls[0]) for member in members if member.client_urls
+        }
         checks = tuple(
             PeerPortCheck(
-                source_id, target_id, observations.check_peer_port(hosts[target_id], hosts[source_id]), now
+                source.id,
+                target.id,
+                observations.check_port(self._cluster, target.peer_urls[0], hosts[source.id]),
+                now,
             )
-            for source_id, target_id in permutations(hosts, 2)
-            if hosts[source_id] in sources
+            for source, target in permutations(members, 2)
+            if hosts.get(source.id) in sources
         )
         unlisted = tuple(self._describe_unlisted(host) for host in responding if host not in hosts.values())
         return NetworkSurvey(checks, tuple(endpoint.url for endpoint in unlisted), unlisted)
@@ -299,9 +302,11 @@ class Monitor:
         member = next((member for member in view.members.value.members if member.id == member_id), None)
         if member is None:
             return MemberProbeResult(started_at, duration=PROBE_SECONDS)
-        host, sources = self._find_host(member.peer_urls[0]), self._list_usable_hosts()
+        sources = self._list_usable_hosts()
         attempts = tuple(
-            observations.attempt_connection(cluster, host, source, member.host_address) for source in sources
+            attempt
+            for source in sources
+            for attempt in observations.attempt_connections(cluster, member, source)
         )
         result = MemberProbeResult(started_at, attempts)
         own_host = view.find_member_host(member)

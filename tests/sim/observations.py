@@ -5,7 +5,6 @@ from __future__ import annotations
 import posixpath
 from dataclasses import replace
 
-from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.lab.object_store import MACHINES
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.host_evidence import DataMounts
@@ -13,7 +12,6 @@ from etcdtui.model.cluster.invariants.observations import PortState
 from etcdtui.model.cluster.platform import Certificate, HostFacts
 from etcdtui.model.cluster.probe import (
     ConnectionAttempt,
-    ContainerInfo,
     DataDirectoryInfo,
     HealthResponse,
     HostInspection,
@@ -24,12 +22,12 @@ from etcdtui.model.cluster.probe import (
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift import etcd_pod, machine_api
 from etcdtui.openshift.host.lock_state import parse_lock
+from tests.sim.containers import read_containers
 from tests.sim.files import LAYOUT, MANIFESTS, File
 from tests.sim.jobs import format_lock
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 
 BACKUP_DIRECTORIES = LAYOUT.backup_search_paths
-NAME_MISMATCH = 62  # openssl's verify code
 NO_LEADER = Problem(Fault.NO_LEADER, "No leader: no read can be confirmed.")
 
 
@@ -39,7 +37,7 @@ def find_client_problem(cluster, host, source):
         return Problem(Fault.SILENT, "No answer.")
     if not host.is_etcd_listening:
         return Problem(Fault.REFUSED, f"{host.client_url}: connection refused.")
-    if host.etcd.stall:
+    if not host.is_etcd_answering:
         return Problem(Fault.SILENT, "No answer.")
     if cluster.check_serving_certificate(host):
         return Problem(Fault.TLS, f"{host.client_url}: its certificate is not valid.")
@@ -50,25 +48,42 @@ def _is_cut_off(host, source):
     return host is not source and (host.is_partitioned or source.is_partitioned)
 
 
-def check_peer_port(host, source):
+def find_host(cluster, url):
+    """Return the host that has the URL's address, or None."""
+    return next((host for host in cluster.hosts.values() if f"//{host.address}:" in url), None)
+
+
+def check_port(cluster, url, source):
+    host = find_host(cluster, url)
     if host is None or not host.is_on or _is_cut_off(host, source):
         return PortState.TIMED_OUT
-    return PortState.OPEN if host.is_etcd_listening else PortState.REFUSED
+    is_open = host.is_etcd_listening and url in (host.client_url, host.peer_url)
+    return PortState.OPEN if is_open else PortState.REFUSED
 
 
-def attempt_connection(cluster, host, source, address):
-    problem = find_client_problem(cluster, host, source)
-    is_connected = check_peer_port(host, source) is PortState.OPEN
-    attempt = ConnectionAttempt(source.name, Port.CLIENT, f"{address}:2379", is_connected, problem=problem)
-    if problem is None:
-        return replace(attempt, health=HealthResponse(200 if cluster.etcd.find_quorum(host) else 503))
-    if problem.fault is not Fault.TLS:
-        return attempt
-    serving = host.certificates["serving"]
-    name = "somebody" if serving.has_wrong_name else host.name
-    certificate = ServerCertificate(f"CN = {name}", "CN = signer", host.booted_at, serving.not_after, (name,))
-    verify_code = NAME_MISMATCH if serving.has_wrong_name else cluster.check_serving_certificate(host)
-    return replace(attempt, certificate=certificate, verify_code=verify_code)
+def attempt_connections(cluster, member, source):
+    for port, urls in ((Port.CLIENT, member.client_urls), (Port.PEER, member.peer_urls)):
+        if urls:
+            yield _attempt_connection(cluster, port, urls[0], source)
+
+
+def _attempt_connection(cluster, port, url, source):
+    host, state = find_host(cluster, url), check_port(cluster, url, source)
+    attempt = ConnectionAttempt(source.name, port, url.removeprefix("https://"), state is PortState.OPEN)
+    if state is PortState.REFUSED:
+        return replace(attempt, problem=Problem(Fault.REFUSED, f"{url}: connection refused."))
+    is_client = port is Port.CLIENT
+    if state is PortState.TIMED_OUT or not (host.is_etcd_answering if is_client else host.is_etcd_working):
+        return replace(attempt, problem=Problem(Fault.SILENT, "No answer."))
+    kind = "serving" if is_client else "peer"
+    if own := host.certificates.get(kind):
+        name = "somebody" if own.has_wrong_name else host.name
+        certificate = ServerCertificate(f"CN = {name}", "CN = signer", host.booted_at, own.not_after, (name,))
+        attempt = replace(attempt, certificate=certificate, verify_code=own.verify(cluster.now))
+    if attempt.verify_code:
+        return replace(attempt, problem=Problem(Fault.TLS, f"{url}: its certificate is not valid."))
+    health = HealthResponse(200 if cluster.etcd.find_quorum(host) else 503)
+    return replace(attempt, health=health) if is_client else attempt
 
 
 def read_host_facts(cluster, host, *, has_host_access):
@@ -129,11 +144,14 @@ def _list_backup_files(host):
 
 
 def inspect_host(cluster, host, *, has_host_access):
-    data, now = host.data, cluster.now
+    data, now = host.data, cluster.now + host.clock_offset
     directory = DataDirectoryInfo(LAYOUT.data, data is not None)
     if data is not None:
         directory = replace(
-            directory, database_size=data.file_bytes, wal_files=1, database_written_at=data.modified
+            directory,
+            database_size=data.file_bytes,
+            wal_files=1,
+            database_written_at=data.modified + host.clock_offset,
         )
     if host.is_etcd_running and host.etcd.stall == "defragmenting":
         directory = replace(directory, defrag_written_at=now - 2, defrag_started_at=now - 10)
@@ -144,7 +162,7 @@ def inspect_host(cluster, host, *, has_host_access):
         has_manifest=MANIFESTS["etcd"] in host.files,
         manifest_path=MANIFESTS["etcd"],
         runtime_responded=host.is_runtime_up,
-        containers=(_describe_container(host.etcd),) if host.etcd and host.is_runtime_up else (),
+        containers=read_containers(host, cluster.now) if host.is_runtime_up else (),
         kubelet=host.kubelet,
         data=directory,
         disk=host.disk,
@@ -153,24 +171,13 @@ def inspect_host(cluster, host, *, has_host_access):
     )
 
 
-def _describe_container(etcd):
-    container = ContainerInfo(etcd.id, "running", etcd.attempt, started=etcd.started_at)
-    if etcd.is_running:
-        return replace(container, process_state="T" if etcd.stall == "frozen" else "S")
-    lines = (etcd.last_line,) if etcd.last_line else ()
-    return replace(
-        container,
-        state="exited",
-        exit_code=etcd.exit_code,
-        finished=etcd.finished_at,
-        last_lines=lines,
-        signatures=find_signatures(lines, running=False),
-    )
-
-
 def collect_host_evidence(cluster, host):
     evidence = replace(SOUND_HOST_EVIDENCE, addresses=(host.address,), uptime=cluster.now - host.booted_at)
-    if host.is_data_mount_missing:
+    if MANIFESTS["etcd"] in host.files:
+        evidence = replace(evidence, manifest_age=cluster.now - host.etcd_installed_at)
+    else:
+        evidence = replace(evidence, manifest_age=None, is_manifest_edited=None)
+    if host.unmounted_files is not None:
         evidence = replace(evidence, mounts=DataMounts("/", missing_path=LAYOUT.data))
     return evidence if host.is_runtime_up else replace(evidence, runtime_state="inactive")
 

@@ -21,6 +21,7 @@ REAL_DELAYS = LabDelays(install=30, settle=9, sign=20, report=50, renew=26, take
 FIRST_REVISION = 7
 POD_READY_SECONDS = 20.0
 DAY = 86400.0
+EXPIRED, UNTRUSTED, NAME_MISMATCH = 10, 20, 62
 
 
 @dataclass
@@ -28,6 +29,14 @@ class Certificate:
     not_after: float
     is_trusted: bool = True
     has_wrong_name: bool = False  # the reason why it is not trusted
+
+    def verify(self, now):
+        """Return openssl's verify code."""
+        if self.has_wrong_name:
+            return NAME_MISMATCH
+        if self.not_after < now:
+            return EXPIRED
+        return 0 if self.is_trusted else UNTRUSTED
 
 
 class Authority:

@@ -83,7 +83,7 @@ def _on_api(name, value):
 def _crash_member(world, host):
     line = "fatal error: runtime: out of memory"
     host.end_etcd(2, line)
-    return _set_fault(host, "crash_line", line)
+    return _set_fault(host, "crash_lines", (line,))
 
 
 def _damage_member(world, host):
@@ -112,7 +112,7 @@ def _revive_members(world):
         if host.power is PowerState.OFF:
             host.power_on()
             world.referee.note_manual_start(host)
-        host.is_partitioned, host.crash_line = False, ""
+        host.is_partitioned, host.crash_lines = False, ()
         if host.etcd and host.etcd.stall != "defragmenting":
             host.etcd.stall, host.etcd.attempt = "", 0
         if host.kubelet != "active":

@@ -81,7 +81,7 @@ def _fail_member(request, faults, world):
         host.files[f"{LAYOUT.data}-replaced-earlier"] = File()
         world.cures.append(partial(setattr, host, "disk", host.disk))
     elif fault == "memory":
-        world.cures.append(partial(setattr, host, "crash_line", ""))
+        world.cures.append(partial(setattr, host, "crash_lines", ()))
     MEMBER_FAULTS[fault].apply(world.cluster, host)
     world.cluster.advance(60)
     world.etcdtui.wait(90)

@@ -37,8 +37,8 @@ def swap_cluster(situation):
 def answer_probe(situation):
     """The member answers one host, although the view still shows it as down."""
     probe = situation.monitor.probe_member(situation.decision.members[0].target.id, None)
-    *others, last = probe.attempts
-    attempts = (*others, replace(last, connected=True, problem=None, health=HealthResponse(200)))
+    first, *others = probe.attempts
+    attempts = (*others, replace(first, connected=True, problem=None, health=HealthResponse(200)))
     situation.monitor.probe_member = lambda *_: replace(probe, attempts=attempts)
 
 

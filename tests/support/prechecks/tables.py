@@ -68,7 +68,7 @@ def run_pod(host, name, data=None):
     """Run a pod's containers, whether or not its manifest is there. etcd responds only if it has ``data``."""
     host.pods[name] = Pod(Manifest(1), host.booted_at)
     if name == "etcd":
-        host.etcd = EtcdContainer("e" * 64, host.booted_at, data=data)
+        host.etcd = EtcdContainer("e" * 64, host.booted_at, data=data, ready_at=data and host.booted_at)
 
 
 def change_state(situation, **changes):
