@@ -164,7 +164,7 @@ def power_on_without_ssh(cluster):
     [
         (put_manifest_back, "someone put it back"),
         (power_on, "masternode3 responds over SSH again"),
-        (power_on_without_ssh, "etcd on masternode3 is responding, so it is not off"),
+        (power_on_without_ssh, "etcd on masternode3 accepts connections, so it is not off"),
     ],
 )
 def test_script_does_not_run_if_another_host_may_run_etcd_again(simulate, meddle, reason):

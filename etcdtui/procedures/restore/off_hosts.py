@@ -31,16 +31,24 @@ _POWER_OFF_ADVICE = "Power the host off first, or it will form a second cluster.
 @precheck(Refusal.CLUSTER_RUNS)
 def check_hosts_are_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check all hosts that are meant to be off, in parallel, because silence takes seconds."""
-    check = partial(_check_host_is_off, context, context.view())
-    outcomes = call_for_each("checking a host", check, decision.powered_off_others, runtime=context.runtime)
+    view = context.view()
+    nodes_by_check = {
+        partial(check, context, view, node): node
+        for check in (_check_host_is_off, _check_ports_are_closed)
+        for node in decision.powered_off_others
+    }
+    outcomes = call_for_each(
+        "checking a host", lambda check: check(), nodes_by_check, runtime=context.runtime
+    )
     reasons = []
-    for node, outcome in outcomes.items():
+    for node_check, node in nodes_by_check.items():
+        outcome = outcomes[node_check]
         if not isinstance(outcome, Value):
             return refuse_as_unknown(f"It could not be checked whether {node.host} is off. Try again.")
         if not outcome.value.allowed:
             return outcome.value
         reasons.append(outcome.value.reason)
-    return CheckResult(True, " ".join(reasons))
+    return CheckResult(True, " ".join(filter(None, reasons)))
 
 
 def _check_host_is_off(context: StepContext, view: ClusterView, node: ControlPlaneNode) -> CheckResult:
@@ -62,6 +70,17 @@ def _check_host_is_off(context: StepContext, view: ClusterView, node: ControlPla
             "again. If another machine answers for its address, give it an unused one in clusters.toml.",
         )
     return _check_etcd_is_silent(view, node, is_ssh_silent=isinstance(error, TimedOut))
+
+
+def _check_ports_are_closed(context: StepContext, view: ClusterView, node: ControlPlaneNode) -> CheckResult:
+    """An etcd that starts without quorum answers no request, so only its open ports show that it runs."""
+    members = view.members.value.members if view.members.value else ()
+    member = next((member for member in members if node.client_url in member.client_urls), None)
+    attempts = context.probe_member(member.id, lambda progress: None).attempts if member else ()
+    if any(attempt.connected for attempt in attempts):
+        message = f"etcd on {node.host} accepts connections, so it is not off. {_POWER_OFF_ADVICE}"
+        return CheckResult(False, message)
+    return CheckResult(True, "")
 
 
 def _try_ssh(context: StepContext, host: str) -> EtcdTuiError | None:
