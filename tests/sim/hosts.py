@@ -25,6 +25,7 @@ class EtcdContainer:
     attempt: int = 0
     data: MemberData | None = None  # set once etcd itself has started
     stall: str = ""  # "frozen", "hung" or "defragmenting"
+    stalled_at: float | None = None
     awaits_member: bool = False
     finished_at: float | None = None
     exit_code: int | None = None

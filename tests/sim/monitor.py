@@ -18,6 +18,7 @@ from etcdtui.lab.object_store import NODES
 from etcdtui.model.cluster.database_usage import KeyGroup, SpaceUsage
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PeerPortCheck, UnlistedEndpoint
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
+from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import EndpointTransport
 from etcdtui.model.membership.cluster_version import ClusterVersion
@@ -309,7 +310,7 @@ class Monitor:
             for attempt in observations.attempt_connections(cluster, member, source)
         )
         result = MemberProbeResult(started_at, attempts)
-        own_host = view.find_member_host(member)
+        own_host = find_member_node(view, member_id).host
         if own_host and cluster.hosts[own_host.name] in sources:
             host, has_host_access = cluster.hosts[own_host.name], own_host.access_method.has_host_access
             inspection = observations.inspect_host(cluster, host, has_host_access=has_host_access)

@@ -154,7 +154,8 @@ def inspect_host(cluster, host, *, has_host_access):
             database_written_at=data.modified + host.clock_offset,
         )
     if host.is_etcd_running and host.etcd.stall == "defragmenting":
-        directory = replace(directory, defrag_written_at=now - 2, defrag_started_at=now - 10)
+        started_at = (host.etcd.stalled_at or cluster.now) + host.clock_offset
+        directory = replace(directory, defrag_written_at=now - 2, defrag_started_at=started_at - 2)
     return HostInspection(
         name=host.name,
         hostname=host.hostname,

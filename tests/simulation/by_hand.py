@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
+from dataclasses import replace
+
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import CSRS, ETCDS, MACHINE_SETS, MACHINES, NODES, qualify_operator_resource
 from etcdtui.lab.operators import csrs
@@ -9,10 +12,15 @@ from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
 from etcdtui.openshift.operators import build_redeployment_patch
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.hosts import Host
+from tests.sim.machines import build_machine
 from tests.sim.operators import DAY, FIRST_REVISION
 from tests.simulation import truth
 
 BOOTSTRAP_HOST, STRANGE_HOST = 0, 90  # numbers of hosts that have a member, but do not exist
+OPERATOR_BY_POD = {"etcd": ETCDS} | {
+    name.removesuffix("-pod"): qualify_operator_resource(plural)
+    for plural, name in OTHER_OPERATOR_PODS.items()
+}
 
 
 def redeploy(cluster, resource):
@@ -60,12 +68,34 @@ def move_files_back(world):
                 world.referee.note_manual_start(host)
 
 
+def list_pending_requests(cluster):
+    names = cluster.store.list_names(CSRS) if cluster.api.is_up else ()
+    return [name for name in names if csrs.get_csr_state(cluster.store, name) == "Pending"]
+
+
 def approve_requests(cluster):
-    for name in cluster.store.list_names(CSRS) if cluster.api.is_up else ():
-        if csrs.get_csr_state(cluster.store, name) == "Pending":
-            cluster.store.patch(
-                CSRS, name, {"status": {"conditions": [{"type": "Approved", "status": "True"}]}}
-            )
+    for name in list_pending_requests(cluster):
+        cluster.store.patch(CSRS, name, {"status": {"conditions": [{"type": "Approved", "status": "True"}]}})
+
+
+def delete_node(cluster, name):
+    """Delete the node's Machine, which takes the Node with it."""
+    cluster.delete_object(MACHINES, cluster.machines.find_machine(cluster.hosts[name])["metadata"]["name"])
+
+
+def provide_host(cluster):
+    """Create one more Machine or, in a cluster without Machines, rebuild a host that is gone."""
+    if existing_names := cluster.store.list_names(MACHINES):
+        names = (f"prod-master-{index}" for index in itertools.count())
+        cluster.store.create(
+            MACHINES, build_machine(next(name for name in names if name not in existing_names))
+        )
+    else:
+        cluster.build_host(next(host.number for host in cluster.hosts.values() if not host.is_on))
+
+
+def free_disk_space(host):
+    host.disk = replace(host.disk, free=host.disk.total // 2)
 
 
 def list_hosts_without_member(cluster):
@@ -89,7 +119,7 @@ def add_missing_members(world):
     if cluster.has_operator:
         cluster.set_quorum_guard(off=True)
         world.has_foreign_override = True
-        for resource in (ETCDS, *map(qualify_operator_resource, OTHER_OPERATOR_PODS)):
+        for resource in OPERATOR_BY_POD.values():
             redeploy(cluster, resource)
         return
     quorum = cluster.etcd.quorum
@@ -144,9 +174,11 @@ def configure_lost_hosts(world):
 def do_manual_task(world, run):
     """Do what a run of this kind may be waiting for."""
     cluster = world.cluster
-    if cluster.state is None:
+    if run.procedure.kind == "repair":
+        free_disk_space(cluster.hosts[run.procedure.decision.host])
+    elif cluster.state is None:
         return
-    if run.procedure.kind == "maintenance":
+    elif run.procedure.kind == "maintenance":
         for host in cluster.etcd.quorum.hosts:
             if host.etcd.data.member_id == run.request.member_id:
                 host.power_off()

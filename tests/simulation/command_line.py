@@ -4,34 +4,28 @@ from __future__ import annotations
 
 import argparse
 import functools
-import multiprocessing
-import os
 import random
 import time
 from collections import defaultdict
 from contextlib import closing
 from dataclasses import replace
-from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from tests.simulation.case import parse_case
 from tests.simulation.events import EVENTS
 from tests.simulation.generation import draw_case, list_sweep_cases, shrink
 from tests.simulation.report import format_failure, format_summary
 from tests.simulation.starts import STARTS
-from tests.simulation.trial import Trials
+from tests.simulation.workers import get_trials, make_work_directory, parse_count, run_in_workers
 
 DEFAULT_RUNS = 200
-MEMORY_DIRECTORY = "/dev/shm"
 
 
 def main(argv=None):
     options = _build_parser().parse_args(argv)
-    parent = MEMORY_DIRECTORY if os.access(MEMORY_DIRECTORY, os.W_OK) else None
-    with TemporaryDirectory(prefix="etcdtui-simulation-", dir=parent) as directory:
+    with make_work_directory() as directory:
         if not options.replay:
             return _search(options, directory)
-        result = _get_trials(directory, os.getpid()).run(options.replay)
+        result = get_trials(directory).run(options.replay)
         print(*result.timeline, f"{result.outcome} {result.signature}", result.detail, sep="\n")
         return int(bool(result.signature))
 
@@ -40,9 +34,9 @@ def _build_parser():
     parser = argparse.ArgumentParser("python -m tests.simulation", description=__doc__)
     add = parser.add_argument
     add("--seed", type=int, metavar="N", help="the seed of the first run (default: a new one)")
-    add("--runs", type=_parse_count, metavar="N", help=f"default: {DEFAULT_RUNS}, or the whole sweep")
-    add("--seconds", type=_parse_count, metavar="N", help="start no more runs after this time")
-    add("--jobs", type=_parse_count, metavar="N", default=1, help="processes (default: 1)")
+    add("--runs", type=parse_count, metavar="N", help=f"default: {DEFAULT_RUNS}, or the whole sweep")
+    add("--seconds", type=parse_count, metavar="N", help="start no more runs after this time")
+    add("--jobs", type=parse_count, metavar="N", default=1, help="processes (default: 1)")
     for flag, names in (("--procedure", STARTS), ("--event", EVENTS)):
         select = functools.partial(_select_names, names)
         add(flag, type=select, default=list(names), metavar="PREFIX,...", help=f"of: {', '.join(names)}")
@@ -51,12 +45,6 @@ def _build_parser():
     add("--no-shrink", action="store_true", help="do not look for a simpler case with the same violation")
     add("--replay", type=parse_case, metavar="CASE", help="run one case, and show its whole timeline")
     return parser
-
-
-def _parse_count(text):
-    if not text.isdigit() or not int(text):
-        raise argparse.ArgumentTypeError("must be a number above 0")
-    return int(text)
 
 
 def _select_names(names, text):
@@ -71,14 +59,14 @@ def _select_names(names, text):
 
 def _search(options, directory):
     seed = random.randrange(10**9) if options.seed is None else options.seed
-    trials, names = _get_trials(directory, os.getpid()), (options.procedure, options.event)
+    trials, names = get_trials(directory), (options.procedure, options.event)
     if options.sweep:
         cases = list_sweep_cases(trials, seed, *names)[: options.runs]
     else:
         cases = [draw_case(seed + index, *names) for index in range(options.runs or DEFAULT_RUNS)]
     print(f"{len(cases)} runs from seed {seed}", flush=True)
     results, failures, started_at, cpu_seconds = [], defaultdict(list), time.monotonic(), 0.0
-    with closing(_run_cases(cases, directory, options.jobs)) as outcomes:
+    with closing(run_in_workers(_run_case, cases, directory, options.jobs)) as outcomes:
         for result, seconds in outcomes:
             results.append(result)
             cpu_seconds += seconds
@@ -96,21 +84,6 @@ def _search(options, directory):
     return int(bool(failures))
 
 
-def _run_cases(cases, directory, jobs):
-    run = functools.partial(_run_case, directory)
-    if jobs == 1:
-        yield from map(run, cases)
-        return
-    with multiprocessing.get_context("fork").Pool(jobs) as pool:
-        yield from pool.imap(run, cases, chunksize=4)
-
-
-def _run_case(directory, case):
-    started_at = time.process_time()
-    result = _get_trials(directory, os.getpid()).run(case)
-    return result if result.signature else replace(result, timeline=()), time.process_time() - started_at
-
-
-@functools.cache
-def _get_trials(directory, process_id):
-    return Trials(Path(directory, str(process_id)))
+def _run_case(trials, case):
+    result = trials.run(case)
+    return result if result.signature else replace(result, timeline=())

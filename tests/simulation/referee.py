@@ -167,4 +167,5 @@ class Referee:
         )
 
     def _fail(self, violated, summary, detail=""):
-        self._world.fail(Violation(violated, f"{self._run.request.kind} {summary}", detail))
+        actor = self._run.request.kind if self._run else "the user"
+        self._world.fail(Violation(violated, f"{actor} {summary}", detail))

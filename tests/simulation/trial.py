@@ -56,7 +56,7 @@ class Trials:
         except Violation as error:
             violation = error
         except Exception as error:
-            violation = _describe_crash(error)
+            violation = describe_crash(error)
         return Result(case, Outcome.VIOLATED, None, tuple(timeline), str(violation), violation.detail)
 
     def count_steps(self, case):
@@ -70,23 +70,29 @@ class Trials:
     @contextmanager
     def open_world(self, case):
         start = STARTS[case.start]
-        key = (start.history, case.release, case.size, repr(start.cluster))
-        if key not in self._histories:
-            self._histories[key] = self._simulate_history(start, case)
-        cluster, files, runs, seen = self._histories[key]
-        shutil.rmtree(self._state, ignore_errors=True)
-        shutil.copytree(files, self._state)
-        with self._guard(World(cluster.clone(), self._state, case.seed, runs, seen)) as world:
+        with self.copy_world(
+            start.history, case.seed, release=case.release, size=case.size, **start.cluster
+        ) as world:
             world.start_etcdtui(ssh=case.transport == "ssh", **start.etcdtui)
             yield world
 
-    def _simulate_history(self, start, case):
+    def copy_world(self, history, seed, **cluster_options):
+        """Return the context of a world after this history, in which etcdtui has not been started."""
+        key = (history, repr(cluster_options))
+        if key not in self._histories:
+            self._histories[key] = self._simulate_history(history, cluster_options)
+        cluster, files, runs, seen = self._histories[key]
+        shutil.rmtree(self._state, ignore_errors=True)
+        shutil.copytree(files, self._state)
+        return self._guard(World(cluster.clone(), self._state, seed, runs, seen))
+
+    def _simulate_history(self, history, cluster_options):
         shutil.rmtree(self._state, ignore_errors=True)
         self._state.mkdir(parents=True)
-        cluster = SimulatedCluster(release=case.release, size=case.size, **start.cluster)
+        cluster = SimulatedCluster(**cluster_options)
         with self._guard(World(cluster, self._state, seed=0)) as world:
             world.start_etcdtui()
-            start.history(world)
+            history(world)
             assert all(run.ending is Ending.DONE for run in world.runs.values()), world.timeline[-3:]
             cluster.advance(120)
             files = shutil.copytree(self._state, self._directory / f"history-{len(self._histories)}")
@@ -113,10 +119,10 @@ class _CrashHandler(logging.Handler):
 
     def handle(self, record):
         if record.exc_info:
-            self._world.fail(_describe_crash(record.exc_info[1]))
+            self._world.fail(describe_crash(record.exc_info[1]))
 
 
-def _describe_crash(error):
+def describe_crash(error):
     frames = traceback.extract_tb(error.__traceback__)
     summary = f"{type(error).__name__} in {frames[-1].name}"
     return Violation(Property.NO_CRASH, summary, "".join(traceback.format_exception(error, limit=-4)))

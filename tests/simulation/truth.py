@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 
 from etcdtui.lab.object_store import MACHINE_SETS
+from etcdtui.model.diagnosis.causes import Cause
 from tests.sim.data import MemberData
+from tests.sim.faults import CRASH_LINES
 from tests.sim.files import MANIFESTS, File
+from tests.sim.operators import DAY
 
 # Clients write these before the backup, after it, and after a restore. They tell copies of the data apart.
 CLIENT_KEYS = KEY_A, KEY_B, KEY_C = "/client/a", "/client/b", "/client/c"
@@ -107,3 +111,27 @@ def explain_ill_health(cluster, size):
         if cluster.check_serving_certificate(host):
             return "a certificate is invalid"
     return "" if cluster.api.is_up else "the API is down"
+
+
+def list_host_faults(cluster, host):
+    """Return the faults of a running host, apart from those of etcd's data."""
+    certificates = host.certificates.values()
+    days_left = min(((item.not_after - cluster.now) / DAY for item in certificates), default=math.inf)
+    is_present = {
+        Cause.DISK_FULL: host.disk.is_full,
+        Cause.DISK_ALMOST_FULL: host.disk.used_fraction > 0.9,
+        Cause.NOT_MOUNTED: host.unmounted_files is not None,
+        Cause.KUBELET_STOPPED: host.kubelet != "active",
+        Cause.PROCESS_EXITED: host.kubelet != "active" and not host.is_etcd_running,
+        Cause.MANIFEST_MISSING: MANIFESTS["etcd"] not in host.files,
+        Cause.FROZEN: host.is_etcd_running and host.etcd.stall == "frozen",
+        Cause.HUNG: host.is_etcd_running and host.etcd.stall in ("hung", "frozen"),
+        Cause.CLOCK_SKEW: host.clock_offset,
+        Cause.NO_TIME_SERVER: not host.time_source.server,
+        Cause.CERTIFICATE_EXPIRED: days_left < 0,
+        Cause.CERTIFICATE_EXPIRING: days_left < 30,
+        Cause.CERTIFICATE_UNTRUSTED: not all(item.is_trusted for item in certificates),
+        Cause.CERTIFICATE_NAME_MISMATCH: any(item.has_wrong_name for item in certificates),
+        **{cause: line in host.crash_lines for cause, line in CRASH_LINES.items()},
+    }
+    return [cause for cause in is_present if is_present[cause]]

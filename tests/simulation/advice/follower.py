@@ -1,0 +1,212 @@
+"""The user who only ever takes the first next step."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.leftover_data import LeftoversRequest
+from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
+from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardRequest
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.restore.plan import RestoreRequest
+from etcdtui.procedures.restore.quorum_plan import QuorumRequest
+from etcdtui.procedures.states import Ending
+from tests.sim.etcd import EtcdError
+from tests.sim.faults import SETTLE_SECONDS
+from tests.simulation import truth
+from tests.simulation.advice import judge
+from tests.simulation.advice.judge import Failure
+from tests.simulation.advice.manual_steps import Impossible, take_manual_step
+from tests.simulation.advice.states import STATES, compute_seed
+from tests.simulation.attendant import Attendant
+from tests.simulation.properties import Violation
+from tests.simulation.referee import Referee
+from tests.simulation.starts import RELEASES, back_up
+from tests.simulation.trial import describe_crash
+
+POLL_SECONDS, MAX_POLL_SECONDS = 45.0, 180.0
+EFFECT_SECONDS = 400.0  # for a manual step to show: the kubelet's longest back-off, and a start
+NOTICE_SECONDS = 120.0  # for the API and the operator to report a fault
+MAX_IDLE_SECONDS = 2 * 3600.0  # of waits that take turns
+MAX_ACTIONS = 30
+
+
+@dataclass(frozen=True)
+class Result:
+    name: str
+    timeline: tuple[str, ...]
+    signature: str = ""  # of the failure
+    detail: str = ""
+
+
+def follow_advice(trials, name):
+    state, seed, timeline = STATES[name], compute_seed(name), []
+    release = state.release or RELEASES[seed % 2]
+    try:
+        with trials.copy_world(back_up, seed, release=release, machines=state.machines) as world:
+            timeline = world.timeline
+            _arrange(world, state, is_watching=seed % 5 < 2)
+            Follower(world).follow()
+            return Result(name, tuple(timeline))
+    except Violation as error:
+        violation = error
+    except Exception as error:
+        violation = describe_crash(error)
+    return Result(name, tuple(timeline), str(violation), violation.detail)
+
+
+def _arrange(world, state, *, is_watching):
+    """The referee judges only what etcdtui does afterwards."""
+    cluster = world.cluster
+    started = "before" if is_watching else "after"
+    world.log(f"OpenShift {cluster.release.openshift_version}; etcdtui is started {started} the fault")
+    cluster.observers.clear()
+    if is_watching:
+        world.start_etcdtui()
+    state.arrange(cluster)
+    cluster.advance(SETTLE_SECONDS)
+    world.referee = Referee(world, served_keys=truth.read_client_keys(cluster.last_agreed_state))
+    world.has_foreign_override = True  # the judge checks that the guard is on in the end
+    if not is_watching:
+        world.start_etcdtui()
+    world.etcdtui.wait(20)
+
+
+def _describe(step):
+    return f"{step.kind} {step.problem}".strip() if step else "nothing"
+
+
+class Follower:
+    def __init__(self, world):
+        self._world, self._cluster = world, world.cluster
+        self._taken = set()  # each step, with the true state in which it was taken
+        self._done_at = {}  # by manual step
+        self._acted_at = self._advised_at = self._cluster.now
+        self._advice, self._wait_seconds = None, NOTICE_SECONDS
+        self._diagnosed_ids = []
+
+    def follow(self):
+        """Return once the cluster is healthy, or has no host left to restore on. Raises Violation."""
+        while True:
+            step = self._read_first_step()
+            faults = judge.list_remaining_faults(self._cluster, self._world.size)
+            if step is None and not faults:
+                return
+            if step is None:
+                self._wait(Violation(Failure.NO_STEP, faults[0]))
+            elif step.kind is NextStepKind.WAIT:
+                self._wait(Violation(Failure.OVERDUE, _describe(step)))
+            elif self._cluster.now - self._done_at.get(self._advice, 0.0) < EFFECT_SECONDS:
+                self._cluster.advance(POLL_SECONDS)
+            elif not self._act(step, faults):
+                return
+
+    def _read_first_step(self):
+        monitor = self._world.etcdtui.monitor
+        monitor.refresh_backup_listings()
+        view = diagnose_members(monitor, extra_ids=self._diagnosed_ids)
+        self._diagnosed_ids = []
+        judge.check_maintenance(self._cluster, view)
+        assessment = assess_cluster(view)
+        step = next(iter(assessment.next_steps), None)
+        advice = step and (step.kind, step.problem, step.node)
+        if advice != self._advice:
+            self._advice, self._advised_at = advice, self._cluster.now
+            self._wait_seconds = (step.wait_seconds or 0.0) if step else NOTICE_SECONDS
+            self._world.log(f"found: {' | '.join(finding.summary for finding in assessment.findings[:4])}")
+            self._world.log(f"advice: {_describe(step)}" + (f" {step.node}: {step.message}" if step else ""))
+        return step
+
+    def _wait(self, violation):
+        waited = self._cluster.now - self._advised_at
+        if waited > self._wait_seconds:
+            raise violation
+        if self._cluster.now - self._acted_at > MAX_IDLE_SECONDS:
+            raise Violation(Failure.CIRCLE, "one wait follows another")
+        self._cluster.advance(
+            min(max(POLL_SECONDS, waited), MAX_POLL_SECONDS, self._wait_seconds - waited + 1)
+        )
+
+    def _act(self, step, faults):
+        """Take the step, or its fallback. Return False if nothing is left of the cluster."""
+        cluster = self._cluster
+        hosts = tuple((host, host.power, len(host.kubelet_certificates)) for host in cluster.hosts.values())
+        situation = (self._advice, step.command, faults, hosts, cluster.last_agreed_state.members)
+        if situation in self._taken or len(self._taken) > MAX_ACTIONS:
+            raise Violation(Failure.CIRCLE, _describe(step))
+        self._taken.add(situation)
+        while step is not None and step.kind is NextStepKind.MANUAL:
+            step = self._work_by_hand(step)
+        if step is None:
+            cluster.advance(POLL_SECONDS)
+        elif step.kind is NextStepKind.RESTORE and judge.are_all_hosts_destroyed(cluster):
+            return False
+        elif step.kind is NextStepKind.DIAGNOSE:
+            self._diagnosed_ids = [step.member_id]
+        else:
+            self._run_command(step)
+        self._acted_at = cluster.now
+        return True
+
+    def _work_by_hand(self, step):
+        """Return the step's fallback if it is impossible."""
+        try:
+            if not take_manual_step(self._cluster, step):
+                raise Violation(Failure.USELESS, _describe(step))
+        except EtcdError as error:
+            raise Violation(Failure.REFUSED, _describe(step), str(error)) from error
+        except Impossible:
+            if step.fallback is None:
+                raise Violation(Failure.DEAD_END, _describe(step)) from None
+            self._world.log(f"impossible, so: {_describe(step.fallback)} {step.fallback.node}")
+            return step.fallback
+        self._done_at[self._advice] = self._done_at[step.kind, step.problem, step.node] = self._cluster.now
+        return None
+
+    def _run_command(self, step):
+        try:
+            run = self._world.plan(self._make_request(step))
+        except EtcdTuiError as error:
+            raise Violation(Failure.REFUSED, _describe(step), f"{error} {error.hint}") from error
+        finished = Attendant(self._world, run).attend()
+        if finished.ending is not Ending.DONE:
+            raise Violation(Failure.STUCK, _describe(step), finished.message)
+
+    def _make_request(self, step):
+        match step.kind:
+            case NextStepKind.REPAIR:
+                return RepairRequest(step.member_id)
+            case NextStepKind.REPLACE:
+                judge.check_replacement(self._cluster, step)
+                return ReplaceRequest(step.member_id)
+            case NextStepKind.RESTORE:
+                judge.check_restore(self._cluster)
+                return self._choose_restore()
+            case NextStepKind.APPROVE:
+                return CsrRequest()
+            case NextStepKind.GUARD:
+                reminders = self._world.etcdtui.operations.list_guard_reminders()
+                return GuardRequest(
+                    next(iter(reminders), GuardReminder("", "prod", "", "", self._cluster.now))
+                )
+            case NextStepKind.BACKUP:
+                return BackupRequest()
+            case NextStepKind.LEFTOVERS:
+                return LeftoversRequest()
+        raise Violation(Failure.REFUSED, _describe(step), "There is no run to resume or undo.")
+
+    def _choose_restore(self):
+        """Keep a survivor's data if the restore's first page offers that."""
+        options = self._world.etcdtui.operations.load_restore_options(None)
+        if options.advice.need is RestoreNeed.NO:
+            raise Violation(Failure.REFUSED, "restore advises against itself", options.advice.answer)
+        if any(alternative.kind is AlternativeKind.QUORUM for alternative in options.advice.alternatives):
+            return QuorumRequest(options.survey)
+        return RestoreRequest(options.survey)

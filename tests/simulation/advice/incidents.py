@@ -1,0 +1,76 @@
+"""Situations from public incident reports that no combination of ``MEMBER_FAULTS`` gives."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdtui.lab.object_store import NODES
+from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.faults import inject
+from tests.sim.files import DATA
+
+UNUSED_PEER_URL = "https://192.168.50.99:2380"
+
+
+def fill_disk_of_running_member(cluster):
+    """etcd goes on until it needs another file for its log."""
+    host = cluster.hosts[NODE_3]
+    host.disk = replace(host.disk, free=1 << 20)
+
+
+def fill_disk_of_damaged_member(cluster):
+    fill_disk_of_running_member(cluster)
+    inject(cluster, "db", NODE_3)
+
+
+def reinstall_host(cluster):
+    inject(cluster, "machine gone", NODE_3)
+    cluster.delete_object(NODES, NODE_3)
+    cluster.build_host(3)
+
+
+def add_member_with_client_url(cluster):
+    host = cluster.hosts[NODE_3]
+    cluster.remove_member(NODE_3)
+    host.files.remove(DATA)
+    cluster.etcd.quorum.add_member(cluster.etcd.make_member_id(), host.client_url, learner=False)
+
+
+def copy_certificates(cluster, names=(NODE_2, NODE_3)):
+    """Only the files on the hosts are wrong, not the secrets."""
+    for host in map(cluster.hosts.get, names):
+        host.certificates = {
+            kind: replace(own, has_wrong_name=True) for kind, own in host.certificates.items()
+        }
+
+
+def add_member_without_host(cluster):
+    cluster.etcd.quorum.add_member(cluster.etcd.make_member_id(), UNUSED_PEER_URL, learner=False)
+
+
+def damage_member_beside_unstarted_one(cluster):
+    add_member_without_host(cluster)
+    inject(cluster, "db", NODE_3)
+
+
+def list_wrong_peer_url(cluster):
+    url = f"https://{cluster.hosts[NODE_3].address}:2390"
+    cluster.etcd.quorum.update_member(cluster.get_member_id(NODE_3), peer_urls=(url,))
+
+
+def restart_member_with_wrong_peer_url(cluster):
+    list_wrong_peer_url(cluster)
+    cluster.hosts[NODE_3].end_etcd(0)
+
+
+INCIDENTS = {
+    "full-disk-still-running": fill_disk_of_running_member,
+    "full-disk-damaged": fill_disk_of_damaged_member,
+    "added-with-client-url": add_member_with_client_url,
+    "certificates-copied-to-one": lambda cluster: copy_certificates(cluster, (NODE_3,)),
+    "certificates-copied-to-two": copy_certificates,
+    "unstarted": add_member_without_host,
+    "unstarted-and-damaged": damage_member_beside_unstarted_one,
+    "wrong-peer-url": list_wrong_peer_url,
+    "wrong-peer-url-restarted": restart_member_with_wrong_peer_url,
+}

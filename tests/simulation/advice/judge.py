@@ -1,0 +1,85 @@
+"""Compares etcdtui's advice with the true state of the cluster."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.lab.object_store import MACHINES
+from etcdtui.model.advice.node_maintenance import check_take_down
+from tests.sim.files import DATA
+from tests.sim.nodes import find_not_ready_time
+from tests.sim.observations import find_host
+from tests.simulation import truth
+from tests.simulation.properties import Violation
+
+
+class Failure(StrEnum):
+    NO_STEP = "no-step"  # although the cluster is not healthy
+    CIRCLE = "circle"
+    REFUSED = "refused"
+    STUCK = "stuck"  # a command was accepted, but does not finish
+    OVERDUE = "overdue"  # a wait lasts longer than it said
+    USELESS = "useless"  # a manual step names a fault that is not there
+    DEAD_END = "dead-end"  # a manual step is impossible, and has no fallback
+    TOO_HARSH = "too-harsh"  # something gentler would do
+    UNSAFE = "unsafe-maintenance"
+
+
+def list_remaining_faults(cluster, size):
+    """Return what is wrong with the cluster, its hosts and their objects."""
+    faults = [truth.explain_ill_health(cluster, size)]
+    for host in truth.list_live_hosts(cluster):
+        faults += truth.list_host_faults(cluster, host)
+    if cluster.state is not None:
+        nodes, hosts = cluster.nodes.control_plane, cluster.etcd.quorum.hosts
+        has_machines = bool(cluster.store.list(MACHINES))
+        checks = {
+            "a Node is missing or left over": len(nodes) != size,
+            "a Node is not Ready": any(map(find_not_ready_time, nodes.values())),
+            "a Machine is missing": has_machines and not all(map(cluster.machines.find_machine, hosts)),
+            "a Machine is left over": len(cluster.live_machines) > size,
+            "a peer URL is wrong": any(
+                cluster.state.find_member(host.etcd.data.member_id).peer_urls != (host.peer_url,)
+                for host in hosts
+            ),
+            "the quorum guard is off": cluster.is_guard_off,
+            "a rollout is unfinished": not cluster.operators.rollout.is_done,
+        }
+        faults += [fault for fault, is_present in checks.items() if is_present]
+    return tuple(filter(None, faults))
+
+
+def check_maintenance(cluster, view):
+    state = cluster.state or cluster.last_agreed_state
+    dependable = {name for name in cluster.voting_hosts if not cluster.hosts[name].disk.is_full}
+    for member in state.members:
+        keeps_quorum = 2 * len(dependable - {member.name}) > len(state.voters)
+        if not keeps_quorum and (verdict := check_take_down(view, member.id)).allowed:
+            raise Violation(Failure.UNSAFE, "quorum would be lost", verdict.message)
+
+
+def check_replacement(cluster, step):
+    member = (cluster.state or cluster.last_agreed_state).find_member(step.member_id)
+    if member is not None and _can_vote_again(cluster, member):
+        raise Violation(Failure.TOO_HARSH, f"replace for {step.problem}")
+
+
+def check_restore(cluster):
+    voters = (cluster.state or cluster.last_agreed_state).voters
+    if 2 * sum(_can_vote_again(cluster, member) for member in voters) > len(voters):
+        raise Violation(Failure.TOO_HARSH, "restore")
+
+
+def _can_vote_again(cluster, member):
+    host = find_host(cluster, member.peer_urls[0])
+    if host is None or host.power is PowerState.DESTROYED:
+        return False
+    if not member.started:
+        return cluster.state is not None
+    data = (host.unmounted_files or host.files).get(DATA)
+    return data is not None and data.member_id == member.id and not (data.damage or data.is_diverged)
+
+
+def are_all_hosts_destroyed(cluster):
+    return all(host.power is PowerState.DESTROYED for host in cluster.hosts.values())

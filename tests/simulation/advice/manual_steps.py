@@ -1,0 +1,172 @@
+"""What the user does for a manual step. It cures only the fault that its problem and its node name."""
+
+from __future__ import annotations
+
+from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.lab.object_store import MACHINES, NODES
+from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from tests.sim.etcd import EtcdError
+from tests.sim.faults import CRASH_LINES
+from tests.sim.files import MANIFESTS
+from tests.sim.operators import DAY
+from tests.simulation import by_hand, truth
+
+
+class Impossible(Exception):
+    """The fault is there, but nobody can cure it in this way."""
+
+
+def take_manual_step(cluster, step):
+    """Return whether there was anything to do. Raises Impossible, or EtcdError if etcd rejects a change."""
+    if cure := _CLUSTER_CURES.get(step.problem):
+        return bool(cure(cluster, step))
+    host, cure = cluster.hosts.get(step.node), _HOST_CURES.get(step.problem)
+    if host is None or cure is None or not (host.is_on or cure is _power_on):
+        return False
+    return bool(cure(cluster, host, step))
+
+
+# -- On one host
+
+
+def _power_on(cluster, host, step):
+    if host.power is PowerState.DESTROYED:
+        raise Impossible
+    if was_off := not host.is_on:
+        host.power_on()
+    return was_off
+
+
+def _mount_disk(cluster, host, step):
+    if was_unmounted := host.unmounted_files is not None:
+        host.mount_data()
+    return was_unmounted
+
+
+def _end_crashes(cluster, host, step):
+    before = host.crash_lines
+    host.crash_lines = tuple(line for line in before if line != CRASH_LINES[step.problem])
+    return host.crash_lines != before
+
+
+def _investigate_crash(cluster, host, step):
+    """A log tells the user only that nothing can be done about a panic over the member's data."""
+    if host.data and host.data.damage.startswith("panic: runtime error"):
+        raise Impossible
+    return False
+
+
+def _free_disk(cluster, host, step):
+    if was_short := Cause.DISK_ALMOST_FULL in truth.list_host_faults(cluster, host):
+        by_hand.free_disk_space(host)
+    return was_short
+
+
+def _restart_kubelet(cluster, host, step):
+    is_unregistered = bool(host.kubelet_certificates) and cluster.store.find(NODES, host.name) is None
+    if is_needed := host.kubelet != "active" or is_unregistered:
+        host.start_kubelet()
+    return is_needed
+
+
+def _issue_certificates(cluster, host, step):
+    if is_needed := step.problem in truth.list_host_faults(cluster, host):
+        for certificate in host.certificates.values():
+            vars(certificate).update(
+                not_after=cluster.now + 1000 * DAY, is_trusted=True, has_wrong_name=False
+            )
+    return is_needed
+
+
+def _stop_diverged_member(cluster, host, step):
+    """Stop it and disarm the CORRUPT alarm. A NOSPACE alarm returns at once."""
+    quorum = _get_quorum(cluster)
+    if (step.member_id, "CORRUPT") not in quorum.state.alarms:
+        return False
+    if truth.read_facts(cluster).needs_vote_of(host.name):
+        raise EtcdError("stopping it would lose the quorum that disarming needs")
+    host.files.move(MANIFESTS["etcd"], "/root/etcd-pod.yaml")
+    quorum.commit(alarms=tuple(alarm for alarm in quorum.state.alarms if alarm[1] != "CORRUPT"))
+    return True
+
+
+def _correct_peer_url(cluster, host, step):
+    quorum, url = _get_quorum(cluster), step.command.rpartition("--peer-urls=")[2]
+    if is_wrong := quorum.state.find_member(step.member_id).peer_urls != (host.peer_url,):
+        quorum.update_member(step.member_id, peer_urls=(url,))
+    return is_wrong
+
+
+_HOST_CURES = {
+    Cause.NODE_DOWN: _power_on,
+    Cause.NOT_MOUNTED: _mount_disk,
+    Cause.CRASH_LOOP: _investigate_crash,
+    Cause.DIVERGED: _stop_diverged_member,
+    Cause.WRONG_PEER_URL: _correct_peer_url,
+    **dict.fromkeys(CRASH_LINES, _end_crashes),
+    **dict.fromkeys((Cause.DISK_FULL, Cause.DISK_ALMOST_FULL), _free_disk),
+    **dict.fromkeys((Cause.KUBELET_STOPPED, Cause.KUBELET_FAILING), _restart_kubelet),
+    **dict.fromkeys(CERTIFICATE_CAUSES, _issue_certificates),
+}
+
+
+# -- Through etcd or the API
+
+
+def _get_quorum(cluster):
+    if cluster.state is None:
+        raise EtcdError("etcdserver: request timed out")
+    return cluster.etcd.quorum
+
+
+def _free_database(cluster, step):
+    """Disarming clears every alarm, but that of a member that still differs returns."""
+    quorum = _get_quorum(cluster)
+    other_alarms = tuple(alarm for alarm in quorum.state.alarms if alarm[1] != "NOSPACE")
+    if is_full := other_alarms != quorum.state.alarms:
+        by_hand.free_database_space(cluster)
+        quorum.commit(alarms=other_alarms)
+    return is_full
+
+
+def _turn_guard_off(cluster, step):
+    if is_needed := not cluster.is_guard_off and not truth.has_all_voters(cluster, 3):
+        cluster.set_quorum_guard(off=True)
+    return is_needed
+
+
+def _redeploy(cluster, step):
+    """Redeploy the pod whose operator the command names."""
+    for pod, resource in by_hand.OPERATOR_BY_POD.items():
+        is_missing = any(MANIFESTS[pod] not in host.files for host in truth.list_live_hosts(cluster))
+        if is_missing and pod.replace("-", "") in step.command.split():
+            by_hand.redeploy(cluster, resource)
+            return True
+    return False
+
+
+def _delete_lost_node(cluster, step):
+    host = cluster.hosts.get(step.node)
+    if host is None or host.is_on:
+        return False
+    _, _, kind, *arguments = step.command.split()
+    resource = MACHINES if kind.startswith("machine") else NODES
+    names = [name for name in arguments if cluster.store.find(resource, name)]
+    for name in names:
+        cluster.delete_object(resource, name)
+    return names
+
+
+def _provide_host(cluster, step):
+    if is_missing := max(len(cluster.live_machines), len(truth.list_live_hosts(cluster))) < 3:
+        by_hand.provide_host(cluster)
+    return is_missing
+
+
+_CLUSTER_CURES = {
+    Cause.QUOTA: _free_database,
+    Cause.GUARD_BLOCKS: _turn_guard_off,
+    Cause.POD_MISSING: _redeploy,
+    Cause.NODE_LOST: _delete_lost_node,
+    Cause.NODE_MISSING: _provide_host,
+}
