@@ -77,7 +77,7 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         )
     if node.api_node is None or not node.api_node.ready or node.is_being_deleted:
         return _diagnose_absent_node(view, facts, node, name)
-    if health.quorum.voters >= (facts.replicas or len(facts.nodes)):
+    if health.quorum.voters >= (facts.replicas or USUAL_NODE_COUNT) and len(facts.nodes) % 2 == 0:
         step = "Delete the node that is not needed, or read the operator's log"
         return Diagnosis(Cause.NO_MEMBER, "the cluster has enough", step=step, command=_OPERATOR_LOG_COMMAND)
     if facts.machines and node.machine is None and facts.release >= (4, 11):

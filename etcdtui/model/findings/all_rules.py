@@ -59,7 +59,8 @@ def collect_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding,
     rules = quorum.RULES if is_hosted else RULES
     rule_findings = [finding for rule in rules for finding in _run_rule(rule, view, health)]
     merged = merge_effects([*rule_findings, *make_alert_findings(view, rule_findings)])
-    steps = [problem.step for problem in list_problems(view)]
+    has_failed = any(finding.code is FindingCode.INTERNAL_ERROR for finding in merged)
+    steps = [] if has_failed else [problem.step for problem in list_problems(view)]
 
     def rank(finding: Finding) -> tuple[int, int, int, str]:
         turn = steps.index(finding.action) if finding.action in steps else len(steps)

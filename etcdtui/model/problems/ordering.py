@@ -112,7 +112,8 @@ def _has_own_step(problem: NodeProblem, outlook: QuorumOutlook | None) -> bool:
     if outlook.prospect is Prospect.LOST or row is None or row.member.learner:
         return False
     if diagnosis is None:
-        return not row.is_running or outlook.prospect <= Prospect.WAITING_FOR_PEERS
+        running = outlook.select_members(Prospect.RESPONDING, Prospect.WAITING_FOR_PEERS)
+        return row not in running or outlook.prospect <= Prospect.WAITING_FOR_PEERS
     can_wait = diagnosis.cause in (Cause.DISK_ALMOST_FULL, Cause.NO_TIME_SERVER, Cause.CERTIFICATE_EXPIRING)
     return not can_wait and diagnosis.advice not in IRREVERSIBLE_ACTIONS
 
@@ -156,9 +157,11 @@ def _can_be_repaired_manually(problem: NodeProblem) -> bool:
     )
 
 
-def _rank_problem(outlook: QuorumOutlook | None, problem: NodeProblem) -> tuple[int, _Urgency]:
+def _rank_problem(outlook: QuorumOutlook | None, problem: NodeProblem) -> tuple[int, _Urgency, bool]:
     prospects = (prospect for prospect, row in (outlook.voters if outlook else ()) if row is problem.node.row)
-    return max(next(prospects, Prospect.LOST), Prospect.STOPPED), _rate_urgency(problem)
+    prospect = max(next(prospects, Prospect.LOST), Prospect.STOPPED)
+    is_stopped = problem.node.row is not None and problem.node.row.state is MemberState.DOWN
+    return prospect, _rate_urgency(problem), not is_stopped
 
 
 def _rate_urgency(problem: NodeProblem) -> _Urgency:

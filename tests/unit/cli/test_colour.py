@@ -17,7 +17,8 @@ from etcdtui.cli.main import main
 from etcdtui.cli.runs.plan_text import print_plan
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.cli.status_text import format_status
-from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.findings import all_rules
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.engine.events import Finished, StepChanged
@@ -96,10 +97,11 @@ def test_colour_changes_neither_the_text_nor_its_wrapping_and_never_outlasts_the
         assert wrap_for_terminal(line, io.StringIO()) == "".join(text for text, _ in spans)
 
 
-def test_status_takes_its_colours_from_the_severity_and_not_from_the_words():
+def test_status_takes_its_colours_from_the_severity_and_not_from_the_words(monkeypatch):
     view = make_healthy_view()
     finding = Finding(FindingCode.QUORUM_SLOW, "slow", Severity.CRITICAL, "✓ HEALTHY \x1b[32m", "", "Act.")
-    lines = format_status(view, assess_cluster_health(view), (finding,))
+    monkeypatch.setattr(all_rules, "RULES", (lambda view, health: [finding],))
+    lines = format_status(assess_cluster(view))
     output = "\n".join(apply_colours(line, FakeTerminal()) for line in lines)
     assert find_text_in_tone(output, Tone.BAD) == ["✗ ✓ HEALTHY \\x1b[32m"]
     assert find_text_in_tone(output, Tone.WARN)[0] == "WARNING"

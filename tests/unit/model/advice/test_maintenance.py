@@ -246,7 +246,7 @@ class TestTakeDownCheck:
                 make_endpoint(3, status=Reading(make_member_status(3), NOW - 30)),
                 "masternode3 has not responded yet",
             ),
-            (make_endpoint(3, reads=Reading(None, NOW - 30)), "masternode3 cannot reach the quorum"),
+            (make_endpoint(3, reads=Reading(None, NOW - 30)), "masternode3 has not responded yet"),
             (make_leaderless_endpoint(3), "masternode3 has no leader"),
             (make_lagging_endpoint(3, 1001), "masternode3 is 1,001 entries behind"),
             (

@@ -526,7 +526,8 @@ def test_advice_under_nospace_is_to_free_space_and_replace_only_a_failed_member(
     advice = advise_restore(make_view_with_endpoints(*full), [], [])
     assert advice.need is RestoreNeed.NO
     assert [alternative.description for alternative in advice.alternatives] == [
-        "Free space in the database. Press F on masternode1 to clear the NOSPACE alarm."
+        "Free space in the database. Press F on masternode1 to free space "
+        "(compact, defragment, disarm the alarm)."
     ]
     alternatives = advise_restore(
         make_view_with_endpoints(*full[:2], make_down_endpoint(3)), [], []

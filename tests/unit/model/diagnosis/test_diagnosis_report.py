@@ -818,8 +818,11 @@ def test_member_that_never_started_or_is_not_in_the_member_list_is_diagnosed_as_
     members = MemberList(
         0xC1, (make_member(1), make_member(2), make_member(3, name="", client_urls=())), 0xA1
     )
+    nodes = tuple(NodeFacts(f"masternode{n}", make_member(n).host_address, True) for n in (1, 2, 3))
     view = make_healthy_view(
-        members=Reading(members, NOW - 1), endpoints=(make_endpoint(1), make_endpoint(2))
+        members=Reading(members, NOW - 1),
+        endpoints=(make_endpoint(1), make_endpoint(2)),
+        api=make_api_reading(nodes=nodes),
     )
     assert diagnose_node3(view, make_probe()).cause is Cause.UNSTARTED
     assert diagnose_member(view, 0xBEEF, make_probe()).cause is Cause.NOT_LISTED

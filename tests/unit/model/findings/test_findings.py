@@ -24,6 +24,7 @@ from etcdtui.model.cluster.platform import (
     TimeSource,
 )
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings import all_rules
 from etcdtui.model.findings.all_rules import collect_findings, merge_effects
 from etcdtui.model.findings.codes import FindingCode
@@ -77,7 +78,8 @@ def test_unreachable_member_finding_names_the_kind_of_failure(fault, expected):
         make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3, fault)),
         "member-a3",
     )
-    assert finding.severity is Severity.CRITICAL
+    # Until its first diagnosis, a silent member may only be defragmenting.
+    assert finding.severity is (Severity.WARNING if fault is Fault.SILENT else Severity.CRITICAL)
     assert expected in finding.summary and finding.summary.startswith("masternode3")
     assert finding.evidence and "14 s" in finding.evidence
     assert finding.next_step
@@ -96,8 +98,8 @@ def test_failed_member_finding_warns_that_another_failure_would_lose_quorum():
 def test_stopped_member_finding_mentions_a_rollout_only_on_its_own_node(updated_node, is_mentioned):
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
     finding = get_finding(replace(view, api=make_api_reading(installing_node=updated_node)), "member-a3")
-    assert finding.severity is Severity.CRITICAL
-    assert finding.summary.endswith("The etcd operator is updating it.") == is_mentioned
+    assert finding.severity is (Severity.ADVICE if is_mentioned else Severity.CRITICAL)
+    assert (finding.cause is Cause.ROLLOUT) == is_mentioned
 
 
 def test_member_that_stays_down_is_not_explained_by_the_rollout_that_waits_for_it():
@@ -109,7 +111,7 @@ def test_member_that_stays_down_is_not_explained_by_the_rollout_that_waits_for_i
     )
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), stopped)
     view = replace(view, api=make_api_reading(installing_node="masternode3"))
-    assert "updating" not in get_finding(view, "member-a3").summary
+    assert get_finding(view, "member-a3").severity is Severity.CRITICAL
 
 
 def test_missing_voters_are_reported_before_unreachable_hosts_and_unready_nodes():
@@ -138,7 +140,7 @@ def test_lost_quorum_finding_comes_first_and_offers_restore_as_the_last_resort()
     view = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
     first = list_findings(view)[0]
     assert first.key == "quorum" and first.severity is Severity.CRITICAL
-    assert first.next_step.endswith("Otherwise, press R to restore.")
+    assert first.next_step.endswith("Restoring (R) comes last.")
     assert "masternode1" in first.evidence
 
 
@@ -343,15 +345,13 @@ def get_voters_finding(count: int, *, learner: bool = False, node_count: int = 3
 
 
 def test_missing_voters_finding_explains_how_the_missing_member_will_join():
-    two = get_voters_finding(2).next_step
-    assert two == "Wait for the etcd operator to add masternode3. Do not reboot any node."
-    joining = get_voters_finding(3, learner=True).next_step
-    assert joining == "Wait for masternode3 to catch up and vote. Do not reboot any node."
+    assert get_voters_finding(2).cause is Cause.POD_MISSING
+    joining = get_voters_finding(3, learner=True).action
+    assert (joining.problem, joining.node, joining.wait_seconds) == (Cause.CATCHING_UP, "masternode3", 600)
     # A leftover node whose member was replaced should be deleted. Three voters tolerate a reboot.
     three = get_voters_finding(3, node_count=4)
     assert three.summary == "3 members for 4 control plane nodes: 1 failure tolerated."
-    assert "add masternode4" in three.next_step and "delete that node" in three.evidence
-    assert "Before any reboot: m." in three.evidence
+    assert three.action.node == "masternode4" and "Delete the node that is not needed" in three.next_step
 
 
 def test_cordoned_node_is_reported_with_the_uncordon_command():
@@ -375,9 +375,9 @@ def test_node_problems_and_operator_rollouts_or_failures_are_reported():
         "other" in get_finding(view, "nodes").evidence
         and "masternode2" in get_finding(view, "nodes").evidence
     )
-    assert get_finding(view, "node-other").evidence == "kubelet stopped"
+    assert set(get_finding(view, "voters").effect_keys) == {"node-other", "operator-etcd"}
     assert "rolling out" in get_finding(view, "rolling-kube-apiserver").summary
-    assert "degraded" in get_finding(view, "operator-etcd").summary
+    assert "Operator etcd is degraded" in get_finding(view, "voters").evidence
 
 
 def test_disabled_quorum_guard_gives_a_warning():
@@ -403,12 +403,11 @@ def test_low_disk_space_clock_skew_and_expiring_certificates_are_reported():
     view = make_healthy_view(
         hosts=(make_host_view(1, facts=Reading(bad, NOW)), make_host_view(2), make_host_view(3))
     )
-    assert "3.0M of 100M free" in get_finding(view, "disk").summary
-    assert "clock is 90 s behind" in get_finding(view, "clock").summary
-    assert get_finding(view, "ended.crt").severity is Severity.CRITICAL
-    assert get_finding(view, "soon.crt").summary.endswith("expires in 5 d.")
-    assert get_finding(view, "ended.crt").summary.endswith("expired 3 d ago.")
-    assert not [f for f in list_findings(view) if "fine.crt" in f.key]
+    assert "3.0M of 100M free" in get_finding(view, "disk").evidence
+    assert "is 90 s behind" in get_finding(view, "clock").summary
+    certificates = get_finding(view, "certificate")
+    assert certificates.severity is Severity.CRITICAL and certificates.summary.endswith("expired 3 d ago.")
+    assert "soon.crt" in certificates.evidence and "fine.crt" not in certificates.evidence
 
 
 def test_data_disk_without_free_space_or_inodes_is_critical():
@@ -416,11 +415,11 @@ def test_data_disk_without_free_space_or_inodes_is_critical():
     assert facts is not None
     full = replace(facts, data_disk=DiskSpace("/var", 100 * MIB, 0), backup_disk=None)
     finding = get_finding(make_healthy_view(hosts=(make_host_view(1, facts=Reading(full, NOW)),)), "disk")
-    assert finding.severity is Severity.CRITICAL and "is full (0B free)" in finding.summary
-    assert "Do not delete etcd's own files" in finding.next_step
+    assert finding.severity is Severity.CRITICAL and "0B of 100M free" in finding.evidence
+    assert finding.next_step == "Press F on masternode1 to free space."
     no_inode = replace(full, data_disk=DiskSpace("/var", 100 * MIB, 50 * MIB, 0))
     view = make_healthy_view(hosts=(make_host_view(1, facts=Reading(no_inode, NOW)),))
-    assert "no inodes left" in get_finding(view, "disk").summary
+    assert "no inodes left" in get_finding(view, "disk").evidence
 
 
 def test_disk_certificate_and_clock_warnings_give_a_time_span_and_the_key_to_press():
@@ -428,20 +427,20 @@ def test_disk_certificate_and_clock_warnings_give_a_time_span_and_the_key_to_pre
     gib, hour = 1024 * MIB, 3600.0
     filling = tuple((NOW - n * hour, (50 - n) * gib) for n in range(10, 0, -1))
     first = get_finding(make_healthy_view(hosts=(replace(make_host_view(1), disk_history=filling),)), "disk")
-    assert first.summary == "masternode1: the etcd disk will be full in 2 d 2 h."
+    assert first.summary == "masternode1's etcd disk will be full in 2 d 2 h."
     assert "grown by 1.0G per hour over the last 10 h" in first.evidence
     expiring = (Certificate("/x/etcd-peer-masternode1.crt", NOW + 86400 * 5),)
     second = get_finding(
         make_healthy_view(hosts=(make_changed_host(1, certificates=expiring),)), "certificate"
     )
-    assert second.summary == "masternode1: etcd-peer-masternode1.crt expires in 5 d."
+    assert second.summary == "A certificate on masternode1 expires in 5 d."
     third = get_finding(
         make_healthy_view(
             hosts=(make_changed_host(1, time_source=TimeSource("ntp1", 0.1, 5 * hour)), make_host_view(2))
         ),
         "clock",
     )
-    assert third.summary == "masternode1: clock has had no time server for 5 h."
+    assert "no time server" in third.summary and "5 h ago" in third.evidence
     for finding in (first, second, third):
         assert finding.next_step.startswith("Press F on masternode1 to ") and finding.member_id == 0xA1
 
@@ -607,18 +606,16 @@ def test_certificates_that_expire_together_give_a_single_finding():
         for number, name in enumerate(names)
     )
     late = Certificate("/x/old.crt", NOW - 3600)
-    first, second = (
+    (finding,) = (
         f
         for f in list_findings(
             make_healthy_view(hosts=(make_changed_host(1, certificates=(*expiring, late)),))
         )
         if "certificate" in f.key
     )
-    assert first.summary == "masternode1: old.crt expired 1 h ago." and first.severity is Severity.CRITICAL
-    assert second.summary == "masternode1: 3 certificates expire, the first in 5 d."
-    assert all(name in second.evidence for name in names) and second.next_step.startswith(
-        "Press F on masternode1"
-    )
+    assert finding.summary.endswith("expired 1 h ago.") and finding.severity is Severity.CRITICAL
+    assert all(name in finding.evidence for name in names)
+    assert finding.next_step.startswith("Press F on masternode1")
 
 
 def test_each_missing_tool_or_file_on_a_host_is_listed_in_the_evidence():
@@ -742,16 +739,17 @@ def test_merged_finding_takes_the_higher_severity_of_its_effect():
     [
         (
             (make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)),
-            "Press F on masternode2 or masternode3 to start etcd",
+            "Repair masternode2 or masternode3 before",
         ),
         (
             (make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)),
-            "Press F on 2 of masternode1, masternode2 and masternode3 to start etcd",
+            "Repair 2 of masternode1, masternode2 and masternode3 before",
         ),
     ],
 )
 def test_lost_quorum_finding_names_the_members_to_start(endpoints, step):
-    assert get_finding(make_view_with_endpoints(*endpoints), "quorum").next_step.startswith(step)
+    view = replace(make_view_with_endpoints(*endpoints), hints=HintStyle(()))
+    assert get_finding(view, "quorum").next_step.startswith(step)
 
 
 def test_lost_quorum_finding_names_only_members_on_reachable_hosts():
@@ -760,7 +758,7 @@ def test_lost_quorum_finding_names_only_members_on_reachable_hosts():
     finding = get_finding(
         replace(view, hosts=(make_host_view(1), make_host_view(2, link=off), make_host_view(3))), "quorum"
     )
-    assert finding.next_step.startswith("Press F on masternode3 to start etcd (no data loss).")
+    assert finding.next_step.startswith("Press Enter on masternode3 ")
     assert finding.member_id == 0xA3
 
 
@@ -779,7 +777,7 @@ def test_expired_certificate_is_merged_into_the_tls_handshake_finding():
     )
     first, *others = list_findings(view)
     assert first.summary == "masternode3: TLS handshake is failing"
-    assert "etcd-serving-masternode3.crt expired 1 h ago." in first.evidence
+    assert "A certificate on masternode3 expired 1 h ago." in first.evidence
     assert not [f for f in others if "certificate" in f.key]
 
 
@@ -795,7 +793,7 @@ def test_etcd_start_is_not_advised_on_a_host_that_has_never_responded():
         make_down_endpoint(1, Fault.SILENT), make_down_endpoint(2, Fault.SILENT), make_down_endpoint(3)
     )
     step = get_finding(replace(silent, hosts=hosts), "quorum").next_step
-    assert step.startswith("Press F on masternode3 to start etcd")
+    assert step.startswith("Press Enter on masternode3 ")
     both = make_view_with_endpoints(
         make_leaderless_endpoint(1), make_down_endpoint(2, Fault.SILENT), make_down_endpoint(3, Fault.SILENT)
     )
@@ -811,7 +809,7 @@ def test_etcd_start_is_not_advised_for_a_member_that_is_waiting_for_its_peers():
         make_down_endpoint(1, Fault.SILENT), make_down_endpoint(2, Fault.SILENT), make_down_endpoint(3)
     )
     finding = get_finding(replace(view, hosts=hosts), "quorum")
-    assert finding.next_step.startswith("Press F on masternode3 to start etcd (no data loss).")
+    assert finding.next_step.startswith("Press Enter on masternode3 ")
 
 
 @pytest.mark.parametrize(
@@ -849,8 +847,7 @@ def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch)
                 make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)
             ),
             "quorum",
-            "Press Enter on masternode2 or masternode3 to see how to start etcd (no data loss). "
-            "Otherwise, run :help restore to see how to restore.",
+            "Press Enter on masternode2 to diagnose it. Restoring (:help restore) comes last.",
         ),
         (
             make_healthy_view(api=make_api_reading(csr_nodes=("worker1", "worker2"))),

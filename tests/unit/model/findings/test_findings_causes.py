@@ -119,12 +119,12 @@ def test_next_step_defers_to_pacemaker_when_it_manages_etcd():
         hosts=(make_host_view(1), make_host_view(2)),
         api=facts,
     )
-    assert get_finding(fenced, "voters").next_step == get_finding(lost, "quorum").next_step
+    assert get_finding(fenced, "voters").action.command == "sudo pcs status"
 
 
 def test_etcd_of_another_cluster_at_a_member_address_does_not_count_toward_quorum():
     """masternode3 was restored on its own. That explains the lost quorum, and it cannot help to regain it."""
     alone = make_endpoint(3, status=Reading(make_member_status(3, cluster_id=0xBAD, leader_id=0xA3), NOW))
     view = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), alone)
-    assert get_finding(view, "quorum").next_step.startswith("Press F on masternode2 to start etcd")
+    assert get_finding(view, "quorum").next_step.startswith("Press Enter on masternode2 ")
     assert get_finding(view, "member-a3").summary == "masternode3: another etcd is responding at its address"

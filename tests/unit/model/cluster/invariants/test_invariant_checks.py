@@ -116,7 +116,6 @@ def test_violation_degrades_the_verdict_leads_the_findings_and_blocks_maintenanc
     ],
 )
 def test_status_says_first_that_no_write_is_accepted(view, reason):
-    health = assess_cluster_health(view)
     assert next(format_status(assess_cluster(view))) == f"prod: NO WRITES, {reason}, 3/3 voting"
 
 
