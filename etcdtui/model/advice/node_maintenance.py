@@ -35,7 +35,6 @@ from etcdtui.model.cluster.view import (
     ClusterView,
 )
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
-from etcdtui.model.problems.violations import advise_on_violation
 from etcdtui.text import format_count, format_duration, format_number, join_with_and, sanitize
 
 # The etcd operator's lease lasts 137 s, so a longer time without a renewal is suspicious.
@@ -321,7 +320,9 @@ def _check_invariants(case: _MaintenanceCase) -> Iterator[WeightedReason]:
                 yield make_warning(f"{check.summary}.")
         elif check.is_violated:
             code = Refusal.ALARM if check.invariant is Invariant.NO_ALARM else Refusal.MEMBER_UNHEALTHY
-            yield make_blocker(f"{check.summary}. {advise_on_violation(case.view, case.health, check)}", code)
+            yield make_blocker(
+                f"{check.summary}. {assess_cluster(case.view).advise_on_violation(check)}", code
+            )
         elif check.state is InvariantState.HOLDS:
             yield make_ok_reason(f"{check.summary}.")
         else:

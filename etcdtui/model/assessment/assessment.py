@@ -15,6 +15,8 @@ from etcdtui.model.assessment.headline import choose_status_label
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
+from etcdtui.model.cluster.invariants.checks import InvariantCheck
+from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView
@@ -24,7 +26,7 @@ from etcdtui.model.findings.finding import Finding
 if TYPE_CHECKING:
     from etcdtui.model.cluster.probe import MemberProbeResult
     from etcdtui.model.diagnosis.causes import Cause
-    from etcdtui.model.diagnosis.report import DiagnosisReport
+    from etcdtui.model.diagnosis.report import DiagnosisReport, Layer
     from etcdtui.model.problems.problem import NodeProblem
 
 
@@ -95,6 +97,17 @@ class Assessment:
         from etcdtui.model.diagnosis.member_rules import diagnose_member
 
         return diagnose_member(self.view, member_id, probe)
+
+    def check_layers(self, row: MemberHealth) -> tuple[Layer, ...]:
+        """Return what the view alone shows about each layer of a member."""
+        from etcdtui.model.diagnosis.member_rules import check_layers_without_probe
+
+        return check_layers_without_probe(self.view, row)
+
+    def advise_on_violation(self, violation: InvariantCheck) -> str:
+        from etcdtui.model.problems.violations import advise_on_violation
+
+        return advise_on_violation(self.view, self.health, violation)
 
     def is_diagnosis_final(self, member_id: int, probe: MemberProbeResult, *, profiling: bool) -> bool:
         from etcdtui.model.diagnosis.member_rules import is_diagnosis_final

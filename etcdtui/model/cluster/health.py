@@ -17,6 +17,7 @@ from etcdtui.model.cluster.member_state import (
     MemberState,
     is_latency_slow,
 )
+from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.sources.problems import ACCESS_FAULTS
@@ -163,3 +164,29 @@ def advise_on_api_access(view: ClusterView) -> str:
     if view.api.value and view.api.value.unreadable_parts and not view.hosts:
         return "Log in with the cluster-reader role, or specify a node: --ssh core@HOST"
     return ""
+
+
+def is_local_clock_wrong(view: ClusterView, facts: HostFacts) -> bool:
+    """Return whether all hosts agree with this host's clock, so that it is the local clock that is wrong."""
+    with_clock = [
+        host.facts.value
+        for host in view.hosts
+        if host.facts.value and host.facts.value.clock_offset is not None
+    ]
+    return len(with_clock) > 1 and all(
+        host_facts.clock_agrees_with(facts.clock_offset or 0.0, facts.clock_error)
+        for host_facts in with_clock
+    )
+
+
+def list_blocking_nospace_members(
+    view: ClusterView, health: ClusterHealth, *, needs_operator: bool
+) -> list[MemberHealth]:
+    """Return the members whose NOSPACE alarm blocks a procedure.
+
+    During the alarm the API rejects writes. A procedure needs them if it relies on the etcd operator
+    (``needs_operator``), or if it reaches a host through a debug pod.
+    """
+    uses_operator = needs_operator and view.api.value is not None and view.api.value.has_etcd_operator
+    needs_api_writes = uses_operator or any(host.access_method is not AccessMethod.SSH for host in view.hosts)
+    return [row for row in health.members if needs_api_writes and row.has_only_nospace_alarm]

@@ -153,6 +153,9 @@ _DELETE_SECRET_COMMAND = "oc delete secret -n openshift-etcd {secret}"
 _REISSUE_CERTIFICATE_STEP = "Have a new one issued. Do not replace the member"
 _CHECK_AUDIT_LOG_STEP = "Identify the account from the audit log: {audit}"
 DIAGNOSE_AGAIN_STEP = "Diagnose it again while it is slow. Do not remove the member"
+STOP_BEFORE_REPLACING_ADVICE = (
+    "Before you replace it, stop its etcd by moving etcd-pod.yaml out of /etc/kubernetes/manifests."
+)
 DISARM_COMMAND = "etcdctl alarm disarm"
 START_KUBELET_COMMAND = "sudo systemctl start kubelet"
 START_KUBELET_WITHOUT_API_STEP = "Start the kubelet over SSH or from the console"

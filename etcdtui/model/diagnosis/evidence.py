@@ -17,11 +17,11 @@ from etcdtui.model.cluster.probe import (
     MemberProbeResult,
     Port,
 )
+from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Diagnosis
 from etcdtui.model.diagnosis.host_conditions import diagnose_host_conditions
-from etcdtui.model.diagnosis.replaced_machine import find_unexpected_hostname
 from etcdtui.model.membership.members import parse_url_host
 from etcdtui.model.sources.problems import Fault
 from etcdtui.text import join_with_and

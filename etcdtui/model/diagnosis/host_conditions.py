@@ -115,16 +115,3 @@ def _diagnose_certificates(view: ClusterView, name: str, facts: HostFacts) -> Di
         return diagnosis
     command = "oc describe clusteroperator etcd"  # no secret of this node holds it
     return replace(diagnosis, step="Check the operator", command=command, is_manual=True)
-
-
-def is_local_clock_wrong(view: ClusterView, facts: HostFacts) -> bool:
-    """Return whether all hosts agree with this host's clock, so that it is the local clock that is wrong."""
-    with_clock = [
-        host.facts.value
-        for host in view.hosts
-        if host.facts.value and host.facts.value.clock_offset is not None
-    ]
-    return len(with_clock) > 1 and all(
-        host_facts.clock_agrees_with(facts.clock_offset or 0.0, facts.clock_error)
-        for host_facts in with_clock
-    )

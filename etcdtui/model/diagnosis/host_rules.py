@@ -6,10 +6,10 @@ They come before the rules that read etcd's log, because etcd only reports the c
 from __future__ import annotations
 
 from etcdtui.model.cluster.host_evidence import PodContainer
+from etcdtui.model.cluster.replaced_machine import is_default_hostname
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import describe_container
-from etcdtui.model.diagnosis.replaced_machine import is_default_hostname
 from etcdtui.model.diagnosis.reversible_causes import (
     check_address,
     check_memory,

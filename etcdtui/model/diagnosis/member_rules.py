@@ -11,6 +11,7 @@ from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
+from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.probe import MemberProbeResult, StartupPhase
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.cause_rules import determine_cause, determine_cause_without_probe
@@ -29,7 +30,7 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.check_names import describe_checks
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import list_host_observations
-from etcdtui.model.diagnosis.layers import check_layers
+from etcdtui.model.diagnosis.layers import Layer, LayerStatus, check_layers
 from etcdtui.model.diagnosis.next_leader import find_faster_leader
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import list_ruled_out_causes
@@ -67,6 +68,11 @@ def diagnose_all_members(view: ClusterView) -> Mapping[int, tuple[DiagnosisRepor
 
 def get_diagnosis(view: ClusterView, member_id: int) -> DiagnosisReport | None:
     return diagnose_all_members(view).get(member_id, (None,))[0]
+
+
+def check_layers_without_probe(view: ClusterView, row: MemberHealth) -> tuple[Layer, ...]:
+    layers = check_layers(Evidence(view, assess_cluster_health(view), row, MemberProbeResult(view.now)))
+    return tuple(layer for layer in layers if layer.status is not LayerStatus.NOT_CHECKED)
 
 
 def diagnose_member(view: ClusterView, member_id: int, probe: MemberProbeResult) -> DiagnosisReport:

@@ -15,16 +15,12 @@ from etcdtui.model.cluster.certificate_expiry import (
     is_due_for_renewal,
 )
 from etcdtui.model.cluster.disk_forecast import DiskForecast
-from etcdtui.model.cluster.health import ClusterHealth, is_host_outside_cluster
+from etcdtui.model.cluster.health import ClusterHealth, is_host_outside_cluster, is_local_clock_wrong
 from etcdtui.model.cluster.measurements.growth_rate import GrowthRate
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS, DiskSpace, HostFacts
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, capitalize_summary, format_default_step
-from etcdtui.model.diagnosis.host_conditions import (
-    diagnose_host_conditions,
-    format_skew,
-    is_local_clock_wrong,
-)
+from etcdtui.model.diagnosis.host_conditions import diagnose_host_conditions, format_skew
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (

@@ -11,7 +11,7 @@ from enum import IntEnum
 from functools import partial
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, list_blocking_nospace_members
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState
@@ -27,7 +27,7 @@ from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, QuorumOutlook, assess_quorum_outlook
 from etcdtui.model.problems.quorum_step import choose_quorum_step
-from etcdtui.model.problems.remedies import choose_remedy, list_blocking_nospace_members, make_manual_repair
+from etcdtui.model.problems.remedies import choose_remedy, make_manual_repair
 from etcdtui.model.sources.problems import Fault
 
 # These end when another member's problem does.

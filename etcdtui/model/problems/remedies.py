@@ -7,7 +7,6 @@ from functools import partial
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.nodes import ClusterNode
@@ -16,6 +15,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
     CERTIFICATE_CAUSES,
     REPAIR_GOALS,
+    STOP_BEFORE_REPLACING_ADVICE,
     WAIT_SECONDS,
     Cause,
     RecommendedAction,
@@ -24,9 +24,6 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 
 CERTIFICATE_DIRECTORY = "/etc/kubernetes/static-pod-resources/etcd-certs/secrets/etcd-all-certs"
-STOP_BEFORE_REPLACING_ADVICE = (
-    "Before you replace it, stop its etcd by moving etcd-pod.yaml out of /etc/kubernetes/manifests."
-)
 ROLLOUT_WAIT_SECONDS = 1800.0
 
 
@@ -123,16 +120,3 @@ def _is_reported_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
     """
     statuses = (other.status for other in health.members if other.is_current and other.status)
     return any(row.member.id in status.corrupt_members for status in statuses)
-
-
-def list_blocking_nospace_members(
-    view: ClusterView, health: ClusterHealth, *, needs_operator: bool
-) -> list[MemberHealth]:
-    """Return the members whose NOSPACE alarm blocks a procedure.
-
-    During the alarm the API rejects writes. A procedure needs them if it relies on the etcd operator
-    (``needs_operator``), or if it reaches a host through a debug pod.
-    """
-    uses_operator = needs_operator and view.api.value is not None and view.api.value.has_etcd_operator
-    needs_api_writes = uses_operator or any(host.access_method is not AccessMethod.SSH for host in view.hosts)
-    return [row for row in health.members if needs_api_writes and row.has_only_nospace_alarm]

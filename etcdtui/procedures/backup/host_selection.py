@@ -11,7 +11,13 @@ from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.departures import find_departures
-from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState, advise_on_api_access
+from etcdtui.model.cluster.health import (
+    HealthLevel,
+    MemberHealth,
+    MemberState,
+    advise_on_api_access,
+    is_local_clock_wrong,
+)
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
@@ -19,7 +25,6 @@ from etcdtui.model.cluster.open_items import format_redeployment_command
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, DiskSpace, HostFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView, HostView
-from etcdtui.model.diagnosis.host_conditions import is_local_clock_wrong
 from etcdtui.model.diagnosis.next_leader import is_slow_or_overloaded
 from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
 from etcdtui.openshift.paths import Layout

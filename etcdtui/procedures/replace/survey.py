@@ -9,8 +9,8 @@ from typing import Any
 from etcdtui.errors import EtcdTuiError, Forbidden, InvalidObject, NotAllowed, NotFound
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.diagnosis.replaced_machine import find_unexpected_hostname
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift import machine_api, quorum_guard
 from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, NODES_PATH, parse_version

@@ -9,15 +9,19 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import RemovalVerdict, assess_member_removal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.health import MemberHealth, MemberState
+from etcdtui.model.cluster.health import MemberHealth, MemberState, list_blocking_nospace_members
 from etcdtui.model.cluster.probe import MachineInfo, MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import REPAIR_GOALS, Cause, RecommendedAction
+from etcdtui.model.diagnosis.causes import (
+    REPAIR_GOALS,
+    STOP_BEFORE_REPLACING_ADVICE,
+    Cause,
+    RecommendedAction,
+)
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.membership.members import Member
-from etcdtui.model.problems.remedies import STOP_BEFORE_REPLACING_ADVICE, list_blocking_nospace_members
 from etcdtui.procedures.engine.procedure import ManualCommand
 from etcdtui.procedures.replace.decision import ReplacementCase
 from etcdtui.procedures.replace.failure_evidence import (

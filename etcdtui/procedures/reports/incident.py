@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from etcdtui import __version__
+from etcdtui.model.advice.cleared_findings import is_fault_solved
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.history import GraphMetric, find_peaks
@@ -24,7 +25,6 @@ from etcdtui.model.cluster.measurements.metric_display import (
     get_thresholds,
 )
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.cleared_findings import is_fault_solved
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS
 from etcdtui.procedures.reports.incident_chart import FindingEvent, draw_chart

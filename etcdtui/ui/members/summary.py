@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import MemberHealth, MemberState
-from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.diagnosis.evidence import Evidence
-from etcdtui.model.diagnosis.layers import LayerStatus, check_layers
+from etcdtui.model.diagnosis.report import LayerStatus
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.text import sanitize
 from etcdtui.ui.finding_text import make_finding_entry
@@ -47,13 +45,7 @@ def render_member_verdict(state: ScreenState, row: MemberHealth) -> list[Paragra
 def render_member_layers(state: ScreenState, row: MemberHealth) -> tuple[list[Paragraph], list[Paragraph]]:
     """Render the layers twice: each on its own, and with those that passed on a single line."""
     diagnosis = state.assessment.get_diagnosis(row.member.id)
-    if diagnosis is not None:
-        layers = diagnosis.layers
-    else:
-        evidence = Evidence(state.view, state.health, row, MemberProbeResult(started_at=state.view.now))
-        layers = tuple(
-            layer for layer in check_layers(evidence) if layer.status is not LayerStatus.NOT_CHECKED
-        )
+    layers = diagnosis.layers if diagnosis else state.assessment.check_layers(row)
     passed = [layer.name for layer in layers if layer.status is LayerStatus.OK]
     condensed = render_layers(
         [layer for layer in layers if layer.status in (LayerStatus.BAD, LayerStatus.UNKNOWN)]
