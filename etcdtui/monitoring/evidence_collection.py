@@ -17,7 +17,7 @@ from etcdtui.model.cluster.member_state import build_member_rows
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
-from etcdtui.model.diagnosis.causes import Confidence
+from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
 from etcdtui.model.membership.members import Member
 from etcdtui.monitoring.member_probe import complete_probe, make_unstarted_probe
 from etcdtui.monitoring.readiness import INVARIANTS_WAIT_TIMEOUT, are_invariants_checked, has_verdict
@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 
 SLOW_SOURCES_TIMEOUT = 4.0  # seconds for sources other than the members, such as a host that is off
 SECOND_OPINION_TIMEOUT = 5.0  # seconds for another query host, in case the first is the faulty one
-SLOW_CLUSTER_PROBE_TIMEOUT = 3.0  # seconds
+# Seconds for the whole diagnosis of a cluster that is only slow, and the least of them after its profile.
+SLOW_CLUSTER_TIMEOUT, MIN_PROBE_TIMEOUT = 12.5, 1.5
 STOPPED_HEAD_START_SECONDS = 3.0  # for the probes of stopped members
 
 
@@ -89,6 +90,7 @@ class EvidenceCollection:
         self._finished.set()
 
     def _collect(self, audit: bool) -> None:
+        started_at = time.monotonic()
         view = self._wait_for_members()
         self._select_members(view)  # refuse an unknown name before any work is done
         stopped_ids = {row.member.id for row in build_member_rows(view) if not may_be_running(row)}
@@ -99,13 +101,14 @@ class EvidenceCollection:
         _start_work("taking a profile", self._cluster.collect_profile).wait(self._seconds_left / 2)
         view = self._cluster.view()
         self._explained_ids = _find_explained_members(view)
-        timeout = self._seconds_left
-        # A slow cluster is slow to answer probes, so they get less time if nothing else needs explaining.
-        if self._explained_ids and all(row.is_voting for row in build_member_rows(view)):
-            timeout = min(SLOW_CLUSTER_PROBE_TIMEOUT, timeout)
         unhealthy_ids = {row.member.id for row in build_member_rows(view) if not row.is_healthy}
         selected_ids = {member.id for member in self._select_members(view)}
-        self._probe_members((unhealthy_ids | selected_ids) - stopped_ids - self._explained_ids, timeout)
+        # A slow cluster is slow to answer the remaining checks, and they rarely say why it is slow.
+        if _is_only_slow(view, selected_ids):
+            deadline = max(started_at + SLOW_CLUSTER_TIMEOUT, time.monotonic() + MIN_PROBE_TIMEOUT)
+            self._deadline = min(self._deadline, deadline)
+        unexplained_ids = (unhealthy_ids | selected_ids) - stopped_ids - self._explained_ids
+        self._probe_members(unexplained_ids, self._seconds_left)
         probing.wait()  # it ends at the deadline
         self._cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, self._seconds_left))
         if audit:
@@ -138,11 +141,26 @@ def _start_work(activity: str, work: Callable[[], None]) -> threading.Event:
     return finished
 
 
+def _is_only_slow(view: ClusterView, selected_ids: Collection[int]) -> bool:
+    """Return whether all members vote, and the profile shows that a selected one is slow."""
+    is_slow = any(member_id in selected_ids for member_id in _find_faults(view))
+    return is_slow and view.profile is not None and all(row.is_voting for row in build_member_rows(view))
+
+
+def _find_faults(view: ClusterView) -> dict[int, Diagnosis]:
+    """Return the bottlenecks without a running backup, which is no reason to check a member less."""
+    return {
+        member_id: bottleneck
+        for member_id, bottleneck in find_bottlenecks(view).items()
+        if bottleneck.cause is not Cause.SENDING_SNAPSHOT
+    }
+
+
 def _find_explained_members(view: ClusterView) -> set[int]:
     """Return the IDs of the voting members whose slowness the profile explains."""
     voting_ids = {row.member.id for row in build_member_rows(view) if row.is_voting}
     return {
         member_id
-        for member_id, bottleneck in find_bottlenecks(view).items()
+        for member_id, bottleneck in _find_faults(view).items()
         if member_id in voting_ids and bottleneck.confidence is not Confidence.UNSURE
     }

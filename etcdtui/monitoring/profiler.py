@@ -31,7 +31,11 @@ from etcdtui.model.cluster.measurements.harm import (
     is_fsync_elevated,
 )
 from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS
-from etcdtui.model.cluster.measurements.load import FAST_LOOP_WRITES_PER_SECOND, is_heavy_load
+from etcdtui.model.cluster.measurements.load import (
+    FAST_LOOP_WRITES_PER_SECOND,
+    has_heavy_writes,
+    is_heavy_load,
+)
 from etcdtui.model.cluster.measurements.profile import (
     HostLoad,
     MemberProfile,
@@ -39,7 +43,7 @@ from etcdtui.model.cluster.measurements.profile import (
     Profile,
     WriteSample,
 )
-from etcdtui.model.cluster.measurements.slowness import has_heavy_writes, may_be_running
+from etcdtui.model.cluster.measurements.slowness import may_be_running
 from etcdtui.model.cluster.member_state import MemberHealth, build_member_rows
 from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.model.sources.problems import Problem
@@ -101,6 +105,7 @@ class _Recording:
     host_loads: list[HostLoad] = field(default_factory=list)
     peer_pings: dict[int, list[float]] = field(default_factory=dict)  # by the member ID of the target
     log: SlowLog | None = None
+    peer_urls: dict[int, str] = field(default_factory=dict)  # by member ID
 
     @property
     def fastest_ping(self) -> float:
@@ -133,6 +138,9 @@ def take_profile(
     recordings = [
         _start_recording(row, query_hosts) for row in build_member_rows(view) if may_be_running(row)
     ]
+    members_with_url = [recording.row.member for recording in recordings if recording.row.member.peer_urls]
+    for recording in recordings:
+        recording.peer_urls = {member.id: member.peer_urls[0] for member in members_with_url}
     member_calls = [
         (
             start_part(_measure_member, recording, window, clock),
@@ -221,7 +229,14 @@ def _build_links(recording: _Recording) -> Iterator[PeerLink]:
     baseline = recording.fastest_ping
     for target_id, times in list(recording.peer_pings.items()):
         round_trips = tuple(max(0.0, seconds - baseline) for seconds in list(times))
-        yield PeerLink(recording.row.member.id, target_id, round_trips)
+        address = urlsplit(recording.peer_urls[target_id]).netloc
+        kernel_times = [
+            seconds
+            for load in recording.host_loads
+            for peer, seconds in load.kernel_round_trips
+            if peer == address
+        ]
+        yield PeerLink(recording.row.member.id, target_id, round_trips, max(kernel_times, default=None))
 
 
 def _explain_missing_part(outcome: Outcome[object]) -> Problem:
@@ -297,9 +312,10 @@ def _measure_host(cluster: ProbedCluster, recording: _Recording, window: _Window
     if host is None:
         raise Unreachable(f"The host of {recording.row.member.label} is unknown.")
     layout = cluster.get_read_layout(host.name)
+    peer_ports = sorted({urlsplit(url).port or 2380 for url in recording.peer_urls.values()})
     seconds = SAMPLE_WINDOW_SECONDS
     while seconds >= SLICE_SECONDS and len(recording.host_loads) < 2:
-        script = build_load_script(layout, round(seconds, 1), CONTAINER_RUNTIME_TIMEOUT)
+        script = build_load_script(layout, round(seconds, 1), CONTAINER_RUNTIME_TIMEOUT, peer_ports)
         completed = cluster.runner(host.name).run(script, timeout=PROFILE_TIMEOUT)
         if not completed.ok:
             raise make_script_error(host.name, completed.status, completed.stderr_text())

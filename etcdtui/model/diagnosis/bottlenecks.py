@@ -8,9 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from functools import lru_cache
 
-from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.measurements.harm import ONGOING_SECONDS, STALL_SECONDS, HarmLevel
 from etcdtui.model.cluster.measurements.latency import SLOW_FSYNC_SECONDS
 from etcdtui.model.cluster.measurements.load import is_heavy_load
@@ -27,12 +26,13 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.client_rules import diagnose_client_load
 from etcdtui.model.diagnosis.link_rules import diagnose_slow_link
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
-from etcdtui.model.diagnosis.resource_rules import list_host_causes
+from etcdtui.model.diagnosis.resource_rules import diagnose_snapshot, list_host_causes
 from etcdtui.model.diagnosis.unexplained_slowness import (
     diagnose_from_history,
     list_local_signs,
     summarize_log,
 )
+from etcdtui.model.membership.members import Timing
 
 MAX_DELAY_AMPLIFICATION = 4  # A request may wait for several slow steps of another member in a row.
 _CAUSES_EXPLAINED_BY_WRITES = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.COMPACTING, Cause.SLOW)
@@ -44,20 +44,18 @@ _SHARED_PARTS_BY_CAUSE = {
 }
 
 
-def find_bottlenecks(view: ClusterView) -> Mapping[int, Diagnosis]:
-    """Return a diagnosis for each member that is slow or slows others down, keyed by member ID."""
-    return _find_cached(IdentityKey(view))
-
-
 def find_shared_cause(view: ClusterView) -> Cause | None:
     """Return the cause that every member has on its own host, if there is one."""
     member_list = view.members.value
     return _get_shared_cause(find_bottlenecks(view), len(member_list.members) if member_list else 0)
 
 
-@lru_cache(maxsize=4)  # several rules need it at every redraw
-def _find_cached(view: IdentityKey[ClusterView]) -> Mapping[int, Diagnosis]:
-    members = list_profiled_members(view.value)
+@cache_per_view
+def find_bottlenecks(view: ClusterView) -> Mapping[int, Diagnosis]:
+    """Return a diagnosis for each member that is slow or slows others down, keyed by member ID."""
+    members = list_profiled_members(view)
+    if not any(member.is_profiled or member.harm.level or member.has_failed for member in members):
+        return {}
     own_causes = {member.id: _list_own_causes(member, members) for member in members}
     suffering_ids = {
         member.id
@@ -72,8 +70,10 @@ def _find_cached(view: IdentityKey[ClusterView]) -> Mapping[int, Diagnosis]:
             continue
         if candidates:
             diagnoses[member.id] = _choose_diagnosis(member, candidates)
+        elif snapshot := _find_snapshot(member, members):
+            diagnoses[member.id] = snapshot
         elif _needs_explanation(member):
-            diagnoses[member.id] = diagnose_from_history(member, members)
+            diagnoses[member.id] = diagnose_from_history(member)
     diagnoses = _mark_indirectly_slowed(diagnoses, members)
     if shared_cause := _get_shared_cause(diagnoses, len(members)):
         step = f"Look for a cause that all members share, such as {_SHARED_PARTS_BY_CAUSE[shared_cause]}"
@@ -117,10 +117,17 @@ def _is_slowness_passing(member: ProfiledMember, members: Sequence[ProfiledMembe
     return member.harm.is_expected or (is_burst and not member.harm.is_degraded)
 
 
+def _find_snapshot(member: ProfiledMember, members: Sequence[ProfiledMember]) -> Diagnosis | None:
+    if member.harm.level is HarmLevel.NONE or member.has_failed:
+        return None
+    senders = (member, *members) if _needs_explanation(member) else (member,)
+    return next(filter(None, (diagnose_snapshot(member, sender) for sender in senders)), None)
+
+
 def _needs_explanation(member: ProfiledMember) -> bool:
     if member.has_failed:
         return may_be_running(member.row) and member.is_stalling
-    return member.row.is_voting and member.harm.is_clear
+    return (member.row.is_voting and member.harm.is_clear) or bool(member.harm.severe_symptoms)
 
 
 def _can_slowness_explain_failure(member: ProfiledMember) -> bool:
@@ -129,8 +136,7 @@ def _can_slowness_explain_failure(member: ProfiledMember) -> bool:
         return False
     metrics = member.profile.metrics
     return (
-        metrics is None
-        or metrics.traffic.defragmenting
+        (member.is_profiled and (metrics is None or metrics.traffic.defragmenting))
         or member.is_stalling
         or member.measured_delay >= STALL_SECONDS / 2
     )
@@ -138,25 +144,23 @@ def _can_slowness_explain_failure(member: ProfiledMember) -> bool:
 
 def _choose_diagnosis(member: ProfiledMember, candidates: Sequence[Diagnosis]) -> Diagnosis:
     """Return the most certain diagnosis, with the harm and the other diagnoses added to its reasons."""
+    has_very_slow_disk = member.fsync_timing.mean >= SLOW_FSYNC_SECONDS and any(
+        diagnosis.cause is Cause.SLOW_DISK for diagnosis in candidates
+    )
 
     def rank(diagnosis: Diagnosis) -> tuple[int, bool]:
         # Load explains more than a busy disk or CPU, but not a cause that has evidence of its own.
-        is_mild_disk = (
-            diagnosis.cause is Cause.SLOW_DISK
-            and member.fsync_timing.mean < SLOW_FSYNC_SECONDS
-            and not _names_process(diagnosis)
-        )
-        is_independent = diagnosis.cause not in CLIENT_LOAD_CAUSES and _is_independent_cause(diagnosis)
-        return list(Confidence).index(diagnosis.confidence), not is_independent or is_mild_disk
+        is_secondary = diagnosis.cause in CLIENT_LOAD_CAUSES or not _is_independent_cause(diagnosis)
+        if has_very_slow_disk:
+            is_secondary |= diagnosis.cause is Cause.SHORT_OF_CPU  # it was too mild to explain the fsyncs
+        elif diagnosis.cause is Cause.SLOW_DISK:
+            is_secondary = not _names_process(diagnosis)
+        return list(Confidence).index(diagnosis.confidence), is_secondary
 
     primary, *others = sorted(candidates, key=rank)
-    history = member.harm.describe(member.view.now)[len(member.harm.steady_symptoms) :]
-    symptoms = member.harm.steady_symptoms if primary.cause in CLIENT_LOAD_CAUSES else ()
-    return replace(
-        primary,
-        reasons=(*primary.reasons, *symptoms, *history, *(f"also: {other.summary}" for other in others)),
-        log_entries=summarize_log(member),
-    )
+    reasons = dict.fromkeys((*primary.reasons, *member.harm.describe(member.view.now)))
+    other_causes = (f"also: {other.summary}" for other in others)
+    return replace(primary, reasons=(*reasons, *other_causes), log_entries=summarize_log(member))
 
 
 def _mark_indirectly_slowed(
@@ -168,7 +172,7 @@ def _mark_indirectly_slowed(
     """
     updated = dict(diagnoses)
     diagnosed = [member for member in members if member.id in diagnoses]
-    writer = next((member for member in diagnosed if diagnoses[member.id].cause is Cause.WRITE_LOAD), None)
+    loaded = [member for member in diagnosed if diagnoses[member.id].cause in CLIENT_LOAD_CAUSES]
     culprits = [
         member
         for member in diagnosed
@@ -176,34 +180,42 @@ def _mark_indirectly_slowed(
     ]
     for member in members:
         diagnosis = diagnoses.get(member.id)
-        if (
-            writer is not None
-            and diagnosis is not None
-            and diagnosis.cause in _CAUSES_EXPLAINED_BY_WRITES
-            and not _is_independent_cause(diagnosis)
-            and _is_delay_explained(member, writer)
-            and not _has_slowest_disk_by_far(member, members)
-        ):
-            summary = f"{member.name} is slowed down by the writes sent to {writer.name}"
-            updated[member.id] = _make_waiting_diagnosis(
-                writer, summary, (diagnosis.summary, *diagnosis.reasons)
-            )
-            continue
+        source = next((other for other in loaded if _is_slowed_by_load(member, other, diagnoses)), None)
         is_failed_but_connected = member.has_failed and member.row.is_running and not member.has_dead_link
-        if any(culprit is member for culprit in culprits) or (
-            diagnosis is None and not is_failed_but_connected
-        ):
+        is_culprit = any(culprit is member for culprit in culprits)
+        may_be_waiting = not is_culprit and (diagnosis is not None or is_failed_but_connected)
+        if diagnosis and source and not _has_slowest_disk_by_far(member, members):
+            summary = f"{member.name} is slowed down by the load on {source.name}"
+            reasons = diagnosis.reasons
+        elif may_be_waiting and (source := _find_awaited_member(member, culprits, members)):
+            role = "leader" if source.row.role == "leader" else "member"
+            summary = f"{member.name} is waiting for the slow {role} {source.name}"
+            reasons = member.harm.describe(member.view.now)
+        else:
             continue
-        if awaited := _find_awaited_member(member, culprits, members):
-            role = "leader" if awaited.row.role == "leader" else "member"
-            summary = f"{member.name} is waiting for the slow {role} {awaited.name}"
-            awaited_diagnosis = diagnoses[awaited.id]
-            reasons = (awaited_diagnosis.summary, *member.harm.describe(member.view.now))
-            waiting = _make_waiting_diagnosis(awaited, summary, reasons)
-            if awaited_diagnosis.confidence is Confidence.UNSURE:
-                waiting = replace(waiting, confidence=Confidence.UNSURE)
-            updated[member.id] = waiting
+        cause = diagnoses[source.id]
+        updated[member.id] = Diagnosis(
+            Cause.WAITING_FOR_MEMBER,
+            summary,
+            (cause.summary, *reasons),
+            Confidence.UNSURE if cause.confidence is Confidence.UNSURE else Confidence.LIKELY,
+            f"Diagnose {source.name}. Change nothing on this member",
+            culprits=(Culprit(CulpritKind.MEMBER, source.name),),
+        )
     return updated
+
+
+def _is_slowed_by_load(
+    member: ProfiledMember, loaded: ProfiledMember, diagnoses: Mapping[int, Diagnosis]
+) -> bool:
+    diagnosis = diagnoses.get(member.id)
+    if diagnosis is None or not _is_delay_explained(member, loaded):
+        return False
+    if diagnoses[loaded.id].cause is Cause.WRITE_LOAD:
+        return diagnosis.cause in _CAUSES_EXPLAINED_BY_WRITES and not _is_independent_cause(diagnosis)
+    # Reads reach the other members only through raft, and through hardware that the hosts share.
+    has_own_fault = member.has_failed or any(symptom.is_local for symptom in member.harm.severe_symptoms)
+    return diagnosis.cause is Cause.SLOW and not has_own_fault
 
 
 def _find_awaited_member(
@@ -235,7 +247,9 @@ def _is_delay_explained(member: ProfiledMember, culprit: ProfiledMember) -> bool
     ]
     longest_wait = max(get_quorum_read_latency(member.row), *waits, 0.0)
     culprit_delay = max(culprit.measured_delay, culprit.harm.worst, get_quorum_read_latency(culprit.row))
-    return longest_wait <= MAX_DELAY_AMPLIFICATION * culprit_delay
+    # Large reads are no harm to the client that asks for them, but they hold up others.
+    requests = culprit.profile.metrics.requests if culprit.profile.metrics else Timing()
+    return longest_wait <= MAX_DELAY_AMPLIFICATION * max(culprit_delay, requests.mean, requests.slowest)
 
 
 def _has_slowest_disk_by_far(member: ProfiledMember, members: Sequence[ProfiledMember]) -> bool:
@@ -255,11 +269,3 @@ def _names_process(diagnosis: Diagnosis) -> bool:
 
 def _is_independent_cause(diagnosis: Diagnosis) -> bool:
     return diagnosis.confidence is Confidence.CERTAIN or _names_process(diagnosis)
-
-
-def _make_waiting_diagnosis(slow_member: ProfiledMember, summary: str, reasons: tuple[str, ...]) -> Diagnosis:
-    name = slow_member.name
-    step = f"Diagnose {name}. Change nothing on this member"
-    return Diagnosis(
-        Cause.WAITING_FOR_MEMBER, summary, reasons, step=step, culprits=(Culprit(CulpritKind.MEMBER, name),)
-    )

@@ -383,12 +383,13 @@ def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
         )
     was_host_checked = own_host is not None and own_host.runtime_responded and not clock_unknown
     is_fully_checked = bool(successful) and was_host_checked
-    return Diagnosis(
+    healthy = Diagnosis(
         Cause.HEALTHY,
         f"{evidence.name} is healthy{caveat}",
         (*response_reasons, "it has just completed a quorum read"),
         Confidence.CERTAIN if is_fully_checked else Confidence.LIKELY,
     )
+    return slow_rules.add_observed_period(evidence, healthy)
 
 
 def _rate_confidence(evidence: Evidence) -> Confidence:

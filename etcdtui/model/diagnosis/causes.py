@@ -107,6 +107,7 @@ class Cause(StrEnum):
     LARGE_READS = "expensive-requests"
     WRITE_LOAD = "write-load"
     COMPACTING = "compacting"
+    SENDING_SNAPSHOT = "sending-snapshot"
     WAITING_FOR_MEMBER = "waits-for-member"
     SLOW = "slow"
     HOST_OVERLOADED = "host-overloaded"
@@ -349,6 +350,7 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.COMPACTING: Remedy(
         RecommendedAction.WAIT, "Wait for it to finish. To see what changes most: {space}"
     ),
+    Cause.SENDING_SNAPSHOT: Remedy(RecommendedAction.WAIT, "Wait a few minutes for the backup to finish"),
     Cause.WAITING_FOR_MEMBER: Remedy(RecommendedAction.LEAVE, "Diagnose the slow member first"),
     Cause.SLOW: Remedy(
         RecommendedAction.REPAIR, "Check if its machine is paused or migrating. Do not remove it"

@@ -14,7 +14,11 @@ from dataclasses import replace
 from etcdtui.model.cluster.measurements import load
 from etcdtui.model.cluster.measurements.delays import list_log_events
 from etcdtui.model.cluster.measurements.harm import ONGOING_SECONDS, get_current_profile
-from etcdtui.model.cluster.measurements.load import LoadShape
+from etcdtui.model.cluster.measurements.load import (
+    HEAVY_WRITE_BYTES_PER_SECOND,
+    LOOP_WRITES_PER_SECOND,
+    LoadShape,
+)
 from etcdtui.model.cluster.measurements.profile import (
     LARGE_RESPONSE_BYTES,
     AuditSample,
@@ -22,7 +26,6 @@ from etcdtui.model.cluster.measurements.profile import (
     ResourceScope,
     WriteSample,
 )
-from etcdtui.model.cluster.measurements.slowness import HEAVY_WRITE_BYTES_PER_SECOND, LOOP_WRITES_PER_SECOND
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, CulpritKind, Diagnosis
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
+from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.platform import NodeFacts, TimeSource
@@ -295,10 +295,6 @@ class Evidence:
     def seconds_in_state(self) -> float:
         """How long the member has been in its current state, or 0 if that is unknown."""
         return max(0.0, self.view.now - self.row.since) if self.row.since is not None else 0.0
-
-    @property
-    def is_responding_slowly(self) -> bool:
-        return self.row.state is MemberState.SLOW
 
 
 def format_source_hosts(attempts: Sequence[ConnectionAttempt]) -> str:

@@ -8,13 +8,19 @@ from enum import StrEnum
 from typing import Any
 
 from etcdtui.model.cluster.health import MemberState
-from etcdtui.model.cluster.measurements.latency import COMMIT_RECOMMENDED_SECONDS, FSYNC_RECOMMENDED_SECONDS
+from etcdtui.model.cluster.measurements.latency import (
+    COMMIT_RECOMMENDED_SECONDS,
+    FSYNC_RECOMMENDED_SECONDS,
+    SLOW_FSYNC_SECONDS,
+)
 from etcdtui.model.cluster.measurements.slowness import has_slow_fsyncs, is_cpu_starved
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
 from etcdtui.model.cluster.probe import ConnectionAttempt
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, METRICS_MAX_AGE_SECONDS
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.evidence import FATAL_LOG_WEIGHT, Evidence, format_source_hosts
+from etcdtui.model.diagnosis.slow_rules import get_bottleneck
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.readings import Reading
 from etcdtui.text import (
@@ -286,11 +292,12 @@ def _check_disk(evidence: Evidence) -> _LayerResult:
         disk = row.host.facts.value.data_disk
         disk_age = _format_outdated_age(row.host.facts, now, HOST_MAX_AGE_SECONDS)
     summary_parts = []
-    is_bad = is_outdated = False
+    is_bad = is_outdated = has_slow_tail = False
     if row.endpoint is not None and metrics is not None and metrics.fsync_p99 is not None:
         metrics_age = _format_outdated_age(row.endpoint.metrics, now, METRICS_MAX_AGE_SECONDS)
         is_current = row.is_current and not metrics_age
         is_bad = is_current and has_slow_fsyncs(metrics) and not is_cpu_starved(row)
+        has_slow_tail = is_current and metrics.fsync_p99 > SLOW_FSYNC_SECONDS
         # A stopped member writes nothing, so its free space alone decides.
         is_outdated = not is_current and (row.is_current or disk is None)
         fsync, commit = format_milliseconds(metrics.fsync_p99), format_milliseconds(metrics.commit_p99)
@@ -302,6 +309,9 @@ def _check_disk(evidence: Evidence) -> _LayerResult:
         is_outdated = is_outdated or bool(disk_age)
         summary_parts.append(f"{format_size(disk.free)} of {format_size(disk.total)} free{disk_age}")
     details = []
+    if row.is_voting and (bottleneck := get_bottleneck(evidence)) and bottleneck.cause is Cause.SLOW_DISK:
+        is_bad = True
+        details.append(bottleneck.reasons[0])
     if is_bad and metrics is not None:
         details.append(
             f"etcd recommends fsync below {FSYNC_RECOMMENDED_SECONDS * 1000:.0f} ms, "
@@ -323,7 +333,7 @@ def _check_disk(evidence: Evidence) -> _LayerResult:
     if not summary_parts and not details:
         return _make_unchecked_result(evidence, _explain_missing_host_data(evidence, "no data"))
     summary = "; ".join(summary_parts) if summary_parts else details[0]
-    if is_outdated and not is_bad:
+    if (is_outdated or has_slow_tail) and not is_bad:
         return LayerStatus.UNKNOWN, summary, details
     return LayerStatus.BAD if is_bad else LayerStatus.OK, summary, details
 

@@ -26,8 +26,7 @@ class _SlowLink:
     slow_count: int
     count: int
     is_steady: bool  # most round trips are slow
-    is_confirmed: bool  # both directions are slow
-    has_responsive_ends: bool
+    is_confirmed: bool  # the kernel measures it too
 
 
 def diagnose_slow_link(member: ProfiledMember, members: Sequence[ProfiledMember]) -> Diagnosis | None:
@@ -55,7 +54,7 @@ def diagnose_slow_link(member: ProfiledMember, members: Sequence[ProfiledMember]
     peer_names = sorted(own_links)
     links = [own_links[peer_name] for peer_name in peer_names]
     reasons = [
-        f"{link.slow_count} of {link.count} round trips to {peer_name} were slow, "
+        f"{link.slow_count} of {link.count} round trips to {peer_name} in the profile were slow, "
         f"with a median of {format_milliseconds(link.seconds)} ms"
         for peer_name, link in zip(peer_names, links, strict=True)
     ]
@@ -65,21 +64,20 @@ def diagnose_slow_link(member: ProfiledMember, members: Sequence[ProfiledMember]
         scope, step = f"from {member.name} to {join_with_and(peer_names)}", f"Check {member.name}'s network"
     else:
         scope, step = f"between {member.name} and {peer_names[0]}", "Check the network between the two hosts"
-    has_responsive_ends = all(link.has_responsive_ends for link in links)
-    confidence = Confidence.UNSURE
-    if has_responsive_ends:
-        reasons.append("both ends respond quickly on their own hosts")
-        is_certain = any(link.is_steady and link.is_confirmed for link in links)
-        confidence = Confidence.CERTAIN if is_certain else Confidence.LIKELY
+    if is_confirmed := any(link.is_confirmed for link in links):
+        reasons.append("TCP's acknowledgements are slow too, and they need only the peer's kernel")
+    else:
+        reasons.append(
+            "both ends respond quickly on their own hosts, but the kernel did not confirm the delay"
+        )
     at_times = "" if any(link.is_steady for link in links) else " at times"
     return Diagnosis(
         Cause.SLOW_NETWORK,
         f"slow network {scope}: {format_milliseconds(max(link.seconds for link in links))} ms{at_times}",
         tuple(reasons),
-        confidence,
+        Confidence.CERTAIN if is_confirmed else Confidence.LIKELY,
         step,
         culprits=tuple(Culprit(CulpritKind.MEMBER, peer_name) for peer_name in peer_names),
-        alternative_causes=() if has_responsive_ends else (Cause.SHORT_OF_CPU,),
     )
 
 
@@ -89,21 +87,21 @@ def _assess_link(pair: frozenset[int], members: Mapping[int, ProfiledMember]) ->
     slow_directions = [link for link in directions if _is_slow(link)]
     if not slow_directions:
         return None
-    # A delay in only one direction may be on the path from this machine to the host that measured it, unless
-    # another link of that host is fast.
-    if len(slow_directions) < len(directions) and not _has_fast_link(members[slow_directions[0].source]):
-        return None
     times = [seconds for link in slow_directions for seconds in link.round_trips]
     slow_times = [seconds for seconds in times if seconds > RTT_RECOMMENDED_SECONDS]
     typical, slow_fraction = median(slow_times), len(slow_times) / len(times)
     is_steady = slow_fraction > 0.5
-    has_responsive_ends = all(_is_responsive(end, typical, slow_fraction) for end in ends)
-    # A process that pauses looks the same, and single slow round trips matter only if clients notice them.
-    if not is_steady and not (has_responsive_ends and any(end.harm.is_clear for end in ends)):
-        return None
-    return _SlowLink(
-        typical, len(slow_times), len(times), is_steady, len(slow_directions) > 1, has_responsive_ends
+    kernel_seconds = max(link.kernel_round_trip or 0.0 for link in slow_directions)
+    is_confirmed = kernel_seconds > max(RTT_RECOMMENDED_SECONDS, typical / 2)
+    # A fast kernel does not clear the network, because a proxy acknowledges early and the kernel averages.
+    # But a slow network delays the round trips from both ends, and a slow process only those that it answers.
+    excludes_processes = slow_directions == directions and all(
+        _is_responsive(end, typical, slow_fraction) for end in ends
     )
+    is_noticed = is_steady or any(end.harm.is_clear for end in ends)
+    if is_noticed and (is_confirmed or excludes_processes):
+        return _SlowLink(typical, len(slow_times), len(times), is_steady, is_confirmed)
+    return None
 
 
 def _is_slow(link: PeerLink) -> bool:
@@ -116,14 +114,11 @@ def _is_slow(link: PeerLink) -> bool:
     )
 
 
-def _has_fast_link(member: ProfiledMember) -> bool:
-    return any(link.source == member.id and link.round_trips and not _is_slow(link) for link in member.links)
-
-
 def _is_responsive(end: ProfiledMember, link_seconds: float, slow_fraction: float) -> bool:
     """Return whether the member's own responses are too fast to account for the delays of the link."""
     delay = end.profile.response_delay
-    if end.row.state is MemberState.SLOW or is_cpu_starved(end.row):
+    local_read = end.row.endpoint.serializable.percentile(0.5) if end.row.endpoint else None
+    if end.row.state is MemberState.SLOW or is_cpu_starved(end.row) or (local_read or 0.0) > link_seconds / 2:
         return False
     # Its own pings are twice as frequent, so a pause delays a smaller share of them.
     return delay is not None and delay < link_seconds * slow_fraction / 4

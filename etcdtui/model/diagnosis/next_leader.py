@@ -11,7 +11,7 @@ from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
+from etcdtui.model.diagnosis.profiled_member import ProfiledMember, get_profiled_member, list_profiled_members
 from etcdtui.model.diagnosis.unexplained_slowness import list_local_signs
 
 
@@ -66,7 +66,7 @@ def find_faster_leader(view: ClusterView, row: MemberHealth) -> MemberHealth | N
     ]
     if not all(voter.is_voting for voter in other_voters):
         return None
-    leader = next(member for member in members if member.id == row.member.id)
+    leader = get_profiled_member(view, row)
     diagnosis = diagnoses.get(row.member.id)
     is_cause_unknown = diagnosis is not None and diagnosis.cause is Cause.SLOW
     has_ended = not leader.harm.is_ongoing and not leader.harm.is_recurring
@@ -77,7 +77,7 @@ def find_faster_leader(view: ClusterView, row: MemberHealth) -> MemberHealth | N
         return None
     # If the follower's disk is not at least twice as fast, the same advice would immediately apply to it.
     # A disk that stalls only at times may have been fast during the profile.
-    follower = next(member for member in members if member.id == candidate.member.id)
+    follower = get_profiled_member(view, candidate)
     disks_are_similar = leader.has_slow_fsyncs and 2 * follower.fsync_timing.mean > leader.fsync_timing.mean
     if diagnosis is not None and diagnosis.cause is Cause.SLOW_DISK and disks_are_similar:
         return None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.invariants.checks import list_blocked_peers
 from etcdtui.model.cluster.measurements.harm import (
     ONGOING_SECONDS,
@@ -14,7 +15,7 @@ from etcdtui.model.cluster.measurements.harm import (
     get_current_profile,
     is_fsync_elevated,
 )
-from etcdtui.model.cluster.measurements.profile import HostLoad, MemberProfile, PeerLink
+from etcdtui.model.cluster.measurements.profile import HostLoad, MemberProfile, PeerLink, Profile
 from etcdtui.model.cluster.measurements.slowness import (
     ELEVATED_FSYNC_SECONDS,
     get_recent_metrics,
@@ -137,6 +138,7 @@ class ProfiledMember:
         link_delays = (2 * max(link.round_trips, default=0.0) for link in self.links)
         return max(
             self.fsync_timing.mean,
+            self.fsync_timing.tail,
             self.fsync_timing.slowest,
             self.profile.response_delay or 0.0,
             *self.profile.response_delays,
@@ -144,23 +146,18 @@ class ProfiledMember:
         )
 
 
-def list_profiled_members(view: ClusterView) -> list[ProfiledMember]:
-    profile, harms = get_current_profile(view), assess_harm(view)
+@cache_per_view
+def list_profiled_members(view: ClusterView) -> tuple[ProfiledMember, ...]:
+    profile, harms = get_current_profile(view) or Profile(view.now), assess_harm(view)
     members = []
     for row in build_member_rows(view):
         member_id = row.member.id
-        member_profile = profile.find_member(member_id) if profile else None
-        links = [
-            link for link in (profile.links if profile else ()) if member_id in (link.source, link.target)
-        ]
-        members.append(
-            ProfiledMember(
-                view,
-                row,
-                harms[member_id],
-                member_profile or MemberProfile(member_id),
-                is_profiled=member_profile is not None,
-                links=tuple(links),
-            )
-        )
-    return members
+        measured = profile.find_member(member_id)
+        links = tuple(link for link in profile.links if member_id in (link.source, link.target))
+        own_profile = measured or MemberProfile(member_id)
+        members.append(ProfiledMember(view, row, harms[member_id], own_profile, measured is not None, links))
+    return tuple(members)
+
+
+def get_profiled_member(view: ClusterView, row: MemberHealth) -> ProfiledMember:
+    return next(member for member in list_profiled_members(view) if member.id == row.member.id)

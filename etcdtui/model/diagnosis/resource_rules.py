@@ -7,14 +7,20 @@ one cause produces the symptoms of another: a memory shortage and a defragmentat
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
+from math import inf
 
-from etcdtui.model.cluster.measurements.expected_delays import MAX_EXPECTED_REPEATS, Activity
-from etcdtui.model.cluster.measurements.harm import HIGH_COMPACTION_FRACTION
+from etcdtui.model.cluster.measurements.expected_delays import MAX_EXPECTED_REPEATS, Activity, ActivityPeriod
+from etcdtui.model.cluster.measurements.harm import HIGH_COMPACTION_FRACTION, HarmLevel, describe_fsyncs
 from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
 from etcdtui.model.cluster.measurements.profile import DeviceLoad, EtcdLoad, HostLoad, ProcessLoad
-from etcdtui.model.cluster.measurements.slowness import ELEVATED_FSYNC_SECONDS, is_cpu_starved
+from etcdtui.model.cluster.measurements.slowness import (
+    ELEVATED_FSYNC_SECONDS,
+    get_recent_metrics,
+    has_slow_disk,
+    is_cpu_starved,
+)
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, CulpritKind, Diagnosis
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember
 from etcdtui.text import format_count, format_duration, format_milliseconds, format_size
@@ -28,14 +34,57 @@ DISK_SATURATION_BYTES_PER_SECOND = 2 << 20  # When etcd itself writes this much,
 IDLE_DEVICE_FRACTION, SATURATED_DEVICE_FRACTION = 0.2, 0.8  # of the time with a request in flight
 # A process is named only if it uses at least this much, and this share of what all others use.
 HEAVY_PROCESS_CORES, HEAVY_IO_BYTES_PER_SECOND, MIN_PROCESS_SHARE = 0.5, 512 << 10, 0.25
+MAX_CPU_MEASUREMENT_RATIO = 1.1  # of a process to its host, whose counters are read a moment earlier
 HEAVY_PROCESS_MEMORY_FRACTION = 0.1  # of the host's memory
 
 
 def list_host_causes(member: ProfiledMember) -> list[Diagnosis]:
     """Return the diagnosis of each rule that finds a cause, in the order of the rules."""
-    if not member.is_profiled:
-        return []
-    return [diagnosis for rule in _RULES if (diagnosis := rule(member))]
+    causes = [diagnosis for rule in _RULES if member.is_profiled and (diagnosis := rule(member))]
+    metrics = get_recent_metrics(member.view, member.row)
+    if not causes and metrics is not None and has_slow_disk(member.row, metrics):
+        summary = f"slow disk on {member.name}: WAL fsync p99 {format_milliseconds(metrics.fsync_p99)} ms"
+        reason = (
+            f"the median fsync of the last {format_duration(metrics.window or 0.0)} took "
+            f"{format_milliseconds(metrics.fsync.median)} ms, but requests that need no disk are fast"
+        )
+        return [Diagnosis(Cause.SLOW_DISK, summary, (reason,))]
+    return causes
+
+
+def diagnose_snapshot(member: ProfiledMember, sender: ProfiledMember) -> Diagnosis | None:
+    """Detect that the member is slow only while ``sender``, which may be itself, sends a snapshot."""
+    periods, harm = _list_own_periods(sender, Activity.BACKUP), member.harm
+    measured_at = member.view.profile.at if member.view.profile and member.is_profiled else member.view.now
+    is_running = any(period.end >= measured_at for period in periods)
+    has_matching_delays = 2 * _count_episodes_during(member, periods) > len(harm.episodes)
+    if not (has_matching_delays if harm.is_clear and harm.episodes else is_running):
+        return None
+    is_severe = harm.level is HarmLevel.SEVERE
+    if (harm.symptoms and not is_running) or (is_severe and sender is not member):
+        return None
+    summary = f"{sender.name} {'is' if is_running else 'was'} sending a snapshot for a backup"
+    diagnosis = Diagnosis(Cause.SENDING_SNAPSHOT, summary, harm.describe(member.view.now))
+    if sender is not member:
+        culprits = (Culprit(CulpritKind.MEMBER, sender.name),)
+        return replace(diagnosis, summary=f"{member.name} slowed down while {summary}", culprits=culprits)
+    if any(period.is_repeated for period in periods):
+        cause = Cause.LARGE_READS if is_severe else Cause.SENDING_SNAPSHOT
+        summary = f"{sender.name} is sending one snapshot after another"
+        return replace(diagnosis, cause=cause, summary=summary, step="Find the job that keeps taking backups")
+    return None if is_severe else diagnosis
+
+
+def _list_own_periods(member: ProfiledMember, activity: Activity) -> list[ActivityPeriod]:
+    periods = member.harm.activities
+    return [period for period in periods if period.activity is activity and period.member_id == member.id]
+
+
+def _count_episodes_during(member: ProfiledMember, periods: Sequence[ActivityPeriod]) -> int:
+    return sum(
+        any(period.covers(delay) for period in periods for delay in episode.delays)
+        for episode in member.harm.episodes
+    )
 
 
 def _diagnose_maintenance(member: ProfiledMember) -> Diagnosis | None:
@@ -63,17 +112,8 @@ def _diagnose_maintenance(member: ProfiledMember) -> Diagnosis | None:
 
 def _diagnose_repeated_defragmentation(member: ProfiledMember) -> Diagnosis | None:
     """Detect defragmentations that follow each other, so that waiting for the end of one does not help."""
-    periods = [
-        period
-        for period in member.harm.activities
-        if period.activity is Activity.DEFRAGMENTATION
-        and period.member_id == member.id
-        and period.is_repeated
-    ]
-    episodes = member.harm.episodes
-    explained_count = sum(
-        any(period.covers(delay) for period in periods for delay in episode.delays) for episode in episodes
-    )
+    episodes = member.harm.episodes  # These leave out the delays of defragmentations that are not repeated.
+    explained_count = _count_episodes_during(member, _list_own_periods(member, Activity.DEFRAGMENTATION))
     if 2 * explained_count <= len(episodes):
         return None
     window = format_duration(HISTORY_WINDOW_SECONDS)
@@ -151,10 +191,16 @@ def _diagnose_cpu_shortage(member: ProfiledMember) -> Diagnosis | None:
     reasons = (wait_reason, *delay_reasons, f"the host is {host.idle:.0%} idle")
     diagnosis = Diagnosis(Cause.SHORT_OF_CPU, summary, reasons)
     minimum = max(HEAVY_PROCESS_CORES, MIN_PROCESS_SHARE * (host.busy_cores - etcd.running))
-    if top := _find_top_process(host, lambda process: process.cpu, minimum):
-        process, cores = top
-        return _name_top_user(diagnosis, "CPU", process, f"{cores:.1f} cores")
-    return diagnosis
+    # A process inherits all the CPU time of a child that ends, so it can seem to use more than the host did.
+    host_cores = host.busy_cores or inf
+    plausible_cores = MAX_CPU_MEASUREMENT_RATIO * host_cores
+    top = _find_top_process(
+        host, lambda process: process.cpu if process.cpu <= plausible_cores else 0.0, minimum
+    )
+    if top is None:
+        return diagnosis
+    process, cores = top
+    return _name_top_user(diagnosis, "CPU", process, f"{min(cores, host_cores):.1f} cores")
 
 
 def _diagnose_slow_disk(member: ProfiledMember) -> Diagnosis | None:
@@ -174,8 +220,8 @@ def _diagnose_slow_disk(member: ProfiledMember) -> Diagnosis | None:
     if may_be_cpu_delay and not confirmed_by_kernel:
         return None
     reasons = [
-        f"{fsyncs.count} fsyncs took {format_milliseconds(fsyncs.mean)} ms each; "
-        f"a request that needs no disk takes {format_milliseconds(response_delay)} ms"
+        describe_fsyncs(fsyncs),
+        f"a request that needs no disk takes {format_milliseconds(response_delay)} ms",
     ]
     summary = f"slow disk on {member.name}: fsync takes {format_milliseconds(fsyncs.mean)} ms"
     if device is None:

@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
+from statistics import median
 
 from etcdtui.model.cluster.measurements.delays import DelaySource, list_intervals, list_log_events
-from etcdtui.model.cluster.measurements.harm import NOTABLE_WAIT_SECONDS, STALL_SECONDS
-from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
+from etcdtui.model.cluster.measurements.harm import NOTABLE_WAIT_SECONDS, STALL_SECONDS, describe_fsyncs
+from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS, RTT_RECOMMENDED_SECONDS
 from etcdtui.model.cluster.measurements.load import ALL_SHAPES
 from etcdtui.model.cluster.measurements.profile import LogEvent, LogEventKind
+from etcdtui.model.cluster.measurements.slowness import (
+    get_diskless_latency,
+    get_recent_metrics,
+    is_cpu_starved,
+)
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
 from etcdtui.model.cluster.probe import LogSignature
 from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN_STEP, Cause, Confidence, Diagnosis
-from etcdtui.model.diagnosis.profiled_member import ProfiledMember
+from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
 from etcdtui.text import format_count, format_duration, format_milliseconds, join_with_and
 
 LOAD_CAUSES = (Cause.LARGE_READS, Cause.WRITE_LOAD)
@@ -29,16 +35,12 @@ _NOUN_BY_KIND = {
 }
 
 
-def diagnose_from_history(member: ProfiledMember, members: Sequence[ProfiledMember]) -> Diagnosis:
+def diagnose_from_history(member: ProfiledMember) -> Diagnosis:
     """Return a slow disk if the member's log keeps showing one, and else that the cause is unknown."""
-    harm, now = member.harm, member.view.now
+    harm = member.harm
     log_entries = summarize_log(member)
-    local_signs = tuple(list_local_signs(member))
-    reasons = [*harm.describe(now), *local_signs, *_list_context(member, members)]
-    if log_entries:
-        reasons.append(f"its log has {join_with_and([entry.description for entry in log_entries])}")
-    reasons = list(dict.fromkeys(reasons))
-    if harm.is_recurring:
+    reasons = describe_slowness(member)
+    if harm.is_recurring and not harm.severe_symptoms:
         state = "is slow from time to time"
     elif harm.is_ongoing:
         state = "is slow"
@@ -48,34 +50,40 @@ def diagnose_from_history(member: ProfiledMember, members: Sequence[ProfiledMemb
         return Diagnosis(
             Cause.SLOW_DISK,
             f"slow disk on {member.name} from time to time: fsyncs take over a second",
-            tuple(reasons),
+            reasons,
             alternative_causes=(Cause.SHORT_OF_CPU,),
             log_entries=log_entries,
         )
     # A slow network does not delay what a member does on its own.
-    network = () if local_signs else (Cause.SLOW_NETWORK,)
+    network = () if any(list_local_signs(member)) else (Cause.SLOW_NETWORK,)
+    disk = () if is_cpu_starved(member.row) else (Cause.SLOW_DISK,)
+    measurement = f": {harm.symptoms[0].description}" if harm.severe_symptoms else ""
     return Diagnosis(
         Cause.SLOW,
-        f"{member.name} {state}, cause unknown",
-        tuple(reasons),
+        f"{member.name} {state}, cause unknown{measurement}",
+        reasons,
         Confidence.UNSURE,
         DIAGNOSE_AGAIN_STEP,
-        alternative_causes=(
-            Cause.SLOW_DISK,
-            Cause.SHORT_OF_CPU,
-            Cause.SHORT_OF_MEMORY,
-            *network,
-            *LOAD_CAUSES,
-        ),
+        alternative_causes=(*disk, Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY, *network, *LOAD_CAUSES),
         log_entries=log_entries,
     )
 
 
+def describe_slowness(member: ProfiledMember) -> tuple[str, ...]:
+    """Return all that is known about the member's delays, as reasons for a diagnosis."""
+    reasons = [*member.harm.describe(member.view.now), *list_local_signs(member), *_list_context(member)]
+    if log_entries := summarize_log(member):
+        reasons.append(f"its log has {join_with_and([entry.description for entry in log_entries])}")
+    return tuple(dict.fromkeys(reasons))
+
+
 def list_local_signs(member: ProfiledMember) -> Iterator[str]:
     """Describe the delays that arose in the member itself, and not from waiting for the others."""
+    yield from (symptom.description for symptom in member.harm.symptoms if symptom.is_local)
+    if is_cpu_starved(member.row):
+        yield f"a request that needs no disk takes {format_milliseconds(get_diskless_latency(member.row))} ms"
     if member.is_profiled and member.has_slow_fsyncs:
-        fsyncs = member.fsync_timing
-        yield f"{fsyncs.count} fsyncs took {format_milliseconds(fsyncs.mean)} ms each"
+        yield describe_fsyncs(member.fsync_timing)
     else:
         # The intervals of the profile and of the watcher overlap, so this is not a count.
         intervals = [metrics.fsync for _, metrics in list_intervals(member.view, member.row)]
@@ -89,6 +97,11 @@ def list_local_signs(member: ProfiledMember) -> Iterator[str]:
     slow_count = sum(seconds is not None and seconds > SLOW_READ_SECONDS for seconds in local_reads)
     if slow_count >= MIN_SLOW_SAMPLES:
         yield f"{slow_count} of its last {len(local_reads)} local reads were slow"
+    medians = [(link, median(link.round_trips)) for link in member.links if link.round_trips]
+    incoming = min((seconds for link, seconds in medians if link.target == member.id), default=0.0)
+    outgoing = max((seconds for link, seconds in medians if link.source == member.id), default=incoming)
+    if incoming - outgoing > RTT_RECOMMENDED_SECONDS:
+        yield f"it answers its peers {format_milliseconds(incoming - outgoing)} ms slower than they answer it"
     kinds = {event.kind for event in _list_harmful_events(member)}
     if LogEventKind.LATE_HEARTBEAT in kinds:
         yield "it sent heartbeats late"
@@ -134,9 +147,10 @@ def _has_stalling_disk(member: ProfiledMember) -> bool:
     )
 
 
-def _list_context(member: ProfiledMember, members: Sequence[ProfiledMember]) -> Iterator[str]:
+def _list_context(member: ProfiledMember) -> Iterator[str]:
     """Describe what else may have a part in the slowness, without claiming that it does."""
     view, profile = member.view, member.profile
+    members = list_profiled_members(view)
     names = {other.id: other.name for other in members}
     yield from (
         f"{names[period.member_id]} has had one {period.activity} after another"
@@ -157,9 +171,9 @@ def _list_context(member: ProfiledMember, members: Sequence[ProfiledMember]) -> 
     other_count = max(slow_fsyncs.values(), default=own_count)
     if own_count >= MIN_SLOW_SAMPLES * max(1, other_count):
         yield f"it has had {own_count} slow fsyncs since it started, the others at most {other_count}"
-    if profile.metrics is not None:
-        traffic = profile.metrics.traffic
-        heavy = [shape.describe(profile.metrics) for shape in ALL_SHAPES if shape.is_heavy(profile.metrics)]
+    if metrics := profile.metrics or get_recent_metrics(view, member.row):
+        traffic = metrics.traffic
+        heavy = [shape.describe(metrics) for shape in ALL_SHAPES if shape.is_heavy(metrics)]
         ordinary = f"sending {traffic.calls:.0f} requests and writing {traffic.writes:.0f} keys a second"
         yield f"clients are {join_with_and(heavy) or ordinary}"
     was_measured = profile.metrics is not None and profile.problem is None

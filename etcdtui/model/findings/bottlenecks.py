@@ -1,12 +1,14 @@
-"""Findings for harm to clients and its causes. Findings for symptoms are merged into those for causes."""
+"""Presents the diagnosis of each slow member as a finding. It judges no measurement itself."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
-from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
-from etcdtui.model.cluster.measurements.harm import HarmLevel, assess_harm
-from etcdtui.model.cluster.measurements.slowness import get_recent_metrics, has_slow_fsyncs
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.measurements.harm import HarmLevel
+from etcdtui.model.cluster.measurements.slowness import is_cpu_starved
+from etcdtui.model.cluster.measurements.symptoms import SymptomKind
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks, find_shared_cause
 from etcdtui.model.diagnosis.causes import (
@@ -17,18 +19,16 @@ from etcdtui.model.diagnosis.causes import (
     capitalize_summary,
     format_default_step,
 )
+from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
-    SLOW_DISK_FINDING_KEY,
     Finding,
     Rule,
     Severity,
-    make_bottleneck_key,
     make_failed_member_key,
     make_slow_member_key,
 )
-from etcdtui.model.findings.performance import choose_disk_alert
 from etcdtui.model.findings.traffic import ELECTIONS_KEY
 from etcdtui.text import join_with_and
 
@@ -37,7 +37,20 @@ _CODE_BY_CAUSE = {
     Cause.SLOW_NETWORK: FindingCode.NETWORK_SLOW,
     **dict.fromkeys(CLIENT_LOAD_CAUSES, FindingCode.CLIENT_LOAD),
 }
+_CODE_BY_SYMPTOM = {
+    SymptomKind.LOCAL_READS: FindingCode.MEMBER_SLOW,
+    SymptomKind.FSYNCS: FindingCode.DISK_SLOW,
+    SymptomKind.COMMITS: FindingCode.DISK_SLOW,
+    SymptomKind.QUORUM_READS: FindingCode.QUORUM_SLOW,
+}
+_ALERT_BY_SYMPTOM = {
+    SymptomKind.FSYNCS: Alert.FSYNC,
+    SymptomKind.COMMITS: Alert.COMMIT,
+    SymptomKind.CLIENT_READS: Alert.READS_SLOW,
+    SymptomKind.CLIENT_WRITES: Alert.WRITES_SLOW,
+}
 _SUMMARY_BY_SHARED_CAUSE = {
+    Cause.SLOW: "Clients of all members are delayed, cause unknown",
     Cause.SLOW_DISK: "All members have slow disks",
     Cause.SHORT_OF_CPU: "All members are short of CPU",
     Cause.SHORT_OF_MEMORY: "All members' hosts are short of memory",
@@ -45,122 +58,105 @@ _SUMMARY_BY_SHARED_CAUSE = {
 
 
 def check_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report each bottleneck as advice, or as a warning if the harm is severe.
-
-    A symptom above the alert thresholds also raises it to a warning later.
-    """
-    diagnoses, shared_cause = find_bottlenecks(view), find_shared_cause(view)
-    rows = [
-        row
-        for row in health.members
-        if row.member.id in diagnoses and diagnoses[row.member.id].confidence is not Confidence.UNSURE
+    """Report each slow member as advice, or as a warning if the harm is severe."""
+    diagnoses = find_bottlenecks(view)
+    members = [
+        member for member in list_profiled_members(view) if _is_reported(member, diagnoses.get(member.id))
     ]
-    for row in rows:
-        diagnosis = diagnoses[row.member.id]
-        name = row.member.label
-        blamed_names = {culprit.name for culprit in diagnosis.culprits}
-        # All members compact at the same time, and the same load reaches all of them.
-        if diagnosis.cause in (Cause.COMPACTING, Cause.LARGE_READS, shared_cause):
-            blamed_names = {
-                other.member.label for other in rows if diagnoses[other.member.id].cause is diagnosis.cause
-            }
-        # A waiting member's finding merges into that of the member to blame. Of two members with the same
-        # problem, the second merges into the first.
-        earlier_rows = rows[: rows.index(row)]
-        possible_causes = rows if diagnosis.cause is Cause.WAITING_FOR_MEMBER else earlier_rows
-        cause_keys = [
-            make_bottleneck_key(other.member)
-            for other in possible_causes
-            if other.member.label in blamed_names
-        ]
-        step = f"{diagnosis.step or format_default_step(diagnosis.cause, view.hints)}."
-        if diagnosis.cause in CLIENT_LOAD_CAUSES and not diagnosis.step:
-            audit_command = view.hints.format_cli_command("diagnose --audit", name)
-            step = view.hints.choose_wording(
-                f"Press Enter on {name}, then press a to find the account.",
-                f"Identify the account: {audit_command}",
-            )
-        summary = capitalize_summary(diagnosis.summary, name)
-        evidence = f"Evidence: {'; '.join(diagnosis.reasons)}."
-        if diagnosis.cause is shared_cause and not earlier_rows:
-            summary, evidence = _SUMMARY_BY_SHARED_CAUSE[diagnosis.cause], f"{summary}. {evidence}"
-        yield Finding(
-            _CODE_BY_CAUSE.get(diagnosis.cause, FindingCode.MEMBER_SLOW),
-            make_bottleneck_key(row.member),
-            _rate_severity(view, row),
-            f"{summary}.",
-            evidence,
-            step,
-            name,
-            member_id=row.member.id,
-            effect_of=(make_failed_member_key(row.member), *cause_keys),
-            cause=diagnosis.cause,
-            alert=_choose_bottleneck_alert(view, row, diagnosis),
-            harms_clients=assess_harm(view)[row.member.id].is_clear,
-        )
+
+    def rank(member: ProfiledMember) -> tuple[bool, HarmLevel, float]:
+        """Put first the member into whose finding the others merge."""
+        is_culprit = diagnoses[member.id].cause is not Cause.WAITING_FOR_MEMBER
+        return is_culprit, member.harm.level, member.harm.worst
+
+    members.sort(key=rank, reverse=True)
+    for index, member in enumerate(members):
+        finding = _make_finding(member, diagnoses[member.id], members[:index])
+        alerts = {
+            _ALERT_BY_SYMPTOM[symptom.kind]: symptom.description
+            for symptom in member.harm.severe_symptoms
+            if symptom.kind in _ALERT_BY_SYMPTOM
+        }
+        main_alert = Alert.PEERS_SLOW if finding.cause is Cause.SLOW_NETWORK else next(iter(alerts), None)
+        yield replace(finding, alert=main_alert)
+        # The user may have been paged for any of the alerts, and must find each under its cause.
+        for alert in sorted(alerts.keys() - {main_alert}):
+            key, summary = f"{finding.key}-{alert}", f"{member.name}: {alerts[alert]}."
+            yield replace(finding, key=key, summary=summary, effect_of=(finding.key,), alert=alert)
 
 
-def check_unexplained_harm(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report in one finding all members whose clients are harmed without a known cause."""
-    diagnoses, harms = find_bottlenecks(view), assess_harm(view)
-    rows = [
-        row
-        for row in health.members
-        if row.member.id in diagnoses
-        and diagnoses[row.member.id].confidence is Confidence.UNSURE
-        and harms[row.member.id].is_clear
-    ]
-    if not rows:
-        return
+def _is_reported(member: ProfiledMember, diagnosis: Diagnosis | None) -> bool:
+    if diagnosis is None:
+        return False
+    is_known_fault = (
+        diagnosis.confidence is not Confidence.UNSURE and diagnosis.cause is not Cause.SENDING_SNAPSHOT
+    )
+    return is_known_fault or member.harm.is_clear
 
-    def rank(candidate: MemberHealth) -> tuple[bool, HarmLevel, float]:
-        harm = harms[candidate.member.id]
-        return diagnoses[candidate.member.id].cause is not Cause.WAITING_FOR_MEMBER, harm.level, harm.worst
 
-    row = max(rows, key=rank)
-    name, diagnosis = row.member.label, diagnoses[row.member.id]
-    summary = capitalize_summary(diagnosis.summary, name)
+def _make_finding(member: ProfiledMember, diagnosis: Diagnosis, earlier: Sequence[ProfiledMember]) -> Finding:
+    is_unsure = diagnosis.confidence is Confidence.UNSURE
+    is_shared = diagnosis.cause is find_shared_cause(member.view)
+    summary = capitalize_summary(diagnosis.summary, member.name)
     evidence = f"Evidence: {'; '.join(diagnosis.reasons)}."
-    step = view.hints.advise_diagnosis(name, "Do not remove it: it still counts toward quorum.")
-    if find_shared_cause(view) is Cause.SLOW:
-        summary, evidence = "Clients of all members are delayed, cause unknown", f"{summary}. {evidence}"
-        step = f"{diagnosis.step}."
-    elif other_names := [other.member.label for other in rows if other is not row]:
-        evidence += f" Clients of {join_with_and(other_names)} are delayed too."
-    if diagnosis.alternative_causes:
-        evidence += (
-            f" Not ruled out: {join_with_and([cause.label for cause in diagnosis.alternative_causes])}."
-        )
-    # Each of these says more about the same member.
-    cause_keys = ["quorum", make_failed_member_key(row.member), make_slow_member_key(row.member)]
-    metrics = get_recent_metrics(view, row)
-    if metrics is not None and has_slow_fsyncs(metrics):
-        cause_keys.append(SLOW_DISK_FINDING_KEY)
-    is_severe = any(_rate_severity(view, other) is Severity.WARNING for other in rows)
-    yield Finding(
-        FindingCode.REQUESTS_SLOW,
-        "unexplained-harm",
-        Severity.WARNING if is_severe else Severity.ADVICE,
+    if is_shared and not earlier:
+        summary, evidence = _SUMMARY_BY_SHARED_CAUSE[diagnosis.cause], f"{summary}. {evidence}"
+    if alternatives := [cause.label for cause in diagnosis.alternative_causes]:
+        evidence += f" Not ruled out: {join_with_and(alternatives)}."
+    cause_keys = [make_failed_member_key(member.row.member)]
+    cause_keys += [
+        make_slow_member_key(other.row.member)
+        for other in earlier
+        if is_shared or _has_same_problem(member, other)
+    ]
+    if is_unsure and not any(symptom.is_local for symptom in member.harm.severe_symptoms):
+        cause_keys += ["quorum", ELECTIONS_KEY]
+    return Finding(
+        _choose_code(member, diagnosis),
+        make_slow_member_key(member.row.member),
+        Severity.WARNING if member.harm.level is HarmLevel.SEVERE else Severity.ADVICE,
         f"{summary}.",
         evidence,
-        step,
-        name,
-        member_id=row.member.id,
-        effect_of=(*cause_keys, ELECTIONS_KEY),
-        harms_clients=True,
+        f"{diagnosis.step}." if is_shared else _choose_step(member, diagnosis),
+        member.name,
+        member_id=member.id,
+        effect_of=tuple(cause_keys),
+        cause=None if is_unsure else diagnosis.cause,
+        harms_clients=member.harm.exceeds_limits,
     )
 
 
-def _rate_severity(view: ClusterView, row: MemberHealth) -> Severity:
-    is_severe = assess_harm(view)[row.member.id].level is HarmLevel.SEVERE
-    return Severity.WARNING if is_severe else Severity.ADVICE
+def _has_same_problem(member: ProfiledMember, other: ProfiledMember) -> bool:
+    diagnoses = find_bottlenecks(member.view)
+    diagnosis = diagnoses[member.id]
+    # All members compact at the same time, and the same load reaches all of them.
+    if diagnosis.cause in (Cause.COMPACTING, Cause.LARGE_READS, Cause.SENDING_SNAPSHOT, Cause.SLOW):
+        return diagnoses[other.id].cause is diagnosis.cause
+    return any(culprit.name == other.name for culprit in diagnosis.culprits)
 
 
-def _choose_bottleneck_alert(view: ClusterView, row: MemberHealth, diagnosis: Diagnosis) -> Alert | None:
-    metrics = get_recent_metrics(view, row)
-    if diagnosis.cause is Cause.SLOW_NETWORK:
-        return Alert.PEERS_SLOW
-    return choose_disk_alert(metrics) if metrics is not None and has_slow_fsyncs(metrics) else None
+def _choose_code(member: ProfiledMember, diagnosis: Diagnosis) -> FindingCode:
+    """Return the code for the cause or, if that is unsure, for the worst symptom."""
+    if diagnosis.confidence is not Confidence.UNSURE:
+        return _CODE_BY_CAUSE.get(diagnosis.cause, FindingCode.MEMBER_SLOW)
+    if is_cpu_starved(member.row):
+        return FindingCode.MEMBER_SLOW
+    kind = member.harm.symptoms[0].kind if member.harm.symptoms else SymptomKind.REQUESTS
+    return _CODE_BY_SYMPTOM.get(kind, FindingCode.REQUESTS_SLOW)
 
 
-RULES: tuple[Rule, ...] = (check_bottlenecks, check_unexplained_harm)
+def _choose_step(member: ProfiledMember, diagnosis: Diagnosis) -> str:
+    hints = member.view.hints
+    if diagnosis.confidence is Confidence.UNSURE or not member.is_profiled:
+        looks_faulty = any(symptom.is_local for symptom in member.harm.symptoms)
+        warning = "Do not remove it: it still counts toward quorum." if looks_faulty else ""
+        return hints.advise_diagnosis(member.name, warning)
+    if diagnosis.cause in CLIENT_LOAD_CAUSES and not diagnosis.step:
+        return hints.choose_wording(
+            f"Press Enter on {member.name}, then press a to find the account.",
+            f"Identify the account: {hints.format_cli_command('diagnose --audit', member.name)}",
+        )
+    return f"{diagnosis.step or format_default_step(diagnosis.cause, hints)}."
+
+
+RULES: tuple[Rule, ...] = (check_bottlenecks,)

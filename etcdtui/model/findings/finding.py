@@ -21,7 +21,6 @@ if TYPE_CHECKING:
 NO_LOGIN_FINDING_KEY = "no-host"  # key of the finding that no host lets us in
 NO_NETWORK_FINDING_KEY = "no-network"  # key of the finding that no host can be reached at all
 SPLIT_CLUSTER_FINDING_KEY = "cluster-ids"  # key of the finding that a second cluster is running
-SLOW_DISK_FINDING_KEY = "slow-disk"  # key of the finding about all members with slow fsyncs
 
 
 class Severity(StrEnum):
@@ -77,11 +76,6 @@ def make_failed_member_key(member: Member) -> str:
 def make_slow_member_key(member: Member) -> str:
     """Return the key of the finding about a slow member."""
     return f"slow-{member.hex_id}"
-
-
-def make_bottleneck_key(member: Member) -> str:
-    """Return the key of the finding about the cause of a member's slowness."""
-    return f"bottleneck-{member.hex_id}"
 
 
 def list_failed_members(health: ClusterHealth) -> tuple[MemberHealth, ...]:

@@ -1,4 +1,4 @@
-"""Rules about the traffic between members and clients: elections, round trips, and slow or failed requests.
+"""Rules about the traffic between members and clients: elections, round trips, and failed requests.
 
 All of these are symptoms. Each finding lists the possible causes, and is merged into any finding that
 explains it.
@@ -13,30 +13,25 @@ from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.latency import RTT_ALERT_SECONDS
 from etcdtui.model.cluster.measurements.slowness import (
-    READ_ALERT_SECONDS,
-    WRITE_ALERT_SECONDS,
     get_recent_metrics,
 )
 from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
-    SLOW_DISK_FINDING_KEY,
     Finding,
     Rule,
     Severity,
-    make_bottleneck_key,
     make_failed_member_key,
     make_slow_member_key,
 )
-from etcdtui.model.membership.members import DiskMetrics, Timing
+from etcdtui.model.membership.members import DiskMetrics
 
 ELECTIONS_KEY = "elections"  # the key of the finding about leader changes
 # The thresholds of OpenShift's alerts. The alerts wait for minutes; here, a minimum number of samples rules
 # out a single stall.
 MAX_LEADER_CHANGES, LEADER_CHANGE_WINDOW_SECONDS = 5, 600.0
 MIN_PEER_PROBES = 6
-MIN_REQUESTS_FOR_P99, MIN_REQUESTS_FOR_MEDIAN = 500, 20
 FAILED_REQUEST_FRACTION, MIN_CALLS_PER_SECOND, FAILED_PROPOSALS_PER_SECOND, MIN_FAILURES = 0.1, 2.0, 5.0, 50
 # A stream that its client closes, as happens in a rollout, may be counted as failed.
 STREAMING_METHODS = ("Watch", "LeaseKeepAlive")
@@ -110,7 +105,7 @@ def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
     cause_keys = [
         make_key(end.member)
         for end in (peer_row, row)
-        for make_key in (make_failed_member_key, make_bottleneck_key, make_slow_member_key)
+        for make_key in (make_failed_member_key, make_slow_member_key)
     ]
     yield Finding(
         FindingCode.NETWORK_SLOW,
@@ -126,44 +121,6 @@ def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         effect_of=(*cause_keys, ELECTIONS_KEY),
         alert=Alert.PEERS_SLOW,
     )
-
-
-def check_slow_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report slow client reads and writes, as timed by etcd."""
-    measured = _list_voters_with_metrics(view, health)
-    read_timings = [(row, metrics.reads) for row, metrics in measured]
-    write_timings = [(row, metrics.writes) for row, metrics in measured]
-    for kind, threshold, alert, timings in (
-        ("reads", READ_ALERT_SECONDS, Alert.READS_SLOW, read_timings),
-        ("writes", WRITE_ALERT_SECONDS, Alert.WRITES_SLOW, write_timings),
-    ):
-        slow = [(row, timing) for row, timing in timings if _exceeds_threshold(timing, threshold)]
-        if slow:
-            row, timing = max(slow, key=lambda entry: entry[1].tail)
-            yield Finding(
-                FindingCode.REQUESTS_SLOW,
-                f"requests-{kind}",
-                Severity.WARNING,
-                f"{row.member.label}: slow client {kind}, p99 {timing.tail:.1f} s.",
-                f"Measured over {text.format_number(timing.count)} {kind}; the limit is {threshold:.0f} s. "
-                "The cause is a slow disk, too little CPU, the network, or large requests.",
-                view.hints.advise_diagnosis(row.member.label),
-                row.member.label,
-                member_id=row.member.id,
-                effect_of=_list_cause_keys(health),
-                alert=alert,
-            )
-
-
-def _exceeds_threshold(timing: Timing, threshold: float) -> bool:
-    """Return whether the requests are slower than ``threshold``.
-
-    With few requests the median is used, because those that waited for a single election would dominate the
-    p99.
-    """
-    p99_is_slow = timing.count >= MIN_REQUESTS_FOR_P99 and timing.tail > threshold
-    median_is_slow = timing.count >= MIN_REQUESTS_FOR_MEDIAN and timing.median > threshold
-    return p99_is_slow or median_is_slow
 
 
 def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -230,21 +187,11 @@ def _list_voters_with_metrics(
 
 
 def _list_cause_keys(health: ClusterHealth) -> tuple[str, ...]:
-    """Return the keys of the findings that would explain slow or failed requests."""
-    member_keys = [
-        make_key(row.member)
-        for make_key in (make_bottleneck_key, make_slow_member_key)
-        for row in health.members
-    ]
-    return ("quorum", SLOW_DISK_FINDING_KEY, *member_keys, ELECTIONS_KEY)
+    """Return the keys of the findings that would explain failed requests."""
+    return ("quorum", *(make_slow_member_key(row.member) for row in health.members), ELECTIONS_KEY)
 
 
-RULES: tuple[Rule, ...] = (
-    check_leader_changes,
-    check_peer_latency,
-    check_slow_requests,
-    check_failed_requests,
-)
+RULES: tuple[Rule, ...] = (check_leader_changes, check_peer_latency, check_failed_requests)
 
 
 def _advise_profiling(hints: HintStyle) -> str:

@@ -31,12 +31,14 @@ _VITAL_PROCESS_PREFIXES = (
 _Sections = Mapping[str, Sequence[str]]
 
 
-def build_load_script(layout: Layout, seconds: float, runtime_timeout: int) -> tuple[str, ...]:
+def build_load_script(
+    layout: Layout, seconds: float, runtime_timeout: int, peer_ports: Sequence[int] = ()
+) -> tuple[str, ...]:
     """Return the command that measures the load for ``seconds``.
 
     ``runtime_timeout`` limits each call to the container runtime.
     """
-    args = (str(runtime_timeout), f"{seconds:g}", layout.resolve(layout.data))
+    args = (str(runtime_timeout), f"{seconds:g}", layout.resolve(layout.data), *map(str, peer_ports))
     return (*layout.sudo, "sh", "-c", load_script("probe/load"), "etcdtui-load", *args)
 
 
@@ -61,6 +63,10 @@ def parse_load(stdout: bytes, host: str) -> HostLoad:
         other_processes=tuple(_parse_other_processes(sections, seconds)),
         busy_cores=(sum(cpu_ticks) - idle - iowait - steal) / (hertz or 100) / seconds,
         memory_total=int(total) * 1024,
+        kernel_round_trips=tuple(
+            (peer, _parse_numbers(lines[0], 1)[0] / 1000)
+            for peer, lines in group_by_keyword(sections.get("rtt", ())).items()
+        ),
     )
 
 

@@ -1,12 +1,12 @@
 # shellcheck shell=sh
-# Arguments: timeout, seconds between the two readings, data directory. It only reads counters of the kernel,
-# and does without /proc/pressure, which OpenShift switches off. Command lines may hold secrets and are not
-# read.
+# Arguments: timeout, seconds between the two readings, data directory, then the peers' ports. It only reads
+# counters of the kernel, and does without /proc/pressure, which OpenShift switches off. Command lines may hold
+# secrets and are not read.
 
 . ./common.sh
 . ./etcd_container.sh
 
-limit=$1 seconds=$2 data=$3
+limit=$1 seconds=$2 data=$3; shift 3
 printf 'etcdtui load\n'
 # The metrics proxy is named etcd as well, and so are those of other pods: the member has the database open.
 find_process() {
@@ -60,6 +60,14 @@ subtract='
 found=$({ read_counters; sleep "$seconds"; read_counters; } 2>/dev/null | awk "$subtract")
 printf '%s\n' "$found" | grep -v '^process ' | head -n 60
 printf '%s\n' "$found" | sed -n "s/^process $pid /etcd $pid /p"
+# The kernel's round trip to each peer in ms. That of an idle connection is outdated, and the lowest has the
+# fewest delayed acknowledgements.
+for port in "$@"; do ss -Htin state established "dport = :$port"; done 2>/dev/null | awk '
+  /^[0-9]/ { peer = $4 }
+  match($0, / rtt:[0-9.]+/) && !/ lastsnd:[0-9][0-9][0-9][0-9]/ {
+    ms = substr($0, RSTART + 5, RLENGTH - 5) + 0
+    if (!(peer in lowest) || ms < lowest[peer]) lowest[peer] = ms }
+  END { for (peer in lowest) print "rtt", peer, lowest[peer] }'
 printf 'units %s %s\n' "$(getconf CLK_TCK)" "$(getconf PAGESIZE)"
 grep -E '^Mem(Total|Available):' /proc/meminfo
 for column in 3 4 5 7; do

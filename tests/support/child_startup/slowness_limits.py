@@ -17,6 +17,8 @@ LIMITS = {
         "READ_ALERT_SECONDS",
         "WRITE_ALERT_SECONDS",
     ),
+    "etcdtui.model.cluster.measurements.delays": ("LONG_WAIT_SECONDS",),
+    "etcdtui.model.cluster.measurements.symptoms": ("MAX_SUPPORTED_QUORUM_READ_SECONDS",),
     "etcdtui.model.cluster.measurements.harm": (
         "NOTABLE_WAIT_SECONDS",
         "NOTABLE_EPISODE_SECONDS",

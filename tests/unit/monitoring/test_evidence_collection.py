@@ -42,4 +42,14 @@ def test_failed_member_gets_the_full_time_for_its_probe_although_another_is_slow
     collection.start(600, audit=False)
     assert collection.wait(60)
     (timeout,) = [call.args[3] for call in call_for_each.call_args_list if THIRD_ID in call.args[2]]
-    assert timeout > evidence_collection.SLOW_CLUSTER_PROBE_TIMEOUT
+    assert timeout > evidence_collection.SLOW_CLUSTER_TIMEOUT
+
+
+def test_cluster_that_is_slow_for_an_unknown_reason_gets_the_short_deadline(monkeypatch):
+    call_for_each = Mock(return_value={})
+    monkeypatch.setattr(evidence_collection, "call_for_each", call_for_each)
+    _, collection = make_collection(add_profile(make_member_profile(requests=0.2)))
+    collection.start(600, audit=False)
+    assert collection.wait(60)
+    (timeout,) = [call.args[3] for call in call_for_each.call_args_list if THIRD_ID in call.args[2]]
+    assert timeout <= evidence_collection.SLOW_CLUSTER_TIMEOUT

@@ -98,6 +98,29 @@ def test_script_reads_the_counters_of_a_real_process(tmp_path):
     assert load.other_processes and busy.pid not in {process.pid for process in load.other_processes}
 
 
+@pytest.mark.tier("ci")
+@pytest.mark.skipif(not Path("/proc/uptime").exists(), reason="this system has no such /proc")
+def test_script_reports_the_lowest_round_trip_of_the_active_connections_to_each_peer(tmp_path):
+    sockets = "".join(
+        f"0      0      10.0.0.1:40000 {peer}\n\t cubic rto:204 rtt:{rtt}/0.5 lastsnd:{idle} minrtt:0.02\n"
+        for peer, rtt, idle in (
+            ("10.0.0.2:2380", 160.5, 20),
+            ("10.0.0.2:2380", 120, 180),
+            ("10.0.0.2:2380", 0.3, 28000),
+            ("[fd00::3]:2380", 2, 4),
+        )
+    )
+    for program, output in (("ss", sockets), ("crictl", "")):
+        (tmp_path / program).write_text(f"#!/bin/sh\nprintf '{output}'")
+        (tmp_path / program).chmod(0o700)
+    argv = build_load_script(Layout(str(tmp_path), sudo=()), 0.05, 60, [2380])
+    output = subprocess.check_output(argv, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    assert dict(parse_load(output, "here").kernel_round_trips) == {
+        "10.0.0.2:2380": 0.12,
+        "[fd00::3]:2380": 0.002,
+    }
+
+
 def make_audit_event(verb, account, second, **more):
     event = {
         "kind": "Event",

@@ -22,6 +22,7 @@ EPISODE_GAP_SECONDS = 2.5  # Delays that are closer together belong to one episo
 FAILED_READ_SECONDS = 1.0  # A read has waited at least this long when it is given up.
 ELECTION_SECONDS = 0.5  # No request is served during an election, and the log does not say for how long.
 CONNECTING_SECONDS = 3.0  # etcdtui's first reads compete with its own start.
+LONG_WAIT_SECONDS = 0.5  # Even one such wait among thousands of requests counts.
 MIN_SLOW_REQUESTS, MIN_SLOW_REQUEST_FRACTION = 3, 0.02  # in one interval of the metrics
 DELAY_EVENT_KINDS = (
     LogEventKind.SLOW_REQUEST,
@@ -68,6 +69,11 @@ class Episode:
     def seconds(self) -> float:
         return self.end - self.start
 
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether etcd recorded it. etcdtui's own reads also cross the network from this machine."""
+        return any(delay.source is not DelaySource.READS for delay in self.delays)
+
     def overlaps(self, other: Episode) -> bool:
         """Return whether both happened at about the same time. The members are not read at once."""
         return max(self.start, other.start) - min(self.end, other.end) <= EPISODE_GAP_SECONDS
@@ -98,39 +104,38 @@ def collect_delays(view: ClusterView, row: MemberHealth) -> list[Delay]:
     delays = [*convert_log_events(list_log_events(view, row)), *_list_slow_reads(view, row)]
     for ended_at, metrics in reversed(list_intervals(view, row)):
         requests, seconds = metrics.requests, metrics.window or 0.0
-        if requests.slow_count < max(MIN_SLOW_REQUESTS, MIN_SLOW_REQUEST_FRACTION * requests.count):
+        # A single read may be slow because of its size.
+        slowest_write = (
+            requests.slowest if requests.slowest > metrics.reads.slowest else metrics.writes.slowest
+        )
+        worst, slow_fraction = max(slowest_write, metrics.fsync.slowest), 0.0
+        if requests.slow_count >= max(MIN_SLOW_REQUESTS, MIN_SLOW_REQUEST_FRACTION * requests.count):
+            worst, slow_fraction = max(worst, requests.slowest), requests.slow_count / requests.count
+        elif worst < LONG_WAIT_SECONDS:
             continue
-        slow_fraction = requests.slow_count / requests.count
         # An interval does not say when its delays were, so one that is already known would count twice.
         is_known = any(delay.end >= ended_at - seconds and delay.start <= ended_at for delay in delays)
         if slow_fraction >= 0.5 or not is_known:
-            start = ended_at - max(requests.slowest, seconds * slow_fraction)
-            delays.append(Delay(start, ended_at, requests.slowest, DelaySource.METRICS))
+            start = ended_at - max(worst, seconds * slow_fraction)
+            delays.append(Delay(start, ended_at, worst, DelaySource.METRICS))
     return delays
 
 
-def find_path_episodes(view: ClusterView, rows: Sequence[MemberHealth]) -> list[Episode]:
-    """Return the episodes that probably arose on the network path from this machine, such as a VPN.
+def find_path_delays(episodes_by_member: Sequence[Sequence[Episode]]) -> set[Delay]:
+    """Return the delays that probably arose on the network path from this machine, such as a VPN.
 
     They hit all members at once, and only etcdtui's own reads show them.
     """
-    episodes_by_member = [
-        [
-            episode
-            for episode in group_into_episodes(collect_delays(view, row))
-            if all(delay.source is DelaySource.READS for delay in episode.delays)
-        ]
-        for row in rows
-        if not row.member.learner  # a learner serves no quorum reads
+    unconfirmed = [
+        [episode for episode in episodes if not episode.is_confirmed] for episodes in episodes_by_member
     ]
-    if len(episodes_by_member) < 2:
-        return []
-    return [
-        episode
-        for episodes in episodes_by_member
+    return {
+        delay
+        for episodes in unconfirmed
         for episode in episodes
-        if all(any(map(episode.overlaps, others)) for others in episodes_by_member)
-    ]
+        if len(unconfirmed) > 1 and all(any(map(episode.overlaps, others)) for others in unconfirmed)
+        for delay in episode.delays
+    }
 
 
 def convert_log_events(events: Iterable[LogEvent]) -> Iterator[Delay]:

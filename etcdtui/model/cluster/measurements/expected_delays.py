@@ -101,12 +101,19 @@ def _list_member_activities(view: ClusterView, row: MemberHealth) -> Iterator[Ac
     for ended_at, interval in list_intervals(view, row):
         start, end = ended_at - (interval.window or 0.0), ended_at + AFTERMATH_SECONDS
         if interval.traffic.snapshot:
-            yield make_period(Activity.BACKUP, start, end)
+            yield make_period(Activity.BACKUP, _find_backup_start(events, start), end)
         if interval.traffic.defragmenting or interval.traffic.defragmented:
             yield make_period(Activity.DEFRAGMENTATION, start, end)
     # The metrics show a backup only at the next scrape.
     if row.host is not None and any(host == row.host.name for host, _ in view.backups_in_progress):
         yield make_period(Activity.BACKUP, view.now - MAX_UNFINISHED_SECONDS, view.now)
+
+
+def _find_backup_start(events: Sequence[LogEvent], running_at: float) -> float:
+    """Return the logged start of a backup that the metrics show, because a large one takes minutes."""
+    kinds = (LogEventKind.BACKUP_STARTED, LogEventKind.BACKUP_FINISHED)
+    earlier = [event for event in events if event.kind in kinds and event.at <= running_at]
+    return earlier[-1].at if earlier and earlier[-1].kind is LogEventKind.BACKUP_STARTED else running_at
 
 
 def _pair_events(

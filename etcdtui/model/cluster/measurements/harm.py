@@ -9,24 +9,37 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
-from functools import lru_cache
 
-from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.measurements.delays import (
+    LONG_WAIT_SECONDS,
+    Delay,
     DelaySource,
     Episode,
     collect_delays,
-    find_path_episodes,
+    find_path_delays,
     group_into_episodes,
     list_intervals,
 )
-from etcdtui.model.cluster.measurements.expected_delays import ActivityPeriod, list_activities
-from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS, compute_percentile
+from etcdtui.model.cluster.measurements.expected_delays import Activity, ActivityPeriod, list_activities
+from etcdtui.model.cluster.measurements.latency import (
+    HISTORY_WINDOW_SECONDS,
+    RTT_RECOMMENDED_SECONDS,
+    compute_percentile,
+)
 from etcdtui.model.cluster.measurements.profile import PROFILE_MAX_AGE_SECONDS, MemberProfile, Profile
 from etcdtui.model.cluster.measurements.slowness import (
     ELEVATED_FSYNC_SECONDS,
     get_quorum_read_latency,
+    get_recent_metrics,
+    has_slow_disk,
     is_cpu_starved,
+)
+from etcdtui.model.cluster.measurements.symptoms import (
+    Symptom,
+    SymptomKind,
+    list_alert_symptoms,
+    list_read_symptoms,
 )
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView
@@ -35,7 +48,7 @@ from etcdtui.text import format_duration, format_milliseconds, join_with_and
 
 # An episode is notable if a request waited this long, or if requests were delayed for this long.
 NOTABLE_WAIT_SECONDS, NOTABLE_EPISODE_SECONDS = 0.25, 2.0
-STALL_SECONDS = 1.0  # a wait that is as long as etcd's election timeout
+STALL_SECONDS = 1.0  # a wait that is as long as etcd's default election timeout
 # Clients are harmed by this many notable episodes, by this many of any size, or by this much time in them.
 MIN_NOTABLE_EPISODES, MIN_BRIEF_EPISODES, MIN_DELAYED_SECONDS = 3, 15, 10.0
 MIN_SEVERE_STALLS, MIN_SEVERE_SECONDS = 3, 30.0
@@ -61,19 +74,30 @@ class HarmLevel(IntEnum):
 class Harm:
     """The harm to one member's clients.
 
-    ``episodes`` leaves out the delays that ``activities`` explain. ``steady_symptoms`` describes what is slow
-    at present. ``age`` is the number of seconds since the harm was last seen. ``is_expected`` means that an
-    activity explains any slowness at the moment. ``is_degraded`` means that requests are slower than normal
-    all the time, if only slightly.
+    ``episodes`` leaves out the delays that ``activities`` explain, and ``longest_wait`` does not.
+    ``symptoms`` says what is slow at present, worst first. ``age`` is the number of seconds since the harm
+    was last seen. ``is_expected`` means that an activity explains any slowness at the moment.
+    ``is_degraded`` means that requests are slower than normal all the time, if only slightly.
     """
 
     level: HarmLevel = HarmLevel.NONE
     episodes: tuple[Episode, ...] = ()
-    steady_symptoms: tuple[str, ...] = ()
+    symptoms: tuple[Symptom, ...] = ()
     age: float = 0.0
     activities: tuple[ActivityPeriod, ...] = ()
     is_expected: bool = False
     is_degraded: bool = False
+    longest_wait: float = 0.0
+
+    @property
+    def exceeds_limits(self) -> bool:
+        """Whether the harm is more than OpenShift accepts."""
+        is_unsupported = any(symptom.is_unsupported for symptom in self.symptoms)
+        return self.level is HarmLevel.SEVERE or (self.is_clear and is_unsupported)
+
+    @property
+    def severe_symptoms(self) -> list[Symptom]:
+        return [symptom for symptom in self.symptoms if symptom.is_severe]
 
     @property
     def is_clear(self) -> bool:
@@ -99,8 +123,9 @@ class Harm:
 
     def describe(self, now: float) -> tuple[str, ...]:
         """Return the measurements as reasons for a diagnosis, including when the harm was last seen."""
+        symptoms = tuple(symptom.description for symptom in self.symptoms)
         if not self.episodes:
-            return self.steady_symptoms
+            return symptoms
         span = format_duration(max(1.0, now - self.episodes[0].start))
         delayed = format_duration(max(1.0, sum(episode.seconds for episode in self.episodes)))
         extent = f"for {delayed}"
@@ -112,12 +137,23 @@ class Harm:
             f"requests were delayed {extent}, by up to {format_milliseconds(self.worst)} ms, {recency} "
             f"({join_with_and(self.sources)})"
         )
-        return (*self.steady_symptoms, history)
+        if self.longest_wait > self.worst:
+            history += f", not counting an expected wait of {format_milliseconds(self.longest_wait)} ms"
+        return (*symptoms, history)
 
 
+@cache_per_view
 def assess_harm(view: ClusterView) -> Mapping[int, Harm]:
     """Return the harm to the clients of each member, by member ID."""
-    return _assess_cached(IdentityKey(view))
+    rows = build_member_rows(view)
+    activities = list_activities(view, rows)
+    episodes = {row.member.id: group_into_episodes(collect_delays(view, row)) for row in rows}
+    # A learner serves no quorum reads.
+    path_delays = find_path_delays([episodes[row.member.id] for row in rows if not row.member.learner])
+    return {
+        row.member.id: _assess_member(view, row, episodes[row.member.id], activities, path_delays)
+        for row in rows
+    }
 
 
 def get_current_profile(view: ClusterView) -> Profile | None:
@@ -131,6 +167,10 @@ def is_fsync_elevated(fsync: Timing) -> bool:
     return fsync.mean >= (ELEVATED_FSYNC_SECONDS if fsync.count >= 3 else FSYNC_STALL_SECONDS)
 
 
+def describe_fsyncs(fsync: Timing) -> str:
+    return f"{fsync.count} fsyncs took {format_milliseconds(fsync.mean)} ms each"
+
+
 def has_slow_requests(metrics: DiskMetrics) -> bool:
     return metrics.requests.mean >= SLOW_MEAN_REQUEST_SECONDS
 
@@ -139,52 +179,87 @@ def is_notable(episode: Episode) -> bool:
     return episode.worst >= NOTABLE_WAIT_SECONDS or episode.seconds >= NOTABLE_EPISODE_SECONDS
 
 
-@lru_cache(maxsize=4)  # several rules need it at every redraw
-def _assess_cached(view: IdentityKey[ClusterView]) -> Mapping[int, Harm]:
-    rows = build_member_rows(view.value)
-    activities = list_activities(view.value, rows)
-    path_episodes = find_path_episodes(view.value, rows)
-    return {row.member.id: _assess_member(view.value, row, activities, path_episodes) for row in rows}
-
-
 def _assess_member(
     view: ClusterView,
     row: MemberHealth,
+    all_episodes: Sequence[Episode],
     all_activities: Sequence[ActivityPeriod],
-    path_episodes: Sequence[Episode],
+    path_delays: set[Delay],
 ) -> Harm:
     activities = tuple(
         period for period in all_activities if period.affects_all or period.member_id == row.member.id
     )
     expected = [period for period in activities if not period.is_repeated]
-    episodes = _list_unexplained_episodes(view, row, expected)
+    episodes = _list_unexplained_episodes(all_episodes, expected)
     profile = get_current_profile(view)
     member_profile = profile.find_member(row.member.id) if profile else None
     measured_at = profile.at if profile else view.now
     is_expected = any(period.start <= measured_at <= period.end + 3 for period in expected)
-    symptoms = () if is_expected else tuple(_list_steady_symptoms(view, row, member_profile))
-    path_delays = {delay for episode in path_episodes for delay in episode.delays}
     own_episodes = [episode for episode in episodes if not path_delays.issuperset(episode.delays)]
     level = max(
         _rate_episodes(own_episodes, view.now), min(_rate_episodes(episodes, view.now), HarmLevel.SLIGHT)
     )
     age = view.now - episodes[-1].end if episodes else 0.0
-    if not is_expected and profile and (pause := _find_pause(profile, row.member.id)):
-        symptoms += (f"a request that needs no disk took up to {format_milliseconds(pause)} ms",)
+    symptoms = [*list_read_symptoms(row), *_list_steady_symptoms(view, row, member_profile)]
+    unexpected = [] if is_expected else symptoms.copy()
+    if metrics := get_recent_metrics(view, row):
+        # The window still holds the few long stalls of an operation that has finished.
+        is_explained = has_activity_since(activities, view.now - (metrics.window or 0.0))
+        if not is_explained or unexpected or level >= HarmLevel.CLEAR or has_slow_disk(row, metrics):
+            alert_symptoms = list(list_alert_symptoms(row, metrics))
+            symptoms += alert_symptoms
+            unexpected += alert_symptoms
+    if level < HarmLevel.CLEAR and (stalls := _find_stalls_since_start(member_profile, activities)):
+        symptoms.append(stalls)
+        unexpected.append(stalls)
     is_degraded = not is_expected and _is_degraded(row, member_profile)
-    if symptoms:
-        level, age = max(level, HarmLevel.CLEAR), 0.0
-    elif level is HarmLevel.NONE and (is_degraded or _has_slight_symptoms(row, member_profile, profile)):
+    if unexpected:
+        is_severe = any(symptom.is_severe for symptom in unexpected)
+        level, age = max(level, HarmLevel.SEVERE if is_severe else HarmLevel.CLEAR), 0.0
+    elif level is HarmLevel.NONE and (
+        symptoms or is_degraded or _has_slight_symptoms(row, member_profile, profile)
+    ):
         level, age = HarmLevel.SLIGHT, 0.0
-    return Harm(level, episodes, symptoms, age, activities, is_expected, is_degraded)
+    symptoms.sort(key=lambda symptom: (not symptom.is_severe, not symptom.is_local))
+    longest_wait = max((episode.worst for episode in all_episodes), default=0.0)
+    return Harm(level, episodes, tuple(symptoms), age, activities, is_expected, is_degraded, longest_wait)
+
+
+def has_activity_since(activities: Sequence[ActivityPeriod], since: float) -> bool:
+    """Return whether routine work, such as a start or a backup, explains slow samples since that time."""
+    return any(
+        not period.is_repeated and period.activity is not Activity.FAILURE and period.end >= since
+        for period in activities
+    )
+
+
+def _find_stalls_since_start(
+    profile: MemberProfile | None, activities: Sequence[ActivityPeriod]
+) -> Symptom | None:
+    """Find long fsyncs in the histogram of a young process. etcd logs only those of over a second.
+
+    A start explains slow requests, but not a stalling disk.
+    """
+    lifetime = profile.lifetime if profile else None
+    if lifetime is None or (lifetime.window or 0.0) > HISTORY_WINDOW_SECONDS:
+        return None
+    fsync = lifetime.fsync
+    if fsync.slow_count < MIN_NOTABLE_EPISODES or fsync.slowest < LONG_WAIT_SECONDS:
+        return None
+    if any(period.activity in (Activity.BACKUP, Activity.DEFRAGMENTATION) for period in activities):
+        return None
+    slowest = format_milliseconds(fsync.slowest)
+    return Symptom(
+        SymptomKind.FSYNCS, f"{fsync.slow_count} slow fsyncs since its start, one over {slowest} ms"
+    )
 
 
 def _list_unexplained_episodes(
-    view: ClusterView, row: MemberHealth, expected: Sequence[ActivityPeriod]
+    episodes: Sequence[Episode], expected: Sequence[ActivityPeriod]
 ) -> tuple[Episode, ...]:
     delays = [
         delay
-        for episode in group_into_episodes(collect_delays(view, row))
+        for episode in episodes
         if not any(period.ends_outage(episode) for period in expected)
         for delay in episode.delays
         if not any(period.covers(delay) for period in expected)
@@ -193,8 +268,10 @@ def _list_unexplained_episodes(
 
 
 def _is_recurring(episodes: Sequence[Episode]) -> bool:
-    # A stall counts for more than other notable episodes, so that two of them are enough.
-    weight = sum(1.5 if episode.worst >= STALL_SECONDS else 1 for episode in episodes if is_notable(episode))
+    # A long wait counts for more than other notable episodes, so that two of them are enough.
+    weight = sum(
+        1.5 if episode.worst > LONG_WAIT_SECONDS else 1 for episode in episodes if is_notable(episode)
+    )
     return weight >= MIN_NOTABLE_EPISODES or len(episodes) >= MIN_BRIEF_EPISODES
 
 
@@ -214,38 +291,38 @@ def _rate_episodes(episodes: Sequence[Episode], now: float) -> HarmLevel:
         return HarmLevel.SLIGHT if age <= ONGOING_SECONDS else HarmLevel.NONE
     stalls = [episode for episode in counted if episode.worst >= STALL_SECONDS]
     keeps_stalling = len(stalls) >= MIN_SEVERE_STALLS and now - stalls[-1].end <= RECURRING_HARM_SECONDS
-    long_waits = [episode for episode in counted if episode.worst >= 2 * NOTABLE_WAIT_SECONDS]
+    long_waits = [episode for episode in counted if episode.worst >= LONG_WAIT_SECONDS]
     stays_slow = sum(episode.seconds for episode in long_waits) >= MIN_SEVERE_SECONDS and (
         now - long_waits[-1].end <= (ENDED_HARM_SECONDS if is_recurring else ONGOING_SECONDS)
     )
-    # etcdtui's own reads also cross the network from this machine, which etcd's clients do not.
-    is_confirmed = any(
-        delay.source is not DelaySource.READS for episode in counted for delay in episode.delays
-    )
+    is_confirmed = any(episode.is_confirmed for episode in counted)
     return HarmLevel.SEVERE if is_confirmed and (keeps_stalling or stays_slow) else HarmLevel.CLEAR
 
 
 def _list_steady_symptoms(
     view: ClusterView, row: MemberHealth, profile: MemberProfile | None
-) -> Iterator[str]:
+) -> Iterator[Symptom]:
     """Describe what has been slow throughout the profile or, without one, in the latest metrics."""
     if profile is not None and profile.metrics is not None:
         requests, fsync = profile.metrics.requests, profile.metrics.fsync
         if profile.shows_throughout(has_slow_requests):
-            yield f"{requests.count} requests took {format_milliseconds(requests.mean)} ms each"
+            description = f"{requests.count} requests took {format_milliseconds(requests.mean)} ms each"
+            yield Symptom(SymptomKind.REQUESTS, description)
         # A very slow disk finishes no fsync at all in some slices.
         if is_fsync_elevated(fsync) and profile.shows_throughout(
             lambda metrics: not metrics.fsync.count or metrics.fsync.mean >= ELEVATED_FSYNC_SECONDS
         ):
-            yield f"{fsync.count} fsyncs took {format_milliseconds(fsync.mean)} ms each"
+            yield Symptom(SymptomKind.FSYNCS, describe_fsyncs(fsync), is_unsupported=True)
     else:
         recent = [metrics for at, metrics in list_intervals(view, row) if view.now - at <= 35]
         seconds = sum(metrics.window or 0.0 for metrics in recent)
         if seconds >= MIN_STEADY_SECONDS and all(map(has_slow_requests, recent)):
             mean = format_milliseconds(min(metrics.requests.mean for metrics in recent))
-            yield f"requests have taken at least {mean} ms each for {format_duration(seconds)}"
-    if row.is_healthy and (latency := get_quorum_read_latency(row)) > RTT_RECOMMENDED_SECONDS:
-        yield f"a quorum read takes {format_milliseconds(latency)} ms"
+            description = f"requests have taken at least {mean} ms each for {format_duration(seconds)}"
+            yield Symptom(SymptomKind.REQUESTS, description)
+    if profile and view.profile and (pause := _find_pause(view.profile, row.member.id)):
+        description = f"a request that needs no disk took up to {format_milliseconds(pause)} ms"
+        yield Symptom(SymptomKind.LOCAL_READS, description)
 
 
 def _find_pause(profile: Profile, member_id: int) -> float | None:

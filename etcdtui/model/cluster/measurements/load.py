@@ -6,15 +6,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.measurements.profile import WriteSample
-from etcdtui.model.cluster.measurements.slowness import (
-    HEAVY_READ_BYTES_PER_SECOND,
-    HEAVY_WRITE_BYTES_PER_SECOND,
-    HEAVY_WRITES_PER_SECOND,
-    LOOP_WRITES_PER_SECOND,
-)
 from etcdtui.model.membership.members import DiskMetrics, Traffic
 from etcdtui.text import format_number, format_size
 
+HEAVY_READ_BYTES_PER_SECOND = 8 << 20  # sent by one member to its clients
+# Keys written in the whole cluster, and bytes received by one member.
+HEAVY_WRITES_PER_SECOND, HEAVY_WRITE_BYTES_PER_SECOND = 100.0, 1 << 20
+LOOP_WRITES_PER_SECOND = 10.0  # The busiest ordinary key, a lease, is written less than once per second.
 HEAVY_CALLS_PER_SECOND, HEAVY_RANGES_PER_SECOND = 300.0, 500.0
 HEAVY_WATCH_EVENTS_PER_SECOND = 2000.0
 HEAVY_ETCD_CORES = 0.6
@@ -69,11 +67,20 @@ WRITE_SHAPES = (
         "granting or revoking {} leases a second", lambda traffic: traffic.leases, HEAVY_WRITES_PER_SECOND
     ),
 )
+BULK_SHAPES = (BYTES_READ, *WRITE_SHAPES)  # worth a profile even before anything is slow
 ALL_SHAPES = (*WRITE_SHAPES, WATCH_EVENTS, BYTES_READ, RANGES, CALLS, ETCD_CPU)
 
 
 def is_heavy_load(metrics: DiskMetrics) -> bool:
     return any(shape.is_heavy(metrics) for shape in ALL_SHAPES)
+
+
+def has_heavy_writes(metrics: DiskMetrics) -> bool:
+    """Return whether the member's clients may be writing in a loop."""
+    return (
+        metrics.traffic.writes + metrics.traffic.deletes >= LOOP_WRITES_PER_SECOND
+        or metrics.traffic.received >= HEAVY_WRITE_BYTES_PER_SECOND
+    )
 
 
 def is_write_loop(sample: WriteSample, writes_per_second: float) -> bool:

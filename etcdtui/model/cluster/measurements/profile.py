@@ -99,6 +99,7 @@ class HostLoad:
     other_processes: tuple[ProcessLoad, ...] = ()
     busy_cores: float = 0.0
     memory_total: int = 0
+    kernel_round_trips: tuple[tuple[str, float], ...] = ()  # seconds, by the peer's address and port
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,12 +202,13 @@ class MemberProfile:
 @dataclass(frozen=True, slots=True)
 class PeerLink:
     """The round trips from one member's host to another's peer port, in seconds. None got through if there
-    are none.
+    are none. ``kernel_round_trip`` is the time until TCP's acknowledgement, which needs no process.
     """
 
     source: int
     target: int
     round_trips: tuple[float, ...]
+    kernel_round_trip: float | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,6 +9,7 @@ from etcdtui.model.cluster.measurements.latency import (
     SLOW_FSYNC_SECONDS,
     compute_percentile,
 )
+from etcdtui.model.cluster.measurements.load import BULK_SHAPES
 from etcdtui.model.cluster.member_state import (
     NO_QUORUM_STATES,
     SLOW_READ_SECONDS,
@@ -28,10 +29,6 @@ RESPONSIVE_PROCESS_SECONDS = 0.05  # A process whose median response time is bel
 READ_ALERT_SECONDS, WRITE_ALERT_SECONDS = 3.0, 5.0  # The p99 thresholds of OpenShift's alerts.
 MIN_WINDOW_SECONDS = 4.0  # a window this long confirms or clears a suspicion
 ELEVATED_FSYNC_SECONDS = 0.02  # mean; twice the p99 that etcd recommends
-HEAVY_READ_BYTES_PER_SECOND = 8 << 20  # sent by one member to its clients
-# Keys written in the whole cluster, and bytes received by one member.
-HEAVY_WRITES_PER_SECOND, HEAVY_WRITE_BYTES_PER_SECOND = 100.0, 1 << 20
-LOOP_WRITES_PER_SECOND = 10.0  # The busiest ordinary key, a lease, is written less than once per second.
 
 
 def get_recent_metrics(view: ClusterView, row: MemberHealth) -> DiskMetrics | None:
@@ -135,19 +132,6 @@ def has_any_slow_read(view: ClusterView) -> bool:
     )
 
 
-def has_heavy_reads(metrics: DiskMetrics) -> bool:
-    """Return whether the member sends a lot of data to its clients, other than a snapshot."""
-    return metrics.traffic.sent >= HEAVY_READ_BYTES_PER_SECOND and not metrics.traffic.snapshot
-
-
-def has_heavy_writes(metrics: DiskMetrics) -> bool:
-    """Return whether the member's clients may be writing in a loop."""
-    return (
-        metrics.traffic.writes + metrics.traffic.deletes >= LOOP_WRITES_PER_SECOND
-        or metrics.traffic.received >= HEAVY_WRITE_BYTES_PER_SECOND
-    )
-
-
 def get_quorum_read_latency(row: MemberHealth) -> float:
     """Return the median time of the member's recent quorum reads, or 0 if there are fewer than three."""
     if not row.endpoint:
@@ -163,20 +147,11 @@ def _has_early_signs(row: MemberHealth, metrics: DiskMetrics) -> bool:
     """Return whether fsyncs, traffic or round trips are elevated, even if below the alert thresholds."""
     # A burst raises the average of the whole window, but it is over before a profile could measure it.
     latest = [interval for _, interval in metrics.intervals[-2:]]
-    has_lasting_traffic = all(map(_has_heavy_traffic, (metrics, *latest)))
+    has_lasting_traffic = any(all(map(shape.is_heavy, (metrics, *latest))) for shape in BULK_SHAPES)
     return (
         (metrics.fsync.count >= MIN_FSYNC_SAMPLES and metrics.fsync.mean > ELEVATED_FSYNC_SECONDS)
         or has_lasting_traffic
-        or get_quorum_read_latency(row) > RTT_RECOMMENDED_SECONDS
         or any(peer.timing.median > RTT_RECOMMENDED_SECONDS for peer in metrics.peers)
-    )
-
-
-def _has_heavy_traffic(metrics: DiskMetrics) -> bool:
-    return (
-        has_heavy_reads(metrics)
-        or metrics.traffic.writes >= HEAVY_WRITES_PER_SECOND
-        or metrics.traffic.received >= HEAVY_WRITE_BYTES_PER_SECOND
     )
 
 

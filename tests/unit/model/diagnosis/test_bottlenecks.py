@@ -185,13 +185,10 @@ def test_slow_link_gives_a_single_finding_for_both_members():
     ] == [FindingCode.NETWORK_SLOW]
 
 
-def test_slow_link_may_be_a_cpu_shortage_when_the_etcd_process_also_lags():
-    bottlenecks = find_bottlenecks(
-        add_profile(make_member_profile(lateness=0.2), links=(PeerLink(SECOND_ID, THIRD_ID, (0.08,) * 10),))
-    )
-    assert {
-        (bottleneck.confidence, bottleneck.alternative_causes) for bottleneck in bottlenecks.values()
-    } == {(Confidence.UNSURE, (Cause.SHORT_OF_CPU,))}
+def test_slow_link_is_not_blamed_when_the_etcd_process_also_lags():
+    lagging = make_member_profile(lateness=0.2, requests=0.2)
+    view = add_profile(lagging, links=(PeerLink(SECOND_ID, THIRD_ID, (0.08,) * 10),))
+    assert list_causes(view) == {THIRD_ID: Cause.SLOW}
 
 
 def test_slow_leader_gets_the_only_finding_and_followers_are_diagnosed_as_waiting():

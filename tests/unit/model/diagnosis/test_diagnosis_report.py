@@ -678,7 +678,7 @@ def test_disk_is_not_blamed_when_requests_that_need_no_disk_are_slow_too():
     assert (report.cause, report.confidence, get_layer_status(report, "Disk")) == (
         Cause.SLOW,
         Confidence.UNSURE,  # without a profile
-        LayerStatus.OK,
+        LayerStatus.UNKNOWN,
     )
 
 

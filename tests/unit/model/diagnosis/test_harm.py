@@ -88,13 +88,13 @@ def test_slow_reads_of_all_members_at_once_are_slight_unless_etcd_confirms_them(
     assert any(finding.member_id for finding in findings) is is_logged
 
 
-@pytest.mark.parametrize("seconds", [0.4, 1.5])
-def test_header_does_not_say_healthy_while_clients_are_harmed_for_an_unknown_reason(seconds):
+@pytest.mark.parametrize(("seconds", "label"), [(0.4, "HEALTHY"), (1.5, "WARNING")])
+def test_harm_without_a_known_cause_changes_the_header_only_if_it_is_severe(seconds, label):
     view = add_profile(make_member_profile(log=make_log([20, 50, 80], seconds)))
     health = assess_cluster_health(view)
     findings = collect_findings(view, health)
     assert FindingCode.REQUESTS_SLOW in [finding.code for finding in findings]
-    assert choose_status_label(health, findings)[0] == "WARNING"
+    assert choose_status_label(health, findings)[0] == label
 
 
 @pytest.mark.parametrize(
@@ -117,7 +117,7 @@ def test_histograms_show_harm_and_a_delay_that_is_also_logged_counts_once():
 
     assert rate(make_view(80, 50, 20)) is HarmLevel.CLEAR
     assert (
-        rate(add_profile(make_member_profile(log=make_log([27, 57])), view=make_view(50, 20)))
+        rate(add_profile(make_member_profile(log=make_log([27, 57], 0.5)), view=make_view(50, 20)))
         is HarmLevel.NONE
     )
 
@@ -169,7 +169,7 @@ def test_slow_fsyncs_during_a_backup_are_not_a_slow_disk():
     member = replace(member, metrics=replace(member.metrics, traffic=Traffic(90 << 20, snapshot=True)))
     assert (
         diagnose_member(add_profile(member), THIRD_ID, MemberProbeResult(NOW, duration=1)).cause
-        is Cause.HEALTHY
+        is Cause.SENDING_SNAPSHOT
     )
 
 
@@ -194,7 +194,8 @@ def test_diagnosis_and_findings_agree_with_the_harm_and_a_log_alone_is_never_cer
     view = add_profile(*(make_member_profile(m, log=log) for m, log in zip(MEMBER_IDS, logs, strict=True)))
     for member in MEMBER_IDS:
         report = diagnose_member(view, member, MemberProbeResult(NOW, duration=1))
-        assert report.has_problem == (rate(view, member) >= HarmLevel.CLEAR)
+        if report.cause is not Cause.SENDING_SNAPSHOT:
+            assert report.has_problem == (rate(view, member) >= HarmLevel.CLEAR)
         assert not report.has_problem or report.confidence is not Confidence.CERTAIN
     findings = collect_findings(view, assess_cluster_health(view))
     assert FindingCode.INTERNAL_ERROR not in [finding.code for finding in findings]

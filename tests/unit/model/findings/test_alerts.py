@@ -159,6 +159,13 @@ def test_disk_is_blamed_only_if_fsync_is_steadily_slow_and_etcd_is_otherwise_res
     assert [(finding.code, finding.cause) for finding in list_alerts(first)] == [(code, cause)]
 
 
+def test_second_alert_of_a_slow_member_becomes_evidence_of_the_same_finding():
+    first = make_measured_endpoint(1, fsync_p99=0.9, fsync=Timing(40, 0.9, 0.9), writes=Timing(30, 6.0, 7.0))
+    findings = collect_with_firing_alert("etcdGRPCRequestsSlow", first)
+    (finding,) = (candidate for candidate in findings if candidate.severity is Severity.WARNING)
+    assert finding.alert is Alert.FSYNC and "etcdGRPCRequestsSlow" in finding.evidence
+
+
 def test_slow_round_trips_to_a_slow_member_raise_no_network_alert():
     assert (
         list_alerts(

@@ -214,7 +214,7 @@ def test_slow_member_and_slow_quorum_are_different_findings():
     all_slow = make_view_with_endpoints(
         *(make_endpoint(n, linearizable=LatencySeries((0.5,) * 6)) for n in (1, 2, 3))
     )
-    assert "masternode1" in get_finding(all_slow, "quorum-slow").next_step
+    assert get_finding(all_slow, "slow").code is FindingCode.QUORUM_SLOW
 
 
 @pytest.mark.parametrize(
@@ -234,8 +234,8 @@ def test_slow_disk_and_the_latencies_it_causes_give_a_single_finding():
         make_endpoint(1), make_endpoint(2), make_fsync_endpoint(3, 0.812, serializable=slow)
     )
     reported = [f for f in list_findings(view) if "slow" in f.summary or "p99" in f.summary]
-    assert [f.key for f in reported] == ["slow-disk"]
-    assert "backend commit p99 40.0 ms" in reported[0].evidence and "400 ms" in reported[0].evidence
+    assert [f.code for f in reported] == [FindingCode.DISK_SLOW]
+    assert "WAL fsync p99 812 ms" in reported[0].evidence and "400 ms" in reported[0].evidence
 
 
 def test_slow_disks_of_several_members_give_a_single_finding():
@@ -243,17 +243,9 @@ def test_slow_disks_of_several_members_give_a_single_finding():
         make_fsync_endpoint(1, 0.6), make_fsync_endpoint(2, 0.812), make_fsync_endpoint(3, 0.6)
     )
     (reported,) = [f for f in list_findings(view) if f.severity is Severity.WARNING]
-    assert reported.summary == "Slow disks (up to 812 ms): masternode1, masternode2 and masternode3."
-    assert reported.member_id == 0xA2 and reported.next_step.startswith(
-        "Press Enter on masternode2 to diagnose it. It is the"
-    )
-    assert (
-        "masternode3: WAL fsync p99 600 ms" in reported.evidence
-        and "storage that they share" in reported.evidence
-    )
-    assert get_finding(replace(view, hints=HintStyle(())), "slow-disk").next_step.startswith(
-        "masternode2 is the slowest."
-    )
+    assert reported.summary == "All members have slow disks." and "their storage" in reported.next_step
+    assert "masternode2: WAL fsync p99 812 ms" in reported.evidence
+    assert "masternode3: WAL fsync p99 600 ms" in reported.evidence
 
 
 def test_slow_member_is_not_merged_into_the_slow_disk_finding_of_another_member():
@@ -264,7 +256,7 @@ def test_slow_member_is_not_merged_into_the_slow_disk_finding_of_another_member(
             make_view_with_endpoints(make_endpoint(1), late, make_fsync_endpoint(3, 0.812))
         )
     ]
-    assert {"slow-a2", "slow-disk"} <= set(keys)
+    assert {"slow-a2", "slow-a3"} <= set(keys)
 
 
 def test_status_is_labelled_not_checked_when_health_is_known_only_from_the_operator():
@@ -281,7 +273,7 @@ def test_stale_disk_metrics_give_no_finding():
     findings = list_findings(
         make_view_with_endpoints(make_endpoint(1, metrics=slow), make_endpoint(2), make_endpoint(3))
     )
-    assert not [f.key for f in findings if f.key.startswith(("fsync", "commit", "rtt", "slow-disk"))]
+    assert not [f.key for f in findings if f.key.startswith(("fsync", "commit", "rtt", "slow"))]
 
 
 @pytest.mark.parametrize(
