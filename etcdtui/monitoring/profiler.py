@@ -211,6 +211,7 @@ def _build_member_profile(
         response_delays=response_delays,
         log_events=log.events if log else (),
         lifetime=lifetime,
+        is_log_truncated=log is not None and log.is_truncated,
     )
 
 

@@ -92,6 +92,8 @@ def add_observed_period(evidence: Evidence, healthy: Diagnosis) -> Diagnosis:
     if lifetime.window and lifetime.window < seconds:  # its log and its histograms cover the same time
         seconds = lifetime.window
         longest_wait = max(longest_wait, lifetime.requests.slowest, lifetime.fsync.slowest)
+    elif member.profile.is_log_truncated and member.profile.metrics and longest_wait < LONG_WAIT_SECONDS:
+        seconds = member.profile.metrics.window or 0.0
     period = f"in the last {format_duration(seconds)}"
     if longest_wait < LONG_WAIT_SECONDS:
         return replace(healthy, summary=f"{healthy.summary}; no stall was seen {period}")

@@ -27,6 +27,7 @@ POD_LOG_QUERY = (
 class SlowLog(NamedTuple):
     events: tuple[LogEvent, ...] = ()
     ranges: tuple[SlowRange, ...] = ()
+    is_truncated: bool = False
 
 
 def build_slow_log_script(layout: Layout, runtime_timeout: int) -> tuple[str, ...]:
@@ -46,12 +47,13 @@ def parse_slow_log(stdout: bytes, host: str, now: float) -> SlowLog:
         count, _, line = entry.partition(" ")
         if count.isdecimal() and len(count) < 10:
             counted_lines.append((min(int(count), MAX_LOG_LINES), line))
-    return _summarize(counted_lines, now, host_time - now)
+    return _summarize(counted_lines, now, host_time - now)._replace(is_truncated="truncated" in sections)
 
 
 def parse_pod_log(text: str, now: float, clock_offset: float) -> SlowLog:
     """Parse the response to ``POD_LOG_QUERY``. ``clock_offset`` is the host's clock minus this machine's."""
-    return _summarize([(1, line) for line in text.split("\n")[-MAX_LOG_LINES - 1 :]], now, clock_offset)
+    log = _summarize([(1, line) for line in text.split("\n")[-MAX_LOG_LINES - 1 :]], now, clock_offset)
+    return log._replace(is_truncated=text.count("\n") >= MAX_LOG_LINES)
 
 
 def _summarize(counted_lines: Sequence[tuple[int, str]], now: float, clock_offset: float) -> SlowLog:

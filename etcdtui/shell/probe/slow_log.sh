@@ -15,6 +15,7 @@ fold='
     value = substr($0, RSTART, RLENGTH - 1); sub(/.*"/, "", value)
     return value
   }
+  { number = $0 + 0; sub(/^[0-9]+:/, "") }
   /^status [0-9]+$/ { status = $0; next }
   { message = find("msg"); gsub(/[0-9]/, "", message)
     took = find("took|duration|exceeded-duration")
@@ -24,10 +25,11 @@ fold='
     if (!count[key]++ || took > worst[key]) { worst[key] = took; line[key] = $0 } }
   END {
     for (i = (n > 900 ? n - 899 : 1); i <= n; i++) print "log", count[order[i]], substr(line[order[i]], 1, 1000)
+    if (n > 900 || number > lines) print "truncated yes"
     print status
   }'
 {
   timeout -k 1 "$limit" crictl logs "--since=${seconds}s" "--tail=$lines" "$container" 2>&1
   printf '\nstatus %s\n' "$?"
-} | grep -aE "^status |$pattern" | awk "$fold"
+} | grep -anE "^status |$pattern" | awk -v lines="$lines" "$fold"
 { date +%s.%N; date +%s; } | told date

@@ -243,7 +243,7 @@ def _render_disk_metrics(metrics: DiskMetrics | None) -> list[Paragraph]:
     )
     fsync = text.format_milliseconds(metrics.fsync_p99)
     commit = text.format_milliseconds(metrics.commit_p99)
-    peers = f"round trip p99 {text.format_milliseconds(metrics.peer_rtt_p99)} ms"
+    peers = f"long-term round trip p99 {text.format_milliseconds(metrics.peer_rtt_p99)} ms"
     if metrics.leader_changes is not None:
         peers += f", {text.format_count(metrics.leader_changes, 'leader change')} since it started"
     return [

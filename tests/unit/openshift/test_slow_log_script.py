@@ -75,6 +75,13 @@ def test_flood_is_folded_before_it_leaves_the_host(tmp_path):
     assert len(output) < 1000 and parse_slow_log(output, "m1", time.time()).events[0].count == 4000
 
 
+@pytest.mark.parametrize(("count", "is_truncated"), [(4000, False), (5000, True)])
+def test_log_that_reaches_the_line_limit_is_marked_as_truncated(tmp_path, count, is_truncated):
+    text = "unrelated\n" * count
+    assert parse_slow_log(run_script(tmp_path, text), "m1", time.time()).is_truncated is is_truncated
+    assert parse_pod_log(text, time.time(), 0).is_truncated is is_truncated
+
+
 def test_unreadable_log_is_an_error_and_an_empty_log_is_not(tmp_path):
     assert parse_slow_log(run_script(tmp_path, ""), "m1", time.time()).events == ()
     with pytest.raises(UnexpectedOutput):

@@ -23,7 +23,6 @@ from etcdtui.model.cluster.measurements.delays import (
 )
 from etcdtui.model.cluster.measurements.expected_delays import Activity, ActivityPeriod, list_activities
 from etcdtui.model.cluster.measurements.latency import (
-    HISTORY_WINDOW_SECONDS,
     RTT_RECOMMENDED_SECONDS,
     compute_percentile,
 )
@@ -241,7 +240,7 @@ def _find_stalls_since_start(
     A start explains slow requests, but not a stalling disk.
     """
     lifetime = profile.lifetime if profile else None
-    if lifetime is None or (lifetime.window or 0.0) > HISTORY_WINDOW_SECONDS:
+    if lifetime is None or (lifetime.window or 0.0) > RECURRING_HARM_SECONDS:
         return None
     fsync = lifetime.fsync
     if fsync.slow_count < MIN_NOTABLE_EPISODES or fsync.slowest < LONG_WAIT_SECONDS:

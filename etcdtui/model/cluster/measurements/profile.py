@@ -184,6 +184,7 @@ class MemberProfile:
     response_delays: tuple[float, ...] = ()
     log_events: tuple[LogEvent, ...] = ()  # oldest first
     lifetime: DiskMetrics | None = None
+    is_log_truncated: bool = False
 
     @property
     def slices(self) -> tuple[DiskMetrics, ...]:

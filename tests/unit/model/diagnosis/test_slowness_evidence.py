@@ -79,6 +79,7 @@ def test_stalled_fsyncs_since_the_start_count_only_on_a_young_process(uptime, ca
 @pytest.mark.parametrize(
     ("changes", "ending"),
     [
+        ({"is_log_truncated": True, "metrics": DiskMetrics(window=6)}, "was seen in the last 6 s"),
         ({}, "no stall was seen in the last 5 min"),
         ({"lifetime": DiskMetrics(window=40)}, "no stall was seen in the last 40 s"),
         ({"log_events": make_log([30], 0, LogEventKind.ELECTION)}, "no stall was seen in the last 5 min"),
