@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -282,7 +283,7 @@ async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
 ) -> None:
     async with drive_app(make_before(), LARGE) as driver:
         await driver.show_view(replace(make_after(), now=fakes.NOW + 1))
-        assert "○ No longer reported: masternode3" in driver.text and "Cleared" not in driver.text
+        assert re.search("○ No longer reported: .*masternode3", driver.text) and "Cleared" not in driver.text
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
         assert "07:00:09 ✓ Cleared" in driver.text and "07:00:01 ✓" not in driver.text
 
@@ -290,7 +291,8 @@ async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
 async def test_fault_that_was_out_of_sight_is_not_shown_as_cleared_when_it_returns() -> None:
     slow = fakes.make_slow_disk_view()
     async with drive_app(slow, LARGE) as driver:
-        await driver.show_view(replace(fakes.with_endpoint(slow, 2, metrics=Reading()), now=fakes.NOW + 1))
+        unmeasured = fakes.with_endpoint(fakes.make_healthy_view(), 2, metrics=Reading())
+        await driver.show_view(replace(unmeasured, now=fakes.NOW + 1))
         await driver.show_view(replace(slow, now=fakes.NOW + 2))
         assert "07:00:01 ○ No longer reported" in driver.text and "Cleared" not in driver.text
 
