@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from functools import lru_cache
 
 from etcdtui.guidance.hints import HintStyle, ReadKey
 
@@ -236,6 +237,7 @@ def _get_min_bump_version(version: Version) -> Version:
     return (3, 6, 0) if version > (3, 5, 0) else (3, 4, 27)
 
 
+@lru_cache(maxsize=16)
 def list_known_defects(version: str) -> tuple[KnownDefect, ...]:
     """Return the known defects of ``version``, most serious first. An invalid version has none."""
     return tuple(_make_known_defect(defect) for defect in _DEFECTS if _affects_version(defect, version))

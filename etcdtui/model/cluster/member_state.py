@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.measurements.latency import LatencySeries, compute_percentile
 from etcdtui.model.cluster.platform import PodFacts
@@ -109,6 +110,7 @@ class MemberHealth:
         return "leader" if self.status.is_leader else "follower"
 
 
+@cache_per_view
 def build_member_rows(view: ClusterView) -> tuple[MemberHealth, ...]:
     """Return a row for every listed member: voters first, sorted by name, then learners."""
     members = view.members.value.members if view.members.value else ()

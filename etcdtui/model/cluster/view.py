@@ -15,7 +15,7 @@ from etcdtui.model.backups.listing import WRITE_IDLE_SECONDS
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.time_taken import HostClock
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.identity_key import IdentityKey, cache_per_view
 from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
 from etcdtui.model.cluster.invariants.observations import MemberProgress, NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
@@ -236,6 +236,7 @@ class ClusterView:
         return status.read_at or 0.0
 
     @property
+    @cache_per_view
     def backups(self) -> tuple[BackupSet, ...]:
         """The backups on all hosts, newest first, including hosts that have stopped responding."""
         files = tuple(IdentityKey(host.facts.value.backups) for host in self.hosts if host.facts.value)
@@ -244,6 +245,7 @@ class ClusterView:
         return _group_host_files(files, in_progress, clocks)
 
     @property
+    @cache_per_view
     def known_backups(self) -> tuple[Backup, ...]:
         """The backups in all locations, newest first, including locations that cannot be listed right now."""
         copies_by_location = tuple(

@@ -268,10 +268,7 @@ def list_peer_links(rows: Sequence[MemberHealth]) -> list[tuple[MemberHealth, Me
 def find_peer_port_check(
     view: ClusterView, source: MemberHealth, target: MemberHealth
 ) -> PeerPortCheck | None:
-    link = (source.member.id, target.member.id)
-    return next(
-        (check for check in view.network.peer_ports if (check.source_id, check.target_id) == link), None
-    )
+    return view.network.checks_by_link.get((source.member.id, target.member.id))
 
 
 def is_peer_port_blocked(check: PeerPortCheck, target: MemberHealth) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from functools import cached_property
 
 from etcdtui.model.membership.members import EndpointStatus, MemberList, ProposalCounters
 
@@ -123,7 +124,7 @@ class UnlistedEndpoint:
     query_failed: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class NetworkSurvey:
     """The checks that go beyond polling the listed members.
 
@@ -133,3 +134,7 @@ class NetworkSurvey:
     peer_ports: tuple[PeerPortCheck, ...] = ()
     candidate_urls: tuple[str, ...] = ()
     unlisted: tuple[UnlistedEndpoint, ...] = ()
+
+    @cached_property
+    def checks_by_link(self) -> dict[tuple[int, int], PeerPortCheck]:
+        return {(check.source_id, check.target_id): check for check in self.peer_ports}

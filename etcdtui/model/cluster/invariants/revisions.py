@@ -7,12 +7,11 @@ cannot see different values at equal revisions; only the key hashes show those.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
 from itertools import permutations
 
-from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.invariants.observations import RaftPosition
 from etcdtui.model.cluster.view import ClusterView
 
@@ -43,6 +42,7 @@ class RevisionComparison:
     is_in_doubt: bool = False
 
 
+@cache_per_view
 def compare_revisions(view: ClusterView) -> RevisionComparison:
     """Compare the members that currently follow a leader of the listed cluster."""
     member_list = view.members.value
@@ -55,22 +55,20 @@ def compare_revisions(view: ClusterView) -> RevisionComparison:
         if endpoint is None or status is None or not status.leader_id or not endpoint.progress.positions:
             continue
         if (status.cluster_id, status.member_id) == (member_list.cluster_id, member.id):
-            positions_by_id[member.id] = IdentityKey(endpoint.progress.positions)
+            positions_by_id[member.id] = endpoint.progress.positions
     voter_ids = frozenset(member.id for member in member_list.voters)
-    return _compare_cached(tuple(positions_by_id.items()), voter_ids)
-
-
-@lru_cache(maxsize=4)  # every watcher and every redraw needs it, but it changes only with a response
-def _compare_cached(
-    positions: tuple[tuple[int, IdentityKey[tuple[RaftPosition, ...]]], ...], voter_ids: frozenset[int]
-) -> RevisionComparison:
-    return compare_positions({member_id: key.value for member_id, key in positions}, voter_ids)
+    return compare_positions(positions_by_id, voter_ids)
 
 
 def compare_positions(
     positions_by_id: Mapping[int, Sequence[RaftPosition]], voter_ids: frozenset[int]
 ) -> RevisionComparison:
     """Compare the recent positions of members of one cluster, given by member ID."""
+    compared_ids = frozenset(positions_by_id)
+    # Members mostly report the same positions, so this is much cheaper than comparing each pair.
+    distinct = {position for positions in positions_by_id.values() for position in positions}
+    if not any(_count_missing_revisions(own, distinct) for own in distinct):
+        return RevisionComparison(compared_ids)
     gaps = []
     is_in_doubt = False
     for behind_id, ahead_id in permutations(positions_by_id, 2):
@@ -81,18 +79,18 @@ def compare_positions(
             gaps.append(RevisionGap(behind_id, ahead_id, shortfalls[MIN_CONTRADICTING_RESPONSES - 1]))
         elif shortfalls:
             is_in_doubt = True
-    compared_ids = frozenset(positions_by_id)
     minority_ids = _find_minority(compared_ids, gaps, voter_ids)
     return RevisionComparison(compared_ids, tuple(gaps), minority_ids, is_in_doubt)
 
 
-def _count_missing_revisions(own: RaftPosition, others: Sequence[RaftPosition]) -> int:
+def _count_missing_revisions(own: RaftPosition, others: Iterable[RaftPosition]) -> int:
     """Return how far ``own`` is below the lowest revision that another member's positions allow."""
-    lowest_allowed = 0
+    lowest_allowed = own.revision
     for other in others:
-        # The commit index is the safe bound, because a revision appears before its entry counts as applied.
-        entries_ahead = max(0, max(other.committed, other.applied) - own.applied)
-        lowest_allowed = max(lowest_allowed, other.revision - entries_ahead)
+        if other.revision > lowest_allowed:
+            # The commit index is the safe bound: a revision appears before its entry counts as applied.
+            entries_ahead = max(0, other.committed - own.applied, other.applied - own.applied)
+            lowest_allowed = max(lowest_allowed, other.revision - entries_ahead)
     return lowest_allowed - own.revision
 
 

@@ -132,6 +132,8 @@ class MetricHistory:
                 timestamp = last_time
                 if metric is not GraphMetric.DATABASE:
                     value = max(value, last_value)
+                if (timestamp, value) == existing.points[-1]:
+                    return self
         # Forget the series whose last point has expired.
         active_series = {
             key: series
