@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Mapping
+from functools import cache, lru_cache
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
@@ -45,21 +46,25 @@ class GatewayError(EtcdTuiError):
         return Problem(self.fault, self.message, self.hint)
 
 
+@cache
 def make_status_request() -> HttpRequest:
     """Build a request for a member's own status, which needs no quorum."""
     return _make_post_request("/v3/maintenance/status", {})
 
 
+@cache
 def make_member_list_request() -> HttpRequest:
     """Build a request for the member list as this member knows it."""
     return _make_post_request("/v3/cluster/member/list", {})
 
 
+@cache
 def make_linearizable_read_request() -> HttpRequest:
     """Build a read that needs quorum, as ``endpoint health`` does. The key need not exist."""
     return _make_range_request(serializable=False)
 
 
+@cache
 def make_serializable_read_request() -> HttpRequest:
     """Build a read that a member answers from its own data, without contacting the others."""
     return _make_range_request(serializable=True)
@@ -88,6 +93,12 @@ def parse_status(response: HttpResponse) -> EndpointStatus:
 
 
 def parse_member_list(response: HttpResponse) -> MemberList:
+    return _parse_member_list(response.status, response.body)
+
+
+@lru_cache(maxsize=32)  # each member repeats its response until the members or the leader change
+def _parse_member_list(status: int, body: bytes) -> MemberList:
+    response = HttpResponse(status, body=body)
     return json_fields.parse_member_list(parse_json_response(response, "the member list request"))
 
 

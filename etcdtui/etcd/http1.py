@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from functools import lru_cache
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.text import sanitize
@@ -50,6 +51,7 @@ def encode_requests(requests: Iterable[HttpRequest], host: str) -> bytes:
     return b"".join(_encode_request(request, host) for request in requests)
 
 
+@lru_cache(maxsize=64)  # each poll sends the same requests
 def _encode_request(request: HttpRequest, host: str) -> bytes:
     # No Accept header: etcd's gateway would log a warning for each request that has one.
     head = [f"{request.method} {request.path} HTTP/1.1", f"Host: {host}"]
@@ -58,6 +60,14 @@ def _encode_request(request: HttpRequest, host: str) -> bytes:
     if any("\r" in line or "\n" in line for line in head):
         raise ValueError("a request line or header must not contain a line break")
     return "\r\n".join([*head, "", ""]).encode("ascii") + (request.body or b"")
+
+
+@lru_cache(maxsize=64)  # only the date differs from one poll to the next
+def _parse_header(line: bytes) -> tuple[str, str]:
+    name, colon, value = line.partition(b":")
+    if not colon or not _HEADER_NAME_PATTERN.match(name):
+        raise UnexpectedOutput("A response has a malformed header.")
+    return name.decode("ascii").lower(), value.strip(b" \t").decode("latin-1")
 
 
 class ResponseParser:
@@ -140,7 +150,7 @@ class ResponseParser:
         match = _STATUS_LINE_PATTERN.match(status_line)
         if match is None:
             raise self._make_not_http_error(status_line)
-        headers = tuple(self._parse_header(line) for line in header_lines)
+        headers = tuple(map(_parse_header, header_lines))
         status = int(match[1])
         if status < 200:  # an interim response, which is skipped
             if status == 101:
@@ -260,12 +270,6 @@ class ResponseParser:
         self._body.clear()
         self._trailer_count = 0
         self._state = self._parse_head
-
-    def _parse_header(self, line: bytes) -> tuple[str, str]:
-        name, colon, value = line.partition(b":")
-        if not colon or not _HEADER_NAME_PATTERN.match(name):
-            raise UnexpectedOutput("A response has a malformed header.")
-        return name.decode("ascii").lower(), value.strip(b" \t").decode("latin-1")
 
     def _make_not_http_error(self, start: bytes) -> UnexpectedOutput:
         excerpt = sanitize(start.decode("latin-1"), 40)

@@ -10,6 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import lru_cache
 from types import MappingProxyType
 
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
@@ -80,15 +81,18 @@ _SCALAR_METRICS = frozenset(
         *_TRAFFIC_METRICS,
     }
 )
-_PREFIXES = tuple(
-    name.encode()
-    for name in (*_HISTOGRAM_BY_BUCKET_NAME, *_SCALAR_METRICS, GRPC_CALLS_METRIC, REQUEST_SECONDS_METRIC)
-)
+_PARSED_NAMES = (*_HISTOGRAM_BY_BUCKET_NAME, *_SCALAR_METRICS, GRPC_CALLS_METRIC, REQUEST_SECONDS_METRIC)
 # The calls that a client waits for. Streams and maintenance take long by design.
 _TIMED_METHODS = ("Range", "Txn", "Put", "DeleteRange", "LeaseGrant", "LeaseRevoke")
 # the codes that OpenShift's alert counts as failures
 _FAILURE_CODE_PATTERN = re.compile(
     "Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"
+)
+# Captures a line's series, which is a name with optional labels, and its value. A timestamp may follow.
+_SAMPLE_PATTERN = re.compile(
+    rf"\n(?!{GRPC_CALLS_METRIC}.*\}} 0\n)"  # nearly all of the 700 pairs of method and code never occur
+    rf"((?:{'|'.join(_PARSED_NAMES)})(?:\{{.{{0,2000}}\}}|(?= )))"
+    r"[ \t]*(\S+)"
 )
 _MEMBER_ID_PATTERN = re.compile("[0-9a-f]{1,16}")
 
@@ -108,27 +112,34 @@ class Scrape:
     calls: Mapping[tuple[str, str], int] = field(default_factory=lambda: MappingProxyType({}))
 
 
+@dataclass(frozen=True, slots=True)
+class _Series:
+    """A metric's name with the labels that etcdtui uses. Only a histogram's bucket has a ``bound``."""
+
+    name: str
+    method: str
+    code: str
+    peer_or_method: str
+    bound: float | None
+
+
 def parse_scrape(page: bytes | str, taken_at: float) -> Scrape:
     """Parse a metrics page. Invalid lines are skipped, and a missing series is not an error."""
-    data = page.encode("utf-8", "replace") if isinstance(page, str) else page
+    text = page.decode("utf-8", "replace") if isinstance(page, bytes) else page
     buckets: dict[tuple[str, str], dict[float, float]] = {}
     gauges: dict[str, float] = {}
     calls: Counter[tuple[str, str]] = Counter()
-    for name, labels, value in _parse_samples(data[:_MAX_PAGE_BYTES]):
-        histogram = _HISTOGRAM_BY_BUCKET_NAME.get(name)
-        method = labels.get("grpc_method", "")
-        if histogram is not None:
-            bound = _parse_float(labels.get("le", ""))
-            is_needed = histogram != GRPC_LATENCY_METRIC or method in _TIMED_METHODS
-            if bound is not None and is_needed and len(buckets) < _MAX_SERIES:
-                peer_or_method = labels.get("To", method)
-                buckets.setdefault((histogram, peer_or_method), {})[bound] = value
+    for series, value in _parse_samples(text[:_MAX_PAGE_BYTES]):
+        name, method = series.name, series.method
+        if histogram := _HISTOGRAM_BY_BUCKET_NAME.get(name):
+            if series.bound is not None and len(buckets) < _MAX_SERIES:
+                buckets.setdefault((histogram, series.peer_or_method), {})[series.bound] = value
         elif name in _SCALAR_METRICS and method in ("", "Snapshot"):  # see SENT_MESSAGES_METRIC
             gauges[name] = value
-        elif name == REQUEST_SECONDS_METRIC and method in _TIMED_METHODS:
+        elif name == REQUEST_SECONDS_METRIC:
             gauges[name] = gauges.get(name, 0.0) + value
         elif name == GRPC_CALLS_METRIC and len(calls) < _MAX_SERIES:
-            calls[method, labels.get("grpc_code", "")] += _to_count(value) or 0
+            calls[method, series.code] += _to_count(value) or 0
     histograms = {key: tuple(sorted(bounds.items())) for key, bounds in buckets.items()}
     return Scrape(taken_at, MappingProxyType(histograms), MappingProxyType(gauges), MappingProxyType(calls))
 
@@ -331,26 +342,23 @@ def has_restarted(before: Scrape, after: Scrape) -> bool:
     )
 
 
-def _parse_samples(page: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]:
-    """Yield the name, labels and value of each valid line of the metrics that etcdtui uses."""
-    for line in page.split(b"\n"):
-        if not line.startswith(_PREFIXES):
-            continue
-        # Skip call counters at zero: nearly all of the 700 pairs of method and code never occur.
-        if line.endswith(b"} 0") and line.startswith(GRPC_CALLS_METRIC.encode()):
-            continue
-        text = line[:2000].decode("utf-8", "replace").strip()
-        if "{" in text:
-            name, _, rest = text.partition("{")
-            label_text, closing_brace, tail = rest.rpartition("}")
-            labels = _parse_labels(label_text) if closing_brace else None
-        else:
-            name, _, tail = text.partition(" ")
-            labels = {}
-        fields = tail.split()  # the value, and optionally a timestamp
-        value = _parse_float(fields[0]) if fields else None
-        if labels is not None and value is not None and not math.isnan(value):
-            yield name, labels, value
+def _parse_samples(page: str) -> Iterator[tuple[_Series, float]]:
+    """Yield the series and value of each valid line of the metrics that etcdtui uses."""
+    for series_text, value_text in _SAMPLE_PATTERN.findall(f"\n{page}\n"):
+        if (series := _parse_series(series_text)) and (value := _parse_float(value_text)) is not None:
+            yield series, value
+
+
+@lru_cache(maxsize=2 * _MAX_SERIES)  # every page of every member repeats them
+def _parse_series(text: str) -> _Series | None:
+    """Parse ``name{labels}``. Return None for the latency of a method that is not timed."""
+    name, _, label_text = text.removesuffix("}").partition("{")
+    labels = _parse_labels(label_text)
+    method = labels.get("grpc_method", "")
+    if name.startswith(GRPC_LATENCY_METRIC) and method not in _TIMED_METHODS:
+        return None
+    bound = _parse_float(labels.get("le", ""))
+    return _Series(name, method, labels.get("grpc_code", ""), labels.get("To", method), bound)
 
 
 def _parse_labels(text: str) -> dict[str, str]:
