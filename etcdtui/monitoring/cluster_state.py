@@ -19,6 +19,7 @@ from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
+from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.view import DEFAULT_MAX_BACKUP_AGE_SECONDS, ClusterView, EndpointView, HostView
 from etcdtui.model.membership.cluster_version import ClusterVersion
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.probe import MemberProbeResult
 
 MAX_ROUND_TRIP_SAMPLES = 10  # kept for each host
+MAX_SHARED_VIEW_AGE_SECONDS = 1.2  # a little more than the time between two updates of the screen
 
 log = logging.getLogger(__name__)
 
@@ -57,6 +59,11 @@ def _summarize_condition(endpoint: EndpointView) -> tuple[object, ...]:
     )
 
 
+def _is_responding_promptly(endpoint: EndpointView) -> bool:
+    has_problem = endpoint.status.problem or endpoint.reads.problem
+    return not has_problem and (endpoint.linearizable.last or 0.0) <= SLOW_READ_SECONDS
+
+
 class ClusterState:
     """Mutable state behind a lock. ``clock`` returns epoch seconds."""
 
@@ -66,6 +73,7 @@ class ClusterState:
         self._lock = threading.Lock()
         self._changed = threading.Condition(self._lock)
         self._listener: Callable[[], None] | None = None
+        self._shared_view: ClusterView | None = None
         self._members: Reading[MemberList] = Reading()
         self._has_live_member_list = False
         self._endpoints: dict[str, EndpointView] = {}
@@ -96,8 +104,9 @@ class ClusterState:
         self._listener = listener
 
     def view(self) -> ClusterView:
+        """Return a new view of this instant."""
         with self._lock:
-            return ClusterView(
+            self._shared_view = ClusterView(
                 name=self._settings.name,
                 now=self.clock(),
                 members=self._members,
@@ -122,6 +131,25 @@ class ClusterState:
                 history=self._history,
                 prometheus=self._prometheus,
             )
+            return self._shared_view
+
+    def get_shared_view(self) -> ClusterView:
+        """Return a view that lacks at most the last second's routine measurements of healthy members.
+
+        What is derived from a view is cached with it, so the watchers need not evaluate again what the
+        screen has just evaluated. Anything that decides on a change to the cluster must use ``view``.
+        """
+        view = self._shared_view
+        if view is not None and 0 <= self.clock() - view.now < MAX_SHARED_VIEW_AGE_SECONDS:
+            return view
+        return self.view()
+
+    def get_endpoint(self, url: str) -> EndpointView | None:
+        with self._lock:
+            return self._endpoints.get(url)
+
+    def get_members(self) -> Reading[MemberList]:
+        return self._members
 
     def wait(self, condition: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
         """Block until the view meets ``condition`` or ``timeout`` seconds pass, and return the view."""
@@ -192,6 +220,8 @@ class ClusterState:
                 before = self._endpoints[url]
                 after = self._endpoints[url] = update(before)
                 is_significant = _summarize_condition(after) != _summarize_condition(before)
+                if not _is_responding_promptly(after):
+                    self._shared_view = None
                 if (problem := after.status.problem) != before.status.problem:
                     log.info("etcd at %s: %s", url, problem or "responding again", extra={"about": url})
                 self._history = record_endpoint_metrics(
@@ -371,6 +401,8 @@ class ClusterState:
 
     def _notify(self, is_significant: bool = True) -> None:
         with self._changed:
+            if is_significant:
+                self._shared_view = None
             self._changed.notify_all()
         if is_significant and self._listener is not None:
             self._listener()

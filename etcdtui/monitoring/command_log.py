@@ -6,8 +6,7 @@ import logging
 import shlex
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import EtcdTuiError, TimedOut
@@ -165,12 +164,18 @@ class _LoggedStream:
         self._on_finish = on_finish
 
     def send(self, data: bytes, timeout: float) -> None:
-        with self._logging_errors():
+        try:
             self._inner.send(data, timeout)
+        except EtcdTuiError as error:
+            self._log_if_broken(error)
+            raise
 
     def receive(self, timeout: float) -> bytes:
-        with self._logging_errors():
+        try:
             return self._inner.receive(timeout)
+        except EtcdTuiError as error:
+            self._log_if_broken(error)
+            raise
 
     def stderr(self) -> bytes:
         return self._inner.stderr()
@@ -183,15 +188,9 @@ class _LoggedStream:
         self._on_finish(status, _get_last_line(self._inner.stderr()) if status else "")
         self._inner.close()
 
-    @contextmanager
-    def _logging_errors(self) -> Iterator[None]:
-        try:
-            yield
-        except TimedOut:
-            raise
-        except EtcdTuiError as error:
+    def _log_if_broken(self, error: EtcdTuiError) -> None:
+        if not isinstance(error, TimedOut):
             self._on_finish(self._inner.status(), _get_last_line(self._inner.stderr()) or error.message)
-            raise
 
 
 def _log_outcome(record: CommandRecord) -> None:

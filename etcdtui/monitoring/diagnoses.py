@@ -93,6 +93,8 @@ def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:
 class DiagnosisWatcher(Watcher):
     """Keeps a current probe of each unhealthy member in the state. A poll does not wait for its probes."""
 
+    is_aligned = True
+
     def __init__(self, state: ClusterState, cluster: ProbeProvider) -> None:
         super().__init__("diagnosis", state)
         self._cluster = cluster
@@ -103,7 +105,7 @@ class DiagnosisWatcher(Watcher):
 
     def poll(self) -> None:
         """Start a probe of each unhealthy member that is due for one."""
-        view = self.state.view()
+        view = self.read_view()
         now = time.monotonic()
         previous = self._is_responding
         self._is_responding = _find_unhealthy_members(view)
@@ -136,6 +138,8 @@ class DiagnosisWatcher(Watcher):
 class ProfileWatcher(Watcher):
     """Keeps a current profile in the state while there are signs of slowness."""
 
+    is_aligned = True
+
     def __init__(self, state: ClusterState, collect_profile: Callable[[], None]) -> None:
         super().__init__("profile", state)
         self._collect_profile = collect_profile
@@ -147,7 +151,7 @@ class ProfileWatcher(Watcher):
     def poll(self) -> None:
         """Start a profile if the cluster looks slow and the next one is due."""
         elapsed = time.monotonic() - self._last_finished_at
-        view = self.state.view()
+        view = self.read_view()
         if elapsed < REPROBE_INTERVAL or not are_hosts_inspected(view):
             return
         from etcdtui.model.cluster.measurements.harm import assess_harm  # keeps startup fast

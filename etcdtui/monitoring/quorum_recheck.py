@@ -14,12 +14,14 @@ from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
 
 OBSERVATION_SECONDS = 1.4  # from each host
+IDLE_POLL_INTERVAL, OBSERVING_POLL_INTERVAL = 0.5, 0.25  # seconds
 
 
 class QuorumRecheck(Watcher):
     """Tries one query host after another while members fail to respond and the health is unknown."""
 
-    period = 0.4
+    period = IDLE_POLL_INTERVAL
+    is_aligned = True
 
     def __init__(self, state: ClusterState, selector: QueryHostSelector) -> None:
         super().__init__("doubt", state)
@@ -29,9 +31,10 @@ class QuorumRecheck(Watcher):
 
     def poll(self) -> None:
         """Switch to another query host once the current one has seen the failures for long enough."""
-        view = self.state.view()
+        view = self.read_view()
         health = assess_cluster(view).health
         failed_rows = _list_unconfirmed_failures(view, health)
+        self.period = OBSERVING_POLL_INTERVAL if failed_rows else IDLE_POLL_INTERVAL
         if not failed_rows:
             self._observing_host = ""
             if health.level is not HealthLevel.NO_QUORUM:

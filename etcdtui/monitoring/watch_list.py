@@ -239,7 +239,7 @@ class WatchList:
         self._record_configured_endpoints(host, access)
         if self._state.has_live_member_list or not access.endpoints:
             return
-        known_members = self._state.view().members.value
+        known_members = self._state.get_members().value
         if known_members is None or set(list_client_urls(known_members)) != set(access.endpoints):
             self._state.set_provisional_members(make_provisional_member_list(access))
             self._backup_watchers.recheck_backup_origins()
@@ -284,7 +284,7 @@ class WatchList:
 
         ``has_leader`` says whether the member that reported it has a leader.
         """
-        previous = self._state.view().members
+        previous = self._state.get_members()
         known_members = previous.value
         is_previous_current = (
             self._state.has_live_member_list

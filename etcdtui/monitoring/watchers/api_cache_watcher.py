@@ -43,6 +43,7 @@ class ApiCacheWatcher(Watcher):
     """Starts a check when one is due. A poll does not wait for it, so it never delays a refresh."""
 
     period = STARTUP_POLL_INTERVAL
+    is_aligned = True
 
     def __init__(self, state: ClusterState, selector: QueryHostSelector, access: ApiServerAccess) -> None:
         super().__init__("API caches", state)
@@ -52,7 +53,7 @@ class ApiCacheWatcher(Watcher):
 
     def poll(self) -> None:
         self._was_refreshed |= self.poll_was_requested
-        view = self.state.view()
+        view = self.read_view()
         if (self._call is not None and self._call.is_running) or not are_members_queried(view):
             return
         rows = build_member_rows(view)
@@ -60,7 +61,9 @@ class ApiCacheWatcher(Watcher):
         url = next((row.endpoint.url for row in voters if row.endpoint), None)
         if url and self._is_due(find_cache_survey(view, rows), view):
             self._was_refreshed = False
-            self._call = BackgroundCall("checking the API caches", partial(self._check, view, url))
+            self._call = BackgroundCall(
+                "checking the API caches", partial(self._check, self.state.view(), url)
+            )
         elif has_tried_ssh(view):
             self.period = POLL_INTERVAL
 

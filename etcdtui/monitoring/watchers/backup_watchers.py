@@ -104,7 +104,7 @@ class LocalBackupsWatcher(LocationWatcher):
             with suppress(OSError):  # an error here must not hide the cluster's own directory
                 listings |= self._list_backups(former_directory, cached, now)
         self._cache = listings
-        cluster = get_cluster_identity(self.state.view())
+        cluster = get_cluster_identity(self.read_view())
         copies = [
             copy
             for directory in sorted(listings, key=lambda path: path.name, reverse=True)
@@ -235,6 +235,7 @@ class HostManifestsWatcher(Watcher):
     """Reads the manifests that appear in the file listings of the hosts' facts."""
 
     period = 2.0
+    is_aligned = True
 
     def __init__(
         self, state: ClusterState, get_runner: Callable[[str], Runner], get_layout: Callable[[str], Layout]
@@ -248,7 +249,7 @@ class HostManifestsWatcher(Watcher):
 
     def poll(self) -> None:
         """Read each host's new manifests, and publish its backups if its listing or its manifests changed."""
-        for host in self.state.view().hosts:
+        for host in self.read_view().hosts:
             facts = host.facts.value
             readings = self._manifests[host.name]
             if facts is None:

@@ -293,7 +293,7 @@ class EndpointWatcher(Watcher):
     def _may_be_stalled(self) -> bool:
         """Whether writes have begun to wait without a commit, so that the next scrape should not be
         delayed."""
-        endpoint = next((known for known in self.state.view().endpoints if known.url == self.url), None)
+        endpoint = self.state.get_endpoint(self.url)
         wait = endpoint.progress.commit_wait if endpoint else None
         return (
             wait is not None

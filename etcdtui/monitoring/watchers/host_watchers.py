@@ -49,6 +49,7 @@ class LinkWatcher(Watcher):
     """
 
     period = 1.0
+    is_aligned = True
 
     def __init__(
         self,

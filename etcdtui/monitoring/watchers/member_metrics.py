@@ -115,10 +115,8 @@ class MemberMetrics:
 
     def _save_trends(self, metrics: DiskMetrics, now: float) -> tuple[Samples, Samples]:
         """Save the leader changes and the database size, and return both histories across runs."""
-        status = next(
-            (endpoint.status.value for endpoint in self._state.view().endpoints if endpoint.url == self._url),
-            None,
-        )
+        endpoint = self._state.get_endpoint(self._url)
+        status = endpoint.status.value if endpoint else None
         if self._saved_state is None or status is None or metrics.leader_changes is None:
             return (), ()
         member_key = format(status.member_id, "x")

@@ -10,8 +10,11 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import groupby
+from operator import itemgetter
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.invariants.checks import (
     find_peer_port_check,
     is_peer_port_blocked,
@@ -40,6 +43,7 @@ class PeerPortWatcher(Watcher):
     """Starts the checks that are due. A poll does not wait for them, so it never delays a refresh."""
 
     period = 0.5
+    is_aligned = True
 
     def __init__(self, state: ClusterState, selector: QueryHostSelector) -> None:
         super().__init__("peer ports", state)
@@ -48,12 +52,10 @@ class PeerPortWatcher(Watcher):
         self._started_at: dict[int, float] = {}  # monotonic
 
     def poll(self) -> None:
-        view = self.state.view()
-        links = list_peer_links(build_member_rows(view))
+        view = self.read_view()
         query_hosts = {query_host.host: query_host for query_host in self._selector.list_usable_hosts()}
-        for source in {source.member.id: source for source, _ in links}.values():
+        for source, targets, interval in _list_sources(view):
             source_id = source.member.id
-            targets = [target for link_source, target in links if link_source is source]
             query_host = query_hosts.get(source.host.name) if source.host else None
             if source_id in self._calls and self._calls[source_id].is_running:
                 continue
@@ -61,7 +63,7 @@ class PeerPortWatcher(Watcher):
                 self._started_at.pop(source_id, None)
                 if is_view_complete(view):
                     self._record_unusable_source(view, source, targets)
-            elif self._is_due(view, source, targets):
+            elif self._is_due(source_id, interval):
                 self._started_at[source_id] = time.monotonic()
                 check = partial(self._check_from, query_host, source_id, [row.member for row in targets])
                 self._calls[source_id] = BackgroundCall("checking peer ports", check)
@@ -69,27 +71,11 @@ class PeerPortWatcher(Watcher):
     def record_error(self, error: EtcdTuiError) -> None:
         """Do nothing, because a check records its own errors."""
 
-    def _is_due(self, view: ClusterView, source: MemberHealth, targets: Sequence[MemberHealth]) -> bool:
-        started_at = self._started_at.get(source.member.id)
-        if started_at is None:
-            return True
-        interval = min(self._choose_interval(view, source, target) for target in targets)
-        return time.monotonic() - started_at >= interval
-
-    def _choose_interval(self, view: ClusterView, source: MemberHealth, target: MemberHealth) -> float:
-        check = find_peer_port_check(view, source, target)
-        if check is None:
-            return 0.0
-        if check.state.is_blocked:
-            return SUSPECT_CHECK_INTERVAL if is_peer_port_blocked(check, target) else CONFIRMATION_INTERVAL
-        has_restarted = any(
-            (row.endpoint.progress.responding_since or 0.0) > check.started_at
-            for row in (source, target)
-            if row.endpoint is not None
-        )
-        if self.poll_was_requested or has_restarted or not (source.is_voting and target.is_voting):
-            return SUSPECT_CHECK_INTERVAL
-        return HEALTHY_CHECK_INTERVAL
+    def _is_due(self, source_id: int, interval: float) -> bool:
+        if self.poll_was_requested:
+            interval = min(interval, SUSPECT_CHECK_INTERVAL)
+        started_at = self._started_at.get(source_id)
+        return started_at is None or time.monotonic() - started_at >= interval
 
     def _check_from(self, query_host: QueryHost, source_id: int, targets: Sequence[Member]) -> None:
         started_at = self.state.clock()
@@ -110,6 +96,29 @@ class PeerPortWatcher(Watcher):
         if any(check is None or check.state is not PortState.NOT_CHECKED for check in checks):
             states = {target.member.id: PortState.NOT_CHECKED for target in targets}
             self.state.update_network(partial(_add_checks, source.member.id, states, view.now))
+
+
+@cache_per_view
+def _list_sources(view: ClusterView) -> list[tuple[MemberHealth, list[MemberHealth], float]]:
+    """Return each member to check from, with its targets and the seconds between two checks."""
+    sources = []
+    for source, links in groupby(list_peer_links(build_member_rows(view)), key=itemgetter(0)):
+        targets = [target for _, target in links]
+        sources.append((source, targets, min(_choose_interval(view, source, target) for target in targets)))
+    return sources
+
+
+def _choose_interval(view: ClusterView, source: MemberHealth, target: MemberHealth) -> float:
+    check = find_peer_port_check(view, source, target)
+    if check is None:
+        return 0.0
+    if check.state.is_blocked:
+        return SUSPECT_CHECK_INTERVAL if is_peer_port_blocked(check, target) else CONFIRMATION_INTERVAL
+    for row in (source, target):
+        has_restarted = row.endpoint and (row.endpoint.progress.responding_since or 0.0) > check.started_at
+        if has_restarted or not row.is_voting:
+            return SUSPECT_CHECK_INTERVAL
+    return HEALTHY_CHECK_INTERVAL
 
 
 def _add_checks(

@@ -36,6 +36,7 @@ class UnlistedEndpointWatcher(Watcher):
     """
 
     period = 0.5
+    is_aligned = True
 
     def __init__(
         self,
@@ -49,7 +50,7 @@ class UnlistedEndpointWatcher(Watcher):
         self._calls: dict[str, BackgroundCall[None]] = {}
 
     def poll(self) -> None:
-        view = self.state.view()
+        view = self.read_view()
         if not view.query_host:
             return
         known = {endpoint.url: endpoint for endpoint in view.network.unlisted}

@@ -8,6 +8,7 @@ import time
 from abc import ABC, abstractmethod
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterState
 
 MIN_PAUSE_SECONDS = 0.05  # between two scheduled polls, even if the first one overran its period
@@ -19,6 +20,8 @@ class Watcher(ABC):
     """A thread that polls one source. ``period`` is the time in seconds between the starts of two polls."""
 
     period = 1.0
+    # Whether polls start at multiples of the period. Brief polls cost much less together than one at a time.
+    is_aligned = False
 
     def __init__(self, name: str, state: ClusterState) -> None:
         self.name = name
@@ -46,6 +49,10 @@ class Watcher(ABC):
         self._poll_requested.set()
         self.release()
 
+    def read_view(self) -> ClusterView:
+        """Return the view from which a poll decides what is due. A requested poll gets a new one."""
+        return self.state.view() if self.poll_was_requested else self.state.get_shared_view()
+
     @abstractmethod
     def poll(self) -> None:
         """Query the source once. An EtcdTuiError is passed to ``record_error``."""
@@ -69,6 +76,8 @@ class Watcher(ABC):
                 log.info("%s: %s", self.name, error)
                 self._record_error_safely(error)
             self.state.record_poll_finished(self, started_at)
+            if self.is_aligned:
+                next_poll_at = started_at - started_at % self.period
             next_poll_at = max(next_poll_at + self.period, time.monotonic() + MIN_PAUSE_SECONDS)
             self._poll_requested.wait(max(0.0, next_poll_at - time.monotonic()))
             if self._poll_requested.is_set():
