@@ -9,6 +9,7 @@ from __future__ import annotations
 import shlex
 import unicodedata
 from collections.abc import Sequence
+from functools import lru_cache
 
 MAX_TEXT_LENGTH = 400  # characters of untrusted text
 MAX_DAYS_WITH_HOURS = 9  # longer durations are shown in whole days
@@ -45,6 +46,7 @@ def _sanitize_character(character: str) -> str:
     return character
 
 
+@lru_cache(maxsize=256)  # every redraw formats the same sizes
 def format_size(byte_count: float | None) -> str:
     """Format bytes in short form, such as 92M or 1.2G. The units are binary, like those of etcd's quota."""
     if byte_count is None:

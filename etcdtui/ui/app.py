@@ -47,6 +47,7 @@ CONNECTING_UPDATE_INTERVAL = 0.5  # the same before the first verdict, which dra
 MAX_JOURNAL_CHECK_DELAY_SECONDS = 1.0  # if the first verdict takes longer
 CLOSE_TIMEOUT = 0.8  # seconds to wait for connections to close on exit
 GC_FREEZE_DELAY_SECONDS = 8.0  # by then, all required modules are loaded
+GC_THRESHOLD_OBJECTS = 10_000  # the objects of a refresh are freed before a collection would scan them
 
 
 class EtcdTui(AppActions, TerminalApp):
@@ -148,15 +149,20 @@ class EtcdTui(AppActions, TerminalApp):
             self._update_timer = self.set_timer(delay, self.update_state)
 
     def update_state(self) -> None:
-        for timer in (self._update_timer, self._tick_timer):
-            if timer is not None:
-                timer.stop()
-        self._update_timer = None
+        if self._tick_timer is not None:
+            self._tick_timer.stop()
+        if self.screen_stack:
+            # It repeats, because Textual skips a timer that starts late, and the screen must not stand still.
+            self._tick_timer = self.set_interval(self._tick_interval, self._show_current_state)
+        self._show_current_state()
+
+    def _show_current_state(self) -> None:
+        if self._update_timer is not None:
+            self._update_timer.stop()
+            self._update_timer = None
         self._last_update_at = self.clock()
         if not self.screen_stack:
             return  # the app is closing
-        # It repeats, because Textual skips a timer that starts late, and the screen must never stand still.
-        self._tick_timer = self.set_interval(self._tick_interval, lambda: self.call_next(self.update_state))
         current_state = self.read_current_state()
         self._awaits_first_verdict = current_state.is_connecting
         if not current_state.is_connecting:
@@ -181,7 +187,8 @@ class EtcdTui(AppActions, TerminalApp):
 
     def read_current_state(self) -> ScreenState:
         view = self.cluster.view()
-        view = replace(view, history=view.history.add_events(self.controller.start_events))
+        if self.controller.start_events:  # without a copy, the watchers can share the assessment
+            view = replace(view, history=view.history.add_events(self.controller.start_events))
         health = assess_cluster(view).health
         for name in self.marks.unmark_removed_members(view):
             if self.controller.is_running:
@@ -281,4 +288,5 @@ def _freeze_long_lived_objects() -> None:
     gc.unfreeze()  # release the objects of a previously opened cluster
     gc.collect()
     gc.freeze()
+    gc.set_threshold(GC_THRESHOLD_OBJECTS)
     gc.enable()  # the command line suspends it for the start

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
+from rich.style import Style
 from textual import events
 from textual.app import App
+from textual.geometry import Region
 from textual.screen import Screen
 from textual.scroll_view import ScrollView
+from textual.strip import Strip
 from textual.timer import Timer, TimerCallback
+from textual.widget import Widget
 
 MAX_TOAST_ROWS = 4  # must match max-height in app.tcss
 
@@ -42,6 +47,45 @@ class QuietApp(App[None]):
         timer = super().set_timer(delay, callback, name=name, pause=pause)
         timer._skip = False
         return timer
+
+
+class CachedWidget(Widget):
+    """A widget that keeps its style and its lines for as long as Textual keeps what it rendered from them.
+
+    Textual derives the style from all ancestors on each access, and it asks every widget on the screen for
+    its lines when one of them changes. No public method is called for every invalidation.
+    """
+
+    _cached_style: Style | None = None
+    _cached_lines: tuple[Region, list[Strip]] | None = None
+
+    @property
+    def rich_style(self) -> Style:
+        if self._cached_style is None:
+            self._cached_style = super().rich_style
+        return self._cached_style
+
+    def render_lines(self, crop: Region) -> list[Strip]:
+        if self._cached_lines is None or self._cached_lines[0] != crop:
+            self._cached_lines = crop, super().render_lines(crop)
+        return self._cached_lines[1]
+
+    def notify_style_update(self) -> None:
+        super().notify_style_update()
+        self._cached_style = None
+        self.refresh()
+
+    def _set_dirty(self, *regions: Region) -> None:
+        self._cached_lines = None
+        if not regions:
+            self._cached_style = None
+        super()._set_dirty(*regions)
+
+    def refresh_rows(self, rows: Sequence[int]) -> None:
+        """Repaint these lines of the content. The border is included, as cutting it off costs more."""
+        if rows:
+            left, top, width = -self.gutter.left, self.scroll_offset.y, self.outer_size.width
+            self.refresh(*(Region(left, row - top, width, 1) for row in rows))
 
 
 def copy_as_forwarded(key: events.Key) -> events.Key:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
+from functools import lru_cache
 
 from textual.content import Content
 from textual.style import Style
@@ -32,7 +33,8 @@ def make_title_with_tabs(pane: int, hidden_panes: Collection[int]) -> Content:
     return Content("  ").join(titles)
 
 
-def make_key_buttons(hints: Iterable[KeyHint]) -> Content:
+@lru_cache(maxsize=8)
+def make_key_buttons(hints: tuple[KeyHint, ...]) -> Content:
     """Return keys with their labels. A click presses the key."""
     buttons = (
         Content.assemble((hint.name, "bold $footer-key-foreground"), f" {hint.label}").stylize(

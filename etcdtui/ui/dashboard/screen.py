@@ -54,6 +54,7 @@ from etcdtui.ui.messages import FindingChosen, ViewChanged
 from etcdtui.ui.rendering.styled_text import Line, wrap_line
 from etcdtui.ui.rendering.symbols import describe_query_host
 from etcdtui.ui.screen_state import ScreenState
+from etcdtui.ui.textual_private import CachedWidget
 from etcdtui.ui.widgets.bar import Bar, LineBuilder
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.cursor_view import CursorView
@@ -69,7 +70,11 @@ DETAIL_KEYS = ("enter", "l", "c")  # shown below the detail, after the recommend
 OVERFLOW_KEYS = ("m", "colon")  # shown in a border if the footer has no room; no finding leads to them
 
 
-class DashboardScreen(BaseScreen):
+class PaneContainer(Container, CachedWidget):
+    """The background of the panes."""
+
+
+class DashboardScreen(BaseScreen, CachedWidget):
     """Shows the state of the cluster in panes, which the number keys select."""
 
     BINDINGS: ClassVar[list[BindingType]] = [*keys.DASHBOARD, *keys.DASHBOARD_UNLISTED]
@@ -112,7 +117,7 @@ class DashboardScreen(BaseScreen):
     def compose(self) -> ComposeResult:
         yield self.header
         yield self.banner
-        yield Container(*self.panes.values(), self.detail, id="panes")
+        yield PaneContainer(*self.panes.values(), self.detail, id="panes")
         yield self.run_bar
         yield self.worst_finding_bar
         yield self.filter_input
@@ -128,18 +133,17 @@ class DashboardScreen(BaseScreen):
     def show_state(self, state: ScreenState) -> None:
         self._state = state
         self._upload_pending = bool(find_all_pending_uploads(state.view))
-        with self.app.batch_update():
-            self.header.show_header(state)
-            self.banner.show_banner(state)
-            self.members.show_members(state.view, state.health, state.marks)
-            self.backups.show_view(state.view)
-            # While keys act on the selected finding, a worse one must not take the cursor from it.
-            self.findings.stick_to_top = self._get_focused_pane_number() != FINDINGS
-            self.findings.show_findings(list_pane_findings(state), choose_empty_text(state))
-            self.latency.show_latencies(state.health, state.view.now)
-            self._rearrange_panes()
-            self._follow_selection()
-            self._update_graphs(state)
+        self.header.show_header(state)
+        self.banner.show_banner(state)
+        self.members.show_members(state.view, state.health, state.marks)
+        self.backups.show_view(state.view)
+        # While keys act on the selected finding, a worse one must not take the cursor from it.
+        self.findings.stick_to_top = self._get_focused_pane_number() != FINDINGS
+        self.findings.show_findings(list_pane_findings(state), choose_empty_text(state))
+        self.latency.show_latencies(state.health, state.view.now)
+        self._rearrange_panes()
+        self._follow_selection()
+        self._update_graphs(state)
         if not self._is_verdict_drawn and not state.is_connecting:
             self.call_after_refresh(self._fill_remaining_panes)
 
@@ -360,13 +364,13 @@ class DashboardScreen(BaseScreen):
             self.members: Content("  ".join(part for part in members_parts if part)),
             self.backups: Content(backups_subtitle),
             self.findings: Content(findings_subtitle),
-            self.detail: make_key_buttons(detail_keys if has_keys else ()),
+            self.detail: make_key_buttons(tuple(detail_keys) if has_keys else ()),
         }
         if overflow_keys := self._list_overflow_keys():
             # A click on another pane's border would change the selection, and with it the keys.
             active_pane = self.panes[self.selection.pane]
             owner = active_pane if active_pane in subtitles else self.members
-            parts = (make_key_buttons(overflow_keys), subtitles[owner])
+            parts = (make_key_buttons(tuple(overflow_keys)), subtitles[owner])
             subtitles[owner] = Content(" ──────── ").join(part for part in parts if part.plain)
         for pane, subtitle in subtitles.items():
             if subtitle != self._subtitles.get(pane):  # setting it repaints the whole pane

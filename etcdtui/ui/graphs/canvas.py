@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from itertools import groupby, pairwise
 from operator import itemgetter
 
@@ -77,9 +78,9 @@ def trace_segments(segments: Iterable[Sequence[Position]]) -> dict[Position, str
     """Connect the dots of each segment from left to right, and return the braille character of each cell."""
     bits: dict[Position, int] = {}
     for segment in segments:
-        for x, y in _connect_dots(segment):
-            cell = (x // DOTS_ACROSS, y // DOTS_DOWN)
-            bits[cell] = bits.get(cell, 0) | _DOT_BITS[x % DOTS_ACROSS][y % DOTS_DOWN]
+        for start, end in pairwise((*segment[:1], *segment)):  # a single dot is connected to itself
+            for cell, dots in _connect_dots(start, end):
+                bits[cell] = bits.get(cell, 0) | dots
     return {cell: chr(_BLANK_BRAILLE + dots) for cell, dots in bits.items()}
 
 
@@ -89,9 +90,15 @@ def _merge_dots(top: str, below: str) -> str:
     return chr(ord(top) | ord(below))
 
 
-def _connect_dots(dots: Sequence[Position]) -> Iterable[Position]:
-    yield from dots[:1]
-    for (x, y), (next_x, next_y) in pairwise(dots):
-        steps = max(next_x - x, abs(next_y - y))
-        for step in range(1, steps + 1):
-            yield x + round((next_x - x) * step / steps), y + round((next_y - y) * step / steps)
+@lru_cache(maxsize=2048)  # until an axis moves, a line changes only at its end
+def _connect_dots(start: Position, end: Position) -> tuple[tuple[Position, int], ...]:
+    """Return the cells of the straight line that follows ``start``, each with the bits of its dots."""
+    (start_x, start_y), (end_x, end_y) = start, end
+    steps = max(1, end_x - start_x, abs(end_y - start_y))
+    bits: dict[Position, int] = {}
+    for step in range(1, steps + 1):
+        x = start_x + round((end_x - start_x) * step / steps)
+        y = start_y + round((end_y - start_y) * step / steps)
+        cell = (x // DOTS_ACROSS, y // DOTS_DOWN)
+        bits[cell] = bits.get(cell, 0) | _DOT_BITS[x % DOTS_ACROSS][y % DOTS_DOWN]
+    return tuple(bits.items())

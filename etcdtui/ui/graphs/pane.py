@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
+from itertools import zip_longest
 from typing import ClassVar
 
 from textual import events
 from textual.binding import BindingType
 from textual.content import Content
-from textual.geometry import Region
 from textual.strip import Strip
 from textual.style import Style
-from textual.widget import Widget
 
 from etcdtui.model.cluster.measurements.history import GraphMetric
 from etcdtui.model.cluster.measurements.prometheus_data import HOUR
@@ -29,6 +28,7 @@ from etcdtui.ui.messages import LatencyChosen, SpanChosen
 from etcdtui.ui.rendering.ascii import needs_ascii
 from etcdtui.ui.rendering.styled_text import Line, Palette, Role, get_palette, to_plain_text, to_strip
 from etcdtui.ui.screen_state import ScreenState
+from etcdtui.ui.textual_private import CachedWidget
 
 TAB_LABELS = {
     GraphMetric.READ: "Read",
@@ -40,7 +40,7 @@ TAB_LABELS = {
 }
 
 
-class GraphsPane(Widget, can_focus=True):
+class GraphsPane(CachedWidget, can_focus=True):
     """Draws only while it is visible, and repaints only the lines that changed."""
 
     ALLOW_SELECT = False
@@ -126,9 +126,8 @@ class GraphsPane(Widget, can_focus=True):
         options = GraphOptions(metric, span, colour=not (self.app.no_color or needs_ascii()))
         old_lines = self._lines
         self._lines = render_graphs(self._state, options, width, height)
-        for row in range(height):
-            if old_lines[row : row + 1] != self._lines[row : row + 1]:  # slices, as either may be shorter
-                self.refresh(Region(0, row, width, 1))
+        line_pairs = enumerate(zip_longest(old_lines, self._lines))
+        self.refresh_rows([row for row, (before, after) in line_pairs if before != after])
         visible_metrics = list_page_metrics(metric, width, height)
         border_inputs = (span, visible_metrics, get_palette(self))
         if border_inputs != self._border_inputs:  # setting the titles repaints everything

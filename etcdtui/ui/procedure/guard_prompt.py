@@ -40,7 +40,7 @@ class QuorumGuardPrompts:
     def prompt_if_due(self) -> None:
         """Check once nothing else is active and the API has had time to report the quorum guard's state."""
         idle = self.controller.is_idle and not self.app.is_user_busy
-        if not idle:
+        if not idle or not (self._check_due or self._postponed_reminder):
             return
         view = self.app.cluster.view()
         if (self._check_due or self._is_postponed_reminder_due(view)) and is_startup_finished(view):

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import lru_cache
 from typing import Protocol, cast
 
 from rich.cells import cell_len, set_cell_size
@@ -168,6 +169,7 @@ def measure_width(line: Line) -> int:
     return sum(cell_len(text) for text, _ in line)
 
 
+@lru_cache(maxsize=1024)
 def fit_to_width(text: str, width: int, *, align_right: bool = False) -> str:
     """Pad the text with spaces, or truncate it with an ellipsis, to exactly ``width`` cells."""
     length = cell_len(text)
@@ -206,6 +208,11 @@ def wrap_line(line: Line, width: int, indent: int = 0) -> list[Line]:
     """Wrap at spaces to at most ``width`` cells; continuation lines are indented by ``indent``."""
     if measure_width(line) <= width:
         return [line]
+    return list(_wrap_long_line(line, width, indent))
+
+
+@lru_cache(maxsize=128)  # most text is the same from one redraw to the next
+def _wrap_long_line(line: Line, width: int, indent: int) -> tuple[Line, ...]:
     width = max(width, indent + 4)
     lines: list[Line] = []
     row: list[tuple[str, Role]] = []
@@ -222,7 +229,7 @@ def wrap_line(line: Line, width: int, indent: int = 0) -> list[Line]:
             row.append((piece, role))
             used_width += length
     lines.append(_merge_spans(row))
-    return lines
+    return tuple(lines)
 
 
 def truncate_lines(lines: Sequence[Line], max_lines: int, width: int) -> list[Line]:

@@ -7,14 +7,14 @@ from typing import Any
 
 from textual import events
 from textual.strip import Strip
-from textual.widget import Widget
 
 from etcdtui.ui.rendering.styled_text import Line, get_palette, to_strip, wrap_line
+from etcdtui.ui.textual_private import CachedWidget
 
 LineBuilder = Callable[[int], list[Line]]
 
 
-class Bar(Widget):
+class Bar(CachedWidget):
     """Shows lines that are built for the available width. It is hidden while it has no lines."""
 
     ALLOW_SELECT = False
@@ -46,10 +46,6 @@ class Bar(Widget):
 
     def on_resize(self, event: events.Resize) -> None:
         self._rebuild_lines()
-
-    def notify_style_update(self) -> None:
-        super().notify_style_update()
-        self.refresh()
 
     def _rebuild_lines(self) -> None:
         # A hidden bar has no width; all bars are as wide as the screen.

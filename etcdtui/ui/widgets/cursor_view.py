@@ -13,9 +13,10 @@ from textual.message import Message
 from textual.scroll_view import ScrollView
 
 from etcdtui.ui.rendering.styled_text import get_palette
+from etcdtui.ui.textual_private import CachedWidget
 
 
-class CursorView(ScrollView, can_focus=True):
+class CursorView(ScrollView, CachedWidget, can_focus=True):
     """A view with a cursor. Subclasses keep the keys of the visible entries in ``keys``, in order."""
 
     BINDINGS: ClassVar[list[BindingType]] = [

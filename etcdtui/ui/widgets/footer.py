@@ -12,7 +12,8 @@ from textual import events
 from textual.binding import ActiveBinding
 from textual.message import Message
 from textual.strip import Strip
-from textual.widget import Widget
+
+from etcdtui.ui.textual_private import CachedWidget
 
 # never dropped: help, back, and the page's main action
 ESSENTIAL_KEYS = ("question_mark", "escape", "enter")
@@ -47,7 +48,7 @@ class ChoosesFooterKeys(Protocol):
     def footer_keys(self) -> Sequence[KeyHint]: ...
 
 
-class KeyFooter(Widget, can_focus=False):
+class KeyFooter(CachedWidget, can_focus=False):
     """Shows as many keys as fit, preferring the essential ones. Clicking a key presses it.
 
     Textual's own footer scrolls the last keys out of view, and rebuilds a widget for each key whenever the

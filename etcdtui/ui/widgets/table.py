@@ -6,7 +6,7 @@ is short, the least important are dropped first, and the wide ones shrink.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, Generic, TypeVar
 
@@ -78,6 +78,7 @@ class SortableTable(CursorView, Generic[T]):
         self._footer_lines: list[Line] = []
         self._max_choice_width: int | None = None
         self._fitted_size = Size()
+        self._fitted_inputs: tuple[object, ...] = ()
 
     def row_key(self, row: T) -> str:
         raise NotImplementedError
@@ -149,18 +150,18 @@ class SortableTable(CursorView, Generic[T]):
         self._cells = {}
         self._filter_and_sort(fallback_index)
         if previous_keys == self.keys and len(self.keys) <= MAX_MEASURED_ROWS:
-            changed = [
-                i
-                for i, row in enumerate(self._visible_rows)
-                if self._get_row_cells(row) != previous_cells.get(self.keys[i])
-            ]
             if self._fit_columns():
                 self.refresh()
             else:
-                for index in changed:
-                    self.refresh_line(HEADER_LINES + index)
+                lines = enumerate(self._visible_rows, HEADER_LINES)
+                self.refresh_rows([line for line, row in lines if self._has_row_changed(row, previous_cells)])
             return
         self._update_geometry()
+
+    def _has_row_changed(self, row: T, previous_cells: Mapping[str, tuple[Span, ...]]) -> bool:
+        """Return whether a cell has changed in one of the visible columns."""
+        before, after = previous_cells.get(self.row_key(row)), self._get_row_cells(row)
+        return before is None or any(before[i] != after[i] for i, _ in self._column_widths)
 
     def reformat(self) -> None:
         """Reformat the cells of the same rows."""
@@ -200,8 +201,7 @@ class SortableTable(CursorView, Generic[T]):
 
     def show_cursor_move(self, previous_index: int) -> None:
         self.scroll_to_cursor()
-        for index in {previous_index, self.cursor}:
-            self.refresh_line(HEADER_LINES + index)
+        self.refresh_rows([HEADER_LINES + previous_index, HEADER_LINES + self.cursor])
 
     def action_page(self, pages: int) -> None:
         self.action_step(pages * max(1, self._rows_height - 1))
@@ -264,10 +264,6 @@ class SortableTable(CursorView, Generic[T]):
         if self._footer_lines:
             self.call_after_refresh(self.scroll_to_cursor)
 
-    def notify_style_update(self) -> None:
-        super().notify_style_update()
-        self.refresh()
-
     def _get_row_cells(self, row: T) -> tuple[Span, ...]:
         key = self.row_key(row)
         cells = self._cells.get(key)
@@ -307,8 +303,20 @@ class SortableTable(CursorView, Generic[T]):
         available_width = self.scrollable_content_region.width
         if not available_width:
             return False
-        limits = self._measure_columns(self._visible_rows)
         choice_width = min(available_width, self._max_choice_width or available_width)
+        text_widths = self._measure_texts(self._visible_rows)
+        inputs = (
+            self._columns,
+            self._sort_column,
+            text_widths,
+            available_width,
+            choice_width,
+            self.prefix_width,
+        )
+        if inputs == self._fitted_inputs:
+            return False
+        self._fitted_inputs = inputs
+        limits = self._limit_columns(text_widths)
         layout = fit_columns(limits, available_width - self.prefix_width, choice_width - self.prefix_width)
         changed = layout != self._column_widths
         self._column_widths = layout
@@ -316,15 +324,21 @@ class SortableTable(CursorView, Generic[T]):
 
     def measure_uncut_width(self) -> int:
         """Return the width at which no cell is cut, without the optional columns. A filter is ignored."""
-        limits = self._measure_columns(self._all_rows)
+        limits = self._limit_columns(self._measure_texts(self._all_rows))
         widths = [column.full for column in limits if column.drop_rank < OPTIONAL_DROP_RANK]
         return self.prefix_width + sum(widths) + COLUMN_GAP * (len(widths) - 1)
 
-    def _measure_columns(self, rows: Sequence[T]) -> list[ColumnLimits]:
-        sample_rows = [self._get_row_cells(row) for row in rows[:MAX_MEASURED_ROWS]]
+    def _measure_texts(self, rows: Sequence[T]) -> list[int]:
+        """Return the width of the longest text in each column."""
+        widths = [0] * len(self._columns)
+        for row in rows[:MAX_MEASURED_ROWS]:
+            for i, (text, _) in enumerate(self._get_row_cells(row)):
+                widths[i] = max(widths[i], cell_len(text))
+        return widths
+
+    def _limit_columns(self, text_widths: Sequence[int]) -> list[ColumnLimits]:
         limits = []
-        for i, column in enumerate(self._columns):
-            text_width = max((cell_len(cells[i][0]) for cells in sample_rows), default=0)
+        for i, (column, text_width) in enumerate(zip(self._columns, text_widths, strict=True)):
             title_width = cell_len(column.title) + (i == self._sort_column)  # with the arrow
             full_width = min(column.max_width, max(column.min_width, title_width, text_width))
             preferred_width = column.preferred_width or column.max_width

@@ -12,10 +12,10 @@ from textual.scroll_view import ScrollView
 from textual.strip import Strip
 
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, get_palette, to_plain_text, to_strip, wrap_line
-from etcdtui.ui.textual_private import refresh_scrollbars
+from etcdtui.ui.textual_private import CachedWidget, refresh_scrollbars
 
 
-class WrappedView(ScrollView, can_focus=True):
+class WrappedView(ScrollView, CachedWidget, can_focus=True):
     """Base class of text and lists. Repaints only what changed."""
 
     ALLOW_SELECT = False
@@ -81,9 +81,7 @@ class WrappedView(ScrollView, can_focus=True):
             self._wrap_width = width = width - self.styles.scrollbar_size_vertical
             self._wrapped_lines = self._wrap_paragraphs(width)
         if len(old_lines) == len(self._wrapped_lines):
-            for row, (before, after) in enumerate(zip(old_lines, self._wrapped_lines, strict=True)):
-                if before != after:
-                    self.refresh_line(row)
+            self.refresh_rows([row for row, line in enumerate(self._wrapped_lines) if line != old_lines[row]])
         else:
             self.virtual_size = Size(width, len(self._wrapped_lines))
             refresh_scrollbars(self)
@@ -99,10 +97,6 @@ class WrappedView(ScrollView, can_focus=True):
 
     def handle_line_count_change(self) -> None:
         """React to a change in the number of lines. Subclasses override this."""
-
-    def notify_style_update(self) -> None:
-        super().notify_style_update()
-        self.refresh()
 
     def render_line(self, y: int) -> Strip:
         row, width = y + self.scroll_offset.y, self.size.width
