@@ -30,7 +30,7 @@ from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.host_key import HostKeyCheck
 from etcdtui.remote.ssh.paramiko_internals import PatchedTransport
 from etcdtui.remote.ssh.proxy_command import ProxyCommand
-from etcdtui.remote.ssh.quick_ack import QuickAckSocket
+from etcdtui.remote.ssh.ssh_socket import SshSocket
 from etcdtui.remote.watchdog import Watchdog
 from etcdtui.text import describe_exception
 
@@ -39,6 +39,8 @@ logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
 FAST_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 _KEEPALIVE_INTERVAL = 15  # seconds
+# paramiko wakes up ten times a second to see whether it was closed. Our own socket tells it at once.
+_IDLE_WAKEUP_INTERVAL = 2.0  # seconds
 _ADMINISTRATIVELY_PROHIBITED = 1  # SSH's reason code for a channel that the server does not allow
 
 _FAMILIES = {"inet": (socket.AF_INET,), "inet6": (socket.AF_INET6,)}
@@ -249,7 +251,7 @@ def _choose_most_telling_failure(failures: Sequence[OSError]) -> OSError | None:
 def _connect_to_address(
     family: int, address: tuple[object, ...], bind_address: str, timeout: float
 ) -> socket.socket:
-    sock = QuickAckSocket(family, socket.SOCK_STREAM)  # fails where this machine has no IPv6
+    sock = SshSocket(family, socket.SOCK_STREAM)  # fails where this machine has no IPv6
     try:
         sock.settimeout(timeout)
         if bind_address:
@@ -342,6 +344,8 @@ def _start_transport(
     on_phase(f"{hop.name} did not respond to the login of {hop.user}")
     public_key_auth.authenticate(transport, hop)
     transport.set_keepalive(_KEEPALIVE_INTERVAL)
+    if isinstance(sock, SshSocket):
+        sock.settimeout(_IDLE_WAKEUP_INTERVAL)
     return transport
 
 
