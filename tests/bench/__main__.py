@@ -18,6 +18,7 @@ from tests.bench import (
     graphs,
     growth,
     host_overhead,
+    idle_cpu,
     logs,
     many_backups,
     refresh,
@@ -44,6 +45,7 @@ PARTS = (
     "api",
     "ways",
     "crowd",
+    "cpu",
     "transfer",
     "shelf",
     "proof",
@@ -59,7 +61,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__)
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(PARTS)} (default: all)")
     parser.add_argument("--quick", action="store_true", help="run fewer rounds, as a smoke test")
-    parser.add_argument("--nodes", type=int, default=9, help="number of members for the part 'crowd'")
+    parser.add_argument("--nodes", type=int, default=9, help="members of the large lab in 'crowd' and 'cpu'")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the snapshots in DIR for later runs")
     options = parser.parse_args()
     parts = options.parts or PARTS
@@ -103,6 +105,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from fallback_overhead.run_benchmark(directory, quick)
         if "crowd" in parts:
             yield from steady_state.measure_large_cluster(directory, options.nodes, quick)
+        if "cpu" in parts:
+            yield from idle_cpu.run_benchmark(directory, sorted({3, options.nodes}), quick)
         if "transfer" in parts:
             yield from transfer.run_benchmark(directory, quick)
         if "shelf" in parts:

@@ -12,6 +12,8 @@ import pytest
 from textual.widget import Widget
 
 from etcdtui.ui.app import EtcdTui
+from etcdtui.ui.textual_private import CachedWidget
+from etcdtui.ui.theme import LIGHT_THEME
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive, drive_app
 from tests.support.waiting import NO_HANG_SECONDS, assert_does_not_hang, poll_until
@@ -91,6 +93,23 @@ async def test_unchanged_view_is_not_repainted(monkeypatch: pytest.MonkeyPatch) 
         view = driver.cluster.current_view
         await driver.show_view(replace(view))
         assert painted == []
+
+
+async def test_cached_lines_equal_a_full_repaint_after_changes_of_view_focus_and_theme() -> None:
+    def assert_caches_are_current() -> None:
+        for widget in driver.app.dashboard.query(CachedWidget):
+            cached_lines = widget.render_lines(widget.outer_size.region)
+            assert cached_lines == widget.refresh().render_lines(widget.outer_size.region), widget
+
+    async with drive_app() as driver:
+        for key in ("down", "4", "1"):
+            await driver.press(key)
+            assert_caches_are_current()
+        await driver.show_view(fakes.make_member_down_view())
+        assert_caches_are_current()
+        driver.app.theme = LIGHT_THEME.name
+        await driver.press("1")
+        assert_caches_are_current()
 
 
 async def test_widgets_of_closed_screens_are_garbage_collected() -> None:

@@ -15,12 +15,14 @@ from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.backups.locations import LOCAL_MACHINE, LocationView
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
+from etcdtui.monitoring.quorum_recheck import QuorumRecheck
 from etcdtui.monitoring.readiness import are_locations_listed, is_view_complete
 from etcdtui.monitoring.saved_inventory import (
     Inventory,
@@ -49,6 +51,57 @@ SUDO = ("sudo", "-n")
 
 def make_state() -> ClusterState:
     return ClusterState(ClusterSettings("prod", False, False), lambda: NOW)
+
+
+class TestSharedView:
+    @staticmethod
+    def record_poll(state: ClusterState, **changes: object) -> None:
+        endpoint = make_endpoint(1, **changes)
+        state.set_endpoints([endpoint.url])
+        state.update_endpoint(endpoint.url, lambda _: endpoint)
+
+    def test_routine_measurement_keeps_the_shared_view_but_is_in_a_new_one(self):
+        state = make_state()
+        self.record_poll(state)
+        shown = state.view()
+        self.record_poll(state, linearizable=LatencySeries((0.003,)))
+        assert state.get_shared_view() is shown
+        assert state.view().endpoints[0].linearizable.last == 0.003
+
+    @pytest.mark.parametrize(
+        "changes",
+        [
+            {"status": Reading().with_problem(Problem(Fault.SILENT, "No answer."), NOW)},
+            {"linearizable": LatencySeries((0.5,))},
+        ],
+    )
+    def test_every_failed_or_slow_poll_replaces_the_shared_view(self, changes):
+        state = make_state()
+        self.record_poll(state)
+        for _ in range(2):
+            shown = state.view()
+            self.record_poll(state, **changes)
+            assert state.get_shared_view() is not shown
+
+    def test_new_host_is_in_the_shared_view_at_once(self):
+        state = make_state()
+        state.view()
+        state.add_host("a", "192.0.2.1")
+        assert len(state.get_shared_view().hosts) == 1
+
+    @pytest.mark.parametrize("seconds", [1.5, -1.0])
+    def test_shared_view_expires_when_the_clock_moves_either_way(self, seconds):
+        state = make_state()
+        state.view()
+        state.clock = lambda: NOW + seconds
+        assert state.get_shared_view().now == NOW + seconds
+
+    def test_only_a_requested_poll_reads_a_new_view(self):
+        state = make_state()
+        watcher, shown = QuorumRecheck(state, QueryHostSelector(state, lambda: None)), state.view()
+        assert watcher.read_view() is shown
+        watcher.poll_was_requested = True
+        assert watcher.read_view() is not shown
 
 
 class TestQueryHostSelector:
