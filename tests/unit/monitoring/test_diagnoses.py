@@ -47,6 +47,8 @@ class FakeClusterState(ClusterState):
     def view(self) -> ClusterView:
         return replace(self.context.current_view, probes=super().view().probes)
 
+    get_shared_view = view
+
 
 def test_healthy_cluster_is_not_probed() -> None:
     context = BlockingProbeCluster("none")

@@ -36,7 +36,7 @@ def test_host_confirms_a_lost_quorum_only_after_it_has_queried_the_members(monke
             base_view, api=Reading(), query_host_count=3, query_host="masternode2", checked_from=before
         )
 
-    state = cast(Any, SimpleNamespace(view=view, set_checked_from=confirmations.append))
+    state = cast(Any, SimpleNamespace(get_shared_view=view, set_checked_from=confirmations.append))
     recheck = QuorumRecheck(state, cast(Any, SimpleNamespace(select_untried_host=lambda hosts: False)))
     queried_via = "masternode1"
     recheck.poll()

@@ -132,7 +132,7 @@ class MetricHistory:
                 timestamp = last_time
                 if metric is not GraphMetric.DATABASE:
                     value = max(value, last_value)
-                if (timestamp, value) == existing.points[-1]:
+                if start == 0 and (timestamp, value) == existing.points[-1]:  # nothing would change
                     return self
         # Forget the series whose last point has expired.
         active_series = {
