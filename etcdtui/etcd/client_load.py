@@ -11,7 +11,8 @@ from typing import Final, NamedTuple
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd import json_fields
 from etcdtui.etcd.http1 import HttpRequest
-from etcdtui.etcd.log_signatures import LOG_WINDOW_SECONDS, parse_time
+from etcdtui.etcd.log_signatures import LOG_WINDOW_SECONDS
+from etcdtui.etcd.logs.line_formats import parse_log_time
 from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.model.cluster.measurements.profile import ResourceScope, SlowRange, WriteSample
 from etcdtui.text import sanitize
@@ -49,7 +50,7 @@ def parse_slow_ranges(lines: Iterable[str], now: float | None) -> tuple[SlowRang
     for line in lines:
         time_match = _TIMESTAMP_PATTERN.search(line)
         range_match = _RANGE_PATTERN.search(line)
-        logged_at = parse_time(time_match[1]) if time_match else None
+        logged_at = parse_log_time(time_match[1]) if time_match else None
         is_recent = logged_at is not None and now is not None and logged_at >= now - LOG_WINDOW_SECONDS
         if range_match and is_recent:
             prefix, objects, size = range_match.groups()

@@ -9,37 +9,19 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 
-from etcdtui.etcd.log_signatures import parse_time
+from etcdtui.etcd.logs.catalogue import DELAYS, KNOWN_MESSAGES
+from etcdtui.etcd.logs.line_formats import parse_allowed_heartbeat_pause, parse_go_duration, parse_log_time
 from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
 from etcdtui.model.cluster.measurements.profile import LARGE_RESPONSE_BYTES, LogEvent, LogEventKind
 from etcdtui.text import sanitize
 
-# How each message starts. The patterns are valid both in Python and for ``grep -E``. The trace of a range is
-# left out, because it repeats the warning about that request.
-_MESSAGE_STARTS = {
-    LogEventKind.SLOW_REQUEST: "apply request took too long",
-    LogEventKind.SLOW_TRACE: r"trace\[[0-9]+\] (put|transaction|delete_range|linearizableReadLoop)",
-    LogEventKind.SLOW_READ_INDEX: "waiting for ReadIndex response took too long",
-    LogEventKind.FAILED_REQUEST: "timed out waiting for read index response",
-    LogEventKind.SLOW_FSYNC: "slow fdatasync",
-    LogEventKind.LATE_HEARTBEAT: "leader failed to send out heartbeat on time",
-    LogEventKind.ELECTION: r"raft\.node: [0-9a-f]+ (elected|changed) leader",
-    LogEventKind.LEADER_TRANSFER: r"leadership transfer|[0-9a-f]+ \[term [0-9]+\] received MsgTimeoutNow",
-    LogEventKind.STARTED: "ready to serve client requests",
-    LogEventKind.BACKUP_STARTED: "sending database snapshot to client",
-    LogEventKind.BACKUP_FINISHED: "successfully sent database snapshot to client",
-    LogEventKind.DEFRAG_STARTED: "defragmenting",
-    LogEventKind.DEFRAG_FINISHED: "finished defragmenting|defragmented",
-}
-MESSAGE_FILTER = '"msg":"(' + "|".join(_MESSAGE_STARTS.values()) + ")"
+_MESSAGE_STARTS = "|".join(known.pattern.replace("^", "") for known in KNOWN_MESSAGES if known.delay)
+MESSAGE_FILTER = f'"msg":"({_MESSAGE_STARTS})'  # for grep -E
 
 _MAX_LINE_CHARS, _MAX_DISPLAYED_CHARS = 4000, 300
 _MAX_CLOCK_ERROR_SECONDS = 10.0
-_PATTERN_BY_KIND = {kind: re.compile(start) for kind, start in _MESSAGE_STARTS.items()}
 _HEADER_PATTERN = re.compile(r'"ts":"([^"]+)".*?"msg":"([^"]*)')
-_DURATION_PATTERN = re.compile(
-    r'"(?:took|duration|exceeded-duration|retry-timeout|timeout)":"(?:(\d{1,4})m)?(\d{1,9}(?:\.\d+)?)(m?s)"'
-)
+_DURATION_PATTERN = re.compile(r'"(?:took|duration|exceeded-duration|retry-timeout|timeout)":"([^"]+)"')
 _RESPONSE_SIZE_PATTERN = re.compile(r"range_response_count:\d+ size:(\d{1,12})")
 
 
@@ -72,9 +54,8 @@ def _parse_line(line: str, count: int, clock_offset: float) -> LogEvent | None:
     if header is None:
         return None
     timestamp, message = header.groups()
-    kind = next((kind for kind, pattern in _PATTERN_BY_KIND.items() if pattern.match(message)), None)
-    logged_at = parse_time(timestamp)
-    if kind is None or logged_at is None:
+    kind = DELAYS.match_start(message)
+    if kind is None or (logged_at := parse_log_time(timestamp)) is None:
         return None
     if kind is LogEventKind.SLOW_REQUEST:
         size = _RESPONSE_SIZE_PATTERN.search(line)
@@ -84,7 +65,8 @@ def _parse_line(line: str, count: int, clock_offset: float) -> LogEvent | None:
             kind = LogEventKind.LARGE_READ
     seconds = 0.0
     if duration := _DURATION_PATTERN.search(line):
-        minutes, number, unit = duration.groups()
-        seconds = 60 * int(minutes or 0) + float(number) / (1000 if unit == "ms" else 1)
+        seconds = parse_go_duration(duration[1]) or 0.0
+        if kind is LogEventKind.LATE_HEARTBEAT:
+            seconds += parse_allowed_heartbeat_pause(line)
         message += f" ({seconds:.2f} s)"
     return LogEvent(kind, logged_at - clock_offset, seconds, count, message)

@@ -434,6 +434,9 @@ def _parse_pod(pod: Mapping[str, Any], name: str) -> PodFacts:
         reason = reason or text_at(state, "terminated", "reason")
         if reason and (not waiting or container.get("name") == "etcd"):
             waiting = reason
+    for container in dicts_at(status, "initContainerStatuses"):
+        if waiting in ("", "PodInitializing"):  # The init container that holds up the others says why.
+            waiting = text_at(container, "state", "waiting", "reason") or waiting
     etcd = next((container for container in statuses if container.get("name") == "etcd"), {})
     last_run = dict_at(etcd, "state", "terminated") or dict_at(etcd, "lastState", "terminated")
     awaits_restart = bool(last_run) and "running" not in dict_at(etcd, "state")

@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from etcdtui.etcd.log_signatures import extract_message, find_signatures
+from etcdtui.etcd.logs.line_formats import extract_message
 from etcdtui.model.cluster.host_evidence import PodContainer
 from etcdtui.model.cluster.probe import ContainerInfo
-from etcdtui.openshift.host.etcd_startup import parse_own_peer_url, parse_startup_phase
-from etcdtui.openshift.host.probe_output import MAX_DISPLAYED_LOG_LINES, drop_stale_signatures
+from etcdtui.openshift.host.container_log import add_log, drop_stale_signatures
 from etcdtui.openshift.json_values import dicts_at, parse_timestamp, text_at, value_at
 from etcdtui.text import sanitize
 
@@ -61,9 +60,8 @@ def _parse_container(
     state: Mapping[str, Any], log: str, attempt: int, now: float, running: bool
 ) -> ContainerInfo:
     """Describe one container from its ``running`` or ``terminated`` state in the pod, and from its log."""
-    lines = [line for line in log.splitlines() if line.strip()]
     code = state.get("exitCode")
-    return ContainerInfo(
+    container = ContainerInfo(
         id=sanitize(str(state.get("containerID", "")).rpartition("/")[2], 64),
         state="running" if running else "exited",
         attempt=attempt,
@@ -71,11 +69,8 @@ def _parse_container(
         started=parse_timestamp(state.get("startedAt")),
         finished=parse_timestamp(state.get("finishedAt")),
         reason=sanitize(str(state.get("reason") or ""), 60),
-        last_lines=tuple(sanitize(extract_message(line), 300) for line in lines[-MAX_DISPLAYED_LOG_LINES:]),
-        signatures=find_signatures(lines, running=running, now=now),
-        startup=parse_startup_phase(lines),
-        peer_url=sanitize(parse_own_peer_url(lines), 200),
     )
+    return add_log(container, log.splitlines(), now)
 
 
 def list_pod_containers(pod: Mapping[str, Any]) -> tuple[PodContainer, ...]:

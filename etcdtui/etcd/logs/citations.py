@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from etcdtui.etcd.log_signatures import extract_message
+from etcdtui.etcd.logs.line_formats import extract_message
 from etcdtui.model.cluster.probe import LogSignature
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.text import sanitize

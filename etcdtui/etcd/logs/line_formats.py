@@ -38,6 +38,9 @@ _HEADER_PATTERNS = tuple(
 _QUOTED_PATTERN = re.compile(r'"([^"\\]*(?:\\.[^"\\]*)*)"(.*)', re.DOTALL)
 _TRUNCATED_FIELD_PATTERN = re.compile(r'"([\w-]+)": ?"([^"\\]*(?:\\.[^"\\]*)*)')
 _DURATION_PART_PATTERN = re.compile(r"(\d{1,12}(?:\.\d+)?)(ns|[µμu]s|ms|s|m|h)")
+_EXPECTED_DURATION_PATTERN = re.compile(r'"expected-duration": ?"([^"]+)"')
+_HEARTBEAT_INTERVAL_PATTERN = re.compile(r"exceeded the (\S+) timeout for ")
+PANIC_PREFIXES = ("panic: ", "fatal error: ", "unexpected fault address", "SIGQUIT: ", "SIGSEGV: ")
 _SECONDS_BY_UNIT = {"ns": 1e-9, "µs": 1e-6, "μs": 1e-6, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
 
 
@@ -49,6 +52,11 @@ class SplitLine:
     at: float | None = None
     level: LogLevel | None = None
     fields: Mapping[str, object] = field(default_factory=dict)
+
+    @property
+    def message_with_error(self) -> str:
+        parts = (self.message, self.fields.get("remote-addr"), self.fields.get("error"))
+        return ": ".join(part for part in parts if isinstance(part, str))
 
 
 def split_line(text: str, reference_time: float) -> SplitLine:
@@ -68,6 +76,12 @@ def split_line(text: str, reference_time: float) -> SplitLine:
         unescaped = quoted[1].replace('\\"', '"')
         message = f"{unescaped}:{quoted[2]}" if quoted[2] else unescaped
     return SplitLine(message, at, LEVELS_BY_NAME.get(parts.get("level", "").lower()))
+
+
+def extract_message(line: str) -> str:
+    """Return the readable text of a line: for zap JSON, its message and error. It is not sanitized."""
+    split = _split_json(line) if line.startswith("{") else None
+    return line if split is None else split.message_with_error
 
 
 def _split_json(text: str) -> SplitLine | None:
@@ -110,3 +124,12 @@ def parse_go_duration(text: str) -> float | None:
     """Parse a duration such as 133.05ms or 1m2.5s into seconds. Return None if it is not one."""
     parts = _DURATION_PART_PATTERN.findall(text)
     return sum(float(number) * _SECONDS_BY_UNIT[unit] for number, unit in parts) if parts else None
+
+
+def parse_allowed_heartbeat_pause(text: str) -> float:
+    """Return the seconds that a late heartbeat's line leaves out, because it reports only the excess."""
+    if match := _EXPECTED_DURATION_PATTERN.search(text):
+        return parse_go_duration(match[1]) or 0.0
+    if match := _HEARTBEAT_INTERVAL_PATTERN.search(text):  # etcd allows two intervals.
+        return 2 * (parse_go_duration(match[1]) or 0.0)
+    return 0.0

@@ -10,11 +10,13 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import lru_cache
 
-from etcdtui.etcd.logs.categories import MAX_CLASSIFIED_CHARS, classify_message
+from etcdtui.etcd.logs.classification import MAX_CLASSIFIED_CHARS, classify_message
 from etcdtui.etcd.logs.line_formats import (
     ISO_TIME,
     LEVELS_BY_NAME,
     MONTHS,
+    PANIC_PREFIXES,
+    parse_allowed_heartbeat_pause,
     parse_go_duration,
     parse_log_time,
     parse_time_without_year,
@@ -48,14 +50,11 @@ _DURATION_PATTERN = re.compile(rf',"(?:{"|".join(_DURATION_FIELDS)})":"(?:(\d{{1
 _TEXT_DURATION_PATTERN = re.compile(
     r"(?:took too long \(|sync duration of |timeout for |\(took |is too high \[)(\d[\w.µ]*)"
 )
-_EXPECTED_DURATION_PATTERN = re.compile(r'"expected-duration": ?"([^"]+)"')
-_HEARTBEAT_INTERVAL_PATTERN = re.compile(r"exceeded the (\S+) timeout for ")
 _JOURNAL_TIME_PATTERN = re.compile(rf"({'|'.join(MONTHS)}) ([ \d]\d) (\d\d:\d\d:\d\d(?:\.\d+)?) ")
 _JOURNAL_SENDER_PATTERN = re.compile(r"([\w.-]+) [\w.@()/-]+\[\d+\]: ?")
 _JOURNAL_BANNER_PATTERN = re.compile(
     r"-- (?:No entries|(?:Logs|Journal) begins? at .*) --$|No journal files were found\.$"
 )
-_PANIC_PREFIXES = ("panic: ", "fatal error: ", "unexpected fault address", "SIGQUIT: ", "SIGSEGV: ")
 _VARIABLE_PATTERN = re.compile(r"[A-Z][A-Za-z0-9_]*=")
 
 _SLOW_REQUEST_KIND = classify_message(LogLevel.WARN, "apply request took too long")
@@ -170,7 +169,7 @@ class LogParser:
             self._is_in_stack = False
         if self._is_in_stack:
             kind = _STACK_KIND
-        elif text.startswith(_PANIC_PREFIXES):
+        elif text.startswith(PANIC_PREFIXES):
             kind = classify_message(LogLevel.FATAL, message[:MAX_CLASSIFIED_CHARS])
             self._is_in_stack = True
         elif split.level is None and _VARIABLE_PATTERN.match(text):
@@ -184,21 +183,12 @@ class LogParser:
 
     def _make_entry(self, at: float | None, kind: MessageKind, text: str, took: float | None) -> LogEntry:
         if took is not None and "heartbeat" in kind.template:
-            took += _parse_allowed_heartbeat_pause(text)
+            took += parse_allowed_heartbeat_pause(text)
         if at is None:
             inherited_time = self._reference_time if self._last_time is None else self._last_time
             return LogEntry(inherited_time, self._host, kind, text, took, has_own_time=False)
         self._last_time = at
         return LogEntry(at, self._host, kind, text, took)
-
-
-def _parse_allowed_heartbeat_pause(text: str) -> float:
-    """Return the seconds that a late heartbeat's line leaves out, because it reports only the excess."""
-    if match := _EXPECTED_DURATION_PATTERN.search(text):
-        return parse_go_duration(match[1]) or 0.0
-    if match := _HEARTBEAT_INTERVAL_PATTERN.search(text):  # etcd allows two intervals.
-        return 2 * (parse_go_duration(match[1]) or 0.0)
-    return 0.0
 
 
 @lru_cache(maxsize=16)

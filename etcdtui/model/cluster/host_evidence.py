@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+KERNEL_LOG_SECONDS, KUBELET_LOG_SECONDS = 3600.0, 900.0
+
 
 @dataclass(frozen=True, slots=True)
 class PodContainer:
@@ -22,10 +24,6 @@ class PodContainer:
     @property
     def has_failed(self) -> bool:
         return self.state != "running" and bool(self.exit_code)
-
-    @property
-    def last_output(self) -> str:
-        return self.last_lines[-1] if self.last_lines else self.message
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +60,8 @@ class HostEvidence:
     runtime_timed_out: bool = False
     kernel_messages: tuple[HostMessage, ...] | None = None  # about memory and I/O, oldest first
     kubelet_errors: tuple[HostMessage, ...] | None = None  # general ones, those about etcd, a routine one
+    kernel_log_seconds: float = KERNEL_LOG_SECONDS  # how far back each journal was read
+    kubelet_log_seconds: float = KUBELET_LOG_SECONDS
     uptime: float | None = None
     memory_available: int | None = None  # bytes
     memory_total: int | None = None

@@ -74,6 +74,7 @@ class LogSignature:
     weight: int = 0
     at: float | None = None
     count: int = 1
+    ended_run: bool = False  # etcd exited because of it
 
 
 class StartupPhase(StrEnum):
@@ -116,9 +117,13 @@ class ContainerInfo:
     def exit_message(self) -> str:
         """The reason why the container exited: its panic message, or else its last log line."""
         panics = [line for line in self.last_lines if line.startswith(("panic: ", "fatal error: "))]
-        if panics:
-            return panics[-1]
-        return self.last_lines[-1] if self.last_lines else "nothing"
+        message = (panics or self.last_lines or ["not available"])[-1]
+        # A panic repeats the message of an earlier line, but without the error.
+        start = f"{message.removeprefix('panic: ')}: "
+        return next((line for line in reversed(self.last_lines) if line.startswith(start)), message)
+
+    def find_signature(self, name: str) -> LogSignature | None:
+        return next((signature for signature in self.signatures if signature.name == name), None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,11 +169,8 @@ class HostInspection:
 
     @property
     def signatures(self) -> tuple[LogSignature, ...]:
-        """The known log messages of all containers, highest weight first."""
-        by_name: dict[str, LogSignature] = {}
-        for container in self.containers:  # newest first, so the newest occurrence of a message is kept
-            for signature in container.signatures:
-                by_name.setdefault(signature.name, signature)
+        """The newest occurrence of each known log message in all containers, highest weight first."""
+        by_name = {entry.name: entry for run in reversed(self.containers) for entry in run.signatures}
         return tuple(sorted(by_name.values(), key=lambda entry: -entry.weight))
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.guidance.hints import ReadKey
-from etcdtui.model.cluster.probe import ContainerInfo, LogSignature, StartupPhase
+from etcdtui.model.cluster.probe import ContainerInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_COMMAND,
     Cause,
@@ -22,7 +22,6 @@ _MAX_NEW_DATABASE_BYTES = 2**20  # In an empty directory, etcd creates a databas
 _MIN_LOOP_RESTARTS = 3
 _SHORT_RUN_SECONDS = 120.0  # A run that ends sooner may be part of a loop.
 _MIN_SERVING_SECONDS = 5.0  # A run that ends sooner failed to start.
-_SIGNAL_EXIT_CODES = (137, 143)
 _COMPARE_MANIFEST_STEP = "Compare etcd-pod.yaml with its revision, and undo the change"
 
 _CAUSE_BY_SIGNATURE = {
@@ -42,6 +41,14 @@ _CAUSE_BY_SIGNATURE = {
     "port": Cause.PORT_TAKEN,
     "files": Cause.CERTIFICATE_FILES,
     "forbidden": Cause.WRITE_DENIED,
+    "version": Cause.MISCONFIGURED,
+    "locked": Cause.DATABASE_LOCKED,
+    "no-locks": Cause.FILESYSTEM_ERROR,
+}
+_STEP_BY_SIGNATURE = {
+    "flags": "Correct the setting that its log names in etcd-pod.yaml",
+    "version": "Keep the member. Run its previous etcd version, and fix what its log names",
+    "no-locks": "Keep the member. Put its data on a file system that supports locks",
 }
 
 
@@ -52,17 +59,17 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
         return None
     if container.reason == "OOMKilled":
         return None  # it did not exit because of that message
-    exit_note = f"exit code {container.exit_code}, " if container.exit_code is not None else ""
-    exit_reason = f"{exit_note}{format_count(container.attempt, 'restart')}"
+    # A container that is still starting has not run etcd on the data yet.
+    is_latest_run = log_entry in container.signatures or container.startup is not StartupPhase.FINISHED
     verb = "keeps crashing" if container.attempt else "cannot start"
     subject = f"etcd on {evidence.name} {verb}"
     cause = _CAUSE_BY_SIGNATURE[log_entry.name]
     diagnosis = Diagnosis(
         cause,
         f"{subject}: {log_entry.description}",
-        (f"its log: {log_entry.line}", exit_reason, *describe_connection_errors(evidence)),
-        Confidence.LIKELY if container.exit_code in _SIGNAL_EXIT_CODES else Confidence.CERTAIN,
-        "Correct the setting that its log names in etcd-pod.yaml" if log_entry.name == "flags" else "",
+        (f"its log: {log_entry.line}", *_describe_exit(container), *describe_connection_errors(evidence)),
+        Confidence.CERTAIN if log_entry.ended_run and is_latest_run else Confidence.LIKELY,
+        _STEP_BY_SIGNATURE.get(log_entry.name, ""),
         log_entries=(log_entry,),
         # etcd also reports an intact but outdated log, such as one below a mount point, as out of range.
         shows_corruption=cause is Cause.DATA_DAMAGED and "tocommit" not in log_entry.line,
@@ -71,12 +78,12 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
         outdated = f"its kubelet {evidence.kubelet_problem}, so etcd has not been started since"
         diagnosis = replace(diagnosis, reasons=(*diagnosis.reasons, outdated), confidence=Confidence.LIKELY)
     if cause is Cause.DATA_WIPED:
-        return _compare_with_data_directory(evidence, diagnosis, subject, log_entry)
+        return _compare_with_data_directory(evidence, diagnosis, subject, log_entry.line)
     return diagnosis
 
 
 def _compare_with_data_directory(
-    evidence: Evidence, diagnosis: Diagnosis, subject: str, log_entry: LogSignature
+    evidence: Evidence, diagnosis: Diagnosis, subject: str, line: str
 ) -> Diagnosis:
     """Correct a diagnosis of deleted data if the host still has that data, or part of it."""
     data = evidence.probe.own_host.data if evidence.probe.own_host else None
@@ -103,7 +110,7 @@ def _compare_with_data_directory(
         and data.database_written_at is not None
         and data.database_written_at < exited.started - 1  # the file's time is rounded down
     )
-    if data.wal_files and (is_untouched or "dataDir has been destroyed" in log_entry.line):
+    if data.wal_files and (is_untouched or "dataDir has been destroyed" in line):
         return Diagnosis(
             Cause.MISCONFIGURED,
             f"{subject}: it does not see its data",
@@ -144,11 +151,15 @@ def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
     if container is None:
         reasons = ("its static pod manifest exists, but there is no etcd container", *connection_errors)
         return _diagnose_unexplained_stop(evidence, f"etcd on {evidence.name} is not running", reasons)
+    exit_reasons = (*_describe_exit(container), *connection_errors)
     # The API's data may predate a repair, in which case it lacks the latest restart.
     in_backoff = pod is not None and pod.waiting == "CrashLoopBackOff" and pod.restarts >= container.attempt
+    if container.was_killed and (signal := container.find_signature("ended")):
+        symptom = f"etcd on {evidence.name} was stopped by a signal"
+        return _diagnose_unexplained_stop(evidence, symptom, (f"its log: {signal.line}", *exit_reasons))
     if container.exit_code is not None and (in_backoff or not container.was_killed):
         return _diagnose_crash_loop(evidence, container)
-    return _diagnose_unexplained_stop(evidence, stopped, (*_describe_exit(container), *connection_errors))
+    return _diagnose_unexplained_stop(evidence, stopped, exit_reasons)
 
 
 def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
@@ -159,6 +170,8 @@ def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
         return None
     if previous.started is None or previous.finished is None or previous.exit_code in (None, 0, 143):
         return None
+    if container.startup is StartupPhase.FETCHING_MEMBERS and _has_lost_data(evidence):
+        return _diagnose_crash_loop(evidence, previous)  # this start will fail too
     previous_run = previous.finished - previous.started
     if (
         container.attempt < _MIN_LOOP_RESTARTS
@@ -182,9 +195,22 @@ def _diagnose_crash_loop(evidence: Evidence, exited: ContainerInfo) -> Diagnosis
         *_describe_exit(exited),
         *describe_connection_errors(evidence),
     )
-    return _diagnose_changed_manifest(evidence, symptom, reasons) or Diagnosis(
+    if changed := _diagnose_changed_manifest(evidence, symptom, reasons):
+        return changed
+    subject = f"etcd on {evidence.name}"
+    if _has_lost_data(evidence):  # its log says so only if the other members have quorum
+        subject += " cannot start"
+        wiped = Diagnosis(Cause.DATA_WIPED, f"{subject}: its data directory is empty", reasons)
+        return _compare_with_data_directory(evidence, wiped, subject, exited.exit_message)
+    if bug := exited.find_signature("bug"):
+        return Diagnosis(Cause.ETCD_BUG, f"{subject} crashed: {bug.description}", reasons, log_entries=(bug,))
+    return Diagnosis(
         Cause.CRASH_LOOP, f"{symptom}: cause unknown", reasons, Confidence.UNSURE, may_need_replacement=True
     )
+
+
+def _has_lost_data(evidence: Evidence) -> bool:
+    return evidence.has_data is False and evidence.row.member.started and not evidence.is_responding
 
 
 def _diagnose_unexplained_stop(evidence: Evidence, symptom: str, reasons: tuple[str, ...]) -> Diagnosis:

@@ -40,12 +40,15 @@ def list_host_observations(evidence: Evidence) -> tuple[HostObservation, ...]:
     if host.containers == ():
         containers = ["none in etcd's pod"]
     units = [] if host.failed_units is None else [join_with_and(host.failed_units) or "none"]
+    kernel_span = format_duration(host.kernel_log_seconds)
     lines_by_topic = {
         "containers": containers,
         "runtime": list(_describe_runtime(evidence)),
         "failed units": units,
         "kubelet": _describe_kubelet_errors(evidence),
-        "kernel": _describe_messages(host.kernel_messages, "nothing on memory or I/O in the last hour"),
+        "kernel": _describe_messages(
+            host.kernel_messages, f"nothing on memory or I/O in the last {kernel_span}"
+        ),
         "memory": list(_describe_memory(evidence)),
         "mount": list(_describe_mounts(evidence)),
         "host name": [own_host.hostname] if own_host is not None and own_host.hostname else [],
@@ -75,7 +78,8 @@ def describe_container(container: PodContainer) -> str:
     if container.restarts:
         parts.append(format_count(container.restarts, "restart"))
     init_note = " (init)" if container.is_init else ""
-    output = f"; last output: {container.last_output}" if container.last_output else ""
+    last_output = container.last_lines[-1] if container.last_lines else container.message
+    output = f"; last output: {last_output}" if last_output else ""
     return f"{container.name}{init_note}: {', '.join(parts)}{output}"
 
 
@@ -90,7 +94,8 @@ def _describe_messages(messages: Sequence[HostMessage] | None, text_if_empty: st
 def _describe_kubelet_errors(evidence: Evidence) -> list[str]:
     errors = evidence.host_evidence.kubelet_errors
     if not errors:
-        return _describe_messages(errors, "no errors in the last 15 min")
+        span = format_duration(evidence.host_evidence.kubelet_log_seconds)
+        return _describe_messages(errors, f"no errors in the last {span}")
     last_age = format_duration(min(error.age for error in errors))
     return _describe_messages(
         [error for error in errors if _is_near_failure(evidence, error)],

@@ -68,8 +68,8 @@ def diagnose_changed_address(evidence: Evidence) -> Diagnosis | None:
     container = evidence.host_container
     if evidence.host_runs_other_member and container is not None:
         # A rebuilt host also has a new address, but it has no data until it has joined.
-        log_entry = next((entry for entry in container.signatures if "dataDir exists" in entry.line), None)
-        if log_entry is None or log_entry.name != "unlisted":
+        log_entry = container.find_signature("unlisted")
+        if log_entry is None or "dataDir exists" not in log_entry.line:
             return None
         reasons = (f"its etcd has data, but now starts as {container.peer_url}", f"its log: {log_entry.line}")
         return Diagnosis(Cause.ADDRESS_MISSING, summary, reasons, log_entries=(log_entry,))
@@ -185,8 +185,9 @@ def diagnose_blocked_pod(evidence: Evidence) -> Diagnosis | None:
     """Detect a pod in which etcd's container is never started."""
     if evidence.is_responding or evidence.is_container_running or evidence.kubelet_problem:
         return None
-    if not evidence.host_was_inspected and not (evidence.node and evidence.node.ready):
-        return None  # the pod's status in the API may be outdated
+    is_pod_status_current = evidence.node is not None and evidence.node.ready
+    if not evidence.host_was_inspected and not is_pod_status_current:
+        return None
     if init_container := _find_blocking_init_container(evidence):
         verb = "is failing" if init_container.has_failed else "does not finish"
         return Diagnosis(
@@ -200,6 +201,10 @@ def diagnose_blocked_pod(evidence: Evidence) -> Diagnosis | None:
         if is_needed and container.reason in _START_FAILURE_REASONS:
             summary = f"etcd on {evidence.name} cannot start: {container.reason}"
             return Diagnosis(Cause.POD_BLOCKED, summary, (describe_container(container),), Confidence.CERTAIN)
+    pod = evidence.row.pod
+    if is_pod_status_current and pod is not None and pod.waiting in _START_FAILURE_REASONS:
+        summary = f"etcd on {evidence.name} cannot start: {pod.waiting}"
+        return Diagnosis(Cause.POD_BLOCKED, summary, (f"the API reports that for its pod {pod.name}",))
     return None
 
 

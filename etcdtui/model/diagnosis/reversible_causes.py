@@ -176,7 +176,8 @@ def check_memory(evidence: Evidence) -> CauseCheck:
         is_from_this_run = exited.started is not None and host_now - message.age >= exited.started
         if is_from_this_run and "Killed process" in message.text and "(etcd)" in message.text:
             return _found(f"the kernel: {message.text}")
-    return _RULED_OUT
+    is_expired = host_now - (exited.finished or host_now) > evidence.host_evidence.kernel_log_seconds
+    return _NOT_CHECKED if is_expired and not evidence.is_container_running else _RULED_OUT
 
 
 def check_runtime(evidence: Evidence) -> CauseCheck:

@@ -10,16 +10,15 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from etcdtui.etcd.logs.catalogue import SYMPTOMS, WAITING_FOR_DATABASE
 from etcdtui.model.cluster.probe import StartupPhase
 
 # This line is left unterminated during the wait, and may follow another one without a line break.
 _WAITING_FOR_PORTS = "Waiting for ports"
-_WAITING_FOR_DATABASE = "db file is flocked by another process, or taking too long"
+_ETCD_LINE_PATTERN = re.compile(r"\{|[\d-]{10} [\d:.]+ [A-Z] \| ")  # JSON, or the text of etcd 3.4
 _DISCOVERY_PREFIXES = ("#### ", "dataDir is present on ", "failed to create etcd client")
 # Lines of etcdctl, and of etcd's peer port, which is open while it waits for its database.
-_NO_PROGRESS_PATTERN = re.compile(
-    r'"logger":"(etcd-)?client"|retry_interceptor|clientv3|"rejected connection'
-)
+_NO_PROGRESS_PATTERN = re.compile(r'"logger":"(etcd-)?client"|retry_interceptor|clientv3|rejected connection')
 _OWN_URL_PATTERN = re.compile(r'member \\?"(https?://[^"\\ ]+)\\?" ')
 
 
@@ -28,12 +27,13 @@ def parse_startup_phase(lines: Sequence[str]) -> StartupPhase:
     for line in reversed(lines):
         if _WAITING_FOR_PORTS in line:
             return StartupPhase.WAITING_FOR_PORTS
-        if _WAITING_FOR_DATABASE in line:
-            return StartupPhase.OPENING_DATABASE
         if line.startswith(_DISCOVERY_PREFIXES):
             return StartupPhase.FETCHING_MEMBERS
-        if line.startswith("+ exec ") or (line.startswith("{") and not _NO_PROGRESS_PATTERN.search(line)):
-            return StartupPhase.FINISHED
+        if line.startswith("+ exec ") or (
+            _ETCD_LINE_PATTERN.match(line) and not _NO_PROGRESS_PATTERN.search(line)
+        ):
+            is_waiting = SYMPTOMS.search(line) is WAITING_FOR_DATABASE
+            return StartupPhase.OPENING_DATABASE if is_waiting else StartupPhase.FINISHED
     return StartupPhase.FINISHED
 
 

@@ -1,22 +1,30 @@
-"""Parses the output of ``build_failure_script``. A query that failed or timed out counts as not checked."""
+"""Parses the output of ``build_failure_script``. A failed or truncated query counts as not checked."""
 
 from __future__ import annotations
 
 import ipaddress
 import json
+import math
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from etcdtui.etcd.log_signatures import extract_message
-from etcdtui.model.cluster.host_evidence import DataMounts, HostEvidence, HostMessage, PodContainer
+from etcdtui.etcd.logs.line_formats import extract_message
+from etcdtui.model.cluster.host_evidence import (
+    KERNEL_LOG_SECONDS,
+    KUBELET_LOG_SECONDS,
+    DataMounts,
+    HostEvidence,
+    HostMessage,
+    PodContainer,
+)
 from etcdtui.openshift.host.printed_values import get_first_line, group_by_keyword
 from etcdtui.openshift.host.probe_output import TIMEOUT_EXIT_CODES, parse_assignments, split_output
 from etcdtui.openshift.json_values import parse_timestamp
 from etcdtui.openshift.paths import Layout
 from etcdtui.text import sanitize
 
-MAX_MESSAGE_AGE_SECONDS = 3600.0
+MAX_START_FAILURE_AGE_SECONDS = 120.0  # The kubelet repeats the error for as long as it lasts.
 MAX_MOVED_DATA_AGE_SECONDS = 86400.0
 _MAX_KUBELET_ERRORS = 2  # about etcd, and again about anything else
 # The kubelet logs these whenever the API is slow or down, so they say nothing about its own host.
@@ -30,6 +38,7 @@ _ROUTINE_KUBELET_ERROR_PATTERN = re.compile(
 _INIT_CONTAINERS = frozenset({"setup", "etcd-ensure-env-vars", "etcd-resources-copy"})
 _NUMBER_PATTERN = re.compile(r"-?\d{1,15}(\.\d{1,9})?\Z", re.ASCII)
 _JOURNAL_LINE_PATTERN = re.compile(r"(\d{1,12})\.\d+ \S+ [^:]+: (?:[EF]\d{4} [^\]]*\] )?(.*)", re.ASCII)
+_START_FAILURE_PATTERN = re.compile(r"([a-z0-9-]{1,63}) (\d{1,12}\.\d+) (\w{1,60})", re.ASCII)
 _INSPECT_FIELD_PATTERN = re.compile(r'\s*"(\w+)": (.*?),?\s*\Z')
 # A restore, a replacement and etcd's start-up program set aside data that must never be moved back.
 # The pattern matches what follows the path of the data directory.
@@ -50,20 +59,26 @@ def parse_host_evidence(stdout: bytes, host: str, layout: Layout) -> HostEvidenc
     now = _parse_number(get_first_line(sections, "date"))
     manifest_changed = _parse_number(get_first_line(sections, "manifest-changed"))
     runtime_unit, runtime_state = _parse_runtime_service(sections)
+    uptime = _parse_number(get_first_line(sections, "uptime"))
     permissions = _get_result(sections, "mode")
     return HostEvidence(
-        containers=_parse_containers(sections),
+        containers=_parse_containers(sections, now),
         failed_units=_parse_failed_units(sections),
         runtime_unit=runtime_unit,
         runtime_state=runtime_state,
         runtime_timed_out=get_first_line(sections, "containers-status") in TIMEOUT_EXIT_CODES,
-        kernel_messages=_parse_journal(_get_result(sections, "kernel"), now),
+        kernel_messages=_parse_journal(_get_result(sections, "kernel"), now, KERNEL_LOG_SECONDS),
+        # The kernel's log starts at the last boot.
+        kernel_log_seconds=_measure_journal(
+            sections, "kernel", now, min(KERNEL_LOG_SECONDS, uptime or math.inf)
+        ),
+        kubelet_log_seconds=_measure_journal(sections, "kubelet", now, KUBELET_LOG_SECONDS),
         kubelet_errors=_parse_kubelet_errors(sections, now),
-        uptime=_parse_number(get_first_line(sections, "uptime")),
+        uptime=uptime,
         memory_available=_parse_memory(sections, "MemAvailable:"),
         memory_total=_parse_memory(sections, "MemTotal:"),
         mounts=_parse_mounts(sections, layout),
-        data_permissions=sanitize(permissions[0], 60) if permissions else "",
+        data_permissions=sanitize(permissions[-1], 60) if permissions else "",
         moved_data=_find_moved_data(sections, layout, now),
         addresses=_parse_addresses(_get_result(sections, "addresses")),
         manifest_age=None if now is None or manifest_changed is None else now - manifest_changed,
@@ -122,24 +137,32 @@ def _parse_addresses(lines: Sequence[str] | None) -> tuple[str, ...] | None:
     return tuple(addresses) or None
 
 
-def _parse_journal(lines: Sequence[str] | None, now: float | None) -> tuple[HostMessage, ...] | None:
+def _measure_journal(sections: _Sections, keyword: str, now: float | None, max_seconds: float) -> float:
+    """Return how many seconds of a journal were read, which are fewer if it has too many lines."""
+    since = _parse_number(get_first_line(sections, f"{keyword}-since"))
+    return max_seconds if now is None or since is None else min(max_seconds, max(0.0, now - since))
+
+
+def _parse_journal(
+    lines: Sequence[str] | None, now: float | None, max_age: float
+) -> tuple[HostMessage, ...] | None:
     """Return the recent messages, with only the last of those that repeat."""
     if lines is None or now is None:
         return None
     messages: dict[str, HostMessage] = {}
     for match in filter(None, map(_JOURNAL_LINE_PATTERN.match, lines)):
         message = HostMessage(sanitize(match[2], 400), max(0.0, now - int(match[1])))
-        if message.age <= MAX_MESSAGE_AGE_SECONDS:
+        if message.age <= max_age:
             messages.pop(message.text, None)
             messages[message.text] = message
     return tuple(messages.values())
 
 
 def _parse_kubelet_errors(sections: _Sections, now: float | None) -> tuple[HostMessage, ...] | None:
-    errors = _parse_journal(_get_result(sections, "kubelet"), now)
+    errors = _parse_journal(_get_result(sections, "kubelet"), now, KUBELET_LOG_SECONDS)
     if errors is None:
         return None
-    about_etcd = _parse_journal(sections.get("kubelet-etcd", ()), now) or ()
+    about_etcd = _parse_journal(sections.get("kubelet-etcd", ()), now, KUBELET_LOG_SECONDS) or ()
     routine = [error for error in (*errors, *about_etcd) if _ROUTINE_KUBELET_ERROR_PATTERN.search(error.text)]
     others = [error for error in errors if error not in about_etcd and error not in routine]
     etcd_errors = [error for error in about_etcd if error not in routine]
@@ -149,10 +172,24 @@ def _parse_kubelet_errors(sections: _Sections, now: float | None) -> tuple[HostM
     return tuple(selected)
 
 
-def _parse_containers(sections: _Sections) -> tuple[PodContainer, ...] | None:
+def _parse_containers(sections: _Sections, now: float | None) -> tuple[PodContainer, ...] | None:
     if get_first_line(sections, "containers-status") != "0":
         return None
-    return tuple(_parse_container(sections, name) for name in reversed(sections.get("container", ())))
+    containers = {name: _parse_container(sections, name) for name in reversed(sections.get("container", ()))}
+    # The runtime knows nothing of a container that could not be created, as when its image is missing.
+    for name, failed_at, reason in _parse_start_failures(sections, now):
+        if name not in containers or (containers[name].created or math.inf) < failed_at:
+            containers[name] = PodContainer(name, "waiting", name in _INIT_CONTAINERS, reason=reason)
+    return tuple(containers.values())
+
+
+def _parse_start_failures(sections: _Sections, now: float | None) -> Iterator[tuple[str, float, str]]:
+    """Yield the name, the time and the reason for each container that the kubelet is failing to create."""
+    for match in filter(None, map(_START_FAILURE_PATTERN.match, sections.get("start-failure", ()))):
+        name, failed_at, reason = match[1], float(match[2]), match[3]
+        was_created = reason in ("CrashLoopBackOff", "RunContainerError")
+        if now is not None and now - failed_at <= MAX_START_FAILURE_AGE_SECONDS and not was_created:
+            yield name, failed_at, reason
 
 
 def _parse_container(sections: _Sections, name: str) -> PodContainer:

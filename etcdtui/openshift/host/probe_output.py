@@ -8,12 +8,6 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd.log_signatures import (
-    LOG_WINDOW_SECONDS,
-    SERVING_SIGNATURE,
-    extract_message,
-    find_signatures,
-)
 from etcdtui.etcd.stderr_causes import find_cause
 from etcdtui.model.cluster.platform import DiskSpace
 from etcdtui.model.cluster.probe import (
@@ -25,11 +19,10 @@ from etcdtui.model.cluster.probe import (
     MachineInfo,
     Port,
     ServerCertificate,
-    StartupPhase,
 )
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift.host import host_clock
-from etcdtui.openshift.host.etcd_startup import parse_own_peer_url, parse_startup_phase
+from etcdtui.openshift.host.container_log import add_log, drop_stale_signatures
 from etcdtui.openshift.host.host_output import parse_time_source
 from etcdtui.openshift.host.printed_values import (
     get_first_line,
@@ -49,7 +42,6 @@ _HTTP_STATUS_PATTERN = re.compile(r"HTTP/1\.[01] ([1-5]\d\d)")
 _JSON_FIELD_PATTERN = re.compile(r'\s*"(\w+)": "?([^",]*)"?,?\s*\Z')
 TIMEOUT_EXIT_CODES = frozenset({"124", "137", "143"})  # of timeout(1), and of processes it killed
 _MAX_LINES = 2000
-MAX_DISPLAYED_LOG_LINES = 50
 
 
 def parse_connection_attempts(
@@ -295,9 +287,7 @@ def _parse_containers(lines: Sequence[str], now: float | None) -> Iterable[Conta
                 fields.setdefault(match[1], match[2])
         state = fields.get("state", "").removeprefix("CONTAINER_").lower()
         running = state == "running"
-        timed_out = get_first_line(sections, "logged") in TIMEOUT_EXIT_CODES
-        log = [] if timed_out else [line for line in sections.get("log", ()) if line.strip()]
-        yield ContainerInfo(
+        container = ContainerInfo(
             id=sanitize(get_first_line(sections, "container"), 64),
             state=sanitize(state, 20),
             attempt=int(_parse_float(fields.get("attempt", "")) or 0),
@@ -306,37 +296,11 @@ def _parse_containers(lines: Sequence[str], now: float | None) -> Iterable[Conta
             finished=None if running else _parse_crictl_time(fields.get("finishedAt", "")),
             reason=sanitize(fields.get("reason", ""), 60),
             process_state=get_first_line(sections, "process")[:1],
-            last_lines=tuple(sanitize(extract_message(line), 300) for line in log[-MAX_DISPLAYED_LOG_LINES:]),
-            signatures=find_signatures(log, running=running, now=now),
-            startup=parse_startup_phase(log),
-            peer_url=sanitize(get_first_line(sections, "url") or parse_own_peer_url(log), 200),
+            peer_url=sanitize(get_first_line(sections, "url"), 200),
         )
-
-
-def drop_stale_signatures(
-    containers: tuple[ContainerInfo, ...], now: float | None
-) -> tuple[ContainerInfo, ...]:
-    """Drop the log signatures of earlier containers if the newest shows that their cause no longer exists.
-
-    ``containers`` must be sorted newest first.
-    """
-    if not containers or not _is_cause_resolved(containers[0], now):
-        return containers
-    newest, *earlier = containers
-    return (newest, *(replace(container, signatures=()) for container in earlier))
-
-
-def _is_cause_resolved(newest: ContainerInfo, now: float | None) -> bool:
-    """Return whether the cause that ended an earlier container no longer applies.
-
-    That is so if etcd has started completely, has run for a while, or was stopped from outside.
-    """
-    if newest.was_killed or any(signature.name == SERVING_SIGNATURE for signature in newest.signatures):
-        return True
-    if newest.startup is not StartupPhase.FINISHED:  # in this container, etcd has not read its data yet
-        return False
-    end = now if newest.is_running else newest.finished
-    return end is not None and newest.started is not None and end - newest.started > LOG_WINDOW_SECONDS
+        # If crictl failed, the lines are old ones or its own errors.
+        is_log_complete = get_first_line(sections, "logged") == "0"
+        yield add_log(container, sections.get("log", ()), now) if is_log_complete else container
 
 
 def _parse_int(text: str) -> int | None:

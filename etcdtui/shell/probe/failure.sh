@@ -7,33 +7,51 @@
 
 limit=$1 root=$2 manifest=$3 resources=$4 data=$5
 say() { cut -c 1-600 | while IFS= read -r line; do printf '%s %s\n' "$1" "$line"; done; }
-# query KEYWORD LINES COMMAND...: the last lines of the command's output, and its exit status.
+# query KEYWORD COMMAND...: the command's output, and its exit status. A part of the output would be taken for
+# all of it, so a long one is dropped.
 query() {
-  keyword=$1 count=$2; shift 2
-  { timeout -k 1 "$limit" "$@" 2>&1; printf '\n%s\n' $?; } | grep -v '^ *$' | tail -n "$((count + 1))" |
-    cut -c 1-600 | sed -e "\$!s/^/$keyword /" -e "\$s/^/$keyword-status /" |
-    while IFS= read -r line; do printf '%s\n' "$line"; done
+  keyword=$1; shift
+  output=$(timeout -k 1 "$limit" "$@" 2>&1)
+  status=$?
+  [ "$(printf '%s\n' "$output" | wc -l)" -le 200 ] || output='' status=truncated
+  printf '%s\n' "$output" | say "$keyword"
+  echo "$keyword-status $status"
 }
-journal() { timeout -k 1 "$limit" journalctl -q --no-pager -o short-unix "$@" 2>/dev/null; }
+# read_journal KEYWORD COUNT OPTION...: sets $lines to the newest entries, and says when they start if there
+# may be more. With --since, journalctl would return the oldest ones.
+read_journal() {
+  keyword=$1 count=$2; shift 2
+  lines=$(timeout -k 1 "$limit" journalctl -q --no-pager -o short-unix -n "$count" "$@" 2>/dev/null) || return
+  printf '%s\n' "$lines" | awk -v count="$count" 'NR == 1 { first = $1 } NR == count { print first }' |
+    say "$keyword-since"
+}
 
 kernel() {
   # Every boot logs something, so no output means that the kernel's log is not available.
-  lines=$(journal -k -n 3000) && [ -n "$lines" ] || return
-  printf '%s\n' "$lines" | grep -iE -e 'out of memory|oom-kill|page allocation failure|I/O error' \
+  read_journal kernel 3000 -k && [ -n "$lines" ] || return
+  printf '%s\n' "$lines" | grep -a 'Killed process .*(etcd)' | tail -n 1 | say kernel
+  printf '%s\n' "$lines" | grep -aiE -e 'out of memory|oom-kill|page allocation failure|I/O error' \
     -e 'EXT4-fs error|XFS .*(error|corrupt|shut)|remounting .*read-only|blocked for more than' \
     -e 'nvme.*(timeout|reset)' | tail -n 5 | say kernel
   echo 'kernel-status 0'
 }
 kubelet() {
-  lines=$(journal -u kubelet.service --since=-15min -n 2000) || return
-  errors=$(printf '%s\n' "$lines" | grep -E ': [EF][0-9]{4} |: [Ee]rror|Failed (to|with) ')
+  read_journal kubelet 2000 -u kubelet.service || return
+  errors=$(printf '%s\n' "$lines" | grep -aE ': [EF][0-9]{4} |: [Ee]rror|Failed (to|with) ')
   printf '%s\n' "$errors" | grep -E 'openshift-etcd/etcd|etcd-pod\.yaml' | tail -n 20 | say kubelet-etcd
   printf '%s\n' "$errors" | tail -n 20 | say kubelet
+  # One long line can name several containers. The fields are the name, the time and the reason.
+  printf '%s\n' "$errors" | tr -d '\\"' | host=$(uname -n) awk '
+    BEGIN { host = tolower(ENVIRON["host"]); sub(/[.].*/, "", host) }
+    $0 ~ "pod=openshift-etcd/etcd-" host "([. ]|$)" {
+      for (i = 1; i < NF - 3; i++) if ($i == "StartContainer" && $(i + 3) == "with") last[$(i + 2)] = $1 " " $(i + 4)
+    }
+    END { for (name in last) print name, last[name] }' | say start-failure
   echo 'kubelet-status 0'
 }
 services() {
   for unit in crio containerd; do
-    query "service-$unit" 2 systemctl show -p LoadState -p ActiveState "$unit.service"
+    query "service-$unit" systemctl show -p LoadState -p ActiveState "$unit.service"
   done
 }
 # The newest container of each name in etcd's pod. The namespace also has installers, pruners, guards and
@@ -63,7 +81,7 @@ containers() {
       timeout -k 1 "$limit" crictl inspect "$id" 2>/dev/null </dev/null |
         grep -E '^ {2,8}"(attempt|createdAt|exitCode|state|reason|message)": ' | head -n 12 |
         say "inspect:$name" &
-      query "output:$name" 5 crictl logs --tail 5 "$id" </dev/null &
+      query "output:$name" crictl logs --tail 5 "$id" </dev/null &
     done
     wait
   }
@@ -71,20 +89,18 @@ containers() {
 mounts() {
   target=$(timeout -k 1 "$limit" readlink -m "$data" 2>/dev/null) || target=$data
   printf '%s\n' "$target" | say data-path
-  awk '$1 !~ /^#/ && $2 ~ /^\// && $4 !~ /noauto/ { print $2 }' "$root/etc/fstab" 2>/dev/null |
-    head -n 100 | say fstab
+  target=$target awk '$1 !~ /^#/ && $2 ~ /^\// && $4 !~ /noauto/ && index(ENVIRON["target"] "/", $2) { print $2 }' \
+    "$root/etc/fstab" 2>/dev/null | say fstab
   # The fields are the mount point, its type, and the options of the mount and of its filesystem.
-  table=$(target=$target awk '{ path = ENVIRON["target"] "/"; point = $5 == "/" ? "/" : $5 "/" }
+  # shellcheck disable=SC2016
+  query mounted env target="$target" awk '{ path = ENVIRON["target"] "/"; point = $5 == "/" ? "/" : $5 "/" }
     index(path, point) == 1 || index(point, path) == 1 {
       for (i = 7; i < NF && $i != "-"; i++) continue
       print $5, $(i + 1), substr($6, 1, 2), substr($NF, 1, 2)
-    }' /proc/self/mountinfo 2>/dev/null)
-  status=$?
-  printf '%s\n' "$table" | tail -n 30 | say mounted
-  echo "mounted-status $status"
+    }' /proc/self/mountinfo
   depth=0
   while [ "${#target}" -gt "$((${#root} + 1))" ] && [ $depth -lt 8 ]; do
-    query "mount-unit:$depth" 4 systemctl show -p LoadState -p ActiveState -p UnitFileState -p FragmentPath \
+    query "mount-unit:$depth" systemctl show -p LoadState -p ActiveState -p UnitFileState -p FragmentPath \
       "$target" &
     printf '%s\n' "$depth $target" | say mount-point
     target=${target%/*} depth=$((depth + 1))
@@ -102,17 +118,21 @@ configuration() {
   [ -z "$result" ] || echo "manifest-state $result"
 }
 files() {
-  query mode 1 stat -L -c '%U %a' "$data"
+  query mode stat -L -c '%U %a' "$data"
   timeout -k 1 "$limit" stat -c '%Y %n' "$data"/*/snap/db "$data"?*/member/snap/db "$data"?*/snap/db \
-    2>/dev/null | sort -n | tail -n 10 | say database
+    2>/dev/null | sort -n | tail -n 100 | say database
 }
 
 printf 'etcdtui failure\n'
 date +%s | say date
 cut -d ' ' -f 1 /proc/uptime 2>/dev/null | say uptime
 grep -E '^Mem(Total|Available):' /proc/meminfo 2>/dev/null | say memory
-query units 20 systemctl list-units --failed --no-legend --plain --no-pager &
-if have ip; then query addresses 200 ip -o address show & else query addresses 1 hostname -I & fi
+query units systemctl list-units --failed --no-legend --plain --no-pager &
+if have ip; then
+  query addresses ip -o address show scope global &  # Each pod adds a link-local address.
+else
+  query addresses sh -c 'hostname -I | tr " " "\n"' &
+fi
 kernel &
 kubelet &
 services &

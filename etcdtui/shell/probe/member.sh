@@ -1,12 +1,24 @@
 # shellcheck shell=sh
 # Arguments: timeout, manifest, data directory, number of log lines, number of log lines to search. Of a panic
-# only the message is kept, not the stack. "logged" shows whether the log is complete: a truncated one would
-# end with old lines.
+# only the message and the top of the first stack are kept. A stop signal is kept however many lines follow it.
+# "logged" shows whether the log is complete: a truncated one would end with old lines.
 
 . ./common.sh
 . ./chrony.sh
 
 limit=$1 manifest=$2 data=$3 lines=$4 tail=$5
+# shellcheck disable=SC2016
+keep_last='
+  /^(panic|fatal error): / { goroutines = frames = 0 }
+  /^goroutine / { goroutines++; next }
+  /^(created by |panic\(|[a-z][A-Za-z0-9_]*[.\/][^ ]*\()/ { if (goroutines > 1 || ++frames > 30) next }
+  { kept[++n] = substr($0, 1, 1500); delete kept[n - lines - 1] }
+  /signal[;,] shutting down/ { stop = kept[n]; stop_number = n }
+  END {
+    if (stop_number && stop_number < n - lines) print "log " stop
+    for (i = (n > lines ? n - lines : 1); i < n; i++) print "log " kept[i]
+    print kept[n]
+  }'
 printf 'etcdtui member\n'
 { date +%s.%N; date +%s; } | told date
 chrony "$limit"
@@ -47,10 +59,8 @@ if have crictl; then
       tr '\0' '\n' <"/proc/$pid/cmdline" | sed -n 's/^--initial-advertise-peer-urls=/url /p' | head -n 1
     fi
     { timeout -k 1 "$limit" crictl logs --tail "$tail" "$id" 2>&1; printf '\nlogged %s\n' $?; } |
-      grep -v -e 'ignoring common name' -e '"rejected connection.*"error":"EOF"' -e "^$(printf '\t')" \
-        -e '^ *member={' -e '^ *target={' -e '^goroutine ' -e '^created by ' -e '^panic(' \
-        -e '^[a-z][A-Za-z0-9_]*[./][^ ]*(' -e '^ *$' |
-      tail -n "$((lines + 1))" | cut -c 1-1500 | sed '$!s/^/log /'
+      grep -av -e 'ignoring common name' -e '"rejected connection.*"error":"EOF"' -e "^$(printf '\t')" \
+        -e '^ *member={' -e '^ *target={' -e '^ *$' | awk -v lines="$lines" "$keep_last"
   done
 fi
 { date +%s.%N; date +%s; } | told ended

@@ -8,7 +8,7 @@ import pytest
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.client_load import MAX_SAMPLE_WRITES, parse_slow_ranges, sample_writes
-from etcdtui.etcd.log_signatures import parse_time
+from etcdtui.etcd.logs.line_formats import parse_log_time
 from etcdtui.model.cluster.measurements.profile import ResourceScope, SlowRange
 
 
@@ -36,7 +36,7 @@ def test_recent_slow_ranges_are_ranked_by_response_size():
         make_slow_range_log_line(52, "/kubernetes.io/secrets/", 500, 7_000_000),
         "read-only range nonsense",
     ]
-    assert parse_slow_ranges(lines, parse_time("2026-09-21T02:00:55Z")) == (
+    assert parse_slow_ranges(lines, parse_log_time("2026-09-21T02:00:55Z")) == (
         SlowRange(ResourceScope("secrets"), 2, 4000, 60_000_000),
         SlowRange(ResourceScope("pods", "shop"), 1, 3, 900),
     )

@@ -12,7 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd.log_signatures import extract_message, find_signatures
+from etcdtui.etcd.log_signatures import find_signatures
+from etcdtui.etcd.logs.line_formats import extract_message
 from etcdtui.model.cluster.probe import ContainerInfo, Port, StartupPhase
 from etcdtui.model.sources.problems import Fault
 from etcdtui.openshift.host.etcd_startup import parse_startup_phase
@@ -116,6 +117,7 @@ inspect     "exitCode": 2,
 inspect     "reason": "Error",
 log {"level":"info","ts":"2026-11-24T10:18:24.772Z","msg":"starting an etcd server"}
 log panic: \x1b[31mtocommit(10) is out of range [lastIndex(0)]
+logged 0
 container 00ff
 inspect     "state": "CONTAINER_EXITED",
 inspect     "exitCode": 0
@@ -155,6 +157,7 @@ inspect     "createdAt": "2026-11-24T10:18:33Z",
 container bb0011
 inspect     "state": "CONTAINER_EXITED",
 log panic: crc mismatch
+logged 0
 end
 """
     probe = parse_member_probe(running.encode(), "m", Layout())
@@ -178,9 +181,11 @@ date 1795515515
 container aa0011
 inspect "startedAt": "2026-11-24T10:18:33Z"
 {newest}
+logged 0
 container bb0011
 inspect "state": "CONTAINER_EXITED"
 log panic: crc mismatch
+logged 0
 end
 """
     probe = parse_member_probe(output.encode(), "m", Layout())
@@ -222,12 +227,10 @@ def make_log_line(seconds: int, message: str) -> str:
 
 
 def test_known_errors_are_recognised_only_in_recent_log_lines():
-    old, new = make_log_line(1, "walpb: crc mismatch"), make_log_line(50, "slow fdatasync")
+    old, new = make_log_line(1, "too many open files"), make_log_line(50, "slow fdatasync")
     assert [s.name for s in find_signatures([old, new], running=False)] == ["slow-flush"]
-    assert [s.name for s in find_signatures([make_log_line(45, "walpb: crc "
-    "mismatch"), new], running=False)] == [
-        "wal", "slow-flush",
-    ]  # fmt: skip
+    recent = make_log_line(45, "too many open files")
+    assert [s.name for s in find_signatures([recent, new], running=False)] == ["limit", "slow-flush"]
     moment = find_signatures([new], running=False)[0].at
     assert moment is not None
     assert find_signatures([new], running=True, now=moment + 5)

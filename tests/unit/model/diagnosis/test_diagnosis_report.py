@@ -127,7 +127,7 @@ def make_exited_container(code: int, *lines: str, attempt: int = 6) -> Container
         code,
         NOW - 20,
         last_lines=lines,
-        signatures=find_signatures(lines, running=False),
+        signatures=find_signatures(lines, running=False, exit_code=code),
     )
 
 

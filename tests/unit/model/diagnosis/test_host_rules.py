@@ -57,7 +57,7 @@ RUNNING = ContainerInfo("bb", "running", 4, started=NOW - 8)
 
 
 def make_exited(code: int, *lines: str, **changes) -> ContainerInfo:
-    signatures = find_signatures(lines, running=False)
+    signatures = find_signatures(lines, running=False, exit_code=code)
     exited = ContainerInfo(
         "aa", "exited", 3, code, NOW - 40, NOW - 20, last_lines=lines, signatures=signatures
     )
@@ -115,7 +115,7 @@ REVERSIBLE_FAULTS = {
         Cause.RESOURCE_LIMIT,
     ),
     "unknown error of the database": (
-        make_probe(make_exited(2, "failed to open database: no locks available")),
+        make_probe(make_exited(2, "failed to open database: no such device")),
         Cause.CRASH_LOOP,
     ),
     "no name": (make_probe(hostname="localhost.localdomain", kubelet="inactive"), Cause.WRONG_HOSTNAME),
