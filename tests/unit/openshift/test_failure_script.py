@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.model.cluster.host_evidence import HostEvidence
+from etcdtui.model.cluster.host_evidence import HostEvidence, PodContainer
 from etcdtui.openshift.host.failure_output import parse_host_evidence
 from etcdtui.openshift.host.probe_scripts import build_failure_script
 from etcdtui.openshift.paths import Layout
@@ -185,3 +185,56 @@ def test_routine_kubelet_errors_do_not_crowd_out_the_others(tmp_path):
     evidence = collect_evidence(tmp_path, journalctl=f"cat {tmp_path}/journal")
     selected = [(error.text, error.is_routine) for error in evidence.kubelet_errors]
     assert selected == [(errors[0], False), (errors[3], True)]
+
+
+@needs_linux
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(("scope", "addresses"), [("link", ("10.0.0.3",)), ("global", None)])
+def test_many_interfaces_never_hide_the_address_of_the_host(tmp_path, scope, addresses):
+    others = [f"{number}: veth inet6 fe80::{number}/64 scope {scope}" for number in range(3, 300)]
+    write_file(tmp_path / "addresses", "\n".join(["2: eth0 inet 10.0.0.3/24 scope global", *others]))
+    assert collect_evidence(tmp_path, ip=f'grep "scope $5" {tmp_path}/addresses').addresses == addresses
+
+
+def stub_journal(root: Path, entries: list[tuple[int, str]]) -> str:
+    """Return a journalctl for (age, text) entries. Like the real one, it counts lines from --since on."""
+    write_file(
+        root / "journal", "".join(f"{int(time.time()) - age}.0 m unit: {text}\n" for age, text in entries)
+    )
+    return (
+        "case $* in *--since*) cut=head;; *) cut=tail;; esac\n"
+        f'while [ "$1" != -n ]; do shift; done; $cut -n "$2" {root}/journal'
+    )
+
+
+@needs_linux
+@pytest.mark.tier("ci")
+def test_busy_journal_is_read_from_its_end_and_says_how_far_back(tmp_path):
+    kills = [(9, f"Out of memory: Killed process 7 ({name})") for name in ("etcd", *"abcdef")]
+    entries = [*[(100, "routine")] * 3000, *kills, (1, "Error: the newest")]
+    evidence = collect_evidence(tmp_path, journalctl=stub_journal(tmp_path, entries))
+    assert [error.text for error in evidence.kubelet_errors] == ["Error: the newest"]
+    assert "(etcd)" in evidence.kernel_messages[0].text
+    assert evidence.kernel_log_seconds <= evidence.kubelet_log_seconds < 200
+
+
+@needs_linux
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(
+    ("age", "pod", "reason", "is_reported"),
+    [
+        (5, "etcd-m", "ImagePullBackOff", True),
+        (600, "etcd-m", "ImagePullBackOff", False),
+        (5, "etcd-backup-7", "ImagePullBackOff", False),
+        (5, "etcd-m", "CrashLoopBackOff", False),
+    ],
+)
+def test_container_that_cannot_be_created_is_taken_from_the_kubelet(tmp_path, age, pod, reason, is_reported):
+    error = (
+        r'E0101 00:00:00.1 9 pod_workers.go:1] "Error syncing pod, skipping" err="failed to '
+        rf'\"StartContainer\" for \"setup\" with {reason}: \"{"x" * 700}\"" '
+        f'pod="openshift-etcd/{pod}" podUID="1"'
+    )
+    journalctl = stub_journal(tmp_path, [(age, error)])
+    containers = collect_evidence(tmp_path, journalctl=journalctl, crictl="true", uname="echo m").containers
+    assert containers == ((PodContainer("setup", "waiting", True, reason=reason),) if is_reported else ())

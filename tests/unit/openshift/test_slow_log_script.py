@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, strategies
 
 from etcdtui.errors import UnexpectedOutput
+from etcdtui.etcd.logs.parser import LogParser
 from etcdtui.model.cluster.measurements.profile import LogEventKind, ResourceScope, SlowRange
 from etcdtui.openshift.host.slow_log_script import build_slow_log_script, parse_pod_log, parse_slow_log
 from etcdtui.openshift.paths import Layout
@@ -98,3 +99,11 @@ def test_damaged_log_gives_only_recent_events_without_control_characters(at, noi
     text = make_log(now)
     for event in parse_pod_log(text[:at] + noise + text[at + cut :], now, 0).events:
         assert now - 300 <= event.at <= now and "\x1b" not in event.line
+
+
+def test_late_heartbeat_has_the_same_duration_as_in_the_log_view(tmp_path):
+    durations = {"expected-duration": "200ms", "exceeded-duration": "50ms"}
+    line = make_line(time.time() - 5, "leader failed to send out heartbeat on time", **durations)
+    (event,) = parse_slow_log(run_script(tmp_path, line), "m1", time.time()).events
+    (entry,) = LogParser("m1", time.time()).parse([line])
+    assert event.seconds == entry.took == 0.25

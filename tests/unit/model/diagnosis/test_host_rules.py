@@ -12,6 +12,7 @@ from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.host_evidence import DataMounts, HostEvidence, HostMessage, PodContainer
+from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.probe import (
     ConnectionAttempt,
     ContainerInfo,
@@ -397,3 +398,15 @@ def test_kubelet_errors_near_the_failure_are_shown_in_time_order():
 def test_kubelet_with_only_old_errors_is_not_said_to_have_none():
     lines = list_kubelet_lines(HostMessage("lease", 400, is_routine=True), predates_monitoring=False)
     assert lines == ("no errors near the failure; the last one was 6 min ago",)
+
+
+def test_missing_image_is_taken_from_the_pod_if_the_host_shows_no_container():
+    pod = PodFacts("etcd-masternode3", "masternode3", 0, 4, "Pending", waiting="ImagePullBackOff")
+    view = replace(NODE3_DOWN, api=make_api_reading(pods=(pod,)))
+    assert diagnose_member(view, 0xA3, make_probe()).cause is Cause.POD_BLOCKED
+
+
+@pytest.mark.parametrize(("seconds", "is_ruled_out"), [(3600, True), (5, False)])
+def test_memory_is_ruled_out_only_if_the_kernel_log_reaches_back_to_the_kill(seconds, is_ruled_out):
+    probe = make_probe(make_exited(137), evidence={"kernel_log_seconds": seconds})
+    assert (ReversibleCause.MEMORY in diagnose_member(NODE3_DOWN, 0xA3, probe).ruled_out) == is_ruled_out
