@@ -40,7 +40,7 @@ def list_host_observations(evidence: Evidence) -> tuple[HostObservation, ...]:
     if host.containers == ():
         containers = ["none in etcd's pod"]
     units = [] if host.failed_units is None else [join_with_and(host.failed_units) or "none"]
-    kernel_span = format_duration(host.kernel_log_seconds)
+    kernel_span = "hour" if host.kernel_log_seconds == 3600 else format_duration(host.kernel_log_seconds)
     lines_by_topic = {
         "containers": containers,
         "runtime": list(_describe_runtime(evidence)),

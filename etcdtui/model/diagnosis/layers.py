@@ -60,16 +60,12 @@ def check_layers(evidence: Evidence) -> tuple[Layer, ...]:
     layers = []
     for name, check in _LAYERS:
         title = "API" if evidence.is_accessed_via_api and check is _check_host_access else name
-        layers.append(_make_layer(title, check(evidence)))
+        status, summary, details = check(evidence)
+        layers.append(Layer(title, status, summary, tuple(details)))
     return tuple(layers)
 
 
 _LayerResult = tuple[LayerStatus, str, Sequence[str]]
-
-
-def _make_layer(name: str, result: _LayerResult) -> Layer:
-    status, summary, details = result
-    return Layer(name, status, summary, tuple(details))
 
 
 def _explain_missing_host_data(evidence: Evidence, default: str) -> str:
@@ -86,8 +82,13 @@ def _make_unchecked_result(evidence: Evidence, reason: str = "not checked") -> _
     return LayerStatus.NOT_CHECKED, reason, details
 
 
+def _describe_attempt_error(attempt: ConnectionAttempt) -> str:
+    return attempt.problem.message if attempt.problem is not None else "ok"
+
+
 def _describe_attempts(
-    attempts: Sequence[ConnectionAttempt], describe: Callable[[ConnectionAttempt], str]
+    attempts: Sequence[ConnectionAttempt],
+    describe: Callable[[ConnectionAttempt], str] = _describe_attempt_error,
 ) -> list[str]:
     """Describe the attempts, combining hosts with the same result: "from node1 and node2: connection
     refused".
@@ -112,18 +113,10 @@ def _check_address(evidence: Evidence) -> _LayerResult:
         for attempt in evidence.client_attempts
         if attempt.problem is not None and attempt.problem.fault is Fault.UNREACHABLE
     ]
-    if len(unreachable) == len(evidence.client_attempts):
-        return (
-            LayerStatus.BAD,
-            "not reachable from any host",
-            _describe_attempts(unreachable, _describe_attempt_error),
-        )
     if unreachable:
-        return (
-            LayerStatus.BAD,
-            f"not reachable from {format_source_hosts(unreachable)}",
-            _describe_attempts(unreachable, _describe_attempt_error),
-        )
+        is_cut_off = len(unreachable) == len(evidence.client_attempts)
+        sources = "any host" if is_cut_off else format_source_hosts(unreachable)
+        return LayerStatus.BAD, f"not reachable from {sources}", _describe_attempts(unreachable)
     reaching_count = len({attempt.host for attempt in evidence.client_attempts})
     host_count = max(reaching_count, len(evidence.view.hosts))
     return LayerStatus.OK, f"{urls[0]}, reachable from {reaching_count}/{host_count} hosts", ()
@@ -168,10 +161,10 @@ def _check_tls(evidence: Evidence) -> _LayerResult:
         return (
             LayerStatus.BAD,
             _describe_attempt_error(failed_handshakes[0]),
-            _describe_attempts(failed_handshakes, _describe_attempt_error),
+            _describe_attempts(failed_handshakes),
         )
     if not with_certificate:
-        return LayerStatus.BAD, "no TLS handshake", _describe_attempts(attempts, _describe_attempt_error)
+        return LayerStatus.BAD, "no TLS handshake", _describe_attempts(attempts)
     expiry_times = [
         attempt.certificate.not_after
         for attempt in with_certificate
@@ -202,18 +195,12 @@ def _check_http(evidence: Evidence) -> _LayerResult:
         return _make_unchecked_result(evidence)
     with_response = [attempt for attempt in evidence.client_attempts if attempt.health is not None]
     if not with_response:
+        errors = _describe_attempts(evidence.client_attempts)
         # HTTP is served on a separate port, as in OpenShift 4.23 and newer.
         if evidence.row.is_current and evidence.all_attempts_failed_with(Fault.DROPPED):
-            return (
-                LayerStatus.UNKNOWN,
-                "no /health on this port",
-                _describe_attempts(evidence.client_attempts, _describe_attempt_error),
-            )
-        return (
-            LayerStatus.BAD if evidence.all_attempts_failed else LayerStatus.UNKNOWN,
-            "no response to /health",
-            _describe_attempts(evidence.client_attempts, _describe_attempt_error),
-        )
+            return LayerStatus.UNKNOWN, "no /health on this port", errors
+        status = LayerStatus.BAD if evidence.all_attempts_failed else LayerStatus.UNKNOWN
+        return status, "no response to /health", errors
     details = _describe_attempts(with_response, _describe_health_responses)
     responses = [attempt.health for attempt in with_response if attempt.health is not None]
     failed_response = next((response for response in responses if response.status != 200), None)
@@ -382,9 +369,8 @@ def _check_container(evidence: Evidence) -> _LayerResult:
     if not container.is_running:
         summary = f"{container.state}, exit code {container.exit_code}, {restarts}{waiting_note}"
         return LayerStatus.BAD, summary, details
-    uptime = ""
-    if container.started is not None:
-        uptime = f" for {format_duration(evidence.probe.started_at - container.started)}"
+    seconds = evidence.container_uptime
+    uptime = "" if seconds is None else f" for {format_duration(seconds)}"
     notes_by_state = {"T": ", suspended", "t": ", traced", "D": ", waiting for the disk"}
     stuck_note = notes_by_state.get(container.process_state, "")
     startup_note = f", {container.startup}" if container.startup else ""
@@ -450,10 +436,6 @@ def _check_host_access(evidence: Evidence) -> _LayerResult:
             (),
         )
     return LayerStatus.BAD if is_bad else LayerStatus.OK, f"{host.address}, {round_trip}{clock_note}", ()
-
-
-def _describe_attempt_error(attempt: ConnectionAttempt) -> str:
-    return attempt.problem.message if attempt.problem is not None else "ok"
 
 
 _LAYERS: tuple[tuple[str, Callable[[Evidence], _LayerResult]], ...] = (
