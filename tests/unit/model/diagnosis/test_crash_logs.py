@@ -14,8 +14,8 @@ import pytest
 
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.etcd.logs.line_formats import split_line
-from etcdtui.model.advice.quorum_recovery import Prospect, assess_quorum_outlook
-from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probe import (
     ConnectionAttempt,
     DataDirectoryInfo,
@@ -24,7 +24,8 @@ from etcdtui.model.cluster.probe import (
     MemberProbeResult,
     Port,
 )
-from etcdtui.model.diagnosis.report import Cause, Confidence, RecommendedAction, diagnose_member
+from etcdtui.model.diagnosis.causes import Cause, Confidence, RecommendedAction
+from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift.host.probe_output import parse_member_probe
 from etcdtui.openshift.host.probe_scripts import build_member_script
@@ -143,7 +144,7 @@ def is_restore_advised(case, containers, data=DATA):
     """Return whether a restore is the next step if two members fail in this way."""
     probes = {0xA0 + number: make_probe(case, containers, number, data) for number in (2, 3)}
     view = replace(TWO_DOWN, probes=probes)
-    return assess_quorum_outlook(view, assess_cluster_health(view)).prospect is Prospect.LOST
+    return assess_cluster(view).next_steps[0].kind is NextStepKind.RESTORE
 
 
 @parametrize_by_tier("name", list(CASES), quick=[0, list(CASES).index("fault-in-watch")])

@@ -9,7 +9,8 @@ from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import EtcdLoad, LogEventKind, PeerLink, ProcessLoad
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
-from etcdtui.model.diagnosis.report import LayerStatus, diagnose_member
+from etcdtui.model.diagnosis.member_rules import diagnose_member
+from etcdtui.model.diagnosis.report import LayerStatus
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.membership.members import DiskMetrics, Timing, Traffic
