@@ -39,6 +39,7 @@ _RISK_CAUSES = (
     Cause.RUNTIME_DOWN,
     Cause.OUT_OF_MEMORY,
     Cause.CRASH_LOOP,
+    Cause.ETCD_BUG,
 )
 
 

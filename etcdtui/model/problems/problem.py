@@ -13,7 +13,7 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 
 # A member that still votes with one of these may stop at any moment, or could not reconnect.
 _IMMINENT_FAILURE_CAUSES = frozenset(
-    {Cause.DISK_FULL, Cause.OUT_OF_MEMORY, Cause.CRASH_LOOP, *CERTIFICATE_CAUSES}
+    {Cause.DISK_FULL, Cause.OUT_OF_MEMORY, Cause.CRASH_LOOP, Cause.ETCD_BUG, *CERTIFICATE_CAUSES}
 ) - {Cause.CERTIFICATE_EXPIRING}
 
 

@@ -185,7 +185,8 @@ def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: Next
             f"{diagnosis.headline}. {reason}.", code=Refusal.MEMBER_UNHEALTHY, next_step=next_step
         )
     if (
-        diagnosis.cause in (Cause.UNKNOWN, Cause.CANNOT_PROBE, Cause.CRASH_LOOP, Cause.POD_BLOCKED)
+        diagnosis.cause
+        in (Cause.UNKNOWN, Cause.CANNOT_PROBE, Cause.CRASH_LOOP, Cause.ETCD_BUG, Cause.POD_BLOCKED)
         and evidence
     ):
         reason = evidence
