@@ -422,7 +422,9 @@ WAIT_SECONDS = {
 }
 """The causes that end by themselves, and how long they may take."""
 
-ROUTINE_CAUSES = frozenset({Cause.ROLLOUT, Cause.NODE_UPDATE, Cause.DEFRAGMENTING, Cause.EXCHANGE})
+ROUTINE_CAUSES = frozenset(
+    {Cause.ROLLOUT, Cause.NODE_UPDATE, Cause.DEFRAGMENTING, Cause.EXCHANGE, Cause.SENDING_SNAPSHOT}
+)
 """Work in progress, which is not a fault."""
 
 CLIENT_LOAD_CAUSES = frozenset({Cause.LARGE_READS, Cause.WRITE_LOAD})

@@ -11,8 +11,9 @@ import pytest
 
 from etcdtui.cli import diagnose
 from etcdtui.model.cluster.measurements.profile import Profile
-from etcdtui.model.membership.members import MemberList
+from etcdtui.model.membership.members import MemberList, Traffic
 from tests.sim.still import StillCluster
+from tests.support.clusters.profiles import make_member_profile
 from tests.support.waiting import HANG_SECONDS, assert_does_not_hang
 
 
@@ -90,3 +91,15 @@ def test_advice_to_replace_comes_with_what_was_ruled_out_and_the_evidence(run_di
     code, output = run_diagnose(FakeDiagnosedCluster("wal"), as_json=False)
     assert code == 1 and "Replace the member" in output and "ruled out: mount" in output
     assert "failed units  none" in output and "not checked   containers" in output
+
+
+def test_running_snapshot_is_named_and_is_no_problem(run_diagnose):
+    class SnapshotCluster(FakeDiagnosedCluster):
+        def collect_profile(self) -> None:
+            now = self.current_view.now
+            sender = make_member_profile(requests=0.05, traffic=Traffic(90 << 20, snapshot=True))
+            sender = replace(sender, metrics=replace(sender.metrics, intervals=((now, sender.metrics),)))
+            self.current_view = replace(self.current_view, profile=Profile(now, (sender,)))
+
+    code, output = run_diagnose(SnapshotCluster("none"), as_json=False)
+    assert code == 0 and "masternode3 is sending a snapshot" in output
