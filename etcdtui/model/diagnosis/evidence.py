@@ -11,6 +11,7 @@ from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.platform import NodeFacts, TimeSource
 from etcdtui.model.cluster.probe import (
+    FATAL_LOG_WEIGHT,
     ConnectionAttempt,
     ContainerInfo,
     LogSignature,
@@ -28,7 +29,6 @@ from etcdtui.text import join_with_and
 
 NETWORK_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE})
 CONNECTION_FAULTS = NETWORK_FAULTS | {Fault.REFUSED, Fault.DROPPED}
-FATAL_LOG_WEIGHT = 80  # a log message with at least this weight is fatal for the member
 
 
 @dataclass(frozen=True, slots=True)
