@@ -135,6 +135,8 @@ class Evidence:
 
     @property
     def host_conditions(self) -> list[Diagnosis]:
+        if self.unexpected_hostname and not self.row.is_current:
+            return []  # they may be those of another machine
         return diagnose_host_conditions(self.view, self.row.member.name, self.row.host, self.probe.own_host)
 
     @property

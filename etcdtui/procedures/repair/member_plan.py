@@ -166,6 +166,8 @@ def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: Next
             code=Refusal.NEEDS_SSH,
             next_step=next_step,
         )
+    if diagnosis.is_manual and diagnosis.cause in (Cause.CLOCK_SKEW, Cause.NO_TIME_SERVER):
+        return NotAllowed(f"{diagnosis.headline}.", code=Refusal.NO_TIME_SERVER, next_step=next_step)
     if diagnosis.is_repairable:
         unhealthy_members = [
             member_health
