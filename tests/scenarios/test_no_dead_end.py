@@ -40,17 +40,12 @@ UPDATES = ("", "rollout", "Working", "Degraded")  # the last two are states of m
 VARIANTS = {"disk almost full", "expiring", "wrong name", "chrony"}  # of other faults; tested only alone
 UNREADY_NODE_WARNING = "The etcd operator's rollout waits for every node"  # it does not advise against
 LEARNER_ID = 0xA9
-TRANSIENT_CAUSES = {Cause.STARTING, Cause.DEFRAGMENTING}
+TRANSIENT_CAUSES = {Cause.STARTING, Cause.DEFRAGMENTING, Cause.NODE_UPDATE}
 FAULTS = MEMBER_FAULTS | {
     "starting": replace(MEMBER_FAULTS["frozen"], cause=Cause.STARTING),  # it is restarted last
     # This matters only without quorum, when no API can report that the machine is gone.
     "machine gone": replace(MEMBER_FAULTS["machine gone"], recoverable=None),
 }
-UNRECOGNISED_WIPE = pytest.mark.xfail(
-    strict=True,
-    raises=AssertionError,
-    reason="Without quorum, a member without data gets the cause crash-loop: its data may be intact.",
-)
 
 
 @dataclass(frozen=True)
@@ -102,9 +97,6 @@ def generate_cases():
             for index, situation in enumerate(situations):
                 tier = "all" if index > 1 else "quick" if (index, kind) == (0, quick_kind) else "ci"
                 marks = [pytest.mark.tier(tier)]
-                is_away = situation.third in ("off", "machine gone", "not mounted")
-                if "wiped" in (situation.second, situation.third) and (situation.lost_count == 2 or is_away):
-                    marks.append(UNRECOGNISED_WIPE)
                 yield pytest.param(situation, marks=marks, id=str(situation))
 
 
@@ -254,6 +246,7 @@ def check_agreement(commands):
         for finding in commands.findings:
             if finding.code is FindingCode.MEMBER_FAILED and finding.member_id == member_id:
                 assert (finding.cause, finding.action) == (commands.find_cause(member_id), step_advice)
+        step_advice = assess_cluster(commands.view).find_problem(member_id).step
         assert member_id == 0xA1 or step_advice in [reason.next_step for reason in reasons], (
             "maintenance says otherwise"
         )
@@ -341,14 +334,12 @@ def test_nospace_alarm_can_be_repaired_in_any_state_of_a_cluster_update(simulate
     assert commands.plan(NextStepKind.REPAIR, 0xA1).kind == "nospace"
 
 
-@pytest.mark.parametrize(
-    ("third", "advice"), [("none", NextStepKind.REPLACE), ("stopped", NextStepKind.MANUAL)]
-)
-def test_unstarted_learner_gets_a_single_finding_that_does_not_advise_waiting(simulate, third, advice):
+@pytest.mark.parametrize("third", ["none", "stopped"])
+def test_unstarted_learner_gets_a_single_finding_that_does_not_advise_waiting(simulate, third):
     commands = Commands(Situation(third=third, learner=True), simulate)
     (finding,) = (item for item in commands.findings if item.member_id == LEARNER_ID)
     assert "does not vote" in finding.summary and "never started" in finding.summary
-    assert finding.action.kind is advice
+    assert finding.action.kind is NextStepKind.REPLACE
     assert not {FindingCode.LEARNER, FindingCode.NODES_DIFFER} & {item.code for item in commands.findings}
     label, reasons = (
         commands.health.find_member(LEARNER_ID).member.label,

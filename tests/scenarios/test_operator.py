@@ -15,6 +15,7 @@ from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND, list_open_items
 from etcdtui.model.cluster.restore_pod import RestorePod
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Severity
@@ -135,9 +136,7 @@ def test_quorum_guard_blocks_a_forced_redeployment_after_a_restore(restored):
     assert "found 1 healthy member(s)" in operators.find_condition("RevisionControllerDegraded")["message"]
     assert "didn't show up" in operators.find_condition("MissingStaticPodControllerDegraded")["message"]
     finding = list_findings(etcdtui)[FindingCode.MEMBERS_MISSING]
-    assert (
-        finding.next_step.endswith(GUARD_OFF_COMMAND) and f"adding {NODE_2} and {NODE_3}" in finding.evidence
-    )
+    assert finding.next_step.endswith(GUARD_OFF_COMMAND) and f"{NODE_3} has no member" in finding.evidence
 
 
 def test_quorum_guard_does_not_block_the_rollout_to_a_rebuilt_node(simulate):
@@ -292,7 +291,7 @@ def test_following_the_final_advice_repairs_a_cluster_restored_with_two_hosts_of
     assert assess_cluster_health(etcdtui.wait(600)).level is HealthLevel.DEGRADED
     findings = list_findings(etcdtui)
     assert FindingCode.RESTORE_POD not in findings
-    assert "2 missing nodes" in findings[FindingCode.MEMBERS_MISSING].next_step
+    assert findings[FindingCode.MEMBERS_MISSING].cause is Cause.NODE_MISSING
     assert findings[FindingCode.QUORUM_GUARD_OFF].next_step.startswith("When all 3 members are voting")
 
     etcdtui.kill()

@@ -371,6 +371,7 @@ def test_repair_on_a_node_that_is_being_updated_or_deleted_requires_a_typed_phra
     broken, fault, disturb, code
 ):
     cluster, etcdtui = broken(fault)
+    cluster.advance(600)  # longer than a reboot would explain
     disturb(cluster, NODE_3)
     plan = etcdtui.plan(REQUEST)
     first = plan.steps[0]
@@ -387,6 +388,7 @@ def test_repair_on_a_node_that_is_being_updated_or_deleted_requires_a_typed_phra
 
 def test_repair_during_a_stuck_update_is_confirmed_by_a_user_but_not_by_the_yes_flag(broken):
     cluster, etcdtui = broken("stopped")
+    cluster.advance(600)
     start_node_update(cluster, NODE_3)
     plan = etcdtui.plan(REQUEST)
     assert (etcdtui.run(plan, YesFlag(plan)).ending, cluster.changes) == (Ending.CANCELLED, [])

@@ -110,5 +110,9 @@ def test_each_fault_is_diagnosed_with_its_cause(simulate, fault):
     view = diagnose_members(etcdtui.monitor, extra_ids=[0xA3])
     assert diagnose_member(view, 0xA3, view.probes[0xA3]).cause is MEMBER_FAULTS[fault].cause
     health = assess_cluster_health(view)
-    causes = [item.cause for item in collect_findings(view, health) if item.code is FindingCode.MEMBER_FAILED]
+    causes = [
+        item.cause
+        for item in collect_findings(view, health)
+        if item.code in (FindingCode.MEMBER_FAILED, FindingCode.WORK_IN_PROGRESS)
+    ]
     assert causes == ([] if health.find_member(0xA3).is_healthy else [MEMBER_FAULTS[fault].cause])

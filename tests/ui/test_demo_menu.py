@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from etcdtui.drill.demo import collect_demo_findings
 from etcdtui.drill.fault_menu import plan_faults
 from etcdtui.errors import CommandFailed
-from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.ui.demo import DemoTui
 from etcdtui.ui.ports import MenuEntry
 from tests.support.ui.driver import drive
@@ -24,7 +24,7 @@ async def test_menu_shows_every_node_and_hint_at_80_columns_and_applies_the_chos
         return "Done."
 
     cluster = FakeCluster(make_healthy_view())
-    app = DemoTui(cluster, FakeProcedures(), collect_findings, lambda: ENTRIES, apply_entry)
+    app = DemoTui(cluster, FakeProcedures(), collect_demo_findings, lambda: ENTRIES, apply_entry)
     async with drive(app) as driver:
         await driver.wait_until(lambda: app.state is not None)
         await driver.press("!")
@@ -45,7 +45,9 @@ async def test_menu_opens_again_after_the_lab_did_not_answer() -> None:
             raise errors.pop()
         return ENTRIES
 
-    app = DemoTui(FakeCluster(make_healthy_view()), FakeProcedures(), collect_findings, list_entries, str)
+    app = DemoTui(
+        FakeCluster(make_healthy_view()), FakeProcedures(), collect_demo_findings, list_entries, str
+    )
     async with drive(app) as driver:
         await driver.wait_until(lambda: app.state is not None)
         await driver.press("!")

@@ -28,7 +28,7 @@ from etcdtui.procedures.repair.member_steps import REPAIR_BY_CAUSE, make_repair_
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
 from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY
-from etcdtui.text import join_with_and
+from etcdtui.text import join_with_and, sanitize
 
 KIND = "repair"
 
@@ -180,12 +180,15 @@ def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: Next
                 for member_health in unhealthy_members
             ]
         )
-        reason = (
-            f"It cannot be repaired while {others_text}" if others_text else "etcdtui cannot repair it now"
-        )
-        return NotAllowed(
-            f"{diagnosis.headline}. {reason}.", code=Refusal.MEMBER_UNHEALTHY, next_step=next_step
-        )
+        facts = view.current_api_facts
+        if others_text:
+            reason, code = f"It cannot be repaired while {others_text}", Refusal.MEMBER_UNHEALTHY
+        elif facts and facts.nodes_behind:
+            nodes = join_with_and([sanitize(node) for node in facts.nodes_behind])
+            reason, code = f"The rollout has yet to finish on {nodes}", Refusal.ROLLOUT_RUNNING
+        else:
+            reason, code = "The repair needs the etcd operator and the member's host", Refusal.NO_REPAIR
+        return NotAllowed(f"{diagnosis.headline}. {reason}.", code=code, next_step=next_step)
     if (
         diagnosis.cause
         in (Cause.UNKNOWN, Cause.CANNOT_PROBE, Cause.CRASH_LOOP, Cause.ETCD_BUG, Cause.POD_BLOCKED)

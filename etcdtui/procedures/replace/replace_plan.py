@@ -165,7 +165,7 @@ def _require_removable_member(
             code=Refusal.BAD_REQUEST,
         )
     judgement = judge_removal(view, member_id, marked, now=now)
-    if judgement.status is RemovalStatus.DIAGNOSING:
+    if judgement.status is RemovalStatus.DIAGNOSING or not row.member.started:
         probe = cluster.probe_member(member_id, lambda progress: None)
         judgement = judge_removal(view, member_id, marked, now=now, probe=probe)
     if not judgement.allowed:

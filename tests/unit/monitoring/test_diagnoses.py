@@ -10,10 +10,9 @@ import pytest
 
 from etcdtui.cli.status_text import status_to_json
 from etcdtui.guidance.next_step import NextStepKind
-from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring import diagnoses
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
@@ -59,19 +58,17 @@ def test_status_has_no_cause_when_the_probe_times_out() -> None:
     context = BlockingProbeCluster("hung")
     view = diagnose_members(context, 0.01)
     context.released.set()
-    status = status_to_json(
-        view, assess_cluster_health(view), collect_findings(view, assess_cluster_health(view))
-    )
+    status = status_to_json(assess_cluster(view))
     assert [member["cause"] for member in status["members"]] == [None, None, None]
     assert (status["findings"][0]["code"], status["findings"][0]["cause"]) == ("member-failed", None)
 
 
 def test_status_shows_a_running_defragmentation_and_advises_waiting() -> None:
     view = diagnose_members(StillCluster("defragmenting"))
-    first, *_ = findings = collect_findings(view, assess_cluster_health(view))
-    status = status_to_json(view, assess_cluster_health(view), findings)
-    assert status["members"][2]["cause"] == status["findings"][0]["cause"] == "being-defragmented"
-    assert first.severity is Severity.WARNING and "15 s so far" in first.summary
+    (first,) = (finding for finding in assess_cluster(view).findings if finding.member_id)
+    status = status_to_json(assess_cluster(view))
+    assert status["members"][2]["cause"] == first.cause == "being-defragmented"
+    assert first.severity is Severity.ADVICE and "15 s so far" in first.summary
     assert first.action is not None and first.action.kind is NextStepKind.WAIT
 
 

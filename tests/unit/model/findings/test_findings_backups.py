@@ -297,7 +297,6 @@ def test_status_json_lists_the_locations_and_the_latest_verified_backup():
         make_verified_copy(NEXUS, 2),
         make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(1)),
     )
-    health = assess_cluster_health(view)
     document = status_to_json(assess_cluster(view))
     assert json.loads(json.dumps(document)) == document
     assert [(p["kind"], p["name"], p["answers"]) for p in document["places"]] == [
@@ -311,7 +310,7 @@ def test_status_json_lists_the_locations_and_the_latest_verified_backup():
     last = document["last_proven"]
     assert last == document["known_backups"][1] and last["off_cluster"] and last["taken_at"] == NOW - 7200
     assert [copy["place"] for copy in last["copies"]] == ["here", "nexus"]
-    assert status_to_json(make_healthy_view(), health, ())["last_proven"] is None
+    assert status_to_json(assess_cluster(make_healthy_view()))["last_proven"] is None
 
 
 def test_good_backups_raise_no_warning():
