@@ -80,6 +80,8 @@ def _choose_exit_code(assessment: Assessment, diagnoses: Sequence[DiagnosisRepor
     # Routine work counts while it costs a vote, because a script may be waiting to reboot the next node.
     harmless = {Cause.HEALTHY, *(ROUTINE_CAUSES if assessment.health.level is HealthLevel.HEALTHY else ())}
     causes = {diagnosis.cause for diagnosis in diagnoses} - harmless
+    # Work that keeps being repeated does not end by itself.
+    causes |= {diagnosis.cause for diagnosis in diagnoses if diagnosis.advice is RecommendedAction.REPAIR}
     if causes - {Cause.STILL_PROBING, Cause.CANNOT_PROBE}:
         return EXIT_PARTIAL
     if causes or any(diagnosis.confidence is Confidence.UNSURE for diagnosis in diagnoses):

@@ -350,7 +350,7 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.COMPACTING: Remedy(
         RecommendedAction.WAIT, "Wait for it to finish. To see what changes most: {space}"
     ),
-    Cause.SENDING_SNAPSHOT: Remedy(RecommendedAction.WAIT, "Wait a few minutes for the backup to finish"),
+    Cause.SENDING_SNAPSHOT: Remedy(RecommendedAction.WAIT, "Wait for the backup to finish"),
     Cause.WAITING_FOR_MEMBER: Remedy(RecommendedAction.LEAVE, "Diagnose the slow member first"),
     Cause.SLOW: Remedy(
         RecommendedAction.REPAIR, "Check if its machine is paused or migrating. Do not remove it"
@@ -416,6 +416,7 @@ WAIT_SECONDS = {
     **dict.fromkeys((Cause.STILL_PROBING, Cause.STARTING, Cause.STOPPING), 180.0),
     **dict.fromkeys((Cause.UNSTARTED, Cause.CATCHING_UP, Cause.DEFRAGMENTING, Cause.COMPACTING), 600.0),
     Cause.ROLLOUT: 300.0,
+    Cause.SENDING_SNAPSHOT: 600.0,
     Cause.NOT_ADDED_YET: 900.0,
     Cause.NODE_UPDATE: 1200.0,  # as long as the alert etcdMembersDown waits
     Cause.EXCHANGE: 3600.0,

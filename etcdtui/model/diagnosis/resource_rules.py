@@ -21,7 +21,14 @@ from etcdtui.model.cluster.measurements.slowness import (
     has_slow_disk,
     is_cpu_starved,
 )
-from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, CulpritKind, Diagnosis
+from etcdtui.model.diagnosis.causes import (
+    Cause,
+    Confidence,
+    Culprit,
+    CulpritKind,
+    Diagnosis,
+    RecommendedAction,
+)
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember
 from etcdtui.text import format_count, format_duration, format_milliseconds, format_size
 
@@ -129,6 +136,7 @@ def _diagnose_repeated_defragmentation(member: ProfiledMember) -> Diagnosis | No
         reasons,
         Confidence.CERTAIN if is_in_progress else Confidence.LIKELY,
         "Find the job that keeps defragmenting it. Do not restart it",
+        advice=RecommendedAction.REPAIR,
     )
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.model.cluster.measurements.delays import ELECTION_SECONDS, LONG_WAIT_SECONDS
+from etcdtui.model.cluster.measurements.delays import LONG_WAIT_SECONDS
 from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
 from etcdtui.model.cluster.measurements.profile import PROFILE_REUSE_SECONDS
 from etcdtui.model.cluster.measurements.slowness import (
@@ -87,8 +87,7 @@ def add_observed_period(evidence: Evidence, healthy: Diagnosis) -> Diagnosis:
     if not member.is_profiled or member.profile.problem is not None:
         return healthy
     harm, lifetime = member.harm, member.profile.lifetime or DiskMetrics()
-    seconds = HISTORY_WINDOW_SECONDS
-    longest_wait = harm.longest_wait if harm.longest_wait > ELECTION_SECONDS else 0.0  # that is an estimate
+    seconds, longest_wait = HISTORY_WINDOW_SECONDS, harm.longest_wait
     if lifetime.window and lifetime.window < seconds:  # its log and its histograms cover the same time
         seconds = lifetime.window
         longest_wait = max(longest_wait, lifetime.requests.slowest, lifetime.fsync.slowest)

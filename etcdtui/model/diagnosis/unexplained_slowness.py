@@ -177,7 +177,7 @@ def _list_context(member: ProfiledMember) -> Iterator[str]:
         ordinary = f"sending {traffic.calls:.0f} requests and writing {traffic.writes:.0f} keys a second"
         yield f"clients are {join_with_and(heavy) or ordinary}"
     was_measured = profile.metrics is not None and profile.problem is None
-    if was_measured and member.harm.sources == [DelaySource.READS]:
+    if was_measured and not member.responds_slowly and member.harm.sources == [DelaySource.READS]:
         yield "etcd itself recorded no delay, so it may be on the way from this machine to the hosts"
     if profile.problem is not None:
         yield profile.problem.message.rstrip(".")

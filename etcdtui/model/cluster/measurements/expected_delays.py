@@ -45,9 +45,12 @@ class ActivityPeriod:
     def covers(self, delay: Delay) -> bool:
         return self.start <= delay.end <= self.end
 
-    def ends_outage(self, episode: Episode) -> bool:
-        """Return whether the episode was an outage that lasted until this start."""
-        return self.activity is Activity.START and self.start <= episode.end <= self.end
+    def ends_outage(self, episode: Episode, member_id: int) -> bool:
+        """Return whether the member's episode was part of an outage that lasted until this start."""
+        # With long intervals between the reads, each one that failed is an episode of its own.
+        was_down = member_id == self.member_id and not any(delay.is_completed for delay in episode.delays)
+        is_outage = (was_down and not episode.is_confirmed) or self.start <= episode.end
+        return self.activity is Activity.START and is_outage and episode.end <= self.end
 
 
 def list_activities(view: ClusterView, rows: Sequence[MemberHealth]) -> list[ActivityPeriod]:

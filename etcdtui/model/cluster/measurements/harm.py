@@ -12,6 +12,7 @@ from enum import IntEnum
 
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.measurements.delays import (
+    ELECTION_SECONDS,
     LONG_WAIT_SECONDS,
     Delay,
     DelaySource,
@@ -133,8 +134,8 @@ class Harm:
         age = now - self.episodes[-1].end
         recency = "until now" if age < 1 else f"last seen {format_duration(age)} ago"
         history = (
-            f"requests were delayed {extent}, by up to {format_milliseconds(self.worst)} ms, {recency} "
-            f"({join_with_and(self.sources)})"
+            f"requests were delayed {extent}, some by {format_milliseconds(self.worst)} ms or more, "
+            f"{recency} ({join_with_and(self.sources)})"
         )
         if self.longest_wait > self.worst:
             history += f", not counting an expected wait of {format_milliseconds(self.longest_wait)} ms"
@@ -189,7 +190,7 @@ def _assess_member(
         period for period in all_activities if period.affects_all or period.member_id == row.member.id
     )
     expected = [period for period in activities if not period.is_repeated]
-    episodes = _list_unexplained_episodes(all_episodes, expected)
+    episodes = _list_unexplained_episodes(row.member.id, all_episodes, expected)
     profile = get_current_profile(view)
     member_profile = profile.find_member(row.member.id) if profile else None
     measured_at = profile.at if profile else view.now
@@ -220,7 +221,10 @@ def _assess_member(
     ):
         level, age = HarmLevel.SLIGHT, 0.0
     symptoms.sort(key=lambda symptom: (not symptom.is_severe, not symptom.is_local))
-    longest_wait = max((episode.worst for episode in all_episodes), default=0.0)
+    # The duration of an election is only an estimate.
+    longest_wait = max(
+        (episode.worst for episode in all_episodes if episode.worst > ELECTION_SECONDS), default=0.0
+    )
     return Harm(level, episodes, tuple(symptoms), age, activities, is_expected, is_degraded, longest_wait)
 
 
@@ -254,12 +258,12 @@ def _find_stalls_since_start(
 
 
 def _list_unexplained_episodes(
-    episodes: Sequence[Episode], expected: Sequence[ActivityPeriod]
+    member_id: int, episodes: Sequence[Episode], expected: Sequence[ActivityPeriod]
 ) -> tuple[Episode, ...]:
     delays = [
         delay
         for episode in episodes
-        if not any(period.ends_outage(episode) for period in expected)
+        if not any(period.ends_outage(episode, member_id) for period in expected)
         for delay in episode.delays
         if not any(period.covers(delay) for period in expected)
     ]

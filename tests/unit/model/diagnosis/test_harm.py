@@ -13,7 +13,7 @@ from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import LogEventKind
 from etcdtui.model.cluster.measurements.slowness import has_any_slow_read
 from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.diagnosis.causes import Cause, Confidence
+from etcdtui.model.diagnosis.causes import Cause, Confidence, RecommendedAction
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
@@ -146,7 +146,7 @@ def test_repeated_defragmentation_is_the_cause_instead_of_an_excuse():
         add_profile(make_member_profile(log=log)), THIRD_ID, MemberProbeResult(NOW, duration=1)
     )
     assert (report.cause, report.confidence) == (Cause.DEFRAGMENTING, Confidence.LIKELY)
-    assert report.step.startswith("Find the job")
+    assert report.step.startswith("Find the job") and report.advice is RecommendedAction.REPAIR
 
 
 def test_repeated_defragmentation_is_not_blamed_for_delays_at_other_times():
@@ -156,10 +156,11 @@ def test_repeated_defragmentation_is_not_blamed_for_delays_at_other_times():
     assert diagnose_member(view, THIRD_ID, MemberProbeResult(NOW, duration=1)).cause is Cause.SLOW
 
 
-def test_outage_that_ended_with_a_start_is_not_slowness():
+@pytest.mark.parametrize("read_interval", [1, 15])
+def test_outage_that_ended_with_a_start_is_not_slowness(read_interval):
     def make_view(started):
         view = make_view_with_metrics(replace(make_metrics(), started=int(started)))
-        return add_reads(view, range(20, 90), FAILED_READ)
+        return add_reads(view, range(20, 90, read_interval), FAILED_READ)
 
     assert (rate(make_view(NOW - 23)), rate(make_view(NOW - 9000))) == (HarmLevel.NONE, HarmLevel.CLEAR)
 
