@@ -120,6 +120,8 @@ def _check_clock_in_sync(context: StepContext, decision: RepairDecision) -> Chec
     if probe.own_host is None or probe.own_host.clock_offset is None:
         return CheckResult(False, f"The clock of {decision.host} could not be read.")
     assessment = assess_cluster(context.view().add_probe(decision.member, probe))
-    if problem := assessment.find_problem(decision.member, Cause.CLOCK_SKEW, Cause.NO_TIME_SERVER):
+    # Under another host name, the clock may be that of another machine.
+    causes = (Cause.CLOCK_SKEW, Cause.NO_TIME_SERVER, Cause.WRONG_HOSTNAME, Cause.ADDRESS_REUSED)
+    if problem := assessment.find_problem(decision.member, *causes):
         return CheckResult(False, f"{problem.summary}.")
     return CheckResult(True, f"The clock of {decision.host} is correct.")
