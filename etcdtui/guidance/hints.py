@@ -15,7 +15,6 @@ class ReadKey(Enum):
     DIAGNOSE = "enter", "diagnose"
     LOGS = "l", "logs"
     JOURNAL = "J", "journal"
-    MAINTENANCE = "m", "maintenance NODE"
     BACKUPS = ":backups", "backups"
     HASHES = ":hashes", ":hashes"
     SPACE = ":space", "space"

@@ -25,6 +25,12 @@ def assess(etcdtui):
     return assess_cluster(replace(view, hints=HintStyle(())))
 
 
+def fill_disks(cluster, *names):
+    """Leave so little that etcd still runs, but not for long."""
+    for name in names:
+        cluster.hosts[name].disk = replace(cluster.hosts[name].disk, free=2**20)
+
+
 def run_diagnose(assessment, capsys, node=None):
     exit_code = print_result(assessment.view, node, as_json=True)
     return exit_code, json.loads(capsys.readouterr().out)
@@ -40,10 +46,11 @@ def test_member_with_a_full_disk_is_no_spare_vote(simulate):
     cluster, etcdtui = simulate()
     etcdtui.take_backup()
     assert check_take_down(assess(etcdtui).view, 0xA2).allowed
-    inject(cluster, "disk full", NODE_3)
+    fill_disks(cluster, NODE_3)
     assessment = assess(etcdtui)
     status = status_to_json(assessment)
     assert (status["verdict"], status["headline"], status["can_lose"]) == ("HEALTHY", "WARNING", 0)
+    assert (choose_exit_code(assessment, None), choose_exit_code(assessment, "critical")) == (0, 1)
     assert [check_take_down(assessment.view, id_).allowed for id_ in (0xA2, 0xA3)] == [False, True]
 
 
@@ -52,7 +59,7 @@ def test_member_with_a_full_disk_is_no_spare_vote(simulate):
     [
         ("none", [], [0, 0, 0]),
         ("clock", [NODE_3], [0, 1, 0]),
-        ("disk full", [NODE_3], [0, 1, 1]),
+        ("stopped", [NODE_3], [1, 1, 1]),
         ("defragmenting", [NODE_3], [1, 0, 0]),
         ("stopped", [NODE_2, NODE_3], [2, 2, 2]),
     ],
@@ -68,7 +75,7 @@ def test_exit_code_follows_the_findings_only_with_fail_on(simulate, fault, nodes
 def test_node_with_two_faults_has_both_and_only_the_first_step(simulate, capsys):
     cluster, etcdtui = simulate()
     inject(cluster, "wal", NODE_3)
-    inject(cluster, "disk full", NODE_3)
+    fill_disks(cluster, NODE_3)
     assessment = assess(etcdtui)
     exit_code, result = run_diagnose(assessment, capsys, NODE_3)
     causes = [problem["cause"] for problem in result["diagnoses"][0]["problems"]]
@@ -80,7 +87,7 @@ def test_node_with_two_faults_has_both_and_only_the_first_step(simulate, capsys)
 
 def test_one_cause_on_all_nodes_is_printed_once_and_stays_per_node_in_json(simulate):
     cluster, etcdtui = simulate()
-    inject(cluster, "disk full", NODE_1, NODE_2, NODE_3)
+    fill_disks(cluster, NODE_1, NODE_2, NODE_3)
     assessment = assess(etcdtui)
     (line,) = (line for line in format_status(assessment) if "✗" in line)
     assert all(name in line for name in (NODE_1, NODE_2, NODE_3))

@@ -473,15 +473,15 @@ async def test_empty_table_is_repainted_when_its_placeholder_changes() -> None:
 async def test_clearly_unsafe_maintenance_is_refused_without_planning() -> None:
     no_quorum, one_down = fakes.make_no_quorum_view(), fakes.make_member_down_view()
     async with drive_app(no_quorum) as driver:
-        for view, key, decision, step in (
-            (no_quorum, "G", "masternode3 is already down. Quorum is lost, so do not take another", "F"),
-            (no_quorum, "g", "Do not take masternode1 down: quorum is lost.", "F"),
-            (one_down, "G", "masternode3 is already down. Do not take another node down until", "Enter"),
+        for view, key, decision in (
+            (no_quorum, "G", "masternode3 is already down. Quorum is lost, so do not take another"),
+            (no_quorum, "g", "Do not take masternode1 down: quorum is lost."),
+            (one_down, "G", "masternode3 is already down. Do not take another node down until"),
         ):
             await driver.show_view(view)
             await driver.press(key, "m")
             assert driver.screen_name == "ErrorScreen" and not driver.procedures.requests
-            assert f"Press {step} on" in driver.words.partition(decision)[2]
+            assert "Press Enter on" in driver.words.partition(decision)[2]
             await driver.press("escape")
 
 

@@ -9,7 +9,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.nodes import find_member_node
-from etcdtui.model.cluster.platform import NodeFacts, TimeSource
+from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.probe import (
     FATAL_LOG_WEIGHT,
     ConnectionAttempt,
@@ -272,26 +272,11 @@ class Evidence:
         return any(node.name in member_names for node in facts.nodes)
 
     @property
-    def clock_reading(self) -> tuple[float | None, float]:
-        """The host's clock minus the local clock, and the margin of error, both in seconds."""
-        monitored_facts = self.row.host.facts.value if self.row.host else None
-        for reading in (self.probe.own_host, monitored_facts):
-            if reading is not None and reading.clock_offset is not None:
-                return reading.clock_offset, reading.clock_error
-        return None, 0.0
-
-    @property
     def clock_offset(self) -> float | None:
-        offset, _ = self.clock_reading
-        return offset
-
-    @property
-    def time_source(self) -> TimeSource | None:
-        """What sets the host's clock, or None if that is unknown."""
-        if self.probe.own_host is not None:
-            return self.probe.own_host.time_source
-        facts = self.row.host.facts.value if self.row.host else None
-        return facts.time_source if facts else None
+        """The host's clock minus the local clock, in seconds."""
+        readings = (self.probe.own_host, self.row.host.facts.value if self.row.host else None)
+        offsets = (reading.clock_offset for reading in readings if reading is not None)
+        return next((offset for offset in offsets if offset is not None), None)
 
     @property
     def seconds_in_state(self) -> float:

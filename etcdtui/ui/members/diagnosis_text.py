@@ -19,6 +19,7 @@ from etcdtui.model.diagnosis.report import (
     RecommendedAction,
     ReplacementScenario,
 )
+from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.text import format_duration, format_number, join_with_and, sanitize
 from etcdtui.ui.rendering.document_rows import make_heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
@@ -40,15 +41,14 @@ _ADVICE_ROLES = {
     RecommendedAction.REMOVE: Role.BAD,
     RecommendedAction.LEAVE: Role.WARN,
 }
+# These causes have not made the member fail yet.
+_WARNING_CAUSES = (Cause.CERTIFICATE_EXPIRING, Cause.NO_TIME_SERVER, Cause.DISK_ALMOST_FULL)
 _CAUSE_SYMBOLS = {
     Cause.HEALTHY: ("●", Role.GOOD),
     Cause.STILL_PROBING: ("…", Role.MUTED),
     Cause.WAITING_FOR_MEMBER: ("▲", Role.WARN),
     **dict.fromkeys((Cause.STARTING, Cause.STOPPING, *ROUTINE_CAUSES), ("…", Role.WARN)),
-    # These causes have not made the member fail yet.
-    **dict.fromkeys(
-        (Cause.CERTIFICATE_EXPIRING, Cause.NO_TIME_SERVER, Cause.DISK_ALMOST_FULL), ("▲", Role.WARN)
-    ),
+    **dict.fromkeys(_WARNING_CAUSES, ("▲", Role.WARN)),
 }
 _NEXT_STEP_KEYS = {NextStepKind.REPAIR: WriteKey.REPAIR, NextStepKind.REPLACE: WriteKey.REPLACE}
 _CONFIDENCE_LABELS = {
@@ -78,6 +78,16 @@ def render_diagnosis(
         *render_layers(diagnosis.layers),
         *_render_evidence(diagnosis),
         *_render_host_observations(diagnosis),
+    ]
+
+
+def render_other_problems(problems: Iterable[NodeProblem], diagnosis: DiagnosisReport) -> list[Paragraph]:
+    """Render the problems of the member's disk, clock and certificates that the diagnosis is not about."""
+    other_causes = {Cause.DISK_FULL, Cause.CLOCK_SKEW, *_WARNING_CAUSES} - {diagnosis.cause}
+    return [
+        Paragraph((("▲ ", Role.WARN), (sanitize(problem.summary, 1000), Role.STRONG)), 2)
+        for problem in problems
+        if problem.node.member_id == diagnosis.member_id and problem.cause in other_causes
     ]
 
 

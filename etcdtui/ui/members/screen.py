@@ -22,7 +22,12 @@ from etcdtui.ui.background import CallFinished, run_in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
 from etcdtui.ui.finding_text import render_related_alert
 from etcdtui.ui.members.details import make_member_document
-from etcdtui.ui.members.diagnosis_text import apply_next_step, render_audit_accounts, render_diagnosis
+from etcdtui.ui.members.diagnosis_text import (
+    apply_next_step,
+    render_audit_accounts,
+    render_diagnosis,
+    render_other_problems,
+)
 from etcdtui.ui.messages import ReplaceRequested
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
@@ -261,6 +266,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         next_step = self._choose_next_step(state)
         paragraphs = [
             *self._render_error(),
+            *render_other_problems(state.assessment.problems, diagnosis),
             *render_diagnosis(diagnosis, next_step, read_only=self.app.cluster.read_only),
         ]
         member_findings = (finding for finding in state.findings if finding.member_id == self.member_id)
