@@ -18,6 +18,7 @@ class NextStepKind(StrEnum):
     RESUME = "resume"
     UNDO = "undo"
     BACKUP = "backup"
+    LEFTOVERS = "move-leftovers"
     WAIT = "wait"  # for something that resolves itself
     MANUAL = "by-hand"
 

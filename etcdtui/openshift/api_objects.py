@@ -397,6 +397,7 @@ def _parse_node(node: Mapping[str, Any], name: str) -> NodeFacts:
         update=_parse_node_update(dict_at(meta, "annotations")),
         deleting=bool(meta.get("deletionTimestamp")),
         disk_pressure=has_disk_pressure(node),
+        ready_changed_at=_parse_ready_time(node),
         changed_at=_parse_lifecycle_time(node),
     )
 
@@ -451,7 +452,13 @@ def _parse_pod(pod: Mapping[str, Any], name: str) -> PodFacts:
         restore_pod=recognize_restore_pod(_join_commands(spec)),
         etcd_exits=count_at(etcd, "restartCount") + awaits_restart,
         etcd_error=_describe_failed_run(last_run),
+        ready_changed_at=_parse_ready_time(pod),
     )
+
+
+def _parse_ready_time(resource: Mapping[str, Any]) -> float:
+    """Return when a node or pod last became Ready or stopped being so, or 0 if that is unknown."""
+    return next((item.changed_at or 0.0 for item in parse_conditions(resource) if item.type == "Ready"), 0.0)
 
 
 def _describe_failed_run(terminated: Mapping[str, Any]) -> str:

@@ -108,7 +108,6 @@ def assert_repaired(cluster, etcdtui, fault):
     assert cluster.voting_hosts == ALL_NODES and "/kept" in cluster.state.keys
     assert not (cluster.is_guard_off or cluster.lock_holders or etcdtui.operations.list_guard_reminders())
     etcdtui.kill()  # a new process does not remember the member's outages
-    cluster.advance(60)  # until etcd has outlived the runs that crashed
     etcdtui.start()
     assert refuse_plan(etcdtui).code is Refusal.NOTHING_TO_DO
 

@@ -8,6 +8,7 @@ from etcdtui.lab.operators import machine_config_pools as pools
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring.diagnoses import diagnose_members
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
@@ -23,7 +24,7 @@ ci = pytest.mark.tier("ci")
 
 def roll_out(cluster):
     start_rollout(cluster)
-    cluster.advance_until(lambda: cluster.operators.rollout.is_done)
+    cluster.advance_until(lambda: cluster.state and cluster.operators.rollout.is_done)
 
 
 def reboot(cluster, name):
@@ -77,7 +78,7 @@ def add_successor(cluster):
     cluster.delete_object(MACHINES, "prod-master-2")
     cluster.advance_until(lambda: len(cluster.voting_hosts) == 4)
     cluster.advance(30)
-    cluster.advance_until(lambda: cluster.operators.rollout.is_done)
+    cluster.advance_until(lambda: cluster.state and cluster.operators.rollout.is_done)
 
 
 def exchange_node(cluster):
@@ -85,7 +86,7 @@ def exchange_node(cluster):
     cluster.remove_member(NODE_3)
     cluster.store.patch(MACHINES, "prod-master-2", {"spec": {"lifecycleHooks": None}})
     cluster.advance(120)
-    cluster.advance_until(lambda: cluster.operators.rollout.is_done)
+    cluster.advance_until(lambda: cluster.state and cluster.operators.rollout.is_done)
 
 
 def read_dashboard(etcdtui):
@@ -103,6 +104,7 @@ def list_alarms(view):
     assessment = assess_cluster(view)
     findings = (f for f in assessment.findings if f.severity is Severity.CRITICAL or f.cause is Cause.HUNG)
     steps = (s for s in assessment.next_steps if s.kind not in (NextStepKind.WAIT, NextStepKind.BACKUP))
+    steps = (step for step in steps if step.problem != FindingCode.NODE_LEAVING)  # a reminder to uncordon
     return [*(finding.summary for finding in findings), *(step.message for step in steps)]
 
 

@@ -218,7 +218,7 @@ class SimulatedCluster:
         state = self.state
         voter_ids = {member.id for member in state.voters} if state else ()
         return (
-            sorted(host.name for host in self.etcd.quorum.hosts if host.data.member_id in voter_ids)
+            sorted(host.name for host in self.etcd.quorum.hosts if host.etcd.data.member_id in voter_ids)
             if state
             else []
         )

@@ -279,12 +279,16 @@ class Monitor:
         hosts = {
             member.id: self._find_host(member.client_urls[0]) for member in members if member.client_urls
         }
+        blocked_at = {
+            (c.source_id, c.target_id): c.started_at for c in view.network.peer_ports if c.state.is_blocked
+        }
         checks = tuple(
             PeerPortCheck(
                 source.id,
                 target.id,
                 observations.check_port(self._cluster, target.peer_urls[0], hosts[source.id]),
                 now,
+                blocked_at.get((source.id, target.id)),
             )
             for source, target in permutations(members, 2)
             if hosts.get(source.id) in sources

@@ -132,6 +132,15 @@ class Nodes:
                 "report": report,
                 "attempt": etcd.attempt,
             }
+            ready = {
+                "type": "Ready",
+                "status": str(is_ready),
+                "lastTransitionTime": format_timestamp(self._cluster.now),
+            }
+            is_unchanged = (
+                stored is not None and stored["status"]["conditions"][0]["status"] == ready["status"]
+            )
+            document["status"]["conditions"] = stored["status"]["conditions"] if is_unchanged else [ready]
             self._store.delete(PODS, name)
             self._store.create(PODS, document)
 

@@ -15,6 +15,7 @@ from etcdtui.lab.operators.rollout import RolloutStatus, SimulatedRollout, parse
 from etcdtui.lab.operators.secrets import ALL_CERTS_SECRET, CertificateSecrets
 from etcdtui.lab.timing import LabDelays
 from tests.sim.etcd import EtcdError
+from tests.sim.files import MANIFESTS
 from tests.sim.nodes import find_not_ready_time
 
 REAL_DELAYS = LabDelays(install=30, settle=9, sign=20, report=50, renew=26, takeover=170)
@@ -225,7 +226,9 @@ class OtherPods:
             host = self._cluster.hosts[name]
             pod = host.pods.get(self._name)
             is_ready = pod is not None and self._cluster.now - pod.started_at >= POD_READY_SECONDS
-            states.append(NodeState(host.node, pod and pod.manifest.revision, is_ready))
+            # Only its kubelet deletes a mirror pod, so that of a host that is down stays in the API.
+            manifest = (pod and pod.manifest) if host.is_on else host.files.get(MANIFESTS[self._name])
+            states.append(NodeState(host.node, manifest and manifest.revision, is_ready))
         return tuple(states)
 
     def start_installer(self, node):

@@ -24,14 +24,15 @@ _MAX_DELAYS = {Moment.COMMAND: (0.0, 0.1, 5.0), Moment.WAIT: (0.0, 20.0, 120.0)}
 class Attendant:
     """Confirms every question, retries a failed step once, and resumes the run after each absence.
 
-    With ``last_index``, the user leaves the run for good after that step.
+    With ``last_index``, the user leaves the run for good after that step. ``on_delay`` is called
+    before the user keeps waiting or tries again, and returns whether it has helped the run.
     """
 
-    def __init__(self, world, run, occurrences=(), last_index=None):
+    def __init__(self, world, run, occurrences=(), last_index=None, on_delay=lambda: False):
         self._world, self._run, self._steps = world, run, run.procedure.steps
         self._indexes = {step.key: index for index, step in enumerate(self._steps)}
         self._pending = sorted(occurrences, key=lambda occurrence: occurrence.position)
-        self._last_index = last_index
+        self._last_index, self._on_delay = last_index, on_delay
         self._takes_backup = world.random.random() < 0.3
         self._handle = self._finished = self._question = None
         self._absence, self._is_over = 0.0, False
@@ -120,6 +121,8 @@ class Attendant:
             by_hand.do_manual_task(world, self._run)
             world.referee.observe()
             return
+        if choice in (UserChoice.WAIT, UserChoice.RETRY) and self._on_delay():
+            self._progress_at = world.cluster.now
         if question.gate and choice is UserChoice.PROCEED:
             self._run.accept(question.gate, has_quorum=had_quorum)
         world.referee.open_window()

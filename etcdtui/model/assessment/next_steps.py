@@ -11,12 +11,13 @@ from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import find_member_node, join_nodes
 from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
 from etcdtui.model.problems.ordering import find_problem, list_problems
-from etcdtui.model.problems.remedies import choose_remedy
+from etcdtui.model.problems.remedies import choose_remedy, make_operator_wait
 from etcdtui.text import format_duration
 
 # Until these are dealt with, a step for a node would fail or do harm.
@@ -41,10 +42,6 @@ _LAST_COMMANDS = {
     FindingCode.BACKUP_MISSING: (NextStepKind.BACKUP, WriteKey.BACKUP),
     FindingCode.BACKUP_OLD: (NextStepKind.BACKUP, WriteKey.BACKUP),
 }
-_COMMANDS = {
-    FindingCode.CSRS_PENDING: (NextStepKind.APPROVE, WriteKey.CERTIFICATE_REQUESTS),
-    **_LAST_COMMANDS,
-}
 
 
 def list_next_steps(
@@ -52,11 +49,19 @@ def list_next_steps(
 ) -> tuple[NextStep, ...]:
     """Return the steps that are possible now. Taking the first may make further ones possible."""
     first = [finding for code in _FIRST_CODES for finding in findings if finding.code is code]
-    steps = [finding.action or _derive_step(view, finding) for finding in first]
-    steps += [problem.step for problem in list_problems(view) if not problem.must_wait]
+    ready = [problem for problem in list_problems(view) if not problem.must_wait]
+    # A procedure that holds the lock may be waiting for a new member that its host keeps from starting.
+    steps: list[NextStep | None] = [problem.step for problem in ready if problem.keeps_learner_down]
+    steps += [finding.action or _derive_step(view, finding) for finding in first]
+    steps += [problem.step for problem in ready]
     rest = [finding for finding in findings if finding.code not in (*_FIRST_CODES, *_LAST_COMMANDS)]
     # Other findings are often effects of a pending certificate request or a rollout.
-    rest.sort(key=lambda finding: (finding.code not in _COMMANDS, finding.code not in _WAIT_SECONDS_BY_CODE))
+    rest.sort(
+        key=lambda finding: (
+            finding.code is not FindingCode.CSRS_PENDING,
+            finding.code not in _WAIT_SECONDS_BY_CODE,
+        )
+    )
     is_rollout_stuck = any(finding.code is FindingCode.ROLLOUT_STUCK for finding in findings)
     for finding in rest:
         if not (is_rollout_stuck and finding.code is FindingCode.OPERATOR_PROGRESSING):
@@ -65,9 +70,8 @@ def list_next_steps(
         steps += [_derive_step(view, f) for code in _LAST_COMMANDS for f in findings if f.code is code]
     unique_steps: dict[tuple[str, str], NextStep] = {}
     for step in filter(None, steps):
-        is_cluster_wide = step.problem == Cause.QUOTA or step.kind is NextStepKind.APPROVE
-        topic = step.kind if step.kind is NextStepKind.APPROVE else step.problem
-        unique_steps.setdefault((topic, "" if is_cluster_wide else step.node), step)
+        is_cluster_wide = step.problem in (Cause.QUOTA, Cause.CSR_PENDING)
+        unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
     return tuple(unique_steps.values())
 
 
@@ -78,8 +82,10 @@ def _derive_step(view: ClusterView, finding: Finding) -> NextStep | None:
     )
     if any(node.name == finding.subject for node in join_nodes(view)):
         step = replace(step, node=finding.subject)
-    if finding.code in _COMMANDS:
-        kind, key = _COMMANDS[finding.code]
+    if finding.code is FindingCode.OPERATOR_DEGRADED and _may_be_outdated(view, finding.subject):
+        return make_operator_wait(step, f"to report the recovery. {finding.next_step}")
+    if finding.code in _LAST_COMMANDS:
+        kind, key = _LAST_COMMANDS[finding.code]
         return replace(step, kind=kind, command=view.hints.format_command(key))
     if finding.code is FindingCode.NODE_LEAVING and not finding.is_routine:
         return step
@@ -103,3 +109,12 @@ def _derive_step(view: ClusterView, finding: Finding) -> NextStep | None:
         return step if finding.code in (FindingCode.NODE_NOT_READY, FindingCode.POD_WAITING) else None
     node = find_member_node(view, finding.member_id)
     return choose_remedy(view, assess_cluster_health(view), node, None) if node else None
+
+
+def _may_be_outdated(view: ClusterView, operator: str) -> bool:
+    facts = view.current_api_facts
+    if facts is None or operator not in CONTROL_PLANE_OPERATORS:
+        return False
+    report = facts.member_report if operator == "etcd" else None
+    counts_too_few = report is not None and report.available < assess_cluster_health(view).quorum.healthy
+    return counts_too_few or facts.may_operators_lag(view.now)

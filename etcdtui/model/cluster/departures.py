@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate
 from etcdtui.text import sanitize
 
+DELETION_OVERDUE_SECONDS = 3600.0
+
 
 @dataclass(frozen=True, slots=True)
 class Departure:
@@ -16,17 +18,21 @@ class Departure:
     reason: str
     next_step: str
     ends_by_itself: bool
+    is_overdue: bool = False
 
 
-def find_departures(facts: ApiFacts) -> tuple[Departure, ...]:
+def find_departures(facts: ApiFacts, now: float = 0.0) -> tuple[Departure, ...]:
     """Return the nodes that are going down."""
-    departures = (_find_departure(node) for node in facts.nodes)
+    departures = (_find_departure(node, now) for node in facts.nodes)
     return tuple(departure for departure in departures if departure is not None)
 
 
-def _find_departure(node: NodeFacts) -> Departure | None:
+def _find_departure(node: NodeFacts, now: float) -> Departure | None:
     """Return why the node is going down and what to do about it, or None if it is not going down."""
     name = sanitize(node.name, 100)
+    if node.deleting and now - (node.changed_at or now) > DELETION_OVERDUE_SECONDS:
+        next_step = "To see why, run: oc describe machines -n openshift-machine-api"
+        return Departure(node.name, f"The deletion of {name} is stuck.", next_step, False, is_overdue=True)
     if node.deleting:
         reason = f"{name} is being deleted."
         next_step = "Wait until another node has taken its place."

@@ -140,7 +140,8 @@ def _backdate_failure_from_operator(view: ClusterView, rows: list[MemberHealth])
     (failed_row,) = failed
     if failed_row.since is not None and failed_row.since <= degraded.changed_at:
         return rows
-    if not failed_row.predates_monitoring:
+    # During a rolling reboot, the condition may still be about the previous node.
+    if not failed_row.predates_monitoring or failed_row.member.name not in degraded.message:
         return rows
     backdated = replace(failed_row, since=degraded.changed_at, predates_monitoring=False)
     return [backdated if row is failed_row else row for row in rows]

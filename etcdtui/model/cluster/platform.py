@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final, Literal
 
@@ -11,9 +11,11 @@ from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.time_taken import MTIME_TOLERANCE_SECONDS, HostClock
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.restore_pod import RestorePod
+from etcdtui.model.membership.members import Member
 
 # The override that turns the quorum guard off.
 QUORUM_GUARD_OVERRIDE: Final = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
+OPERATOR_LAG_SECONDS: Final = 360.0  # 3 minutes to regain a lease after an outage, and 100 s to report
 DISK_FULL_FRACTION: Final = 0.98  # writes may fail from this usage on
 
 
@@ -97,6 +99,10 @@ class TimeSource:
         if self.server:
             return (self.seconds_since_sync or 0) > TIME_SERVER_LOST_SECONDS
         return not self.alternative_source
+
+    @property
+    def reports_skew(self) -> bool:
+        return abs(self.offset or 0.0) > MAX_CLOCK_SKEW_SECONDS
 
     @property
     def must_not_run_chrony(self) -> bool:
@@ -200,6 +206,7 @@ class NodeFacts:
     disk_pressure: bool = False
     machine: str = ""  # the name of its Machine, if it has one
     changed_at: float | None = None  # when its deletion began, or else when it was created
+    ready_changed_at: float = field(default=0.0, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -243,6 +250,7 @@ class PodFacts:
     restore_pod: RestorePod | None = None
     etcd_exits: int = 0  # how often its etcd container has exited
     etcd_error: str = ""  # the last output or the exit code of that container's last run, if it failed
+    ready_changed_at: float = field(default=0.0, compare=False)
 
 
 CONTROL_PLANE_OPERATORS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -268,6 +276,12 @@ class OperatorMemberReport:
     members: int
     message: str
     changed_at: float | None = None  # epoch seconds
+
+    def is_reported_failed(self, member: Member) -> bool:
+        hosts = (url.partition("://")[2].rpartition(":")[0] for url in member.peer_urls)
+        names = [member.name] if member.name else [f"NAME-PENDING-{host}" for host in hosts]
+        pattern = r"(?<![\w.-]){} (?:is unhealthy|has not started)"
+        return any(re.search(pattern.format(re.escape(name)), self.message) for name in names)
 
 
 @dataclass(frozen=True, slots=True)
@@ -332,6 +346,11 @@ class ApiFacts:
         return bool(self.conditions or self.member_report) or any(
             operator.name == "etcd" for operator in self.operators
         )
+
+    def may_operators_lag(self, now: float) -> bool:
+        """Return whether a node or an etcd pod has changed too recently for the operators to show it."""
+        times = [node.ready_changed_at for node in self.nodes] + [pod.ready_changed_at for pod in self.pods]
+        return any(time and now - time < OPERATOR_LAG_SECONDS for time in times)
 
     def find_node(self, name: str) -> NodeFacts | None:
         """Return the node with this name, whatever its role."""

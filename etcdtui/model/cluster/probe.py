@@ -104,6 +104,7 @@ class ContainerInfo:
     signatures: tuple[LogSignature, ...] = ()
     startup: StartupPhase = StartupPhase.FINISHED  # the current phase, or the one in which it exited
     peer_url: str = ""  # the member's peer URL; empty if unknown
+    is_cause_resolved: bool = False  # its log named why it exited, and a later run got past that
 
     @property
     def is_running(self) -> bool:

@@ -23,6 +23,7 @@ from etcdtui.model.diagnosis import (
     unreachable_rules,
 )
 from etcdtui.model.diagnosis.causes import (
+    FATAL_DATA_CAUSES,
     START_KUBELET_WITHOUT_API_STEP,
     Cause,
     Confidence,
@@ -31,7 +32,11 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.diagnosis.reversible_causes import gate_irreversible_advice
-from etcdtui.model.diagnosis.routine_rules import diagnose_routine_work, diagnose_shutdown
+from etcdtui.model.diagnosis.routine_rules import (
+    diagnose_pending_start,
+    diagnose_routine_work,
+    diagnose_shutdown,
+)
 from etcdtui.model.diagnosis.uninspected_host_rules import diagnose_uninspected_host
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.problems import Fault
@@ -330,18 +335,24 @@ def _diagnose_alarm(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(Cause.QUOTA, summary, reasons, Confidence.CERTAIN)
 
 
-def _diagnose_kubelet(evidence: Evidence) -> Diagnosis | None:
-    """Detect a stopped kubelet on a healthy member. Its containers keep running, and the node stays Ready for
-    40 s.
-    """
-    if not evidence.kubelet_problem or not evidence.row.is_healthy:
+def diagnose_stopped_kubelet(evidence: Evidence) -> Diagnosis | None:
+    """Its containers keep running, and the node stays Ready for 40 s."""
+    if not evidence.kubelet_problem:
         return None
-    summary = f"{evidence.name}'s kubelet {evidence.kubelet_problem}; etcd is still up"
+    etcd_note = "; etcd is still up" if evidence.is_responding else ""
+    summary = f"{evidence.name}'s kubelet {evidence.kubelet_problem}{etcd_note}"
     risk = "nothing will restart etcd if it exits"
     if evidence.probe.own_host_problem is None:
         return Diagnosis(Cause.KUBELET_STOPPED, summary, (risk,), Confidence.CERTAIN)
     reasons = (evidence.probe.own_host_problem.message.rstrip("."), risk)
     return Diagnosis(Cause.KUBELET_STOPPED, summary, reasons, step=START_KUBELET_WITHOUT_API_STEP)
+
+
+def _diagnose_logged_failure(evidence: Evidence) -> Diagnosis | None:
+    """While nothing restarts etcd, its log still names a fault of the host after that was repaired."""
+    diagnosis, own_host = exit_rules.diagnose_fatal_log_message(evidence), evidence.probe.own_host
+    is_restarted = not evidence.kubelet_problem and not (own_host and own_host.has_manifest is False)
+    return diagnosis if diagnosis and (is_restarted or diagnosis.cause in FATAL_DATA_CAUSES) else None
 
 
 def _find_host_condition(cause: Cause, evidence: Evidence) -> Diagnosis | None:
@@ -416,7 +427,8 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     host_rules.diagnose_runtime_of_stopped_member,
     host_rules.diagnose_failing_kubelet,
     host_rules.diagnose_blocked_pod,
-    exit_rules.diagnose_fatal_log_message,
+    diagnose_pending_start,
+    _diagnose_logged_failure,
     unreachable_rules.diagnose_waiting_to_join,
     unreachable_rules.diagnose_missing_manifest,
     partial(_find_host_condition, Cause.DISK_FULL),
@@ -439,7 +451,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     invariant_rules.diagnose_broken_invariant,
     _diagnose_alarm,
     host_rules.diagnose_runtime_down,
-    _diagnose_kubelet,
+    diagnose_stopped_kubelet,
     partial(_find_host_condition, Cause.CLOCK_SKEW),
     slow_rules.diagnose_slowness,
     _diagnose_catching_up,

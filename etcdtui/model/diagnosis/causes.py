@@ -174,10 +174,10 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.UNSTARTED: Remedy(
         RecommendedAction.WAIT, "Wait up to 10 minutes for it to start, or else remove it"
     ),
-    Cause.STARTING: Remedy(RecommendedAction.WAIT, "Wait up to 3 minutes for it to start. Do not restart it"),
+    Cause.STARTING: Remedy(RecommendedAction.WAIT, "Wait up to 6 minutes for it to start. Do not restart it"),
     Cause.NOT_ADDED_YET: Remedy(
         RecommendedAction.WAIT,
-        "Wait up to 15 minutes for the etcd operator to add it, then read the operator's log",
+        "Wait up to 30 minutes for the etcd operator to add it, then read the operator's log",
         "oc logs -n openshift-etcd-operator deploy/etcd-operator",
         runs_anywhere=True,
     ),
@@ -413,7 +413,8 @@ REPAIR_GOALS = {
 """The causes for which etcdtui can plan a repair, and what that repair does."""
 
 WAIT_SECONDS = {
-    **dict.fromkeys((Cause.STILL_PROBING, Cause.STARTING, Cause.STOPPING), 180.0),
+    **dict.fromkeys((Cause.STILL_PROBING, Cause.STOPPING), 180.0),
+    Cause.STARTING: 360.0,  # the kubelet's back-off lasts up to 5 minutes
     **dict.fromkeys((Cause.UNSTARTED, Cause.CATCHING_UP, Cause.DEFRAGMENTING, Cause.COMPACTING), 600.0),
     Cause.ROLLOUT: 300.0,
     Cause.SENDING_SNAPSHOT: 600.0,
@@ -435,7 +436,7 @@ SLOW_CAUSES = frozenset(
 )
 """Causes with which a member works, but slowly. A slow leader delays every write, so another should lead."""
 
-FATAL_DATA_CAUSES = frozenset({Cause.DATA_DAMAGED, Cause.DATA_WIPED, Cause.DIVERGED})
+FATAL_DATA_CAUSES = frozenset({Cause.DATA_DAMAGED, Cause.DATA_WIPED, Cause.DIVERGED, Cause.REMOVED})
 """Causes with which a member exits at every start, even if its database is readable."""
 
 CAUSES_NEEDING_SSH = frozenset(

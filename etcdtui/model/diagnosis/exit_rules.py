@@ -177,6 +177,7 @@ def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
         container.attempt < _MIN_LOOP_RESTARTS
         or container.process_state in ("T", "t", "D")
         or previous.startup is not StartupPhase.FINISHED
+        or previous.is_cause_resolved
         or previous_run > _SHORT_RUN_SECONDS
         # Once it has clearly outlived the previous run, the fault is gone.
         or uptime > 2 * max(previous_run, _MIN_SERVING_SECONDS)
@@ -185,7 +186,8 @@ def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
         return None
     diagnosis = _diagnose_crash_loop(evidence, previous)
     runs = f"it ran for {format_duration(previous_run)}, and was restarted {format_duration(uptime)} ago"
-    return replace(diagnosis, reasons=(runs, *diagnosis.reasons), may_need_replacement=False)
+    may_replace = diagnosis.may_need_replacement and not evidence.is_responding
+    return replace(diagnosis, reasons=(runs, *diagnosis.reasons), may_need_replacement=may_replace)
 
 
 def _diagnose_crash_loop(evidence: Evidence, exited: ContainerInfo) -> Diagnosis:

@@ -67,7 +67,8 @@ def _diagnose_skew(
         return None
     other_facts = (other.facts.value for other in view.hosts if other.name != host.name)
     others = [facts for facts in other_facts if facts and facts.clock_offset is not None]
-    if others and all(facts.clock_agrees_with(offset, error) for facts in others):
+    is_confirmed = clock.time_source and clock.time_source.reports_skew
+    if not is_confirmed and others and all(facts.clock_agrees_with(offset, error) for facts in others):
         return None
     margin = f", give or take {error:.1f} s" if error else ""
     reasons = [f"{offset:+z.1f} s compared with this machine{margin}"]

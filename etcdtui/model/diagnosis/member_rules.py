@@ -14,7 +14,11 @@ from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.probe import MemberProbeResult, StartupPhase
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.cause_rules import determine_cause, determine_cause_without_probe
+from etcdtui.model.diagnosis.cause_rules import (
+    determine_cause,
+    determine_cause_without_probe,
+    diagnose_stopped_kubelet,
+)
 from etcdtui.model.diagnosis.causes import (
     CAUSES_NEEDING_SSH,
     CERTIFICATE_CAUSES,
@@ -36,6 +40,8 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import list_ruled_out_causes
 from etcdtui.text import sanitize
 
+# Their repair stops or restarts etcd, like that of any cause in its log.
+_CAUSES_NEEDING_KUBELET = (Cause.FROZEN, Cause.HUNG, Cause.DIVERGED, *CERTIFICATE_CAUSES)
 _CAUSES_A_PROFILE_MAY_CHANGE = SLOW_CAUSES | {Cause.HEALTHY, Cause.HUNG, Cause.NO_QUORUM, Cause.CATCHING_UP}
 
 
@@ -59,9 +65,10 @@ def diagnose_all_members(view: ClusterView) -> Mapping[int, tuple[DiagnosisRepor
             main = _build_report(evidence, diagnosis) if diagnosis else None
         cause = main.cause if main else Cause.HEALTHY
         covered = CERTIFICATE_CAUSES if cause in CERTIFICATE_CAUSES else (cause,)
-        others = (
-            _build_report(evidence, other) for other in evidence.host_conditions if other.cause not in covered
-        )
+        conditions = evidence.host_conditions
+        if main and (main.log_entries or cause in _CAUSES_NEEDING_KUBELET):
+            conditions = [*conditions, *filter(None, [diagnose_stopped_kubelet(evidence)])]
+        others = (_build_report(evidence, other) for other in conditions if other.cause not in covered)
         reports[row.member.id] = (None if cause is Cause.HEALTHY else main, *others)
     return reports
 

@@ -95,6 +95,14 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
     if not has_pod and not is_rollout_due and view.now - node.changed_at > NODE_STARTUP_SECONDS:
         summary, command = "it has no etcd pod, and no rollout is due", format_redeployment_command("etcd")
         return Diagnosis(Cause.POD_MISSING, summary, command=command)
+    last_change = max((condition.changed_at or view.now for condition in facts.conditions), default=view.now)
+    if (
+        view.now - last_change > WAIT_SECONDS[Cause.NOT_ADDED_YET]
+        and has_pod
+        and not facts.may_operators_lag(view.now)
+    ):
+        step = "Read the operator's log"
+        return Diagnosis(Cause.NO_MEMBER, "the operator is stuck", step=step, command=_OPERATOR_LOG_COMMAND)
     return Diagnosis(
         Cause.NOT_ADDED_YET, "the etcd operator has yet to add it", command=_OPERATOR_LOG_COMMAND
     )
@@ -119,6 +127,14 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
     is_reachable = node.host is not None and node.host.link.read_at and not node.host.link.problem
     if is_reachable and node.api_node is not None and age < NODE_STARTUP_SECONDS:
         return Diagnosis(Cause.NOT_ADDED_YET, "its new Node is not Ready yet", command=_OPERATOR_LOG_COMMAND)
+    host_facts = node.host.facts.value if node.host else None
+    if (
+        is_reachable
+        and node.api_node is None
+        and not (host_facts and "etcd-pod.yaml" in host_facts.manifests)
+    ):
+        step = f"Wait up to 30 minutes for a CSR from {name}, then restart its kubelet"
+        return Diagnosis(Cause.NOT_ADDED_YET, "its new host has not registered yet", step=step)
     if is_reachable:
         summary, step = "its host is up, but is not a Ready node", f"Restart the kubelet on {name}"
         return Diagnosis(Cause.KUBELET_FAILING, summary, step=step, command="sudo systemctl restart kubelet")

@@ -7,9 +7,12 @@ from dataclasses import replace
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
+from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.exit_rules import diagnose_fatal_log_message
 from etcdtui.model.membership.members import parse_url_host
+
+_START_OVERDUE_SECONDS = 480.0  # by the operator's report, which lags by up to two minutes
 
 
 def diagnose_wrong_peer_url(evidence: Evidence) -> Diagnosis | None:
@@ -36,13 +39,22 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     member = evidence.row.member
     if member.started or is_surplus_member(evidence.view, member):
         return None
+    node = find_member_node(evidence.view, member.id)
+    if node and (failure := diagnose_fatal_log_message(evidence)) and failure.cause not in FATAL_DATA_CAUSES:
+        summary = f"the new member on {node.name} cannot start: {failure.log_entries[0].description}"
+        return replace(failure, summary=summary, is_manual=True)  # a repair needs a member with a name
     summary = f"{evidence.name} was added, but never started"
     reasons = (
         "the member list has no name for it",
         "it does not vote" if member.learner else "it counts toward quorum",
     )
     diagnosis = Diagnosis(Cause.UNSTARTED, summary, reasons, Confidence.CERTAIN)
-    node = find_member_node(evidence.view, member.id)
+    facts = evidence.view.current_api_facts
+    unstarted = facts.find_condition("EtcdMembersProgressing") if facts else None
+    since = unstarted.changed_at if unstarted and unstarted.status == "True" else None
+    if since and evidence.view.now - since > _START_OVERDUE_SECONDS and not evidence.is_container_running:
+        step = "Remove it: the etcd operator then adds a member for its node"
+        return replace(diagnosis, step=step, advice=RecommendedAction.REMOVE)
     if node is not None and (node.host or node.api_node or node.machine):
         if evidence.is_container_running or not evidence.probe.own_host_problem:
             return diagnosis

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.platform import NodeUpdate
+from etcdtui.model.cluster.probe import StartupPhase
 from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.sources.problems import Fault
 from etcdtui.text import format_duration
 
 SHUTDOWN_SECONDS = 60.0  # etcd closes its ports first, and the kubelet kills it 30 s later
@@ -34,6 +36,32 @@ def diagnose_shutdown(evidence: Evidence) -> Diagnosis | None:
     else:
         return None
     return Diagnosis(Cause.STOPPING, f"etcd on {evidence.name} is stopping", (reason,))
+
+
+def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
+    """Detect an etcd whose last exit says nothing about its next start, because its host has changed."""
+    own_host, exited, host = evidence.probe.own_host, evidence.last_exited_container, evidence.host_evidence
+    if own_host is None or exited is None or exited.finished is None or not evidence.has_data:
+        return None
+    if (
+        own_host.kubelet != "active"
+        or not own_host.has_manifest
+        or not evidence.all_attempts_failed_with(Fault.REFUSED)
+    ):
+        return None
+    age = evidence.probe.started_at + (evidence.clock_offset or 0.0) - exited.finished
+    is_latest = exited is evidence.container
+    # Only without data does the start script give up on a listed member.
+    lacked_data = exited.startup is StartupPhase.FETCHING_MEMBERS and exited.exit_code == 1
+    if lacked_data and host.is_manifest_edited is False and age < WAIT_SECONDS[Cause.STARTING]:
+        reason = "its data is back since its last start"
+    elif is_latest and host.uptime is not None and host.uptime < min(age, BOOT_SECONDS):
+        reason = f"its host booted {format_duration(host.uptime)} ago"
+    elif is_latest and exited.was_killed and (host.manifest_age or BOOT_SECONDS) < 2 * SHUTDOWN_SECONDS:
+        reason = f"its manifest was replaced {format_duration(host.manifest_age)} ago"
+    else:
+        return None
+    return Diagnosis(Cause.STARTING, f"etcd on {evidence.name} is about to be started", (reason,))
 
 
 def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKNOWN) -> Diagnosis | None:

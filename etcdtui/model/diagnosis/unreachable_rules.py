@@ -12,6 +12,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel, describe_member_state
 from etcdtui.model.cluster.probe import ConnectionAttempt, MachineInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import (
+    WAIT_SECONDS,
     Cause,
     Confidence,
     Diagnosis,
@@ -236,14 +237,16 @@ def diagnose_defragmentation(evidence: Evidence) -> Diagnosis | None:
     seconds_since_write = max(0.0, evidence.probe.started_at + clock_offset - data.defrag_written_at)
     if seconds_since_write > _DEFRAG_STALL_SECONDS:
         return None
+    seconds, duration = evidence.seconds_in_state, evidence.row.format_problem_duration(evidence.view.now)
     if data.defrag_started_at:
-        host_now = evidence.view.now + clock_offset
-        duration = format_duration(max(0.0, host_now - data.defrag_started_at))
-    else:
-        duration = evidence.row.format_problem_duration(evidence.view.now)
+        seconds = max(0.0, evidence.view.now + clock_offset - data.defrag_started_at)
+        duration = format_duration(seconds)
     duration_note = f" ({duration} so far)" if duration else ""
     summary = f"etcd on {evidence.name} is being defragmented{duration_note}"
     reasons = (f"it wrote to member/snap/db.tmp {format_duration(seconds_since_write)} ago",)
+    if seconds > WAIT_SECONDS[Cause.DEFRAGMENTING]:
+        step = "Check its storage: this takes too long. Do not restart it"
+        return Diagnosis(Cause.SLOW_DISK, summary, reasons, step=step)
     return Diagnosis(Cause.DEFRAGMENTING, summary, reasons, Confidence.CERTAIN)
 
 
@@ -436,6 +439,9 @@ def _diagnose_waiting_for_quorum(evidence: Evidence, reasons: tuple[str, ...]) -
 
     Return None if enough other members are running.
     """
+    peer_attempts = evidence.peer_attempts
+    if peer_attempts and all(attempt.connected and not attempt.certificate for attempt in peer_attempts):
+        return None  # it would talk to its peers
     other_voters = [
         row for row in evidence.health.members if row is not evidence.row and not row.member.learner
     ]

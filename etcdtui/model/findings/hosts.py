@@ -120,7 +120,7 @@ def _check_no_host_reachable(view: ClusterView) -> Finding | None:
         return None  # the finding about the API covers them
     is_network_down = bool(faults & {Fault.SILENT, Fault.UNREACHABLE})
     if is_network_down:
-        step = "Check this machine's network and VPN."
+        step = "Check this machine's network and VPN, then the hosts' power."
     else:
         step = problems[0].hint or view.hints.choose_wording("Press Enter for details.", "")
     return Finding(
@@ -228,7 +228,8 @@ def _check_backup_disk(host: HostView, facts: HostFacts) -> Iterator[Finding]:
 
 def _check_local_clock(view: ClusterView, facts: HostFacts) -> Iterator[Finding]:
     offset = facts.clock_offset or 0.0
-    if abs(offset) > MAX_CLOCK_SKEW_SECONDS and is_local_clock_wrong(view, facts):
+    is_host_off = facts.time_source is not None and facts.time_source.reports_skew
+    if abs(offset) > MAX_CLOCK_SKEW_SECONDS and not is_host_off and is_local_clock_wrong(view, facts):
         yield Finding(  # identical for all hosts, so only one is kept
             FindingCode.LOCAL_CLOCK_OFF,
             "clock-here",

@@ -12,7 +12,7 @@ from etcdtui.model.cluster.etcd_versions import list_known_defects
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES
+from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES, RecommendedAction
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.missing_member_rules import is_exchange_running
 from etcdtui.model.diagnosis.report import Cause, DiagnosisReport
@@ -60,7 +60,7 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             f"Ongoing for {duration}." if duration else "",
         ]
         # If it never started, the symptom says it all.
-        if report is not None and (row.member.started or report.cause is Cause.WRONG_PEER_URL):
+        if report is not None and (row.member.started or report.advice is RecommendedAction.REPAIR):
             summary = f"{report.headline}."
             if report.reasons:
                 evidence.append(f"Evidence: {report.reasons[0].rstrip('.')}.")

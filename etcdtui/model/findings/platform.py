@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
@@ -22,6 +21,7 @@ from etcdtui.model.findings.finding import (
     list_failed_members,
     make_failed_member_key,
 )
+from etcdtui.model.problems.remedies import make_approval_step
 from etcdtui.model.sources.problems import Fault, Problem
 
 _NO_RESPONSE_FAULTS = frozenset({Fault.REFUSED, Fault.SILENT, Fault.UNREACHABLE, Fault.DROPPED})
@@ -227,11 +227,11 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 "Free up space over SSH: sudo du -xhd2 /var | sort -h | tail",
                 node.name,
             )
-    for departure in find_departures(facts):
+    for departure in find_departures(facts, view.now):
         yield Finding(
             FindingCode.NODE_LEAVING,
             f"leaving-{departure.node}",
-            Severity.ADVICE,
+            Severity.WARNING if departure.is_overdue else Severity.ADVICE,
             departure.reason,
             "Do not take another control plane node down in the meantime.",
             departure.next_step,
@@ -285,14 +285,15 @@ def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iter
     """Report pending kubelet certificate requests. A rebuilt node cannot join until they are approved."""
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is not None and facts.csr_nodes:
+        action = make_approval_step(view)
         yield Finding(
             FindingCode.CSRS_PENDING,
             "csrs",
             Severity.WARNING,
             f"{text.format_count(len(facts.csr_nodes), 'certificate request')} pending.",
             "A node joins when its CSRs are approved: first the client, then the serving certificate.",
-            "Review and approve them: "
-            f"{view.hints.format_write_key(WriteKey.CERTIFICATE_REQUESTS, view.read_only)}",
+            action.message,
+            action=action,
         )
 
 

@@ -13,8 +13,9 @@ from etcdtui.model.cluster.open_items import (
     format_redeployment_command,
     is_revision_pending,
 )
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.restore_pod import RestorePod
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.text import join_with_and, sanitize
@@ -92,4 +93,31 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
         )
 
 
-RULES: tuple[Rule, ...] = (check_restore_pods, check_rollout)
+def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report the pods beside etcd that a manual restore has stopped. Only a new revision returns them."""
+    facts = view.current_api_facts
+    if facts is None or health.level is not HealthLevel.HEALTHY:
+        return
+    manifests = {
+        host.name: host_facts.manifests
+        for host in view.hosts
+        if (host_facts := host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS))
+        and "etcd-pod.yaml" in host_facts.manifests
+        and not (host_facts.is_arbiter and facts.topology != "HighlyAvailable")
+    }
+    for pod in (o.name for o in facts.operators if o.name in CONTROL_PLANE_OPERATORS and not o.progressing):
+        if names := [name for name, files in manifests.items() if f"{pod}-pod.yaml" not in files]:
+            command = format_redeployment_command(pod)
+            step = f"Force a redeployment: {command}"
+            yield Finding(
+                FindingCode.POD_MISSING,
+                f"missing-{pod}",
+                Severity.WARNING,
+                f"The {pod} pod is missing on {join_with_and(names)}.",
+                f"The kubelet has no {pod}-pod.yaml, and no rollout is running.",
+                step,
+                action=NextStep(NextStepKind.MANUAL, step, command=command, problem=FindingCode.POD_MISSING),
+            )
+
+
+RULES: tuple[Rule, ...] = (check_restore_pods, check_static_pods, check_rollout)

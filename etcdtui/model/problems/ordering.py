@@ -27,13 +27,18 @@ from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, QuorumOutlook, assess_quorum_outlook
 from etcdtui.model.problems.quorum_step import choose_quorum_step
-from etcdtui.model.problems.remedies import choose_remedy, make_manual_repair
+from etcdtui.model.problems.remedies import (
+    choose_remedy,
+    is_reported_corrupt,
+    make_manual_repair,
+    make_operator_wait,
+)
 from etcdtui.model.sources.problems import Fault
 
 # These end when another member's problem does.
 _DEPENDENT_CAUSES = (Cause.NO_QUORUM, Cause.WAITING_FOR_MEMBER)
 # No member runs for long on such a host, whether it is repaired, replaced or restored.
-_PREREQUISITE_CAUSES = (Cause.DISK_FULL, Cause.CLOCK_SKEW)
+_PREREQUISITE_CAUSES = (Cause.DISK_FULL, Cause.CLOCK_SKEW, Cause.KUBELET_STOPPED)
 
 
 class _Urgency(IntEnum):
@@ -58,6 +63,25 @@ def list_problems(view: ClusterView) -> tuple[NodeProblem, ...]:
         for node in join_nodes(view)
         for diagnosis in _list_diagnoses(view, health, node)
     ]
+    ordered = _order_problems(view, health, problems)
+    return tuple(_resolve_fallback(view, health, problems, problem) for problem in ordered)
+
+
+def _resolve_fallback(
+    view: ClusterView, health: ClusterHealth, problems: Sequence[NodeProblem], problem: NodeProblem
+) -> NodeProblem:
+    """A replacement that is only a fallback has to wait for the same things as any other."""
+    fallback = problem.step.fallback
+    if problem not in problems or fallback is None or fallback.kind is not NextStepKind.REPLACE:
+        return problem
+    remaining = [replace(other, step=fallback) if other is problem else other for other in problems]
+    first = _resolve_fallback(view, health, remaining, _order_problems(view, health, remaining)[0])
+    return replace(problem, step=replace(problem.step, fallback=first.step))
+
+
+def _order_problems(
+    view: ClusterView, health: ClusterHealth, problems: Sequence[NodeProblem]
+) -> tuple[NodeProblem, ...]:
     outlook = assess_quorum_outlook(view, health) if health.level is HealthLevel.NO_QUORUM else None
     candidates = [problem for problem in problems if _has_own_step(problem, outlook)]
     obstacles = {problem: _list_obstacles(view, health, problem) for problem in candidates}
@@ -73,8 +97,19 @@ def list_problems(view: ClusterView) -> tuple[NodeProblem, ...]:
         ):
             chosen[problem] = replace(problem, step=make_manual_repair(view, problem.step))
     ready = sorted(chosen.values(), key=partial(_rank_problem, outlook))
+    ready = [_wait_for_operator_report(view, problem) for problem in ready]
     waiting = (problem for problem in problems if problem not in chosen)
     return (*ready, *(_defer_problem(view, health, problem, ready) for problem in waiting))
+
+
+def _wait_for_operator_report(view: ClusterView, problem: NodeProblem) -> NodeProblem:
+    """A removal is refused while the operator still counts the member as available."""
+    facts, row = view.current_api_facts, problem.node.row
+    if problem.step.kind is not NextStepKind.REPLACE or not (row and facts and facts.member_report):
+        return problem
+    if facts.member_report.is_reported_failed(row.member) or (row.member.learner and row.member.started):
+        return problem
+    return replace(problem, step=make_operator_wait(problem.step, f"to notice. {problem.step.message}"))
 
 
 def find_problem(view: ClusterView, member_id: int | None, cause: Cause | None = None) -> NodeProblem | None:
@@ -135,8 +170,12 @@ def _list_obstacles(view: ClusterView, health: ClusterHealth, problem: NodeProbl
         if problem.cause is Cause.HUNG and health.quorum.healthy and not health.quorum.has_majority:
             return failed  # a hung member may still be voting
         return list_blocking_nospace_members(view, health, needs_operator=False)
+    if row.is_voting and is_reported_corrupt(health, row) and not health.quorum.fault_tolerance:
+        return failed  # stopping it would lose quorum
     if kind is not NextStepKind.REPLACE or problem.diagnosis is None:
         return []
+    if corrupt := [other for other in others if is_reported_corrupt(health, other)]:
+        return corrupt  # the alarm rejects the replacement's writes
     voting_ids = [other.member.id for other in health.members if other.is_voting]
     if not check_member_removal(
         [other.member for other in health.members], voting_ids, row.member.id
@@ -152,7 +191,8 @@ def _list_obstacles(view: ClusterView, health: ClusterHealth, problem: NodeProbl
 
 def _can_be_repaired_manually(problem: NodeProblem) -> bool:
     return (
-        problem.cause in (Cause.QUOTA, *CERTIFICATE_CAUSES)
+        problem.cause in (Cause.QUOTA, Cause.DIVERGED, *CERTIFICATE_CAUSES)
+        and problem.step.kind is not NextStepKind.REPLACE
         and problem.cause is not Cause.CERTIFICATE_EXPIRING
     )
 
@@ -169,6 +209,8 @@ def _rate_urgency(problem: NodeProblem) -> _Urgency:
     if kind is NextStepKind.REPLACE:
         is_removal = problem.diagnosis and problem.diagnosis.advice is RecommendedAction.REMOVE
         return _Urgency.REMOVE if is_removal else _Urgency.REPLACE
+    if kind is NextStepKind.REPAIR and problem.cause in CERTIFICATE_CAUSES and row and not row.is_voting:
+        return _Urgency.REPLACE  # it needs a rollout too
     if row is None or row.member.learner:
         if problem.cause is Cause.NODE_LOST:
             return _Urgency.DELETE_NODE

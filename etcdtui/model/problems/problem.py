@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from etcdtui.guidance.next_step import NextStep
+from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import describe_member_state
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.nodes import ClusterNode
@@ -43,3 +43,8 @@ class NodeProblem:
         return (
             self.node.row is not None and self.node.row.is_voting and self.cause in _IMMINENT_FAILURE_CAUSES
         )
+
+    @property
+    def keeps_learner_down(self) -> bool:
+        is_learner = self.node.row is not None and self.node.row.member.learner
+        return is_learner and self.step.kind is NextStepKind.MANUAL

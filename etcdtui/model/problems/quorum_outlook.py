@@ -31,9 +31,7 @@ class Prospect(IntEnum):
 
 _PROSPECT_BY_CAUSE = {
     **dict.fromkeys(FATAL_DATA_CAUSES, Prospect.LOST),
-    **dict.fromkeys(
-        (Cause.REMOVED, Cause.FORMER_MEMBER, Cause.OTHER_CLUSTER, Cause.MACHINE_GONE), Prospect.LOST
-    ),
+    **dict.fromkeys((Cause.FORMER_MEMBER, Cause.OTHER_CLUSTER, Cause.MACHINE_GONE), Prospect.LOST),
     **dict.fromkeys((Cause.NODE_DOWN, Cause.ADDRESS_REUSED), Prospect.HOST_DOWN),
     **dict.fromkeys((Cause.CRASH_LOOP, Cause.FILESYSTEM_ERROR, Cause.NOT_MOUNTED), Prospect.DATA_UNCERTAIN),
 }

@@ -33,12 +33,13 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
     if not ready:
         return make_manual_step("Enough members are running. Check port 2380 between them, both ways.")
     step = ready[0].step
+    fallback = choose_quorum_step(view, health, ready[1:]) if ready[1:] else restore
     rows = [row for prospect, row in outlook.voters if Prospect.STOPPED <= prospect <= outlook.prospect]
     names = format_choice_of_members(rows, outlook.count_missing_votes(Prospect.STOPPED))
     if ready[0].node.row in outlook.select_members(Prospect.HOST_DOWN):
         otherwise = f"Otherwise, {restore.message[:1].lower()}{restore.message[1:]}"
         step = make_manual_step("", step.member_id, step.node, problem=Cause.NODE_DOWN)
-        return replace(step, message=f"Bring back {names} (no data loss). {otherwise}", fallback=restore)
+        return replace(step, message=f"Bring back {names} (no data loss). {otherwise}", fallback=fallback)
     names_node = (
         step.kind in (NextStepKind.REPAIR, NextStepKind.DIAGNOSE) or step.problem in CERTIFICATE_CAUSES
     )
@@ -48,4 +49,4 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
         f"{instruction.removesuffix('.')}. Restoring ({key}) comes last.",
         f"Repair {names or step.node} before you consider a restore. {instruction}",
     )
-    return replace(step, message=message, fallback=restore if step.kind is NextStepKind.MANUAL else None)
+    return replace(step, message=message, fallback=fallback if step.kind is NextStepKind.MANUAL else None)

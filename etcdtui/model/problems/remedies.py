@@ -10,6 +10,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
@@ -20,8 +21,11 @@ from etcdtui.model.diagnosis.causes import (
     Cause,
     RecommendedAction,
 )
+from etcdtui.model.diagnosis.missing_member_rules import NODE_STARTUP_SECONDS
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
+from etcdtui.model.diagnosis.unreachable_rules import REBOOT_GRACE_SECONDS
+from etcdtui.text import format_duration
 
 CERTIFICATE_DIRECTORY = "/etc/kubernetes/static-pod-resources/etcd-certs/secrets/etcd-all-certs"
 ROLLOUT_WAIT_SECONDS = 1800.0
@@ -38,29 +42,40 @@ def choose_remedy(
             NextStepKind.DIAGNOSE, hints.advise_diagnosis(label), node.member_id, node.name, command
         )
     make_step = partial(NextStep, member_id=node.member_id, node=node.name, problem=diagnosis.cause)
-    if diagnosis.cause is Cause.CSR_PENDING or (node.has_pending_csr and node.api_node is None):
-        key = WriteKey.CERTIFICATE_REQUESTS
-        message = hints.format_instruction(key, "review and approve its CSRs", view.read_only)
-        return make_step(NextStepKind.APPROVE, message, command=key.command, problem=Cause.CSR_PENDING)
+    is_registering = node.api_node is None or (
+        not node.api_node.ready and diagnosis.cause is Cause.DATA_WIPED
+    )
+    if diagnosis.cause is Cause.CSR_PENDING or (node.has_pending_csr and is_registering):
+        return replace(make_approval_step(view), member_id=node.member_id, node=node.name)
+    if is_registering and node.api_node and view.now - node.changed_at < NODE_STARTUP_SECONDS:
+        # Until then, a replacement would delete the new Node.
+        message = "Wait up to 10 minutes for its new Node to be Ready, then replace the member."
+        return make_step(NextStepKind.WAIT, message, wait_seconds=NODE_STARTUP_SECONDS)
+    message = f"{diagnosis.step}: {diagnosis.command}" if diagnosis.command else f"{diagnosis.step}."
+    manual_step = make_step(NextStepKind.MANUAL, message, command=diagnosis.command, host=diagnosis.host)
     is_alarm_doubted = diagnosis.cause is Cause.DIVERGED and diagnosis.advice is RecommendedAction.LEAVE
     if (
         row
         and health.level is not HealthLevel.NO_QUORUM
-        and _is_reported_corrupt(health, row)
+        and is_reported_corrupt(health, row)
         and not is_alarm_doubted
+        and not (row.is_voting and diagnosis.cause is Cause.KUBELET_STOPPED)  # which would have to stop it
     ):
         page = hints.format_help_command("replace")
-        message = f"Stop its etcd, disarm the CORRUPT alarm, then replace it. See {page}"
-        return make_step(NextStepKind.MANUAL, message, problem=Cause.DIVERGED)
+        # With its data in place, it would look like a member that only needs its manifest back.
+        message = f"Stop its etcd, move its data away, disarm the CORRUPT alarm, then replace it. See {page}"
+        if row.is_voting and not health.quorum.fault_tolerance:
+            message = f"Disarm the CORRUPT alarm, stop its etcd, move its data away, then restore. See {page}"
+        step = make_step(NextStepKind.MANUAL, message, problem=Cause.DIVERGED)
+        is_data_out_of_reach = diagnosis.cause in (Cause.NODE_DOWN, Cause.NOT_MOUNTED)
+        return replace(manual_step, fallback=step) if is_data_out_of_reach else step
     if diagnosis.is_repairable and find_external_manager(view) is None:
         goal = REPAIR_GOALS.get(diagnosis.cause, "transfer leadership")
         message = hints.advise_repair(goal, view.read_only, label)
         step = make_step(NextStepKind.REPAIR, message, command=hints.format_cli_command("fix", label))
         return _check_operator_can_issue(view, step) if diagnosis.cause in CERTIFICATE_CAUSES else step
-    message = f"{diagnosis.step}: {diagnosis.command}" if diagnosis.command else f"{diagnosis.step}."
     if diagnosis.advice is RecommendedAction.WAIT and diagnosis.cause in WAIT_SECONDS:
         return make_step(NextStepKind.WAIT, message, wait_seconds=WAIT_SECONDS[diagnosis.cause])
-    manual_step = make_step(NextStepKind.MANUAL, message, command=diagnosis.command, host=diagnosis.host)
     instruction = hints.choose_wording(
         f"Press {WriteKey.REPLACE.key} on {label}.",
         f"Run {WriteKey.MARK.command} and {hints.format_key(WriteKey.REPLACE)}.",
@@ -74,6 +89,11 @@ def choose_remedy(
             f"{attempt}. {diagnosis.conditional_replacement}: {instruction[:1].lower()}{instruction[1:]}"
         )
         return replace(manual_step, message=message, fallback=replacement)
+    if diagnosis.cause is Cause.NODE_DOWN:
+        message = "Wait 5 minutes to rule out a reboot. After that, it can be replaced."
+        return replace(
+            manual_step, fallback=make_step(NextStepKind.WAIT, message, wait_seconds=REBOOT_GRACE_SECONDS)
+        )
     if row is None or diagnosis.advice not in IRREVERSIBLE_ACTIONS:
         return manual_step
     if row.is_current:
@@ -98,6 +118,8 @@ def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:
 
 def make_manual_repair(view: ClusterView, step: NextStep) -> NextStep:
     """Return how to renew a certificate or free space when the cluster is too unhealthy for the repair."""
+    if step.kind is NextStepKind.MANUAL:
+        return step
     if step.problem == Cause.QUOTA:
         page, message = "maintenance", "Free space manually on the running members."
     else:
@@ -107,13 +129,30 @@ def make_manual_repair(view: ClusterView, step: NextStep) -> NextStep:
     return replace(step, kind=NextStepKind.MANUAL, message=f"{message} See {command}", command=command)
 
 
+def make_operator_wait(step: NextStep, purpose: str) -> NextStep:
+    message = f"Wait up to {format_duration(OPERATOR_LAG_SECONDS)} for the operator {purpose}"
+    return replace(
+        step, kind=NextStepKind.WAIT, message=message, command="", wait_seconds=OPERATOR_LAG_SECONDS
+    )
+
+
+def make_approval_step(view: ClusterView) -> NextStep:
+    """etcdtui approves only what it can compare with a Node, and a new host has none yet."""
+    facts, key = view.api.value, WriteKey.CERTIFICATE_REQUESTS
+    if facts is not None and any(map(facts.find_node, facts.csr_nodes)):
+        message = f"Review and approve the CSRs: {view.hints.format_write_key(key, view.read_only)}"
+        return NextStep(NextStepKind.APPROVE, message, command=key.command, problem=Cause.CSR_PENDING)
+    message = "Review the new host's CSR (oc get csr), and approve it: oc adm certificate approve NAME"
+    return NextStep(NextStepKind.MANUAL, message, command="oc get csr", problem=Cause.CSR_PENDING)
+
+
 def make_restore_step(view: ClusterView) -> NextStep:
     message = view.hints.format_instruction(WriteKey.RESTORE, "restore", view.read_only)
     command = view.hints.format_cli_command(WriteKey.RESTORE.command)
     return NextStep(NextStepKind.RESTORE, message, command=command, problem=Cause.NO_QUORUM)
 
 
-def _is_reported_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
+def is_reported_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
     """Return whether a CORRUPT alarm names this member.
 
     Such a member must not be started, and the alarm rejects the writes that its replacement needs.

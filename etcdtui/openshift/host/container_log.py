@@ -48,7 +48,8 @@ def drop_stale_signatures(
 def _keep_only_bug(container: ContainerInfo) -> ContainerInfo:
     """Drop all signatures but that of a bug, which a successful start does not disprove."""
     bug = container.find_signature(ETCD_BUG.name)
-    return replace(container, signatures=(bug,) if bug else ())
+    is_resolved = not bug and any(signature.ended_run for signature in container.signatures)
+    return replace(container, signatures=(bug,) if bug else (), is_cause_resolved=is_resolved)
 
 
 def _is_cause_resolved(newest: ContainerInfo, now: float | None) -> bool:

@@ -11,6 +11,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Goal, Step
 from etcdtui.procedures.repair import certificate_steps, clock_steps, disk_steps, member_checks, start_steps
 from etcdtui.procedures.repair.member_decision import RepairDecision
+from etcdtui.procedures.repair.other_problems import UnlessOtherProblem
 
 CATCH_UP_TIMEOUT = 300.0  # seconds for the member to catch up, and for its pod to be ready
 
@@ -85,7 +86,7 @@ def _make_catch_up_step(decision: RepairDecision) -> Step:
         explanation="The repair is complete when the member votes, has caught up, and has a ready pod.",
         host=decision.host,
         goal=Goal(
-            member_checks.check_member_caught_up(decision),
+            UnlessOtherProblem(member_checks.check_member_caught_up(decision), decision),
             CATCH_UP_TIMEOUT,
             usual_seconds=90.0,
             alternatives="If it does not come back, diagnose it again "

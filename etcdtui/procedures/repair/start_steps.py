@@ -28,6 +28,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.host_query import describe_unreadable_host
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
+from etcdtui.procedures.repair.other_problems import UnlessOtherProblem
 from etcdtui.procedures.states import GateKind
 
 CONTAINER_START_TIMEOUT = 120.0  # seconds; long, because the host is slow to release etcd's ports
@@ -228,7 +229,9 @@ def _make_command_steps(
         gate=gate,
         already_done=member_checks.check_new_container_running(decision),
         goal=Goal(
-            member_checks.check_new_container_running(decision), CONTAINER_START_TIMEOUT, usual_seconds=60.0
+            UnlessOtherProblem(member_checks.check_new_container_running(decision), decision),
+            CONTAINER_START_TIMEOUT,
+            usual_seconds=60.0,
         ),
         skippable=False,
         estimate=30.0,

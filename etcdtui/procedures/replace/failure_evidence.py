@@ -5,7 +5,6 @@ A removal needs two sources that say so and none that contradicts.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -203,7 +202,7 @@ def _collect_operator_evidence(view: ClusterView, facts: ApiFacts, target: Membe
     """Return whether the etcd operator reports the member as unhealthy, as a piece of evidence."""
     if facts.member_report is None or not assess_cluster(view).health.quorum.has_majority:
         return []  # without a quorum the operator's conditions are outdated
-    if _is_reported_unhealthy(facts.member_report.message, target):
+    if facts.member_report.is_reported_failed(target):
         return [
             FailureEvidence(
                 "the etcd operator", True, f"the etcd operator says “{facts.member_report.message}”"
@@ -214,18 +213,11 @@ def _collect_operator_evidence(view: ClusterView, facts: ApiFacts, target: Membe
     description = f"the etcd operator says “{facts.member_report.message}” and does not name it"
     row = assess_cluster(view).health.find_member(target.id)
     is_recent = row is not None and row.since is not None and view.now - row.since < MAX_OPERATOR_LAG_SECONDS
-    return [FailureEvidence("the etcd operator", False, description, may_lag=is_recent)]
-
-
-def _is_reported_unhealthy(message: str, target: Member) -> bool:
-    """Return whether the operator's message names this member as unhealthy or not started."""
-    hosts = [url.partition("://")[2].rpartition(":")[0] for url in target.peer_urls]
-    # The operator's name for a member that has not started yet.
-    names = [target.name] if target.name else [f"NAME-PENDING-{host}" for host in hosts]
-    for name in names:
-        if re.search(rf"(?<![\w.-]){re.escape(name)} (?:is unhealthy|has not started)", message):
-            return True
-    return False
+    return [
+        FailureEvidence(
+            "the etcd operator", False, description, may_lag=is_recent or facts.may_operators_lag(view.now)
+        )
+    ]
 
 
 def _collect_node_evidence(facts: ApiFacts, name: str) -> list[FailureEvidence]:

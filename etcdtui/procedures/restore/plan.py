@@ -241,8 +241,12 @@ def require_restore_possible(view: ClusterView, pacemaker: bool) -> None:
 
 
 def require_known_member_hosts(survey: Survey) -> None:
-    """Raise NotAllowed if the host of any member is unknown."""
-    hostless_members = [survivor.name for survivor in survey.survivors if not survivor.host]
+    """Raise NotAllowed if the host of any member is unknown. One that never started has no data."""
+    members = survey.view.members.value.members if survey.view.members.value else ()
+    unstarted = {member.label for member in members if not member.started}
+    hostless_members = [
+        survivor.name for survivor in survey.survivors if not survivor.host and survivor.name not in unstarted
+    ]
     if hostless_members:
         raise NotAllowed(
             f"The host of {join_with_and(hostless_members)} is unknown, "

@@ -160,6 +160,7 @@ def _make_survivor(
     else:
         written_at = endpoint.status.read_at if status and endpoint else None
         size_bytes = status.db_size if status else 0
+    is_corrupt = status is not None and status.member_id in status.corrupt_members
     return Survivor(
         name=member.label if member else host.node or host.name,
         host=host.name,
@@ -172,7 +173,7 @@ def _make_survivor(
         error="" if position else data.error,
         has_no_data=position is None and data.absent,
         unreadable=position is None and data.may_be_intact,
-        cannot_start=diagnosis is not None and diagnosis.cause in FATAL_DATA_CAUSES,
+        cannot_start=is_corrupt or (diagnosis is not None and diagnosis.cause in FATAL_DATA_CAUSES),
     )
 
 

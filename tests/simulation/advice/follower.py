@@ -83,18 +83,22 @@ def _describe(step):
     return f"{step.kind} {step.problem}".strip() if step else "nothing"
 
 
+def _identify(step):
+    return step.kind, step.problem, step.node, step.command
+
+
 class Follower:
     def __init__(self, world):
         self._world, self._cluster = world, world.cluster
         self._taken = set()  # each step, with the true state in which it was taken
-        self._done_at = {}  # by manual step
+        self._done_at, self._impossible = {}, set()  # of manual steps
         self._acted_at = self._advised_at = self._cluster.now
         self._advice, self._wait_seconds = None, NOTICE_SECONDS
         self._diagnosed_ids = []
 
     def follow(self):
-        """Return once the cluster is healthy, or has no host left to restore on. Raises Violation."""
-        while True:
+        """Return once the cluster is healthy, or has turned out to have no host left. Raises Violation."""
+        while not (self._impossible and judge.are_all_hosts_destroyed(self._cluster)):
             step = self._read_first_step()
             faults = judge.list_remaining_faults(self._cluster, self._world.size)
             if step is None and not faults:
@@ -105,8 +109,8 @@ class Follower:
                 self._wait(Violation(Failure.OVERDUE, _describe(step)))
             elif self._cluster.now - self._done_at.get(self._advice, 0.0) < EFFECT_SECONDS:
                 self._cluster.advance(POLL_SECONDS)
-            elif not self._act(step, faults):
-                return
+            else:
+                self._act(step, faults)
 
     def _read_first_step(self):
         monitor = self._world.etcdtui.monitor
@@ -116,7 +120,11 @@ class Follower:
         judge.check_maintenance(self._cluster, view)
         assessment = assess_cluster(view)
         step = next(iter(assessment.next_steps), None)
-        advice = step and (step.kind, step.problem, step.node)
+        while step is not None and _identify(step) in self._impossible:
+            if step.fallback is None:
+                raise Violation(Failure.DEAD_END, _describe(step))
+            step = step.fallback
+        advice = step and _identify(step)
         if advice != self._advice:
             self._advice, self._advised_at = advice, self._cluster.now
             self._wait_seconds = (step.wait_seconds or 0.0) if step else NOTICE_SECONDS
@@ -135,47 +143,47 @@ class Follower:
         )
 
     def _act(self, step, faults):
-        """Take the step, or its fallback. Return False if nothing is left of the cluster."""
         cluster = self._cluster
         hosts = tuple((host, host.power, len(host.kubelet_certificates)) for host in cluster.hosts.values())
-        situation = (self._advice, step.command, faults, hosts, cluster.last_agreed_state.members)
+        situation = (self._advice, faults, hosts, cluster.last_agreed_state.members)
         if situation in self._taken or len(self._taken) > MAX_ACTIONS:
             raise Violation(Failure.CIRCLE, _describe(step))
         self._taken.add(situation)
-        while step is not None and step.kind is NextStepKind.MANUAL:
-            step = self._work_by_hand(step)
-        if step is None:
-            cluster.advance(POLL_SECONDS)
-        elif step.kind is NextStepKind.RESTORE and judge.are_all_hosts_destroyed(cluster):
-            return False
+        if step.kind is NextStepKind.MANUAL:
+            self._work_by_hand(step)
         elif step.kind is NextStepKind.DIAGNOSE:
             self._diagnosed_ids = [step.member_id]
         else:
             self._run_command(step)
         self._acted_at = cluster.now
-        return True
 
     def _work_by_hand(self, step):
-        """Return the step's fallback if it is impossible."""
         try:
             if not take_manual_step(self._cluster, step):
                 raise Violation(Failure.USELESS, _describe(step))
         except EtcdError as error:
             raise Violation(Failure.REFUSED, _describe(step), str(error)) from error
         except Impossible:
-            if step.fallback is None:
-                raise Violation(Failure.DEAD_END, _describe(step)) from None
-            self._world.log(f"impossible, so: {_describe(step.fallback)} {step.fallback.node}")
-            return step.fallback
-        self._done_at[self._advice] = self._done_at[step.kind, step.problem, step.node] = self._cluster.now
-        return None
+            self._world.log("that is impossible")
+            self._impossible.add(_identify(step))
+        else:
+            self._done_at[_identify(step)] = self._cluster.now
+            self._cluster.advance(POLL_SECONDS)
+
+    def _help_run(self):
+        """A fault of a host may show only when a new member starts on it, while the run waits for that."""
+        step = self._read_first_step()
+        if step is None or step.kind is not NextStepKind.MANUAL or _identify(step) in self._done_at:
+            return False
+        self._work_by_hand(step)
+        return True
 
     def _run_command(self, step):
         try:
             run = self._world.plan(self._make_request(step))
         except EtcdTuiError as error:
             raise Violation(Failure.REFUSED, _describe(step), f"{error} {error.hint}") from error
-        finished = Attendant(self._world, run).attend()
+        finished = Attendant(self._world, run, on_delay=self._help_run).attend()
         if finished.ending is not Ending.DONE:
             raise Violation(Failure.STUCK, _describe(step), finished.message)
 

@@ -36,6 +36,14 @@ def add_member_with_client_url(cluster):
     cluster.etcd.quorum.add_member(cluster.etcd.make_member_id(), host.client_url, learner=False)
 
 
+def add_member_without_pod(cluster):
+    host = cluster.hosts[NODE_3]
+    inject(cluster, "manifest", NODE_3)
+    cluster.remove_member(NODE_3)
+    host.files.remove(DATA)
+    cluster.etcd.quorum.add_member(cluster.etcd.make_member_id(), host.peer_url, learner=False)
+
+
 def copy_certificates(cluster, names=(NODE_2, NODE_3)):
     """Only the files on the hosts are wrong, not the secrets."""
     for host in map(cluster.hosts.get, names):
@@ -50,6 +58,7 @@ def add_member_without_host(cluster):
 
 def damage_member_beside_unstarted_one(cluster):
     add_member_without_host(cluster)
+    cluster.advance(30)
     inject(cluster, "db", NODE_3)
 
 
@@ -69,6 +78,7 @@ INCIDENTS = {
     "added-with-client-url": add_member_with_client_url,
     "certificates-copied-to-one": lambda cluster: copy_certificates(cluster, (NODE_3,)),
     "certificates-copied-to-two": copy_certificates,
+    "added-without-pod": add_member_without_pod,
     "unstarted": add_member_without_host,
     "unstarted-and-damaged": damage_member_beside_unstarted_one,
     "wrong-peer-url": list_wrong_peer_url,

@@ -43,6 +43,7 @@ def list_remaining_faults(cluster, size):
                 cluster.state.find_member(host.etcd.data.member_id).peer_urls != (host.peer_url,)
                 for host in hosts
             ),
+            "a member has different data": any(host.etcd.data.is_diverged for host in hosts),
             "the quorum guard is off": cluster.is_guard_off,
             "a rollout is unfinished": not cluster.operators.rollout.is_done,
         }

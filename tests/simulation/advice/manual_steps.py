@@ -5,11 +5,13 @@ from __future__ import annotations
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from etcdtui.model.findings.codes import FindingCode
 from tests.sim.etcd import EtcdError
 from tests.sim.faults import CRASH_LINES
-from tests.sim.files import MANIFESTS
+from tests.sim.files import DATA, MANIFESTS
 from tests.sim.operators import DAY
 from tests.simulation import by_hand, truth
+from tests.simulation.advice import judge
 
 
 class Impossible(Exception):
@@ -21,7 +23,7 @@ def take_manual_step(cluster, step):
     if cure := _CLUSTER_CURES.get(step.problem):
         return bool(cure(cluster, step))
     host, cure = cluster.hosts.get(step.node), _HOST_CURES.get(step.problem)
-    if host is None or cure is None or not (host.is_on or cure is _power_on):
+    if host is None or cure is None or (host.power is PowerState.OFF and cure is not _power_on):
         return False
     return bool(cure(cluster, host, step))
 
@@ -79,14 +81,17 @@ def _issue_certificates(cluster, host, step):
 
 
 def _stop_diverged_member(cluster, host, step):
-    """Stop it and disarm the CORRUPT alarm. A NOSPACE alarm returns at once."""
+    """Stop it, move its data away and disarm its alarm. Every other alarm returns at once."""
     quorum = _get_quorum(cluster)
     if (step.member_id, "CORRUPT") not in quorum.state.alarms:
         return False
     if truth.read_facts(cluster).needs_vote_of(host.name):
-        raise EtcdError("stopping it would lose the quorum that disarming needs")
+        judge.check_restore(cluster)
     host.files.move(MANIFESTS["etcd"], "/root/etcd-pod.yaml")
-    quorum.commit(alarms=tuple(alarm for alarm in quorum.state.alarms if alarm[1] != "CORRUPT"))
+    host.files.move(DATA, "/home/core/member")
+    quorum.commit(
+        alarms=tuple(alarm for alarm in quorum.state.alarms if alarm != (step.member_id, "CORRUPT"))
+    )
     return True
 
 
@@ -100,7 +105,7 @@ def _correct_peer_url(cluster, host, step):
 _HOST_CURES = {
     Cause.NODE_DOWN: _power_on,
     Cause.NOT_MOUNTED: _mount_disk,
-    Cause.CRASH_LOOP: _investigate_crash,
+    **dict.fromkeys((Cause.CRASH_LOOP, Cause.ETCD_BUG), _investigate_crash),
     Cause.DIVERGED: _stop_diverged_member,
     Cause.WRONG_PEER_URL: _correct_peer_url,
     **dict.fromkeys(CRASH_LINES, _end_crashes),
@@ -163,7 +168,19 @@ def _provide_host(cluster, step):
     return is_missing
 
 
+def _approve_requests(cluster, step):
+    pending = by_hand.list_pending_requests(cluster)
+    by_hand.approve_requests(cluster)
+    return pending
+
+
+def _power_on_all(cluster, step):
+    return [host for host in cluster.hosts.values() if _power_on(cluster, host, step)]
+
+
 _CLUSTER_CURES = {
+    FindingCode.NO_HOST_REACHABLE: _power_on_all,
+    Cause.CSR_PENDING: _approve_requests,
     Cause.QUOTA: _free_database,
     Cause.GUARD_BLOCKS: _turn_guard_off,
     Cause.POD_MISSING: _redeploy,
