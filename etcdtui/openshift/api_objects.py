@@ -164,8 +164,16 @@ def _add_machines(nodes: Iterable[NodeFacts], machine_objects: Sequence[Any]) ->
     names = {
         machine.node: machine.name for machine in map(machine_api.parse_machine, machine_objects) if machine
     }
+    deleted_at = {
+        machine.node: machine.changed_at for machine in _parse_machines(machine_objects) if machine.deleting
+    }
     return tuple(
-        replace(node, deleting=node.deleting or node.name in leaving, machine=names.get(node.name, ""))
+        replace(
+            node,
+            deleting=node.deleting or node.name in leaving,
+            machine=names.get(node.name, ""),
+            changed_at=deleted_at.get(node.name, node.changed_at),
+        )
         for node in nodes
     )
 

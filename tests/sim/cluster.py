@@ -152,6 +152,22 @@ class SimulatedCluster:
             if machines == "set":
                 machine_set.create_machine_set(self.store, "openshift-machine-api", size)
         self._step()
+        self._backdate_objects(hosts[0].booted_at)
+
+    def _backdate_objects(self, installed_at):
+        """etcdtui is patient with whatever is new, which an installed cluster must not profit from."""
+        timestamp = format_timestamp(installed_at)
+        for resource in (NODES, MACHINES, PODS):
+            for name, document in self.store.get_all(resource).items():
+                conditions = [
+                    {**item, "lastTransitionTime": timestamp}
+                    for item in document["status"].get("conditions", ())
+                ]
+                self.store.patch(
+                    resource,
+                    name,
+                    {"metadata": {"creationTimestamp": timestamp}, "status": {"conditions": conditions}},
+                )
 
     # -- What people do
 

@@ -369,12 +369,14 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.ROLLOUT: Remedy(RecommendedAction.WAIT, "Wait up to 5 minutes for it to come back"),
     Cause.NODE_UPDATE: Remedy(RecommendedAction.WAIT, "Wait up to 20 minutes for it to come back"),
     Cause.NO_MEMBER: Remedy(RecommendedAction.REPAIR, "Add a member on it"),
-    Cause.GUARD_BLOCKS: Remedy(RecommendedAction.REPAIR, "Turn the quorum guard off until all vote"),
+    Cause.GUARD_BLOCKS: Remedy(
+        RecommendedAction.REPAIR, "Turn the quorum guard off until all vote", runs_anywhere=True
+    ),
     Cause.NODE_LOST: Remedy(RecommendedAction.REPAIR, "If it is gone for good, delete it"),
     Cause.NODE_MISSING: Remedy(RecommendedAction.REPAIR, "Build a host with empty disks"),
     Cause.MACHINE_MISSING: Remedy(RecommendedAction.REPAIR, "Create a Machine with that node's address"),
     Cause.CSR_PENDING: Remedy(RecommendedAction.REPAIR, "Review and approve it"),
-    Cause.POD_MISSING: Remedy(RecommendedAction.REPAIR, "Force a redeployment of etcd"),
+    Cause.POD_MISSING: Remedy(RecommendedAction.REPAIR, "Force a redeployment of etcd", runs_anywhere=True),
     Cause.EXCHANGE: Remedy(RecommendedAction.WAIT, "Wait up to an hour for the exchange to finish"),
 }
 

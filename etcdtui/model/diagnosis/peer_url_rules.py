@@ -7,12 +7,19 @@ from dataclasses import replace
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause, Confidence, Diagnosis, RecommendedAction
+from etcdtui.model.diagnosis.causes import (
+    FATAL_DATA_CAUSES,
+    WAIT_SECONDS,
+    Cause,
+    Confidence,
+    Diagnosis,
+    RecommendedAction,
+    format_default_step,
+)
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.exit_rules import diagnose_fatal_log_message
+from etcdtui.model.diagnosis.missing_member_rules import diagnose_missing_member
 from etcdtui.model.membership.members import parse_url_host
-
-_START_OVERDUE_SECONDS = 480.0  # by the operator's report, which lags by up to two minutes
 
 
 def diagnose_wrong_peer_url(evidence: Evidence) -> Diagnosis | None:
@@ -50,11 +57,18 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     )
     diagnosis = Diagnosis(Cause.UNSTARTED, summary, reasons, Confidence.CERTAIN)
     facts = evidence.view.current_api_facts
+    if node and evidence.probe.own_host and evidence.probe.own_host.has_manifest is False:
+        obstacle = diagnose_missing_member(evidence.view, evidence.health, node)
+        if obstacle.cause in (Cause.GUARD_BLOCKS, Cause.POD_MISSING):
+            template = obstacle.command.replace("{", "{{").replace("}", "}}")
+            return Diagnosis(
+                obstacle.cause, f"the new member on {node.name} has no pod", reasons, command=template
+            )
     unstarted = facts.find_condition("EtcdMembersProgressing") if facts else None
     since = unstarted.changed_at if unstarted and unstarted.status == "True" else None
-    if since and evidence.view.now - since > _START_OVERDUE_SECONDS and not evidence.is_container_running:
-        step = "Remove it: the etcd operator then adds a member for its node"
-        return replace(diagnosis, step=step, advice=RecommendedAction.REMOVE)
+    if since and evidence.view.now - since > WAIT_SECONDS[Cause.UNSTARTED] and evidence.last_exited_container:
+        step = format_default_step(Cause.CRASH_LOOP, evidence.view.hints)
+        return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR)
     if node is not None and (node.host or node.api_node or node.machine):
         if evidence.is_container_running or not evidence.probe.own_host_problem:
             return diagnosis
