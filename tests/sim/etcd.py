@@ -156,6 +156,8 @@ class Etcd:
             if not host.is_etcd_running:
                 continue
             etcd.stalled_at = (etcd.stalled_at or now) if etcd.stall else None
+            if etcd.stall == "defragmenting":
+                etcd.defragmented = (etcd.stalled_at, now)
             if etcd.data is None:
                 if now - etcd.started_at >= START_SECONDS and host.pods["etcd"].stops_at is None:
                     self._start_member(host)

@@ -26,6 +26,7 @@ class EtcdContainer:
     data: MemberData | None = None  # set once etcd itself has started
     stall: str = ""  # "frozen", "hung" or "defragmenting"
     stalled_at: float | None = None
+    defragmented: tuple[float, float] | None = None  # the start and end of the latest defragmentation
     awaits_member: bool = False
     finished_at: float | None = None
     exit_code: int | None = None

@@ -22,7 +22,7 @@ from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import EndpointTransport
 from etcdtui.model.membership.cluster_version import ClusterVersion
-from etcdtui.model.membership.members import DiskMetrics, MemberList
+from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
@@ -268,18 +268,7 @@ class Monitor:
             linearizable=latency,
             serializable=latency,
             diskless=latency,
-            metrics=Reading(
-                DiskMetrics(
-                    0.004,
-                    0.008,
-                    0.002,
-                    1,
-                    self._cluster.etcd.quota,
-                    10.0,
-                    started=host.etcd.started_at + host.clock_offset,
-                ),
-                now,
-            ),
+            metrics=Reading(observations.read_metrics(self._cluster, host), now),
             transport=EndpointTransport.PIPE,
             query_host=query_host,
             progress=endpoint.progress.with_status(endpoint.status.value, status, now),

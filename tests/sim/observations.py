@@ -19,6 +19,7 @@ from etcdtui.model.cluster.probe import (
     Port,
     ServerCertificate,
 )
+from etcdtui.model.membership.members import DiskMetrics, Traffic
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift import etcd_pod, machine_api
 from etcdtui.openshift.host.lock_state import parse_lock
@@ -28,6 +29,7 @@ from tests.sim.jobs import format_lock
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 
 BACKUP_DIRECTORIES = LAYOUT.backup_search_paths
+SCRAPE_INTERVAL = 10.0
 NO_LEADER = Problem(Fault.NO_LEADER, "No leader: no read can be confirmed.")
 
 
@@ -84,6 +86,20 @@ def _attempt_connection(cluster, port, url, source):
         return replace(attempt, problem=Problem(Fault.TLS, f"{url}: its certificate is not valid."))
     health = HealthResponse(200 if cluster.etcd.find_quorum(host) else 503)
     return replace(attempt, health=health) if is_client else attempt
+
+
+def read_metrics(cluster, host):
+    """A defragmentation shows in the interval between the scrapes before and after it."""
+    started_at = round(host.etcd.started_at + host.clock_offset)
+    metrics = DiskMetrics(0.004, 0.008, 0.002, 1, cluster.etcd.quota, SCRAPE_INTERVAL, started_at)
+    if host.etcd.defragmented is None:
+        return metrics
+    start, end = host.etcd.defragmented
+    scraped_at = min(cluster.now, end + SCRAPE_INTERVAL / 2)
+    interval = DiskMetrics(
+        window=scraped_at - start + SCRAPE_INTERVAL / 2, traffic=Traffic(defragmented=True)
+    )
+    return replace(metrics, intervals=((scraped_at, interval),))
 
 
 def read_host_facts(cluster, host, *, has_host_access):

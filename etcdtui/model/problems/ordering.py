@@ -174,8 +174,6 @@ def _list_obstacles(view: ClusterView, health: ClusterHealth, problem: NodeProbl
         return failed  # stopping it would lose quorum
     if kind is not NextStepKind.REPLACE or problem.diagnosis is None:
         return []
-    if corrupt := [other for other in others if is_reported_corrupt(health, other)]:
-        return corrupt  # the alarm rejects the replacement's writes
     voting_ids = [other.member.id for other in health.members if other.is_voting]
     if not check_member_removal(
         [other.member for other in health.members], voting_ids, row.member.id
@@ -184,6 +182,8 @@ def _list_obstacles(view: ClusterView, health: ClusterHealth, problem: NodeProbl
     if not row.member.learner and (learners := [other for other in others if other.member.learner]):
         return learners
     is_replacement = problem.diagnosis.advice is not RecommendedAction.REMOVE
+    if is_replacement and (corrupt := [other for other in others if is_reported_corrupt(health, other)]):
+        return corrupt  # the alarm rejects the replacement's writes
     if is_replacement and (surplus := [other for other in failed if is_surplus_member(view, other.member)]):
         return surplus
     return list_blocking_nospace_members(view, health, needs_operator=is_replacement)

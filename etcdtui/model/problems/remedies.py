@@ -142,7 +142,7 @@ def make_approval_step(view: ClusterView) -> NextStep:
     if facts is not None and any(map(facts.find_node, facts.csr_nodes)):
         message = f"Review and approve the CSRs: {view.hints.format_write_key(key, view.read_only)}"
         return NextStep(NextStepKind.APPROVE, message, command=key.command, problem=Cause.CSR_PENDING)
-    message = "Review the new host's CSR (oc get csr), and approve it: oc adm certificate approve NAME"
+    message = "Review and approve the CSRs: oc adm certificate approve NAME"
     return NextStep(NextStepKind.MANUAL, message, command="oc get csr", problem=Cause.CSR_PENDING)
 
 

@@ -213,11 +213,7 @@ def _collect_operator_evidence(view: ClusterView, facts: ApiFacts, target: Membe
     description = f"the etcd operator says “{facts.member_report.message}” and does not name it"
     row = assess_cluster(view).health.find_member(target.id)
     is_recent = row is not None and row.since is not None and view.now - row.since < MAX_OPERATOR_LAG_SECONDS
-    return [
-        FailureEvidence(
-            "the etcd operator", False, description, may_lag=is_recent or facts.may_operators_lag(view.now)
-        )
-    ]
+    return [FailureEvidence("the etcd operator", False, description, may_lag=is_recent)]
 
 
 def _collect_node_evidence(facts: ApiFacts, name: str) -> list[FailureEvidence]:

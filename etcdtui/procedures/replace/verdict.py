@@ -98,7 +98,7 @@ def judge_removal(
         )
     unstarted = assess_cluster(view).diagnose(member_id, probe) if probe and not row.member.started else None
     if is_surplus_member(view, row.member) or (unstarted and unstarted.advice is RecommendedAction.REMOVE):
-        return _allow_unless_nospace(view, verdict, only_removed=True)
+        return _allow_unless_alarm(view, verdict, only_removed=True)
     if not row.member.started:
         step = unstarted.step if unstarted else "Diagnose it first"
         message = f"a control plane node may need {row.member.label}. {step}."
@@ -139,26 +139,31 @@ def judge_removal(
             first.diagnosis, verdict.member_counts
         )  # the new member needs that too
     if diagnosis.advice in {RecommendedAction.REPLACE, RecommendedAction.REMOVE}:
-        return _allow_unless_nospace(view, verdict, only_removed=diagnosis.advice is RecommendedAction.REMOVE)
+        return _allow_unless_alarm(view, verdict, only_removed=diagnosis.advice is RecommendedAction.REMOVE)
     if diagnosis.is_host_presumed_lost:
-        judgement = _allow_unless_nospace(view, verdict, only_removed=False)
+        judgement = _allow_unless_alarm(view, verdict, only_removed=False)
         if judgement.status is RemovalStatus.ALLOWED:
             return replace(judgement, message=f"{diagnosis.conditional_replacement}. {judgement.message}")
         return judgement
     return _recommend_smaller_repair(diagnosis, verdict.member_counts)
 
 
-def _allow_unless_nospace(
+def _allow_unless_alarm(
     view: ClusterView, verdict: RemovalVerdict, *, only_removed: bool
 ) -> RemovalJudgement:
-    """Allow the removal, but advise against it if a NOSPACE alarm would make its steps fail."""
-    if not list_blocking_nospace_members(view, assess_cluster(view).health, needs_operator=not only_removed):
+    """Allow the removal, but advise against it if an alarm would make its steps fail."""
+    health = assess_cluster(view).health
+    if not only_removed and any(
+        row.status.corrupt_members for row in health.members if row.is_current and row.status
+    ):
+        alarm, remedy = "CORRUPT", "Clear it first: :help replace"
+    elif list_blocking_nospace_members(view, health, needs_operator=not only_removed):
+        alarm, remedy = "NOSPACE", "Free space first: :help maintenance"
+    else:
         return RemovalJudgement(
             RemovalStatus.ALLOWED, verdict.summary, verdict.member_counts, is_removal_only=only_removed
         )
-    message = (
-        "its steps write to the API, which fails during a NOSPACE alarm. Free space first: :help maintenance"
-    )
+    message = f"its steps write to the API, which fails during a {alarm} alarm. {remedy}"
     return RemovalJudgement(
         RemovalStatus.DISCOURAGED,
         _format_not_recommended(message),

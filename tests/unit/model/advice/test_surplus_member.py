@@ -9,7 +9,7 @@ import pytest
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.advice.restore_advice import advise_restore
-from etcdtui.model.cluster.platform import NodeFacts
+from etcdtui.model.cluster.platform import NodeFacts, OperatorMemberReport
 from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Port
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView
@@ -65,7 +65,9 @@ def test_advice_for_a_surplus_member_is_removal_not_repair_or_replacement():
         "masternode1", Port.CLIENT, "192.168.50.18:2379", problem=Problem(Fault.REFUSED, "refused")
     )
     view = make_view_with_extra_member(
-        BOOTSTRAP, probes={BOOTSTRAP.id: MemberProbeResult(NOW, (refused,), duration=1.0)}
+        BOOTSTRAP,
+        api=make_api_reading(member_report=OperatorMemberReport(3, 4, "etcd-bootstrap is unhealthy")),
+        probes={BOOTSTRAP.id: MemberProbeResult(NOW, (refused,), duration=1.0)},
     )
     (alternative,) = (reason.next_step for reason in check_take_down(view, 0xA2).reasons if reason.next_step)
     assert (alternative.kind, alternative.member_id) == (

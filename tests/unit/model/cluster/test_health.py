@@ -487,7 +487,9 @@ def test_downtime_from_before_monitoring_is_taken_from_the_operator():
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), never_responded)
     row = assess_cluster_health(view).members[2]
     assert row.predates_monitoring and row.format_problem_duration(NOW) == "at least 14 s"
-    degraded = OperatorCondition("EtcdMembersDegraded", "True", "UnhealthyMembers", "", NOW - 900)
+    degraded = OperatorCondition(
+        "EtcdMembersDegraded", "True", "UnhealthyMembers", "masternode3 is unhealthy", NOW - 900
+    )
     row_with_operator = assess_cluster_health(
         replace(view, api=make_api_reading(conditions=(degraded,)))
     ).members[2]

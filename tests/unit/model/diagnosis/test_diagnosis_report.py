@@ -16,7 +16,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
-from etcdtui.model.cluster.platform import Certificate, DiskSpace, NodeFacts, TimeSource
+from etcdtui.model.cluster.platform import Certificate, DiskSpace, NodeFacts, OperatorMemberReport, TimeSource
 from etcdtui.model.cluster.probe import (
     ConnectionAttempt,
     ContainerInfo,
@@ -242,13 +242,17 @@ def test_running_process_that_does_not_respond_is_diagnosed_as_hung():
 
 
 def test_unresponsive_member_is_left_alone_while_all_other_members_are_down():
-    """An etcd that starts without quorum accepts connections but does not respond."""
+    """An etcd that starts without quorum answers its peers, but no client."""
     view = make_healthy_view(
         endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3, Fault.SILENT))
     )
-    report = diagnose_node3(
-        view, make_probe(make_attempts(TLS_TIMEOUT, connected=True), make_inspection(RUNNING))
+    silent = make_attempts(TLS_TIMEOUT, connected=True)
+    assert diagnose_node3(view, make_probe(silent, make_inspection(RUNNING))).cause is Cause.HUNG
+    attempts = (
+        *(a for a in silent if a.port is Port.CLIENT),
+        *(a for a in make_attempts() if a.port is Port.PEER),
     )
+    report = diagnose_node3(view, make_probe(attempts, make_inspection(RUNNING)))
     assert (report.cause, report.confidence, report.advice) == (
         Cause.NO_QUORUM,
         Confidence.LIKELY,
@@ -1305,8 +1309,13 @@ def test_member_listed_by_host_name_is_not_mistaken_for_a_former_member():
 
 
 def test_finding_identifies_the_former_member_by_its_address():
+    api = make_api_reading(member_report=OperatorMemberReport(3, 4, "masternode3 is unhealthy"))
     findings = collect_findings(
-        replace(VIEW_WITH_FORMER_MEMBER_DOWN, probes={FORMER_MEMBER.id: make_probe(make_attempts(REFUSED))}),
+        replace(
+            VIEW_WITH_FORMER_MEMBER_DOWN,
+            api=api,
+            probes={FORMER_MEMBER.id: make_probe(make_attempts(REFUSED))},
+        ),
         assess_cluster_health(VIEW_WITH_FORMER_MEMBER_DOWN),
     )
     former = next(f for f in findings if f.key == "member-a9")

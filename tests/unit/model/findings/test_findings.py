@@ -756,7 +756,9 @@ def test_lost_quorum_finding_names_only_members_on_reachable_hosts():
 
 def test_pending_certificate_requests_are_reported():
     finding = get_finding(make_healthy_view(api=make_api_reading(csr_nodes=("worker1", "worker2"))), "csrs")
-    assert finding.summary == "2 certificate requests pending." and ":csr" in finding.next_step
+    assert finding.summary == "2 certificate requests pending." and "oc adm" in finding.next_step
+    of_known_node = get_finding(make_healthy_view(api=make_api_reading(csr_nodes=("masternode3",))), "csrs")
+    assert ":csr" in of_known_node.next_step
 
 
 def test_expired_certificate_is_merged_into_the_tls_handshake_finding():
@@ -844,7 +846,7 @@ def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch)
         (
             make_healthy_view(api=make_api_reading(csr_nodes=("worker1", "worker2"))),
             "csrs",
-            "Review and approve them: oc adm certificate approve NAME",
+            "Review and approve the CSRs: oc adm certificate approve NAME",
         ),
         (
             make_healthy_view(api=make_api_reading(quorum_guard_off=True)),

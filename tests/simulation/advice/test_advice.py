@@ -1,0 +1,68 @@
+"""A fixed sample of the states, and wrong advice that the judge must notice."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.advice.node_maintenance import MaintenanceVerdict
+from etcdtui.model.assessment.assessment import Assessment
+from etcdtui.model.diagnosis.causes import Cause
+from tests.sim.cluster import NODE_2, NODE_3
+from tests.simulation.advice import judge
+from tests.simulation.advice.command_line import main
+from tests.simulation.advice.follower import follow_advice
+from tests.simulation.advice.judge import Failure
+from tests.simulation.advice.states import STATES, sample_states
+
+QUICK_STATES = (
+    "all/stopped",
+    "same/disk-full,db",
+    "abandoned/host-kept/member-removed",
+    "incident/certificates-copied-to-two/4.19",
+)
+PAIRS = [name for name in STATES if name.startswith(("same/", "two/"))]
+OTHERS = [name for name in STATES if name not in PAIRS]
+TIER_BY_STATE = (
+    dict.fromkeys((*OTHERS, *sample_states(PAIRS, 200)), "all")
+    | dict.fromkeys((*sample_states(OTHERS, 40), *sample_states(PAIRS, 50)), "ci")
+    | dict.fromkeys(QUICK_STATES, "quick")
+)
+POWER_ON = NextStep(NextStepKind.MANUAL, "", 0xA3, NODE_3, problem=Cause.NODE_DOWN)
+
+
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=pytest.mark.tier(tier)) for name, tier in TIER_BY_STATE.items()]
+)
+def test_taking_the_first_next_step_cures_the_cluster(trials, name):
+    result = follow_advice(trials, name)
+    assert not result.signature, "\n".join((*result.timeline, result.signature, result.detail))
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(
+    ("name", "step", "failure"),
+    [
+        ("one/off", None, Failure.NO_STEP),
+        ("one/off", replace(POWER_ON, kind=NextStepKind.DIAGNOSE), Failure.CIRCLE),
+        ("one/off", replace(POWER_ON, kind=NextStepKind.REPAIR), Failure.REFUSED),
+        ("one/off", replace(POWER_ON, kind=NextStepKind.WAIT, wait_seconds=60), Failure.OVERDUE),
+        ("one/off", replace(POWER_ON, kind=NextStepKind.REPLACE), Failure.TOO_HARSH),
+        ("two/off,off", replace(POWER_ON, kind=NextStepKind.RESTORE), Failure.TOO_HARSH),
+        ("one/off", replace(POWER_ON, node=NODE_2), Failure.USELESS),
+        ("one/port", replace(POWER_ON, problem=Cause.OUT_OF_MEMORY), Failure.USELESS),
+        ("one/machine-gone", POWER_ON, Failure.DEAD_END),
+        ("same/port,wal", replace(POWER_ON, kind=NextStepKind.REPLACE), Failure.STUCK),
+    ],
+)
+def test_wrong_advice_fails_with_its_kind(trials, monkeypatch, name, step, failure):
+    monkeypatch.setattr(Assessment, "next_steps", (step,) if step else ())
+    assert follow_advice(trials, name).signature.startswith(failure)
+
+
+@pytest.mark.tier("ci")
+def test_maintenance_beside_a_full_disk_exits_with_1_and_is_summarised(monkeypatch, capsys):
+    name = "incident/full-disk-still-running/4.16"
+    assert main(["--timeline", name]) == 0 and "advice: repair disk-full" in capsys.readouterr().out
+    monkeypatch.setattr(judge, "check_take_down", lambda view, member_id: MaintenanceVerdict(True, "", ()))
+    assert main([name]) == 1 and f"1 {Failure.UNSAFE}" in capsys.readouterr().out
