@@ -420,7 +420,7 @@ WAIT_SECONDS = {
     **dict.fromkeys((Cause.UNSTARTED, Cause.CATCHING_UP, Cause.DEFRAGMENTING, Cause.COMPACTING), 600.0),
     Cause.ROLLOUT: 300.0,
     Cause.SENDING_SNAPSHOT: 600.0,
-    Cause.NOT_ADDED_YET: 900.0,
+    Cause.NOT_ADDED_YET: 1800.0,  # several rollouts may come first
     Cause.NODE_UPDATE: 1200.0,  # as long as the alert etcdMembersDown waits
     Cause.EXCHANGE: 3600.0,
 }

@@ -400,12 +400,17 @@ def diagnose_no_response(evidence: Evidence) -> Diagnosis | None:
 def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...]) -> Diagnosis:
     """Diagnose an etcd that is running but did not respond in time."""
     no_quorum = evidence.health.level is HealthLevel.NO_QUORUM
-    if no_quorum and (waiting := _diagnose_waiting_for_quorum(evidence, reasons)):
+    own_host, peer_attempts = evidence.probe.own_host, evidence.peer_attempts
+    load = (own_host.load if own_host else None) or 0.0
+    ignores_peers = peer_attempts and all(
+        attempt.connected and not attempt.certificate for attempt in peer_attempts
+    )
+    may_wait = no_quorum and (not ignores_peers or load >= OVERLOADED_LOAD_PER_CPU)
+    if may_wait and (waiting := _diagnose_waiting_for_quorum(evidence, reasons)):
         return waiting  # that explains the silence, however busy the host is
     if evidence.is_address_silent:  # the kernel would accept connections even for a hung process
         summary = f"etcd on {evidence.name} is running, but no connection reaches it"
         return Diagnosis(Cause.NETWORK, summary, reasons, based_on_timeout=True)
-    own_host = evidence.probe.own_host
     if own_host is not None and not own_host.has_host_access and not no_quorum:
         summary = f"etcd on {evidence.name} is not responding: suspended, hung or short of CPU"
         api_reason = "the API does not show its process"
@@ -419,8 +424,7 @@ def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...])
             command="",
             based_on_timeout=True,
         )
-    load = own_host.load if own_host else None
-    if load is not None and load >= OVERLOADED_LOAD_PER_CPU:
+    if load >= OVERLOADED_LOAD_PER_CPU:
         summary = f"{evidence.name}'s host is overloaded and etcd is not responding"
         load_reason = f"{load:.0f} processes are waiting for each of its CPUs"
         return Diagnosis(Cause.HOST_OVERLOADED, summary, (load_reason, *reasons), based_on_timeout=True)
@@ -439,9 +443,6 @@ def _diagnose_waiting_for_quorum(evidence: Evidence, reasons: tuple[str, ...]) -
 
     Return None if enough other members are running.
     """
-    peer_attempts = evidence.peer_attempts
-    if peer_attempts and all(attempt.connected and not attempt.certificate for attempt in peer_attempts):
-        return None  # it would talk to its peers
     other_voters = [
         row for row in evidence.health.members if row is not evidence.row and not row.member.learner
     ]
