@@ -59,6 +59,26 @@ def _summarize_condition(endpoint: EndpointView) -> tuple[object, ...]:
     )
 
 
+def _summarize_host(host: HostView) -> tuple[object, ...]:
+    """Return the same for a host. Its disks and its clock differ at every reading, so they are rounded."""
+    facts = host.facts.value
+    if facts is None:
+        return (host,)
+    steady_facts = replace(
+        facts, clock_offset=None, clock_error=0.0, time_source=None, data_disk=None, backup_disk=None
+    )
+    return (
+        replace(host, facts=Reading(steady_facts, problem=host.facts.problem)),
+        [
+            100 * disk.free // disk.total
+            for disk in (facts.data_disk, facts.backup_disk)
+            if disk and disk.total
+        ],
+        round(facts.clock_offset or 0.0),
+        facts.time_source and facts.time_source.server,
+    )
+
+
 def _is_responding_promptly(endpoint: EndpointView) -> bool:
     has_problem = endpoint.status.problem or endpoint.reads.problem
     return not has_problem and (endpoint.linearizable.last or 0.0) <= SLOW_READ_SECONDS
@@ -99,7 +119,7 @@ class ClusterState:
     def set_listener(self, listener: Callable[[], None]) -> None:
         """Call ``listener``, from any thread, after each change that should be shown at once.
 
-        It is not called for the routine measurements of a member, which a screen picks up every second.
+        It is not called for routine measurements, which a screen picks up every second.
         """
         self._listener = listener
 
@@ -134,7 +154,7 @@ class ClusterState:
             return self._shared_view
 
     def get_shared_view(self) -> ClusterView:
-        """Return a view that lacks at most the last second's routine measurements of healthy members.
+        """Return a view that lacks at most the last second's routine measurements.
 
         What is derived from a view is cached with it, so the watchers need not evaluate again what the
         screen has just evaluated. Anything that decides on a change to the cluster must use ``view``.
@@ -191,9 +211,11 @@ class ClusterState:
 
     def update_host(self, name: str, update: Callable[[HostView], HostView]) -> None:
         with self._lock:
-            if name in self._hosts:
-                self._hosts[name] = update(self._hosts[name])
-        self._notify()
+            before = self._hosts.get(name)
+            if before is None:
+                return
+            after = self._hosts[name] = update(before)
+        self._notify(_summarize_host(after) != _summarize_host(before))
 
     def record_round_trip(self, name: str, seconds: float) -> None:
         """Record a round trip to a host. The listener is notified only if the host was not up before."""
@@ -269,8 +291,9 @@ class ClusterState:
     def set_api_facts(self, facts: ApiFacts) -> None:
         log.info("the API is responding", extra={"about": "api"})
         with self._lock:
+            is_significant = self._api.problem is not None or facts != self._api.value
             self._api = self._api.with_value(facts, self.clock())
-        self._notify()
+        self._notify(is_significant)
 
     def record_api_failure(self, problem: Problem) -> None:
         log.info("the API request failed: %s", problem, extra={"about": "api"})
@@ -352,6 +375,8 @@ class ClusterState:
         """Record the host through which etcd is queried, and how many hosts could be used for that."""
         log.info("etcd is queried via %s", host or "no host", extra={"about": "query host"})
         with self._lock:
+            if (self._query_host, self._query_host_count) == (host, usable_count):
+                return
             self._query_host, self._query_host_count = host, usable_count
         self._notify()
 

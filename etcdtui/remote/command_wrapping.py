@@ -107,6 +107,7 @@ class MarkerFilter:
     """An incremental parser that passes on only the part of an output that is between the markers."""
 
     MAX_PREAMBLE_BYTES = 65536
+    _PARTIAL_END_MARKERS = tuple(END_MARKER[:length] for length in range(1, len(END_MARKER)))
 
     def __init__(self, *, marked: bool = True) -> None:
         self._marked = marked
@@ -135,10 +136,9 @@ class MarkerFilter:
             self._buffer = b""
             return printed
         # The end marker may be split across two reads, so hold back what could be its beginning.
-        for length in range(len(END_MARKER) - 1, 0, -1):
-            if data.endswith(END_MARKER[:length]):
-                self._buffer = data[-length:]
-                return data[:-length]
+        if data.endswith(self._PARTIAL_END_MARKERS):
+            self._buffer = max(filter(data.endswith, self._PARTIAL_END_MARKERS), key=len)
+            return data.removesuffix(self._buffer)
         self._buffer = b""
         return data
 
@@ -171,7 +171,8 @@ class CommandOutputFilter:
 
     def feed(self, out: bytes, err: bytes) -> bytes:
         """Add received bytes, and return the command's standard output from them."""
-        self._append_stderr(self._stderr_filter.feed(err))
+        if err:
+            self._append_stderr(self._stderr_filter.feed(err))
         return self._stdout_filter.feed(out)
 
     def flush(self) -> bytes:

@@ -94,7 +94,7 @@ class LinkWatcher(Watcher):
         self.state.record_host_failure(self._host.name, make_problem(error))
 
     def _publish_access_method(self, access_method: AccessMethod, awaits_ssh: bool) -> None:
-        # Update the view only on a change, because every update notifies the listener.
+        # Update the view only on a change, because this runs every second.
         if (access_method, awaits_ssh) != self._published_access:
             self._published_access = access_method, awaits_ssh
             self.state.update_host(
@@ -170,7 +170,7 @@ class HostWatcher(Watcher):
 
         self.state.update_host(self._host.name, apply_facts)
         # Fill the cache in this thread, so that the UI does not have to.
-        _ = self.state.view().known_backups
+        _ = self.state.get_shared_view().known_backups
 
     def _read_facts(self) -> HostFacts:
         self._refresh_etcd_access(self._transport.etcd_query_layout)

@@ -9,6 +9,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import lru_cache
+from itertools import groupby
+from operator import itemgetter
 from typing import Protocol, cast
 
 from rich.cells import cell_len, set_cell_size
@@ -162,11 +164,11 @@ def muted_line(text: str) -> Line:
 
 
 def to_plain_text(line: Line) -> str:
-    return "".join(text for text, _ in line)
+    return "".join([text for text, _ in line])
 
 
 def measure_width(line: Line) -> int:
-    return sum(cell_len(text) for text, _ in line)
+    return cell_len(to_plain_text(line))
 
 
 @lru_cache(maxsize=1024)
@@ -200,7 +202,11 @@ def pack_lines(parts: Iterable[Line], width: int, separator: Span) -> list[Line]
 
 def to_strip(line: Line, width: int, styles: Palette, base: Style) -> Strip:
     """Convert a line to a Textual strip of exactly ``width`` cells."""
-    segments = [Segment(text, base + styles[role]) for text, role in line]
+    # Textual handles each segment several times, so neighbours of the same role share one.
+    segments = [
+        Segment("".join(map(itemgetter(0), spans)), base + styles[role])
+        for role, spans in groupby(line, itemgetter(1))
+    ]
     return Strip(segments).adjust_cell_length(width, base)
 
 

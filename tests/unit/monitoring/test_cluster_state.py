@@ -53,6 +53,32 @@ def make_state() -> ClusterState:
     return ClusterState(ClusterSettings("prod", False, False), lambda: NOW)
 
 
+def test_listener_hears_of_changed_facts_and_of_failures_but_not_of_repeated_readings():
+    state, host, api = make_state(), make_host_view(1), make_healthy_view().api.value
+    calls = []
+    state.add_host(host.name, host.address)
+    state.set_listener(lambda: calls.append(None))
+
+    def count_notifications(**changes: object) -> int:
+        calls.clear()
+        facts = Reading(replace(host.facts.value, **changes), NOW)
+        state.update_host(host.name, lambda _: replace(host, facts=facts))
+        state.set_api_facts(api)
+        state.set_query_host(host.name, 1)
+        return len(calls)
+
+    assert count_notifications() == 3
+    assert count_notifications(clock_offset=0.123) == 0
+    calls.clear()
+    state.record_host_failure(host.name, Problem(Fault.SILENT, "No answer."))
+    state.record_api_failure(Problem(Fault.SILENT, "No answer."))
+    assert len(calls) == 2
+    assert count_notifications() == 2
+    assert count_notifications(running_jobs=("backup-1",)) == 1
+    assert count_notifications() == 1
+    assert count_notifications(data_disk=replace(host.facts.value.data_disk, free=0)) == 1
+
+
 class TestSharedView:
     @staticmethod
     def record_poll(state: ClusterState, **changes: object) -> None:

@@ -62,6 +62,8 @@ def list_activities(view: ClusterView, rows: Sequence[MemberHealth]) -> list[Act
             for period in _list_member_activities(view, row)
             if period.end >= view.now - HISTORY_WINDOW_SECONDS
         ]
+        if not own_periods:
+            continue
         merged = _merge_overlapping(own_periods)
         logged = Counter(event.kind for event in list_log_events(view, row))
         counts = Counter(period.activity for period in merged) | Counter(

@@ -141,7 +141,7 @@ class MetricHistory:
             if series.points[-1][0] >= timestamp - HISTORY_RETENTION_SECONDS
         }
         active_series[metric, member] = Series(existing.step, (*points, (timestamp, value)))
-        return replace(self, series=active_series)
+        return MetricHistory(active_series, self.events, self.terms)
 
     def add_events(self, events: Iterable[TimelineEvent]) -> MetricHistory:
         all_events = sorted((*self.events, *events))

@@ -48,7 +48,7 @@ class LatencySeries:
         """Return the nearest-rank percentile (``fraction`` is 0 to 1) of the successful reads, or None if
         there are none.
         """
-        return compute_percentile((sample for sample in self.samples if sample is not None), fraction)
+        return compute_percentile([sample for sample in self.samples if sample is not None], fraction)
 
 
 def compute_percentile(samples: Iterable[float], fraction: float) -> float | None:
