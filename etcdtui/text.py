@@ -23,8 +23,9 @@ def sanitize(text: str, limit: int = MAX_TEXT_LENGTH) -> str:
     """
     if len(text) <= limit and text.isprintable():  # nearly all text, and every redraw has a lot of it
         return str(text)
-    truncated = text[: limit + 1]
-    sanitized = "".join(_sanitize_character(character) for character in truncated)
+    sanitized = text[: limit + 1]
+    if not sanitized.isprintable():
+        sanitized = "".join(map(_sanitize_character, sanitized))
     return sanitized if len(text) <= limit else sanitized[: max(0, limit - 1)] + "…"
 
 

@@ -320,6 +320,8 @@ def _count_calls(before: Scrape | None, after: Scrape) -> tuple[MethodCalls, ...
 
 def _subtract_buckets(before: Buckets, after: Buckets) -> Buckets:
     """Return the difference of two histograms, kept ascending even if a page was truncated or changed."""
+    if before == after:  # most methods are rarely called, and peers are probed only every 30 s
+        return ()
     earlier = dict(before)
     difference, highest = [], 0.0
     for bound, count in after:

@@ -168,6 +168,10 @@ class ClusterState:
         with self._lock:
             return self._endpoints.get(url)
 
+    def list_hosts(self) -> tuple[HostView, ...]:
+        with self._lock:
+            return tuple(self._hosts.values())
+
     def get_members(self) -> Reading[MemberList]:
         return self._members
 

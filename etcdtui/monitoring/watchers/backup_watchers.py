@@ -249,7 +249,7 @@ class HostManifestsWatcher(Watcher):
 
     def poll(self) -> None:
         """Read each host's new manifests, and publish its backups if its listing or its manifests changed."""
-        for host in self.read_view().hosts:
+        for host in self.state.list_hosts():
             facts = host.facts.value
             readings = self._manifests[host.name]
             if facts is None:
