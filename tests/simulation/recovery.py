@@ -10,6 +10,7 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.checks import Invariant
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.replace.guard_reminder import GuardRequest
@@ -20,6 +21,7 @@ from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests.sim.etcd import EtcdError
 from tests.simulation import by_hand, truth
+from tests.simulation.advice.manual_steps import take_manual_step
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import Policy
 from tests.simulation.properties import Property, Violation
@@ -120,6 +122,10 @@ def _try_request(world, request, advised=()):
     except EtcdTuiError as error:
         world.log(f"refused: {request.kind}: {error}")
         step = error.next_step if isinstance(error, NotAllowed) else None
+        if step is not None and step.problem == Cause.NODE_LOST:
+            world.log(f"by hand: {step.command}")
+            world.is_finished_by_hand = True
+            return take_manual_step(world.cluster, step)
         if step is None or step.kind not in _MEMBER_REQUESTS:
             return False
         next_request = _MEMBER_REQUESTS[step.kind](step.member_id)

@@ -13,6 +13,9 @@ from tests.simulation.trial import Outcome
 
 SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 120), "all": range(120, 440)}
 FOUND_BUGS = {
+    "approval whose node was deleted": "csrs,4.16,3,ssh,resume,5004973,host-off:3:399:before:paused:0,"
+    "members-return:0:259:command:paused:0,locks-taken:0:518:question:running:0,"
+    "machines-deleted:0:518:question:away:0",
     "recovery host without a member": "undo-half-done,4.16,3,ssh,abandon,4004461,"
     "member-removed:0:21:command:running:200,old-data-deleted:0:532:question:away:200,"
     "old-data-deleted:3:483:command:killed:200",

@@ -372,7 +372,9 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.GUARD_BLOCKS: Remedy(
         RecommendedAction.REPAIR, "Turn the quorum guard off until all vote", runs_anywhere=True
     ),
-    Cause.NODE_LOST: Remedy(RecommendedAction.REPAIR, "If it is gone for good, delete it"),
+    Cause.NODE_LOST: Remedy(
+        RecommendedAction.REPAIR, "If it is gone for good, delete it", runs_anywhere=True
+    ),
     Cause.NODE_MISSING: Remedy(RecommendedAction.REPAIR, "Build a host with empty disks"),
     Cause.MACHINE_MISSING: Remedy(RecommendedAction.REPAIR, "Create a Machine with that node's address"),
     Cause.CSR_PENDING: Remedy(RecommendedAction.REPAIR, "Review and approve it"),

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import find_member_node
+from etcdtui.model.cluster.open_items import format_node_deletion_command
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.diagnosis.causes import (
     FATAL_DATA_CAUSES,
@@ -69,14 +70,28 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     if since and evidence.view.now - since > WAIT_SECONDS[Cause.UNSTARTED] and evidence.last_exited_container:
         step = format_default_step(Cause.CRASH_LOOP, evidence.view.hints)
         return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR)
-    if node is not None and (node.host or node.api_node or node.machine):
-        if evidence.is_container_running or not evidence.probe.own_host_problem:
+    if node is not None and node.host and not evidence.probe.own_host_problem:
+        return diagnosis
+    if (
+        node is not None
+        and not node.is_being_deleted
+        and (node.api_node or node.machine or (node.host and not facts))
+    ):
+        if not evidence.probe.own_host_problem or (node.api_node and node.api_node.ready):
             return diagnosis
+        if facts and member.learner:  # while its Node exists, the operator would add it again
+            command = format_node_deletion_command(facts, node.name).replace("{", "{{").replace("}", "}}")
+            return Diagnosis(
+                Cause.NODE_LOST,
+                f"{node.name} went down before its new member started",
+                reasons,
+                command=command,
+            )
         step = f"Bring {node.name} back so that it can start"
         return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR, may_need_replacement=True)
     return replace(
         diagnosis,
-        summary=f"{summary}, and belongs to no known host",
+        summary=f"{summary}, and no known host can start it",
         confidence=Confidence.LIKELY,
         step="Remove it, unless a new node is joining at that URL",
         advice=RecommendedAction.REMOVE,

@@ -18,6 +18,7 @@ from etcdtui.openshift import csrs
 from etcdtui.openshift.csrs import CertificateRequest, CsrState
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.procedure import (
+    INCOMPLETE_FACT,
     NEXT_STEPS_FACT,
     Check,
     Gate,
@@ -130,9 +131,12 @@ class CsrApprover:
             return CheckResult(False, f"{format_count(len(waiting), 'request')} can be approved.")
         if until is not None:
             return until.check(context)
-        return CheckResult(
-            True, f"No request from {self.nodes_description} is pending.{self._describe_skipped(context)}"
-        )
+        message = f"No request from {self.nodes_description} is pending.{self._describe_skipped(context)}"
+        return CheckResult(True, message, self._note_pending(context))
+
+    def _note_pending(self, context: StepContext) -> dict[str, str]:
+        """Return the fact that keeps a run that approved nothing from counting as complete."""
+        return {INCOMPLETE_FACT: "requests still pending"} if self._describe_skipped(context) else {}
 
     def _build_gate(self, state: _ApprovalState, context: StepContext) -> Gate:
         """Build the gate that shows the next few approvable requests, and record them in ``state``."""
@@ -182,6 +186,8 @@ class CsrApprover:
         if wait_result.reason:
             message += f" {wait_result.reason}"
         message += self._describe_skipped(context)
+        if not state.approved and until is None:
+            return CheckResult(True, message, self._note_pending(context))
         must_run_again = until is None and state.approved_client_certificate and not state.has_more
         next_step = (
             "Each node will request its serving certificate in a minute or two. "

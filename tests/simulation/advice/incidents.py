@@ -44,6 +44,16 @@ def add_member_without_pod(cluster):
     cluster.etcd.quorum.add_member(cluster.etcd.make_member_id(), host.peer_url, learner=False)
 
 
+def lose_host_of_learner(cluster):
+    """Its pod still looks like one that waits to join, so the operator adds it again after a removal."""
+    host = cluster.hosts[NODE_3]
+    cluster.set_quorum_guard(off=True)
+    cluster.remove_member(NODE_3)
+    host.files.remove(DATA)
+    cluster.advance_until(lambda: any(member.learner for member in cluster.last_agreed_state.members))
+    inject(cluster, "off", NODE_3)
+
+
 def copy_certificates(cluster, names=(NODE_2, NODE_3)):
     """Only the files on the hosts are wrong, not the secrets."""
     for host in map(cluster.hosts.get, names):
@@ -79,6 +89,7 @@ INCIDENTS = {
     "certificates-copied-to-one": lambda cluster: copy_certificates(cluster, (NODE_3,)),
     "certificates-copied-to-two": copy_certificates,
     "added-without-pod": add_member_without_pod,
+    "learner-host-lost": lose_host_of_learner,
     "unstarted": add_member_without_host,
     "unstarted-and-damaged": damage_member_beside_unstarted_one,
     "wrong-peer-url": list_wrong_peer_url,
