@@ -51,7 +51,10 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
 
     with open_cluster(config) as (cluster, _):
         cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
-        view = diagnose_members(cluster, DIAGNOSIS_TIMEOUT, on_error=print_probe_error)
+        # Only a probe shows a member that is between two crashes.
+        member_list = cluster.view().members.value
+        member_ids = [member.id for member in member_list.members] if member_list else []
+        view = diagnose_members(cluster, DIAGNOSIS_TIMEOUT, member_ids, on_error=print_probe_error)
         try:
             member = find_member(view, node)
         except NotAllowed as refusal:

@@ -15,6 +15,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.measurements.slowness import needs_profiling
 from etcdtui.model.cluster.member_state import MemberState
+from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import are_hosts_inspected
@@ -32,6 +33,7 @@ REPROBE_INTERVAL = 20.0  # the most seconds between two probes of a member
 # The most seconds to wait after a profile that found nothing: with strong signs of slowness, and with mild
 # signs, which a large cluster always shows.
 MAX_SLOW_PROFILE_INTERVAL, MAX_BUSY_PROFILE_INTERVAL = 120.0, 3600.0
+RECENT_CRASH_SECONDS = 300.0
 FRESH_DELAY_SECONDS = 2.5
 
 
@@ -84,10 +86,14 @@ def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:
         and (
             not row.is_healthy
             or row.member.name in unready_names
-            or (facts and row.pod and row.pod.waiting)
+            or (facts and row.pod and _is_crashing(row.pod, view.now))
             or (closed_ports and row.member.id in closed_ports.member_ids)
         )
     }
+
+
+def _is_crashing(pod: PodFacts, now: float) -> bool:
+    return bool(pod.waiting or (pod.etcd_error and now - pod.ready_changed_at < RECENT_CRASH_SECONDS))
 
 
 class DiagnosisWatcher(Watcher):

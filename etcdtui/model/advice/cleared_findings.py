@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.measurements.prometheus_data import ALERTS_MAX_AGE_SECONDS
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, METRICS_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
 
@@ -93,7 +93,7 @@ def _lacks_readings(view: ClusterView, health: ClusterHealth, gone: Finding) -> 
         return False
     if gone.code is FindingCode.ALERT_FIRING:
         return view.prometheus.alerts.get_if_fresh(view.now, ALERTS_MAX_AGE_SECONDS) is None
-    is_api_stale = view.api_configured and view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is None
+    is_api_stale = view.api_configured and view.current_api_facts is None
     if gone.code in _CODES_FROM_API and is_api_stale:
         return True
     rows = [row for row in health.members if gone.member_id in (None, row.member.id)]

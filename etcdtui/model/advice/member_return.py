@@ -8,7 +8,7 @@ from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_mem
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.text import format_count, join_with_and
 
 DOWN_STATES = frozenset({MemberState.DOWN, MemberState.UNRESPONSIVE})
@@ -46,7 +46,7 @@ def check_member_recovered(view: ClusterView, member_id: int) -> CheckResult:
         return CheckResult(False, f"{name} is catching up with the leader.")
     state = "healthy, but slow" if row.state is MemberState.SLOW else row.state.value
     etcd_state = f"{state}, {format_count(row.lag, 'entry', 'entries')} behind the leader"
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         unchecked_note = (
             " Its node and pod could not be checked: the API is not responding."

@@ -25,7 +25,7 @@ from etcdtui.model.cluster.surviving_data import (
     rank_survivors,
 )
 from etcdtui.model.cluster.topology import find_external_manager
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.problems.quorum_outlook import (
     Prospect,
@@ -348,7 +348,7 @@ def describe_missing_ssh(view: ClusterView) -> str:
 
 def _list_status_facts(view: ClusterView, health: ClusterHealth) -> tuple[tuple[str, str], ...]:
     """Return labelled lines about the state of etcd, the API and SSH."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if not view.api_configured:
         api_state = "not configured"
     elif facts is not None and view.api.problem is None:

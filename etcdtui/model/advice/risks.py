@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.text import sanitize
 
 
@@ -29,7 +29,7 @@ def list_restart_risks(view: ClusterView, node: str = "") -> tuple[AcceptableRis
 
     With ``node``, return only the update or deletion of that node.
     """
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         return ()
     busy_nodes = [

@@ -57,7 +57,7 @@ class Assessment:
     def next_steps(self) -> tuple[NextStep, ...]:
         from etcdtui.model.assessment.next_steps import list_next_steps
 
-        return list_next_steps(self.view, self.health, self.findings)
+        return () if self._has_failed_rule else list_next_steps(self.view, self.health, self.findings)
 
     @cached_property
     def headline(self) -> tuple[str, HealthLevel]:
@@ -68,7 +68,12 @@ class Assessment:
         """The quorum without the members that are about to fail."""
         from etcdtui.model.problems.ordering import compute_dependable_quorum
 
-        return compute_dependable_quorum(self.view)
+        return self.health.quorum if self._has_failed_rule else compute_dependable_quorum(self.view)
+
+    @property
+    def _has_failed_rule(self) -> bool:
+        """A finding reports that bug. Running the rule again would raise it, and hide the other findings."""
+        return any(finding.code is FindingCode.INTERNAL_ERROR for finding in self.findings)
 
     @property
     def quorum_step(self) -> NextStep | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate
+from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS, ApiFacts, NodeFacts, NodeUpdate
 from etcdtui.text import sanitize
 
 DELETION_OVERDUE_SECONDS = 3600.0
@@ -33,6 +33,9 @@ def _find_departure(node: NodeFacts, now: float) -> Departure | None:
     if node.deleting and now - (node.changed_at or now) > DELETION_OVERDUE_SECONDS:
         next_step = "To see why, run: oc describe machines -n openshift-machine-api"
         return Departure(node.name, f"The deletion of {name} is stuck.", next_step, False, is_overdue=True)
+    if node.update and not node.deleting and node.count_unready_seconds(now) > REBOOT_OVERDUE_SECONDS:
+        next_step = f"To see why, run: oc describe node {name}"
+        return Departure(node.name, f"The update of {name} is stuck.", next_step, False, is_overdue=True)
     if node.deleting:
         reason = f"{name} is being deleted."
         next_step = "Wait until another node has taken its place."

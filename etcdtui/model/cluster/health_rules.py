@@ -99,7 +99,7 @@ def _count_nodes_if_more_than_voters(view: ClusterView, quorum: Quorum) -> int:
     hosts may have been removed permanently.
     """
     facts = view.api.value
-    if facts is not None and facts.nodes:
+    if facts is not None and (facts.nodes or facts.replicas):
         count = max(len(facts.nodes), facts.replicas)  # a Node is deleted before its host is rebuilt
     else:
         count = 0 if quorum.fault_tolerance else len(view.hosts)

@@ -10,6 +10,7 @@ from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.platform import ApiFacts, MachineFacts, NodeFacts
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.membership.members import Member
 
 USUAL_NODE_COUNT = 3
 BOOTSTRAP_MEMBER_NAME = "etcd-bootstrap"  # the installer's member, on a machine that is not a node
@@ -51,9 +52,8 @@ def join_nodes(view: ClusterView) -> tuple[ClusterNode, ...]:
         node = ClusterNode(member.label)
         if member.name and view.is_name_owner(member):
             node = _collect_parts(view, member.name)
-        elif not member.started and free_nodes:
-            at_address = (n for n in free_nodes if n.api_node and n.api_node.address == member.host_address)
-            node = next(at_address, free_nodes[0])
+        elif not member.started and (match := _match_unstarted_member(member, rows, free_nodes)):
+            node = match
             free_nodes.remove(node)
         nodes.append(replace(node, name=node.name or member.label, row=row))
     return (*nodes, *free_nodes)
@@ -61,6 +61,17 @@ def join_nodes(view: ClusterView) -> tuple[ClusterNode, ...]:
 
 def find_member_node(view: ClusterView, member_id: int) -> ClusterNode | None:
     return next((node for node in join_nodes(view) if node.member_id == member_id), None)
+
+
+def _match_unstarted_member(
+    member: Member, rows: Sequence[MemberHealth], free_nodes: Sequence[ClusterNode]
+) -> ClusterNode | None:
+    """Return the node at the member's address, or else the only one that could be waiting for a member."""
+    for node in free_nodes:
+        if node.api_node and node.api_node.address == member.host_address:
+            return node
+    candidates = [node for node in free_nodes if node.api_node is None or node.api_node.ready]
+    return candidates[0] if len(candidates) == sum(not row.member.started for row in rows) == 1 else None
 
 
 def _collect_parts(view: ClusterView, name: str) -> ClusterNode:
@@ -79,7 +90,12 @@ def _list_nodes_without_started_member(view: ClusterView, rows: Sequence[MemberH
         return []
     member_names = {row.member.name for row in rows} - {"", BOOTSTRAP_MEMBER_NAME}
     facts = view.api.value or ApiFacts()
-    api_names = [node.name for node in facts.nodes] + [m.node or m.name for m in facts.machines]
+    voters = [row.member for row in rows if row.is_voting]
+    renamed_addresses = {voter.host_address for voter in voters if facts.find_node(voter.name) is None}
+    api_names = [n.name for n in facts.nodes if n.name in member_names or n.address not in renamed_addresses]
+    machine_names = [machine.node or machine.name for machine in facts.machines]
+    if all(voter.name in machine_names for voter in voters):  # otherwise any Machine may be a voter's
+        api_names += machine_names
     if member_names.isdisjoint(api_names):
         api_names = []  # the members are not named after these nodes
     nodes = [_collect_parts(view, name) for name in dict.fromkeys(api_names) if name not in member_names]

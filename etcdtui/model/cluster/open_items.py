@@ -7,6 +7,7 @@ guard is on. The findings, the maintenance check and the last page of a procedur
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -88,8 +89,8 @@ def format_node_deletion_command(facts: ApiFacts | None, name: str) -> str:
     node = facts.find_node(name) if facts else None
     machines = (m.name for m in (facts.machines if facts else ()) if name in (m.node, m.name))
     if machine := node.machine if node else next(machines, ""):
-        return f"oc delete machine -n openshift-machine-api {sanitize(machine, 253)}"
-    return f"oc delete node {sanitize(name, 253)}"
+        return f"oc delete machine -n openshift-machine-api {shlex.quote(sanitize(machine, 253))}"
+    return f"oc delete node {shlex.quote(sanitize(name, 253))}"
 
 
 def advise_on_unready_node(view: ClusterView, name: str) -> str:

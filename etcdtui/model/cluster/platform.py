@@ -15,6 +15,7 @@ from etcdtui.model.membership.members import Member
 
 # The override that turns the quorum guard off.
 QUORUM_GUARD_OVERRIDE: Final = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
+REBOOT_OVERDUE_SECONDS: Final = 1200.0  # as long as the alert etcdMembersDown waits
 OPERATOR_LAG_SECONDS: Final = 360.0  # 3 minutes to regain a lease after an outage, and 100 s to report
 DISK_FULL_FRACTION: Final = 0.98  # writes may fail from this usage on
 
@@ -207,6 +208,9 @@ class NodeFacts:
     machine: str = ""  # the name of its Machine, if it has one
     changed_at: float | None = None  # when its deletion began, or else when it was created
     ready_changed_at: float = field(default=0.0, compare=False)
+
+    def count_unready_seconds(self, now: float) -> float:
+        return now - self.ready_changed_at if self.ready_changed_at and not self.ready else 0.0
 
 
 @dataclass(frozen=True, slots=True)

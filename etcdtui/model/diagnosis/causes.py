@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.guidance.hints import HintStyle, ReadKey
+from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS
 from etcdtui.model.cluster.probe import LogSignature
 
 
@@ -370,7 +371,7 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.NODE_UPDATE: Remedy(RecommendedAction.WAIT, "Wait up to 20 minutes for it to come back"),
     Cause.NO_MEMBER: Remedy(RecommendedAction.REPAIR, "Add a member on it"),
     Cause.GUARD_BLOCKS: Remedy(
-        RecommendedAction.REPAIR, "Turn the quorum guard off until all vote", runs_anywhere=True
+        RecommendedAction.REPAIR, "Turn the quorum guard off until all members vote", runs_anywhere=True
     ),
     Cause.NODE_LOST: Remedy(
         RecommendedAction.REPAIR, "If it is gone for good, delete it", runs_anywhere=True
@@ -423,7 +424,7 @@ WAIT_SECONDS = {
     Cause.ROLLOUT: 300.0,
     Cause.SENDING_SNAPSHOT: 600.0,
     Cause.NOT_ADDED_YET: 1800.0,  # several rollouts may come first
-    Cause.NODE_UPDATE: 1200.0,  # as long as the alert etcdMembersDown waits
+    Cause.NODE_UPDATE: REBOOT_OVERDUE_SECONDS,
     Cause.EXCHANGE: 3600.0,
 }
 """The causes that end by themselves, and how long they may take."""

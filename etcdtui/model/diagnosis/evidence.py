@@ -154,6 +154,8 @@ class Evidence:
         ):
             return ""
         address = node.api_node.address
+        if (":" in address) != (":" in self.row.member.host_address):
+            return ""  # the node may have an address of each family
         return f"https://{f'[{address}]' if ':' in address else address}:{ports.pop()}"
 
     @property

@@ -111,7 +111,9 @@ def _diagnose_certificates(view: ClusterView, name: str, facts: HostFacts) -> Di
     )
     reasons = (*dates, "the etcd operator should renew a certificate 7 months before it expires")
     summary = f"a certificate on {name} {expiry}"
-    diagnosis = Diagnosis(Cause.CERTIFICATE_EXPIRING, summary, reasons, Confidence.CERTAIN)
+    is_invalid = any(item.not_after < view.now and item.signer_secret == "etcd-signer" for item in overdue)
+    cause = Cause.CERTIFICATE_EXPIRED if is_invalid else Cause.CERTIFICATE_EXPIRING  # metrics are not vital
+    diagnosis = Diagnosis(cause, summary, reasons, Confidence.CERTAIN)
     if find_expiring_certificates(facts, name, view.now):
         return diagnosis
     command = "oc describe clusteroperator etcd"  # no secret of this node holds it

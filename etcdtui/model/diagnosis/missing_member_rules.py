@@ -43,6 +43,7 @@ def diagnose_missing_member(view: ClusterView, health: ClusterHealth, node: Clus
         REMEDIES[obstacle.cause].advice,
         obstacle.step or format_default_step(obstacle.cause, view.hints),
         obstacle.command or "",
+        host=node.name if (obstacle.command or "").startswith("sudo ") else "",
         reasons=obstacle.reasons,
     )
 
@@ -70,7 +71,10 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         step = "Make the API reachable: the etcd operator adds the members through it"
         return Diagnosis(Cause.NO_MEMBER, "only the API can show why", (), Confidence.UNSURE, step)
     if facts is None or not facts.has_etcd_operator:
-        return Diagnosis(Cause.NO_MEMBER, "no operator adds one", command="etcdctl member add")
+        return Diagnosis(Cause.NO_MEMBER, "the cluster has no etcd operator", command="etcdctl member add")
+    if not facts.nodes:
+        step = "Check the nodes with a login that can list them"
+        return Diagnosis(Cause.NO_MEMBER, "the nodes could not be read", (), Confidence.UNSURE, step)
     if is_exchange_running(view, health):
         return Diagnosis(
             Cause.EXCHANGE, f"it is {'leaving' if node.is_being_deleted else 'joining'} in an exchange"
@@ -79,7 +83,9 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         return _diagnose_absent_node(view, facts, node, name)
     if health.quorum.voters >= (facts.replicas or USUAL_NODE_COUNT) and len(facts.nodes) % 2 == 0:
         step = "Delete the node that is not needed, or read the operator's log"
-        return Diagnosis(Cause.NO_MEMBER, "the cluster has enough", step=step, command=_OPERATOR_LOG_COMMAND)
+        return Diagnosis(
+            Cause.NO_MEMBER, "no further one is needed", step=step, command=_OPERATOR_LOG_COMMAND
+        )
     if facts.machines and node.machine is None and facts.release >= (4, 11):
         return Diagnosis(Cause.MACHINE_MISSING, "the operator ignores a node without a Machine")
     if is_guard_blocking(facts, health):
@@ -88,9 +94,7 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
     is_rollout_due = bool(facts.nodes_behind) or is_revision_pending(view, facts.revision_voters)
     host_facts = node.host.facts.value if node.host else None
     has_pod = facts.find_pod_on_node(node.name) is not None
-    if (
-        host_facts is not None and host_facts.has_host_access
-    ):  # after a restore, the API has the backup's pods
+    if host_facts and host_facts.has_host_access:  # after a restore, the API has the backup's pods
         has_pod = "etcd-pod.yaml" in host_facts.manifests
     if not has_pod and not is_rollout_due and view.now - node.changed_at > NODE_STARTUP_SECONDS:
         summary, command = "it has no etcd pod, and no rollout is due", format_redeployment_command("etcd")
@@ -121,9 +125,7 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
         )
     if is_changing and machine is not None:
         command = shlex.join(("oc", "describe", "machine", "-n", "openshift-machine-api", machine.name))
-        return Diagnosis(
-            Cause.NO_MEMBER, "its Machine is stuck", step="Find out what holds it up", command=command
-        )
+        return Diagnosis(Cause.NO_MEMBER, "its Machine is stuck", step="Read its events", command=command)
     is_reachable = node.host is not None and node.host.link.read_at and not node.host.link.problem
     if is_reachable and node.api_node is not None and age < NODE_STARTUP_SECONDS:
         return Diagnosis(Cause.NOT_ADDED_YET, "its new Node is not Ready yet", command=_OPERATOR_LOG_COMMAND)

@@ -37,7 +37,7 @@ def diagnose_wrong_peer_url(evidence: Evidence) -> Diagnosis | None:
         return None  # the host has another address, which other rules explain
     node = find_member_node(evidence.view, member.id)
     name = node.name if node else evidence.name
-    summary = f"{name} is listed with the peer URL {member.peer_urls[0]} instead of {own_url}"
+    summary = f"the peer URL of {name} is listed as {member.peer_urls[0]} instead of {own_url}"
     reason = "its peers connect to the listed URL, and its etcd starts only if its own URL is listed"
     confidence = Confidence.CERTAIN if member.started else Confidence.LIKELY
     return Diagnosis(Cause.WRONG_PEER_URL, summary, (reason,), confidence)
@@ -83,7 +83,7 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
             command = format_node_deletion_command(facts, node.name).replace("{", "{{").replace("}", "}}")
             return Diagnosis(
                 Cause.NODE_LOST,
-                f"{node.name} went down before its new member started",
+                f"the host {node.name} went down before its new member started",
                 reasons,
                 command=command,
             )

@@ -80,7 +80,7 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
         or row.state in (MemberState.FOREIGN, MemberState.TLS_ERROR)
     ):
         return None
-    seconds_away = evidence.seconds_in_state
+    seconds_away = max(evidence.seconds_in_state, node.count_unready_seconds(evidence.view.now))
     if (node.update is NodeUpdate.RUNNING or node.cordoned) and node.update is not NodeUpdate.FAILED:
         is_booting = (evidence.host_evidence.uptime or BOOT_SECONDS) < BOOT_SECONDS
         if apparent_cause in (*_SERVICE_CAUSES, Cause.HUNG):

@@ -41,6 +41,7 @@ _FINDING_BY_CAUSE = {
     Cause.DISK_ALMOST_FULL: (FindingCode.DISK_LOW, "disk"),
     Cause.CLOCK_SKEW: (FindingCode.CLOCK_OFF, "clock"),
     Cause.NO_TIME_SERVER: (FindingCode.NO_TIME_SERVER, "clock"),
+    Cause.CERTIFICATE_EXPIRED: (FindingCode.CERTIFICATE_EXPIRED, "certificate"),
     Cause.CERTIFICATE_EXPIRING: (FindingCode.CERTIFICATE_EXPIRES, "certificate"),
 }
 HOST_KEY_FAULTS = frozenset({Fault.HOST_KEY, Fault.HOST_KEY_CHANGED})  # each host key needs its own decision
@@ -194,7 +195,7 @@ def _report_host_conditions(
             f"Evidence: {'; '.join(condition.reasons)}.",
             f"{condition.step or format_default_step(condition.cause, view.hints)}.",
             host.name,
-            cause=Cause.CERTIFICATE_EXPIRED if code is FindingCode.CERTIFICATE_EXPIRED else condition.cause,
+            cause=condition.cause,
         )
         if row and (
             problem := find_problem(view, row.member.id, condition.cause) or find_problem(view, row.member.id)

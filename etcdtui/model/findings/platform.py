@@ -11,7 +11,7 @@ from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.open_items import advise_enabling_quorum_guard
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, OperatorMemberReport
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     NO_NETWORK_FINDING_KEY,
@@ -60,7 +60,7 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report degraded and progressing operators, and check the etcd operator's report on the members."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) if view.api_configured else None
+    facts = view.current_api_facts if view.api_configured else None
     if facts is None:
         return
     for operator in facts.operators:
@@ -173,7 +173,7 @@ def _check_operator_report(
 
 def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report nodes that are not Ready, are going down or have no member, and pods that are waiting."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None or not facts.nodes:
         return
     members = {row.member.name: row.member for row in health.members if row.member.name}
@@ -283,7 +283,7 @@ def _advise_ssh_fallback(view: ClusterView) -> str:
 
 def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report pending kubelet certificate requests. A rebuilt node cannot join until they are approved."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is not None and facts.csr_nodes:
         action = make_approval_step(view)
         yield Finding(

@@ -15,15 +15,17 @@ from etcdtui.model.cluster.open_items import (
 )
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.restore_pod import RestorePod
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.problems.ordering import list_problems
 from etcdtui.text import join_with_and, sanitize
 
 
 def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report each node that still runs a restore pod instead of the regular etcd pod."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     requirements = ""
     if health.expected_members:
         guard_clause = "" if facts and facts.quorum_guard_off else " and turning the quorum guard off"
@@ -53,10 +55,11 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 
 def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report an etcd rollout that is stuck, that is due, or that the ClusterOperator does not show."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         return
-    if status := describe_blocked_rollout(view, facts):
+    is_rebooting = any(problem.cause is Cause.NODE_UPDATE for problem in list_problems(view))
+    if not is_rebooting and (status := describe_blocked_rollout(view, facts)):
         yield Finding(
             FindingCode.ROLLOUT_STUCK,
             "rollout-stuck",

@@ -86,6 +86,8 @@ def _order_problems(
     candidates = [problem for problem in problems if _has_own_step(problem, outlook)]
     obstacles = {problem: _list_obstacles(view, health, problem) for problem in candidates}
     ready_ids = {problem.node.member_id for problem in candidates if not obstacles[problem]}
+    # A member whose state is unknown may be healthy, so it justifies no manual repair.
+    ready_ids |= {row.member.id for row in health.members if row.state is MemberState.UNKNOWN}
     chosen: dict[NodeProblem, NodeProblem] = {}
     for problem in candidates:
         if any(other.node is problem.node for other in chosen):

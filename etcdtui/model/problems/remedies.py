@@ -10,6 +10,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
@@ -28,7 +29,6 @@ from etcdtui.model.diagnosis.unreachable_rules import REBOOT_GRACE_SECONDS
 from etcdtui.text import format_duration
 
 CERTIFICATE_DIRECTORY = "/etc/kubernetes/static-pod-resources/etcd-certs/secrets/etcd-all-certs"
-ROLLOUT_WAIT_SECONDS = 1800.0
 
 
 def choose_remedy(
@@ -110,9 +110,9 @@ def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:
         return renewal
     if renewal.problem != Cause.CERTIFICATE_EXPIRING:  # the rollout would wait for this member forever
         return make_manual_repair(view, renewal)
-    message = "Wait up to 30 minutes for the rollout. Until it ends, the operator issues no certificates."
+    message = "Wait up to an hour for the rollout. Until it ends, the operator issues no certificates."
     return replace(
-        renewal, kind=NextStepKind.WAIT, message=message, command="", wait_seconds=ROLLOUT_WAIT_SECONDS
+        renewal, kind=NextStepKind.WAIT, message=message, command="", wait_seconds=ROLLOUT_OVERDUE_SECONDS
     )
 
 
@@ -124,7 +124,7 @@ def make_manual_repair(view: ClusterView, step: NextStep) -> NextStep:
         page, message = "maintenance", "Free space manually on the running members."
     else:
         page = "certificates"
-        message = f"Issue certificates for {step.node}, or put its own back, in {CERTIFICATE_DIRECTORY}."
+        message = f"Issue certificates for {step.node}, or recover its own, in {CERTIFICATE_DIRECTORY}."
     command = view.hints.format_help_command(page)
     return replace(step, kind=NextStepKind.MANUAL, message=f"{message} See {command}", command=command)
 

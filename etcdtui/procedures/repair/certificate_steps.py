@@ -63,10 +63,7 @@ def decide_certificate_renewal(
     operator_check = _check_operator_can_issue(cluster)
     if not operator_check.allowed:
         raise NotAllowed(operator_check.reason, code=operator_check.code)
-    if decision.cause is Cause.CERTIFICATE_EXPIRING:
-        names = _list_expiring_secrets(cluster, decision)
-    else:
-        names = _list_rejected_secrets(probe, decision)
+    names = _list_rejected_secrets(probe, decision) or _list_expiring_secrets(cluster, decision)
     secrets: dict[str, str] = {}  # name -> UID
     for name in names:
         uid = fetch_uid(api, operators.build_secret_path(name))

@@ -36,9 +36,7 @@ class UnlessOtherProblem:
         if problem is None or problem.cause is not previous_cause:
             return result
         facts = {INCOMPLETE_FACT: "another problem remains", NEXT_STEPS_FACT: [problem.step.message]}
-        return CheckResult(
-            True, f"The repair worked, but there is another problem. {problem.summary}.", facts
-        )
+        return CheckResult(True, f"The repair ran, but there is another problem. {problem.summary}.", facts)
 
 
 def _find_other_problem(assessment: Assessment, decision: RepairDecision) -> NodeProblem | None:

@@ -1,0 +1,104 @@
+"""Unusual but sound clusters get no advice, and missing knowledge justifies nothing drastic."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.cli.status_text import status_to_json
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.platform import Certificate, MachineFacts, NodeFacts, NodeUpdate
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.diagnosis.causes import Cause, Confidence
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.membership.members import Member, MemberList
+from etcdtui.model.problems import ordering
+from etcdtui.model.sources.readings import Reading
+from tests.support.clusters.finding_helpers import make_changed_host
+from tests.support.clusters.views import (
+    NOW,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_host_view,
+    make_member,
+    make_member_status,
+)
+
+
+def make_nodes(**third_node):
+    first, second, third = (NodeFacts(f"masternode{n}", make_member(n).host_address, True) for n in (1, 2, 3))
+    return first, second, replace(third, **third_node)
+
+
+def make_two_member_view(*more_members, **facts):
+    members = MemberList(0xC1, (make_member(1), make_member(2), *more_members), 0xA1)
+    endpoints = (make_endpoint(1), make_endpoint(2))
+    return make_healthy_view(
+        members=Reading(members, NOW), endpoints=endpoints, api=make_api_reading(**facts)
+    )
+
+
+@pytest.mark.parametrize(
+    "facts",
+    [
+        {"machines": tuple(MachineFacts(f"prod-master-{n}") for n in range(3))},
+        {"machines": (MachineFacts("prod-master-0", "masternode1.example.com"),)},
+        {"nodes": make_nodes(name="masternode3.example.com")},
+    ],
+)
+def test_machine_or_node_that_may_belong_to_a_voter_is_no_further_node(facts):
+    assessment = assess_cluster(make_healthy_view(api=make_api_reading(**facts)))
+    assert (len(assessment.nodes), assessment.problems) == (3, ())
+
+
+def test_unreadable_nodes_do_not_count_as_deleted():
+    assessment = assess_cluster(make_two_member_view(nodes=(), replicas=3))
+    (problem,) = assessment.problems
+    assert (problem.diagnosis.confidence, problem.step.command) == (Confidence.UNSURE, "")
+    assert assessment.health.level is HealthLevel.DEGRADED
+
+
+@pytest.mark.parametrize(
+    ("node", "is_wrong"), [({}, True), ({"ready": False}, False), ({"address": "fd00::3"}, False)]
+)
+def test_learner_at_another_address_is_corrected_only_for_a_node_that_waits_for_it(node, is_wrong):
+    learner = Member(0xB1, "", ("https://192.168.50.99:2380",), learner=True)
+    view = make_two_member_view(learner, nodes=make_nodes(**node))
+    diagnosis = assess_cluster(view).diagnose(0xB1, MemberProbeResult(NOW, duration=1.0))
+    assert (diagnosis.cause is Cause.WRONG_PEER_URL) == is_wrong
+
+
+def test_corrupt_member_is_not_stopped_while_another_member_is_unknown():
+    errors = (f"memberID:{0xA3} alarm:CORRUPT",)
+    endpoints = tuple(
+        make_endpoint(n, status=Reading(make_member_status(n, errors=errors), NOW)) for n in (1, 3)
+    )
+    view = make_healthy_view(endpoints=endpoints).add_probe(0xA3, MemberProbeResult(NOW, duration=1.0))
+    assert assess_cluster(view).get_step(0xA3).kind is NextStepKind.WAIT
+
+
+@pytest.mark.parametrize(("kind", "tolerance"), [("peer", 0), ("serving-metrics", 1)])
+def test_voter_with_an_expired_peer_certificate_is_no_spare_vote(kind, tolerance):
+    host = make_changed_host(3, certificates=(Certificate(f"/x/etcd-{kind}-masternode3.crt", NOW - 60),))
+    view = make_healthy_view(hosts=(make_host_view(1), make_host_view(2), host))
+    assert assess_cluster(view).dependable_quorum.fault_tolerance == tolerance
+
+
+@pytest.mark.parametrize(("unready_seconds", "label"), [(60, "UPDATING"), (86400, "DEGRADED")])
+def test_reboot_is_overdue_by_the_time_of_the_node_even_on_a_first_look(unready_seconds, label):
+    nodes = make_nodes(ready=False, update=NodeUpdate.RUNNING, ready_changed_at=NOW - unready_seconds)
+    endpoints = (make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
+    api = make_api_reading(nodes=nodes, installing_node="masternode3")
+    assessment = assess_cluster(make_healthy_view(endpoints=endpoints, api=api))
+    is_stuck = any(finding.code is FindingCode.ROLLOUT_STUCK for finding in assessment.findings)
+    assert (assessment.headline[0], is_stuck) == (label, label == "DEGRADED")
+
+
+@pytest.mark.logs_exception("KeyError")
+def test_bug_in_a_diagnosis_leaves_the_status_readable(monkeypatch):
+    monkeypatch.setattr(ordering, "diagnose_all_members", lambda view: {})
+    status = status_to_json(assess_cluster(make_healthy_view()))
+    assert "internal-error" in [finding["code"] for finding in status["findings"]]
