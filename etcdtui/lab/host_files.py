@@ -120,15 +120,17 @@ def install_etcd(
     layout: LabLayout,
     node: LabNode,
     ca_bundle: bytes,
-    pairs: Mapping[str, CertificatePair],
+    pairs_by_stem: Mapping[str, CertificatePair],
     revision: int,
     *,
     new_cluster: bool,
 ) -> None:
     """Install etcd on a host: certificates, scripts, the pod's resources and manifest."""
-    write_private_file(node.ca_file, ca_bundle, 0o644)
-    for kind, pair in pairs.items():
-        pair.write(*node.get_certificate_paths(kind))
+    directories = (f"{paths.RESOURCES_DIR}/etcd-pod-{revision}", paths.HOST_CERTIFICATES_DIR)
+    for root in map(node.local_path, directories):
+        write_private_file(root / node.ca_bundle_path, ca_bundle, 0o644)
+        for stem, pair in pairs_by_stem.items():
+            pair.write(root / f"{stem}.crt", root / f"{stem}.key")
     _write_file(node.local_path(f"{paths.SCRIPTS_DIR}/etcd.env"), manifests.format_etcd_env(layout, node))
     _write_file(
         node.local_path(f"{paths.SCRIPTS_DIR}/etcd-common-tools"),
@@ -136,7 +138,7 @@ def install_etcd(
     )
     for name, pod in manifests.build_restore_pods(layout, node, revision).items():
         text = yaml_file.format_yaml(pod)
-        for directory in (f"{paths.RESOURCES_DIR}/etcd-pod-{revision}", paths.HOST_CERTIFICATES_DIR):
+        for directory in directories:
             _write_file(node.local_path(f"{directory}/configmaps/restore-etcd-pod/{name}.yaml"), text)
     _write_pod(
         layout,

@@ -30,6 +30,7 @@ class LabRelease:
     - lease: the operator's lock is a Lease.
     - csr-v1: the API serves certificates.k8s.io/v1.
     - cached-lists: the API serves plain lists from its cache, as Kubernetes does from 1.31.
+    - own-signer: etcd's signer is in openshift-etcd instead of openshift-config.
     - split: each kind of certificate has its own directory.
     - exec-v5: the API can close a command's input.
     """
@@ -50,6 +51,10 @@ class LabRelease:
         return sources
 
     @property
+    def signer_namespace(self) -> str:
+        return "openshift-etcd" if "own-signer" in self.features else "openshift-config"
+
+    @property
     def revision_bump(self) -> int:
         """The amount by which a restore raises the revision by default."""
         return 1_000_000_000 if "only" in self.features else 0
@@ -62,7 +67,9 @@ def _make_feature_set(*features: str) -> frozenset[str]:
 _SINCE_4_6 = _make_feature_set("checked", "csr-v1")
 _SINCE_4_10 = _SINCE_4_6 | {"guard", "lease"}
 _SINCE_4_12 = _SINCE_4_10 | {"guard-pods", "first", "bump"}
-_SINCE_4_18 = _make_feature_set("checked", "csr-v1", "guard", "guard-pods", "lease", "only", "cached-lists")
+_SINCE_4_18 = _make_feature_set(
+    "checked", "csr-v1", "guard", "guard-pods", "lease", "only", "cached-lists", "own-signer"
+)
 _SINCE_4_19 = _SINCE_4_18 | {"guard-minimum"}
 
 LAB_RELEASES = {

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from typing import Any
 
+from etcdtui.lab.hosts.certificates import CertificatePair
 from etcdtui.lab.members import MemberGateway, encode_base64
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.paths import LabNode
@@ -105,6 +106,13 @@ def _generate_names(kind: SampleKind, count: int, rng: random.Random) -> Iterato
                 name = get_first_object_name(namespace)
                 used_namespaces.add(namespace)
             yield namespace, name
+
+
+def make_signer_entry(signer: CertificatePair, namespace: str) -> tuple[str, bytes]:
+    """Return the key and value of the Secret that etcd's certificates are signed with."""
+    kind, name = KINDS_BY_NAME["Secret"], "etcd-signer"
+    content = {"type": "kubernetes.io/tls", "data": signer.encode_secret_data()}
+    return make_key(kind, namespace, name), encode_object({**make_object(kind, namespace, name), **content})
 
 
 def make_key(kind: SampleKind, namespace: str, name: str) -> str:

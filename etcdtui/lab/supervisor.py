@@ -126,8 +126,12 @@ class LabSupervisor:
         self._link_executor.shutdown()
         self.fleet.start_ssh(self.report_progress)
         self.report_progress("waiting for a quorum")
-        # The members need a moment for their election anyway. The last key is the ClusterVersion.
-        sample_entries = list(sample_keys.generate_entries(max(key_count - 1, 0)))
+        # The members need a moment for their election anyway. The last keys are the signer and
+        # the ClusterVersion.
+        sample_entries = list(sample_keys.generate_entries(max(key_count - 2, 0)))
+        if key_count > 1:
+            namespace = self.layout.release.signer_namespace
+            sample_entries.append(sample_keys.make_signer_entry(self.authority.pair, namespace))
         self._wait_for_members()
         self.operator.write_initial_status()
         if key_count:
@@ -206,7 +210,7 @@ class LabSupervisor:
         machine_config_pools.create_pools(self.store, "master", "worker")
         for node in self.layout.nodes:
             register_node(self.store, node.name)
-            pairs = self.certificate_secrets.get_certificates(node)
+            pairs = self.certificate_secrets.get_certificate_files(self.layout.nodes)
             host_files.install_etcd(
                 self.layout,
                 node,

@@ -54,9 +54,10 @@ def rewrite_etcd_manifest(lab: LabSupervisor, host: LabHost) -> None:
     node = host.node
     manifest = yaml_file.parse_yaml(node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml").read_text())
     revision = int(manifest["metadata"]["labels"]["revision"])
-    certificates = lab.certificate_secrets.get_certificates(node)
+    layout = lab.operator.get_layout()
+    certificates = lab.certificate_secrets.get_certificate_files(layout.nodes)
     host_files.install_etcd(
-        lab.operator.get_layout(),
+        layout,
         node,
         lab.certificate_secrets.ca_bundle,
         certificates,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import datetime
 import ipaddress
 import os
@@ -27,6 +28,11 @@ class CertificatePair:
         """Write both files. Only the owner can read the key."""
         write_private_file(key_path, self.key)
         write_private_file(certificate_path, self.certificate, 0o644)
+
+    def encode_secret_data(self) -> dict[str, str]:
+        """Return the ``data`` of a TLS Secret."""
+        files = {"tls.crt": self.certificate, "tls.key": self.key}
+        return {name: base64.b64encode(content).decode() for name, content in files.items()}
 
     def matches_files(self, certificate_path: Path, key_path: Path) -> bool:
         """Return whether the two files hold this certificate and key."""
@@ -57,6 +63,7 @@ class CertificateAuthority:
             .sign(self._key, hashes.SHA256())
         )
         self.pem = self._certificate.public_bytes(serialization.Encoding.PEM)
+        self.pair = CertificatePair(self.pem, _encode_key(self._key))
 
     def issue(
         self, name: str, hosts: tuple[str, ...], *, days: float = 1095, organization: str = ""
@@ -90,14 +97,7 @@ class CertificateAuthority:
             )
             .sign(self._key, hashes.SHA256())
         )
-        return CertificatePair(
-            certificate.public_bytes(serialization.Encoding.PEM),
-            key.private_bytes(
-                serialization.Encoding.PEM,
-                serialization.PrivateFormat.TraditionalOpenSSL,
-                serialization.NoEncryption(),
-            ),
-        )
+        return CertificatePair(certificate.public_bytes(serialization.Encoding.PEM), _encode_key(key))
 
 
 def generate_ssh_key(comment: str) -> tuple[bytes, str]:
@@ -120,6 +120,14 @@ def write_private_file(path: Path, data: bytes, mode: int = 0o600) -> None:
         file.write(data)
     temp_path.chmod(mode)
     temp_path.replace(path)
+
+
+def _encode_key(key: ec.EllipticCurvePrivateKey) -> bytes:
+    return key.private_bytes(
+        serialization.Encoding.PEM,
+        serialization.PrivateFormat.TraditionalOpenSSL,
+        serialization.NoEncryption(),
+    )
 
 
 def _make_alternative_name(host: str) -> x509.GeneralName:

@@ -90,7 +90,7 @@ class EtcdPods:
         try:
             _require_power(host)
             layout = replace(self._get_layout(), nodes=tuple(all_nodes))
-            certificates = self._certificate_secrets.get_certificates(node)
+            certificates = self._certificate_secrets.get_certificate_files(self._get_layout().nodes)
             host_files.install_etcd(
                 layout, node, self._certificate_secrets.ca_bundle, certificates, revision, new_cluster=False
             )

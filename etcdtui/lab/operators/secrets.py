@@ -41,13 +41,12 @@ class CertificateSecrets:
 
     def issue_secret(self, node: LabNode, kind: str) -> None:
         pair = host_files.issue_etcd_certificate(node, self._authority, kind)
-        data = {"tls.crt": pair.certificate, "tls.key": pair.key}
         self._objects.create(
             SECRETS,
             {
                 "metadata": {"name": _make_secret_name(kind, node), "namespace": NAMESPACE},
                 "type": "kubernetes.io/tls",
-                "data": {key: base64.b64encode(value).decode() for key, value in data.items()},
+                "data": pair.encode_secret_data(),
             },
         )
 
@@ -62,7 +61,7 @@ class CertificateSecrets:
         apply_fields(self._objects, SECRETS, ALL_CERTS_SECRET, NAMESPACE, data=data)
 
     def get_certificates(self, node: LabNode) -> dict[str, CertificatePair]:
-        """Return the certificates that an installer writes on the node, by kind."""
+        """Return the node's own certificates, by kind."""
         data = self._read_all_certs()
         certificates = {}
         for kind in CERTIFICATE_KINDS:
@@ -73,6 +72,14 @@ class CertificateSecrets:
                     key=base64.b64decode(data[f"{name}.key"]),
                 )
         return certificates
+
+    def get_certificate_files(self, nodes: Sequence[LabNode]) -> dict[str, CertificatePair]:
+        """Return what an installer writes on every host: the certificates of all nodes, by path stem."""
+        return {
+            node.get_certificate_stem(kind): pair
+            for node in nodes
+            for kind, pair in self.get_certificates(node).items()
+        }
 
     def summarize_all_certs(self) -> tuple[list[str], str]:
         """Return the names of the nodes in ``etcd-all-certs``, and a digest of its content."""

@@ -29,7 +29,8 @@ def layout(tmp_path_factory: pytest.TempPathFactory) -> LabLayout:
     for node in lab_layout.nodes:
         host_files.write_host_files(lab_layout, node, "/usr/bin:/bin")
         pairs = {
-            kind: host_files.issue_etcd_certificate(node, authority, kind) for kind in paths.CERTIFICATE_KINDS
+            node.get_certificate_stem(kind): host_files.issue_etcd_certificate(node, authority, kind)
+            for kind in paths.CERTIFICATE_KINDS
         }
         host_files.install_etcd(lab_layout, node, authority.pem, pairs, 7, new_cluster=True)
         host_files.install_companion_pod(lab_layout, node, api, "kube-apiserver-pod", 9)
