@@ -100,3 +100,7 @@ class LabClient:
     def etcdctl(self, node: str, args: str) -> str:
         """Run etcdctl in a host's container."""
         return self.ssh(node, f"{_ETCDCTL} {args}")
+
+    def try_etcdctl(self, node: str, args: str) -> bool:
+        """Run etcdctl in a host's container, and return whether it succeeded."""
+        return self.try_ssh(node, f"{_ETCDCTL} {args}").returncode == 0
