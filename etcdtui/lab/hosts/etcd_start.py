@@ -55,6 +55,7 @@ discover() {{
         return 1 ;;
       ,yes) echo "      member \\"{peer}\\" not found in member list but dataDir exists, $scaling" ;;
       ,no) echo "      member \\"{peer}\\" not found in member list, $scaling" ;;
+      unstarted,no) ETCD_INITIAL_CLUSTER_STATE=existing; return 0 ;;
       *) return 0 ;;
     esac
     echo "#### sleeping..."
