@@ -12,6 +12,7 @@ import pytest
 
 from etcdtui.lab import paths
 from etcdtui.manual.pages import PAGES_DIRECTORY
+from etcdtui.model.problems.remedies import CERTIFICATE_DIRECTORY
 from tests.live.lab_client import LabClient
 from tests.live.labs import Lab
 from tests.support.waiting import poll_until
@@ -19,7 +20,7 @@ from tests.support.waiting import poll_until
 pytestmark = pytest.mark.live
 
 NODES = ("masternode1", "masternode2", "masternode3")
-CURE_TIMEOUT = 180
+CURE_TIMEOUT = 90
 
 
 @pytest.fixture
@@ -49,8 +50,8 @@ def wait_until_healthy(client):
     wait_for_status(client, lambda code, step: code == 0)
 
 
-def wait_for_advice(client, *commands):
-    return wait_for_status(client, lambda code, step: any(c in (step.get("command") or "") for c in commands))
+def wait_for_advice(client, command):
+    return wait_for_status(client, lambda code, step: command in (step.get("command") or ""))
 
 
 def read_page_commands(client, node, section):
@@ -81,14 +82,18 @@ def test_certificates_page_cures_a_cluster_whose_serving_certificates_all_expire
     for node in NODES:
         client.lab.run_action("expire-cert", node)
 
-    issue_certificates(client, wait_for_advice(client, "help certificates")["node"], tmp_path)
-    for _ in NODES[1:]:
-        step = wait_for_advice(client, "help certificates", " fix ")
-        if "help certificates" in step["command"]:
-            issue_certificates(client, step["node"], tmp_path)
-        else:
-            subprocess.run([sys.executable, "-m", *shlex.split(step["command"]), "--yes"], check=True)
+    wait_for_advice(client, "help certificates")
+    for node in NODES:
+        issue_certificates(client, node, tmp_path)
+    wait_until_healthy(client)
 
+    # Step 5 goes through the API, because the lab's oc cannot delete.
+    (deletion,) = read_page_commands(client, node, 5)
+    certificate = client.root(node) / f"{CERTIFICATE_DIRECTORY[1:]}/etcd-serving-{node}.crt"
+    issued_by_hand = certificate.read_bytes()
+    for prefix in re.findall(r"(\S+)\$node", deletion):
+        assert client.request("DELETE", f"/api/v1/namespaces/openshift-etcd/secrets/{prefix}{node}")[0] == 200
+    poll_until(lambda: certificate.read_bytes() != issued_by_hand, timeout=CURE_TIMEOUT)
     wait_until_healthy(client)
 
 
