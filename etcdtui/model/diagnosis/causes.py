@@ -307,7 +307,7 @@ REMEDIES: dict[Cause, Remedy] = {
         "sudo lslocks -o PID,COMMAND,PATH | grep {disk}",
     ),
     Cause.CERTIFICATE_FILES: Remedy(
-        RecommendedAction.REPAIR, "Put a matching certificate and key at the paths in etcd-pod.yaml"
+        RecommendedAction.REPAIR, "Put its own certificates and keys back ({certificates})"
     ),
     Cause.WRITE_DENIED: Remedy(
         RecommendedAction.REPAIR, "Check its data directory's owner, mode and mount", "sudo ls -ldZ {disk}"
@@ -393,6 +393,7 @@ def format_default_step(cause: Cause, hints: HintStyle) -> str:
         logs=hints.format_key(ReadKey.LOGS),
         hashes=hints.format_key(ReadKey.HASHES),
         space=hints.format_key(ReadKey.SPACE),
+        certificates=hints.format_help_command("certificates"),
         again=hints.choose_wording(" (r)", ""),
         audit=hints.format_key_hint("open its diagnosis and press a", "diagnose --audit"),
     )

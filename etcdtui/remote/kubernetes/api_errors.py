@@ -249,7 +249,7 @@ def _make_read_error(server: str, path: str, status: int, reason: str) -> EtcdTu
     if status >= 500 or status == 429:
         return Unreachable(
             f"The API {server} answers {path} with error {status}: {reason}.",
-            "The API server is running but unhealthy. etcd may be the cause.",
+            "The API server is running but unhealthy. If etcd is healthy, read the API server's log.",
         )
     return UnexpectedOutput(f"The API {server} answers {path} with status {status}: {reason}.")
 
