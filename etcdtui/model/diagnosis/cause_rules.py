@@ -436,9 +436,9 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     exit_rules.diagnose_exited_process,
     exit_rules.diagnose_repeated_exits,
     unreachable_rules.diagnose_defragmentation,
+    _diagnose_invalid_certificate,  # before stalls, which the failing handshakes can cause
     slow_rules.diagnose_stalls,
     unreachable_rules.diagnose_frozen_process,
-    _diagnose_invalid_certificate,
     _diagnose_tls_failure,
     invariant_rules.diagnose_stalled_writes,
     _diagnose_missing_leader,

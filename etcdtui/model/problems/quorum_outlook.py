@@ -135,7 +135,7 @@ def is_startable(view: ClusterView, row: MemberHealth) -> bool:
 def format_choice_of_members(rows: Sequence[MemberHealth], count: int) -> str:
     """Format a choice of ``count`` members, such as "a or b" or "2 of a, b and c"."""
     names = [row.member.label for row in rows]
-    if len(names) <= count:
+    if not 0 < count < len(names):
         return join_with_and(names)
     if count == 1:
         return f"{', '.join(names[:-1])} or {names[-1]}"

@@ -11,6 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.etcd.log_signatures import find_signatures
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -1507,3 +1508,25 @@ def test_host_that_no_other_host_reaches_is_down_even_if_only_the_api_reported_a
     )
     probe = make_probe(make_attempts(CONNECT_TIMEOUT, NODE_NAMES[:1]), own_host_problem=error)
     assert diagnose_node3(view, probe).cause is Cause.NODE_DOWN
+
+
+WRONG_ADDRESS_ATTEMPTS = make_attempts(
+    Problem(Fault.TLS, "IP address mismatch"), certificate=VALID_CERTIFICATE, verify_code=64, connected=True
+)
+
+
+def test_rejected_certificate_explains_a_silent_member_before_its_stalls_do():
+    stalls = find_signatures(['{"level":"warn","msg":"slow fdatasync","took":"2s"}'] * 5, running=True)
+    inspection = make_inspection(replace(RUNNING, signatures=stalls))
+    view = make_view_with_node3(make_down_endpoint(3, Fault.SILENT))
+    assert diagnose_node3(view, make_probe(make_attempts(), inspection)).cause is Cause.SLOW_DISK
+    report = diagnose_node3(view, make_probe(WRONG_ADDRESS_ATTEMPTS, inspection))
+    assert report.cause is Cause.CERTIFICATE_NAME_MISMATCH
+
+
+def test_quorum_step_names_the_member_to_repair_when_all_members_are_running():
+    endpoints = (make_leaderless_endpoint(1), *(make_down_endpoint(n, Fault.SILENT) for n in (2, 3)))
+    probe = make_probe(WRONG_ADDRESS_ATTEMPTS, make_inspection(RUNNING))
+    probes = {0xA1: make_probe(make_attempts()), 0xA2: probe, 0xA3: probe}
+    view = make_healthy_view(endpoints=endpoints, probes=probes, hints=HintStyle(()))
+    assert assess_cluster(view).next_steps[0].message.startswith("Repair masternode2 before")
