@@ -89,7 +89,7 @@ class ClusterHealth:
         if "CORRUPT" in alarms:
             return "CORRUPT alarm"
         if "NOSPACE" in alarms:
-            return "database full"
+            return "NOSPACE alarm" if all(row.is_far_below_quota for row in self.members) else "database full"
         return "nothing commits" if self.find_violation(Invariant.WRITES_COMMIT) else ""
 
     @property

@@ -101,6 +101,11 @@ class MemberHealth:
         return metrics.quota if metrics else None
 
     @property
+    def is_far_below_quota(self) -> bool:
+        """A NOSPACE alarm stays after space was freed, and after the member that raised it was removed."""
+        return bool(self.status and self.quota and self.status.db_size < self.quota / 2)
+
+    @property
     def role(self) -> str:
         """The member's role: "leader", "follower" or "learner", or empty if it is unknown."""
         if self.member.learner:

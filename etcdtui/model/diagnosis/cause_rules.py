@@ -331,7 +331,8 @@ def _diagnose_alarm(evidence: Evidence) -> Diagnosis | None:
             return Diagnosis(Cause.DIVERGED, summary, reasons, Confidence.CERTAIN)
         summary = "members hold different data; etcd cannot tell which one is wrong"
         return Diagnosis(Cause.DIVERGED, summary, reasons, Confidence.UNSURE)
-    summary = f"{evidence.name}'s database is at its quota: etcd is rejecting writes"
+    state = "has space, but the alarm is active" if evidence.row.is_far_below_quota else "is at its quota"
+    summary = f"{evidence.name}'s database {state}: etcd is rejecting writes"
     return Diagnosis(Cause.QUOTA, summary, reasons, Confidence.CERTAIN)
 
 

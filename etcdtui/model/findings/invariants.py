@@ -85,11 +85,12 @@ def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
         iter(problems), None
     )
     action = first.step if first else None
+    state = "has space again, but" if all(row.is_far_below_quota for row in health.members) else "is full and"
     return Finding(
         FindingCode.ALARM_NOSPACE,
         "alarm-nospace",
         Severity.CRITICAL,
-        "Alarm NOSPACE: the database is full and etcd is rejecting writes.",
+        f"Alarm NOSPACE: the database {state} etcd is rejecting writes.",
         "An alarm on one member blocks writes in the whole cluster. Check the database sizes after each "
         "step, and write a test key at the end.",
         action.message if action else "",

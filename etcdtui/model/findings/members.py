@@ -63,7 +63,7 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
         if report is not None and (row.member.started or report.advice is RecommendedAction.REPAIR):
             summary = f"{report.headline}."
             if report.reasons:
-                evidence.append(f"Evidence: {report.reasons[0].rstrip('.')}.")
+                evidence.append(f"Evidence: {report.reasons[0].rstrip('.?')}.")
         is_joining = (
             row.member.learner and action.kind is NextStepKind.WAIT and is_exchange_running(view, health)
         )

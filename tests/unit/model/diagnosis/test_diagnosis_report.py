@@ -1530,3 +1530,18 @@ def test_quorum_step_names_the_member_to_repair_when_all_members_are_running():
     probes = {0xA1: make_probe(make_attempts()), 0xA2: probe, 0xA3: probe}
     view = make_healthy_view(endpoints=endpoints, probes=probes, hints=HintStyle(()))
     assert assess_cluster(view).next_steps[0].message.startswith("Repair masternode2 before")
+
+
+@pytest.mark.parametrize(("size", "is_full"), [(8 * GIB, True), (GIB, False)])
+def test_database_under_a_nospace_alarm_is_called_full_only_if_its_size_agrees(size, is_full):
+    statuses = {
+        n: make_member_status(n, db_size=size, errors=("memberID:9 alarm:NOSPACE ",)) for n in (1, 2, 3)
+    }
+    endpoints = tuple(make_endpoint(n, status=Reading(status, NOW)) for n, status in statuses.items())
+    view = make_healthy_view(endpoints=endpoints)
+    report = diagnose_node3(view, make_probe(make_attempts(), make_inspection(RUNNING)))
+    assessment = assess_cluster(view)
+    assert report.cause is Cause.QUOTA
+    assert ("at its quota" in report.summary) is is_full
+    assert ("full" in assessment.health.write_outage) is is_full
+    assert ("is full" in assessment.findings[0].summary) is is_full

@@ -110,7 +110,7 @@ def test_violation_degrades_the_verdict_leads_the_findings_and_blocks_maintenanc
 @pytest.mark.parametrize(
     ("view", "reason"),
     [
-        (make_view_with_alarm("memberID:161 alarm:NOSPACE "), "database full"),
+        (make_view_with_alarm("memberID:161 alarm:NOSPACE "), "NOSPACE alarm"),
         (make_view_with_alarm(REMOVED_MEMBER_ALARM), "CORRUPT alarm"),
         (STALLED_VIEW, "nothing commits"),
     ],
