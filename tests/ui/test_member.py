@@ -31,6 +31,7 @@ from tests.support.ui.fakes import (
     make_healthy_view,
     make_member_down_view,
     make_no_quorum_view,
+    make_reported_member_down_view,
 )
 from tests.support.ui.frames import assert_frame
 
@@ -38,7 +39,7 @@ from tests.support.ui.frames import assert_frame
 @asynccontextmanager
 async def diagnose_wiped_member(size: Size = (80, 24)) -> AsyncIterator[AppDriver]:
     async with drive_app(
-        cluster=FakeCluster(make_member_down_view(), probe=WIPED_PROBE), size=size
+        cluster=FakeCluster(make_reported_member_down_view(), probe=WIPED_PROBE), size=size
     ) as driver:
         await driver.press("1", "G", "enter")
         await driver.wait_for_text("data was deleted")

@@ -38,7 +38,7 @@ def test_keys_and_commands_in_findings_and_advice_exist() -> None:
     texts = [*iter_model_texts(), *(f"({key.key})" for key in ReadKey)]
     named = {key.replace("Enter", "enter") for text in texts for key in KEY_PATTERN.findall(text)}
     typed = {command for text in texts for command in COMMAND_PATTERN.findall(text)}
-    assert {"m", "enter"} <= named <= keys
+    assert {"l", "enter"} <= named <= keys
     assert {"hashes"} <= typed <= {command.name for command in COMMANDS}
     assert not (named | {f":{command}" for command in typed}) & WRITE_KEYS, (
         "write keys must go through WriteKey, which knows about read-only mode"

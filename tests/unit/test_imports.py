@@ -78,8 +78,8 @@ def test_lock_file_has_the_declared_dependencies():
 
 def test_import_linter_layers_contract_covers_every_module():
     contracts = PYPROJECT["tool"]["importlinter"]
-    (layers,) = [c for c in contracts["contracts"] if c["type"] == "layers"]
-    assert layers["exhaustive"] and layers["containers"] == ["etcdtui"]
+    (layers,) = [c for c in contracts["contracts"] if c.get("containers") == ["etcdtui"]]
+    assert layers["exhaustive"] and layers["type"] == "layers"
 
 
 def test_modules_have_no_import_cycles(imports):

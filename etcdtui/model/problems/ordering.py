@@ -111,7 +111,7 @@ def _wait_for_operator_report(view: ClusterView, problem: NodeProblem) -> NodePr
         return problem
     if facts.member_report.is_reported_failed(row.member) or (row.member.learner and row.member.started):
         return problem
-    return replace(problem, step=make_operator_wait(problem.step, f"to notice. {problem.step.message}"))
+    return replace(problem, step=make_operator_wait(problem.step, "to notice, then replace the member."))
 
 
 def find_problem(view: ClusterView, member_id: int | None, cause: Cause | None = None) -> NodeProblem | None:

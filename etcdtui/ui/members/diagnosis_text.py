@@ -63,7 +63,8 @@ def apply_next_step(diagnosis: DiagnosisReport, next_step: NextStep | None) -> D
     if next_step is None:
         return diagnosis
     is_own_step = next_step.member_id == diagnosis.member_id and next_step.problem == diagnosis.cause
-    if is_own_step and diagnosis.is_repairable == (next_step.kind is NextStepKind.REPAIR):
+    is_delayed = next_step.kind is NextStepKind.WAIT and diagnosis.advice is not RecommendedAction.WAIT
+    if is_own_step and not is_delayed and diagnosis.is_repairable == (next_step.kind is NextStepKind.REPAIR):
         return diagnosis
     return replace(diagnosis, step=next_step.message, command="")
 

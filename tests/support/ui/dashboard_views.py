@@ -17,7 +17,7 @@ LONG_NAMES = tuple(f"production-eu-central-payments-x7k2p-control-plane-machine-
 
 def make_wiped_member_view() -> ClusterView:
     """The third member has lost its data, so it must be replaced. An election followed its failure."""
-    view = fakes.make_member_down_view()
+    view = fakes.make_reported_member_down_view()
     history = MetricHistory()
     for seconds_ago in range(100, 0, -2):
         for n, host in enumerate(view.hosts):

@@ -211,6 +211,13 @@ def make_member_down_view() -> ClusterView:
     return replace(view, api=Reading(replace(api, pods=pods), view.now - 3))
 
 
+def make_reported_member_down_view() -> ClusterView:
+    """The operator has noticed the failure too, so the member can be replaced."""
+    view = make_member_down_view()
+    report = OperatorMemberReport(2, 3, "2 of 3 members are available, masternode3 is unhealthy", NOW - 5)
+    return replace(view, api=replace(view.api, value=replace(view.api.value, member_report=report)))
+
+
 def make_slow_disk_view() -> ClusterView:
     """The third member has a slow disk."""
     view = make_healthy_view()

@@ -279,9 +279,7 @@ class TestStatus:
         )
         lines = list(format_status(assess_cluster(view)))
         assert lines[1] == "  Reachable only through the API: masternode2."
-        assert "through the API" not in "".join(
-            format_status(make_healthy_view(), assess_cluster_health(make_healthy_view()), ())
-        )
+        assert "through the API" not in "".join(format_status(assess_cluster(make_healthy_view())))
 
     def test_status_text_of_a_healthy_cluster_counts_its_members_once_and_lists_each_check(self):
         view = make_healthy_view()
