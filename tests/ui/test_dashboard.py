@@ -229,7 +229,7 @@ async def test_good_news_is_left_out_unless_it_is_about_the_last_backup() -> Non
     codes = (FindingCode.HEALTHY, FindingCode.DISK_LATENCY, FindingCode.BACKUP_GOOD)
     findings = tuple(Finding(code, code, Severity.GOOD, f"About {code}.") for code in codes)
     async with drive_app(size=LARGE) as driver:
-        driver.app.collect_findings = lambda view, health: findings
+        driver.app.collect_findings = lambda assessment: findings
         await driver.show_view(fakes.make_healthy_view())
         assert driver.app.dashboard.findings.keys == [FindingCode.BACKUP_GOOD]
         findings = findings[:2]

@@ -155,7 +155,7 @@ async def test_y_copies_the_diagnosis_and_escape_closes_the_page_even_during_a_p
 
 @pytest.mark.tier("ci")
 async def test_l_opens_the_log_on_the_cited_line_and_d_shows_the_details() -> None:
-    cluster = FakeCluster(make_member_down_view(), probe=WIPED_PROBE)
+    cluster = FakeCluster(make_reported_member_down_view(), probe=WIPED_PROBE)
     cited = CRASHED.signatures[0]
     later_lines = [make_line(NOW - 99 + number, "info", f"step {'x' * number}") for number in range(60)]
     cluster.log_reader.lines["masternode3"] = [make_line(NOW - 100, "panic", cited.line), *later_lines]
@@ -177,7 +177,7 @@ async def test_restore_is_offered_instead_of_replacement_without_quorum() -> Non
     cluster = FakeCluster(make_no_quorum_view(), probe=WIPED_PROBE)
     async with drive_app(cluster=cluster, procedures=procedures) as driver:
         await driver.press("1", "G", "enter")
-        await driver.wait_for_text("Press F on masternode2 to start etcd")
+        await driver.wait_for_text("Press Enter on masternode2")
         assert "(press X)" not in driver.text
         await driver.press("R")
         await driver.wait_until(lambda: "load restore options" in procedures.requests)

@@ -54,7 +54,7 @@ async def test_finding_page_shows_when_the_finding_is_resolved() -> None:
         driver.app.dashboard.findings.move_cursor_to(finding.key)
         await driver.press("4", "enter")
         assert driver.screen_name == "DocumentScreen" and "no longer applies" not in driver.text
-        driver.app.collect_findings = lambda view, health: ()
+        driver.app.collect_findings = lambda assessment: ()
         await driver.show_view(fakes.make_healthy_view())
         assert "no longer applies" in driver.text.splitlines()[0]
 

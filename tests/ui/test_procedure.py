@@ -233,7 +233,7 @@ async def test_lock_finding_is_hidden_for_the_users_own_procedure() -> None:
     """Its lock is on the hosts, but the procedure may be waiting for this very user."""
     async with drive_app() as driver:
         run = fakes.make_backup_plan().id
-        driver.app.collect_findings = lambda view, health: (
+        driver.app.collect_findings = lambda assessment: (
             Finding(FindingCode.LOCK_HELD, f"lock-{run}", Severity.ADVICE, "Running: it."),
         )
         await driver.show_view(fakes.make_healthy_view())
