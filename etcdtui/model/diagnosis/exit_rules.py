@@ -178,6 +178,7 @@ def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
         or container.process_state in ("T", "t", "D")
         or previous.startup is not StartupPhase.FINISHED
         or previous.is_cause_resolved
+        or (evidence.row.is_current and evidence.fatal_signature)  # it recovered after the probe
         or previous_run > _SHORT_RUN_SECONDS
         # Once it has clearly outlived the previous run, the fault is gone.
         or uptime > 2 * max(previous_run, _MIN_SERVING_SECONDS)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import re
 from collections import defaultdict
+from functools import partial
 
 from tests.simulation.advice.follower import follow_advice
 from tests.simulation.advice.states import STATES, sample_states
@@ -26,8 +27,9 @@ def main(argv=None):
         print(*names, sep="\n")
         return 0
     failures, cpu_seconds = defaultdict(list), 0.0
+    follow = partial(follow_advice, seed=options.seed)
     with make_work_directory() as directory:
-        for result, seconds in run_in_workers(follow_advice, names, directory, options.jobs):
+        for result, seconds in run_in_workers(follow, names, directory, options.jobs):
             cpu_seconds += seconds
             if options.timeline:
                 print(*result.timeline, result.detail, sep="\n")
@@ -52,6 +54,7 @@ def _build_parser():
     )
     add("--sample", type=parse_count, metavar="N", help="only this many of them, always the same ones")
     add("--jobs", type=parse_count, metavar="N", default=1, help="processes (default: 1)")
+    add("--seed", type=int, metavar="N", default=0, help="varies the release and the timing (default: 0)")
     add("--list", action="store_true", help="only print the names of the states")
     add("--timeline", metavar="STATE", help="run one state, and show what happens")
     return parser

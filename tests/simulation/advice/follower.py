@@ -46,8 +46,8 @@ class Result:
     detail: str = ""
 
 
-def follow_advice(trials, name):
-    state, seed, timeline = STATES[name], compute_seed(name), []
+def follow_advice(trials, name, seed=0):
+    state, seed, timeline = STATES[name], compute_seed(name) + seed, []
     release = state.release or RELEASES[seed % 2]
     try:
         with trials.copy_world(back_up, seed, release=release, machines=state.machines) as world:
