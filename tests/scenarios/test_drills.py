@@ -89,7 +89,7 @@ def test_stopped_member_is_started_although_another_is_slow(simulate):
 @pytest.mark.parametrize(
     ("name", "faults", "options", "first_step"),
     [
-        ("bare-metal", {NODE_3: "off"}, {"machines": "none"}, NextStepKind.REPLACE),
+        ("bare-metal", {NODE_3: "off"}, {"machines": "none"}, NextStepKind.MANUAL),
         ("two-failed", {NODE_4: "wal", NODE_5: "wiped"}, {"size": 5}, NextStepKind.REPLACE),
         (
             "quorum-lost",

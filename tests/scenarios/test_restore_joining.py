@@ -24,7 +24,7 @@ def crash_while_joining(cluster, *, as_learner, exits):
         if host.etcd.last_line == CRASH_LINE:
             exited.add(host.etcd.id)
         is_due = is_learner(cluster, host) if as_learner else host.data is None
-        host.crash_lines = (CRASH_LINE,) if is_due and len(exited) < exits else ()
+        host.start_script_error = CRASH_LINE if is_due and len(exited) < exits else ""
 
     cluster.observers.append(crash)
 

@@ -205,7 +205,9 @@ class Etcd:
 
     def _start_member(self, host):
         restore = host.pods["etcd"].manifest.restore
-        if restore is None:
+        if host.start_script_error:
+            host.end_etcd(1, host.start_script_error)
+        elif restore is None:
             self._discover_cluster(host)
         elif line := self._explain_crash(host, host.data):
             host.end_etcd(2, line)

@@ -74,6 +74,7 @@ class Host:
         self.is_partitioned = False  # from its peers and the API servers, but not from etcdtui
         self.is_slow = False
         self.crash_lines = ()  # etcd exits with the first of these at every start
+        self.start_script_error = ""  # the container exits with this line before it looks for its member
         self.disk = DiskSpace("/var", 100 * GIB, 50 * GIB)
         self.data_is_mount_point = False
         self.unmounted_files = None  # those on etcd's disk, while that is not mounted

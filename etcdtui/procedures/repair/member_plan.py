@@ -73,7 +73,8 @@ class RepairRequest:
             if csr_procedure:
                 return csr_procedure
         problem = assess_cluster(view).find_problem(member_id)
-        if problem is not None and problem.must_wait:  # what comes first depends on the other members
+        if problem is not None and (problem.must_wait or problem.step.fallback):
+            # What comes first depends on the other members.
             view = replace(view, probes={**diagnose_members(cluster).probes, member_id: probe})
             problem = assess_cluster(view).find_problem(member_id)
         if problem is None:
