@@ -318,9 +318,7 @@ REMEDIES: dict[Cause, Remedy] = {
     ),
     Cause.CERTIFICATE_UNTRUSTED: Remedy(RecommendedAction.REPAIR, _REISSUE_CERTIFICATE_STEP),
     Cause.CERTIFICATE_NAME_MISMATCH: Remedy(RecommendedAction.REPAIR, _REISSUE_CERTIFICATE_STEP),
-    Cause.TLS: Remedy(
-        RecommendedAction.REPAIR, "Compare the issuers, dates and names of the certificates below"
-    ),
+    Cause.TLS: Remedy(RecommendedAction.REPAIR, "Check each host's certificates ({certificates})"),
     Cause.CERTIFICATE_EXPIRING: Remedy(
         RecommendedAction.REPAIR, _REISSUE_CERTIFICATE_STEP, _DELETE_SECRET_COMMAND, runs_anywhere=True
     ),

@@ -86,6 +86,8 @@ def _order_problems(
     candidates = [problem for problem in problems if _has_own_step(problem, outlook)]
     obstacles = {problem: _list_obstacles(view, health, problem) for problem in candidates}
     ready_ids = {problem.node.member_id for problem in candidates if not obstacles[problem]}
+    # A handshake also fails if it comes from a host whose own certificate is invalid.
+    ready_ids -= {problem.node.member_id for problem in candidates if problem.cause is Cause.TLS}
     # A member whose state is unknown may be healthy, so it justifies no manual repair.
     ready_ids |= {row.member.id for row in health.members if row.state is MemberState.UNKNOWN}
     chosen: dict[NodeProblem, NodeProblem] = {}
@@ -199,11 +201,11 @@ def _can_be_repaired_manually(problem: NodeProblem) -> bool:
     )
 
 
-def _rank_problem(outlook: QuorumOutlook | None, problem: NodeProblem) -> tuple[int, _Urgency, bool]:
+def _rank_problem(outlook: QuorumOutlook | None, problem: NodeProblem) -> tuple[int, _Urgency, bool, bool]:
     prospects = (prospect for prospect, row in (outlook.voters if outlook else ()) if row is problem.node.row)
     prospect = max(next(prospects, Prospect.LOST), Prospect.STOPPED)
     is_stopped = problem.node.row is not None and problem.node.row.state is MemberState.DOWN
-    return prospect, _rate_urgency(problem), not is_stopped
+    return prospect, _rate_urgency(problem), not is_stopped, problem.cause is Cause.TLS
 
 
 def _rate_urgency(problem: NodeProblem) -> _Urgency:
