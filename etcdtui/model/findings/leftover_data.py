@@ -40,7 +40,7 @@ def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             # Moving files off a separate mount would copy them to the system disk.
             step = f"Delete what you no longer need: {sanitize(delete_command)}"
         else:
-            step = f"Move it out: {view.hints.format_write_key(WriteKey.LEFTOVERS, view.read_only)}"
+            step = f"Move the old data out: {view.hints.format_write_key(WriteKey.LEFTOVERS, view.read_only)}"
             command = view.hints.format_command(WriteKey.LEFTOVERS)
             action = NextStep(
                 NextStepKind.LEFTOVERS, step, command=command, problem=FindingCode.LEFTOVER_DATA

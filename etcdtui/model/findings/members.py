@@ -62,7 +62,7 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
         # If it never started, the symptom says it all.
         if report is not None and (row.member.started or report.advice is RecommendedAction.REPAIR):
             summary = f"{report.headline}."
-            if report.reasons:
+            if report.reasons and report.reasons[0] not in evidence:
                 evidence.append(f"Evidence: {report.reasons[0].rstrip('.?')}.")
         is_joining = (
             row.member.learner and action.kind is NextStepKind.WAIT and is_exchange_running(view, health)

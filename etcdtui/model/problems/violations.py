@@ -15,7 +15,8 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
     match violation.invariant:
         case Invariant.ONE_CLUSTER:
             return (
-                "Decide which cluster has the data to keep, and stop the other before clients write to both."
+                "Decide which cluster has the data to keep. Stop the other before clients write to both, "
+                f"and move its data aside. See {view.hints.format_help_command('health')}"
             )
         case Invariant.NO_ALARM if list_removed_alarm_members(health.members):
             return f"Compare the members ({hashes}). If they agree, disarm the alarm: {DISARM_COMMAND}"

@@ -54,7 +54,7 @@ def list_leftover_findings(view: ClusterView) -> list[tuple[str, str, str]]:
 def test_finding_names_the_leftover_data_its_risk_and_the_command_that_moves_it() -> None:
     ((message, evidence, step),) = list_leftover_findings(make_view_with_leftovers(OLD))
     assert message == ("masternode2: old data in etcd's directory would break a restore.")
-    assert f"/var/lib/etcd/{OLD}" in evidence and step == "Move it out: :leftovers"
+    assert f"/var/lib/etcd/{OLD}" in evidence and step == "Move the old data out: :leftovers"
 
 
 def test_leftover_on_a_separate_mount_must_be_deleted_manually() -> None:

@@ -1526,7 +1526,7 @@ def test_rejected_certificate_explains_a_silent_member_before_its_stalls_do():
 
 def test_quorum_step_names_the_member_to_repair_when_all_members_are_running():
     endpoints = (make_leaderless_endpoint(1), *(make_down_endpoint(n, Fault.SILENT) for n in (2, 3)))
-    probe = make_probe(WRONG_ADDRESS_ATTEMPTS, make_inspection(RUNNING))
+    probe = make_probe(WRONG_ADDRESS_ATTEMPTS)
     probes = {0xA1: make_probe(make_attempts()), 0xA2: probe, 0xA3: probe}
     view = make_healthy_view(endpoints=endpoints, probes=probes, hints=HintStyle(()))
     assert assess_cluster(view).next_steps[0].message.startswith("Repair masternode2 before")
@@ -1545,3 +1545,20 @@ def test_database_under_a_nospace_alarm_is_called_full_only_if_its_size_agrees(s
     assert ("at its quota" in report.summary) is is_full
     assert ("full" in assessment.health.write_outage) is is_full
     assert ("is full" in assessment.findings[0].summary) is is_full
+
+
+def test_invalid_certificates_are_repaired_before_the_member_that_rejects_them():
+    rejecting = make_probe(make_attempts(Problem(Fault.TLS, "bad certificate"), NODE_NAMES[1:]))
+    invalid = make_probe(WRONG_ADDRESS_ATTEMPTS)
+    endpoints = tuple(make_down_endpoint(number, Fault.TLS) for number in (1, 2, 3))
+    view = make_healthy_view(endpoints=endpoints, probes={0xA1: rejecting, 0xA2: invalid, 0xA3: invalid})
+    causes = [problem.cause for problem in assess_cluster(view).problems]
+    assert causes == [Cause.CERTIFICATE_NAME_MISMATCH, Cause.CERTIFICATE_NAME_MISMATCH, Cause.TLS]
+
+
+def test_advice_for_a_second_cluster_moves_its_data_so_that_it_is_not_started_again():
+    foreign = make_endpoint(3, status=Reading(make_member_status(3, cluster_id=0xC2), NOW))
+    assert "move its data aside" in assess_cluster(make_view_with_node3(foreign)).next_steps[0].message
+    emptied = make_inspection(has_manifest=False, data=DataDirectoryInfo("/var/lib/etcd", False, None, 0))
+    report = diagnose_node3(NODE3_DOWN, make_probe(make_attempts(REFUSED), emptied))
+    assert report.advice is RecommendedAction.REPLACE
