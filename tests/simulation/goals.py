@@ -1,7 +1,6 @@
 """What must be true of the cluster when a run says that it is done."""
 
 from etcdtui.lab.object_store import CSRS
-from etcdtui.lab.operators import csrs
 from tests.sim.files import LAYOUT
 from tests.simulation import truth
 
@@ -66,9 +65,10 @@ def _has_no_leftovers(world, run):
 
 
 def _has_approved_request(world, run):
-    store = world.cluster.store
-    names = store.list_names(CSRS) if world.cluster.state else ()
-    return any(csrs.get_csr_state(store, name) != "Pending" for name in names)
+    """A rollout may take quorum away right after the approval, so this reads the members' own data."""
+    states = (host.data.state for host in world.cluster.hosts.values() if host.data)
+    requests = (request for state in states for request in state.objects.get(CSRS, {}).values())
+    return any(request["status"].get("conditions") for request in requests)
 
 
 def _has_guard_on(world, run):

@@ -143,7 +143,8 @@ def advise_restore(
     )
     need, reason, alternatives = _assess_need(view, health, ranked, gaps)
     quorum_lost = health.level is HealthLevel.NO_QUORUM and not find_external_manager(view)
-    best_startable = find_newest_survivor(candidate for candidate in ranked if not candidate.cannot_start)
+    crashing = {p.node.name for p in assess_cluster(view).problems if p.cause is Cause.CRASH_LOOP}
+    best_startable = find_newest_survivor(s for s in ranked if not s.cannot_start and s.name not in crashing)
     may_have_script = quorum_hosts is None or bool(quorum_hosts)
     if quorum_lost and best_startable is not None and may_have_script:
         alternatives = (*alternatives, _make_quorum_restore_alternative(best_startable, quorum_hosts))
