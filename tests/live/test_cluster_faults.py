@@ -217,7 +217,7 @@ def test_full_disk_is_a_finding_for_its_host(monitor: LabMonitor) -> None:
     observed = monitor.wait_until(
         lambda observed: any(f.key.startswith(f"disk-{M1}") for f in observed.findings)
     )
-    assert "free" in observed.get_finding(f"disk-{M1}").summary
+    assert "free" in observed.get_finding(f"disk-{M1}").evidence
 
 
 @on_both_labs

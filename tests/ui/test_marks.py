@@ -131,7 +131,7 @@ async def test_restart_is_recommended_over_replacement_for_a_stopped_member(
         await mark_third_member(driver)
         await driver.wait_for_text("▲ Not recommended: etcd on masternode3 stopped")
         text = driver.words
-        assert "F on masternode3 to restart the kubelet" in text and "X to plan replacement anyway" in text
+        assert "F on masternode3 to start the kubelet" in text and "X to plan replacement anyway" in text
         assert SAFE_MESSAGE not in text
 
 
