@@ -89,6 +89,12 @@ def _derive_step(view: ClusterView, finding: Finding) -> NextStep | None:
         step = replace(step, node=finding.subject)
     if finding.code is FindingCode.OPERATOR_DEGRADED and _may_be_outdated(view, finding.subject):
         return make_operator_wait(step, f"to report the recovery. {finding.next_step}")
+    if (
+        finding.code is FindingCode.API_UNAVAILABLE
+        and list_problems(view)
+        and not assess_cluster_health(view).quorum.healthy
+    ):
+        return None  # it returns with etcd
     if finding.code in _LAST_COMMANDS:
         kind, key = _LAST_COMMANDS[finding.code]
         return replace(step, kind=kind, command=view.hints.format_command(key))

@@ -360,7 +360,7 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.QUOTA: Remedy(RecommendedAction.REPAIR, "Compact, defragment, then disarm the alarm"),
     Cause.WRONG_PEER_URL: Remedy(
         RecommendedAction.REPAIR,
-        "Correct its URL in the member list",
+        "Correct its URL, in the etcdctl container of a healthy member",
         "etcdctl member update {id} --peer-urls={peer_url}",
         runs_anywhere=True,
     ),
