@@ -12,6 +12,7 @@ from etcdtui.model.cluster.open_items import advise_enabling_quorum_guard
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, OperatorMemberReport
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     NO_NETWORK_FINDING_KEY,
@@ -21,6 +22,7 @@ from etcdtui.model.findings.finding import (
     list_failed_members,
     make_failed_member_key,
 )
+from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.remedies import make_approval_step
 from etcdtui.model.sources.problems import Fault, Problem
 
@@ -227,7 +229,10 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 "Free up space over SSH: sudo du -xhd2 /var | sort -h | tail",
                 node.name,
             )
+    rebooting = {problem.node.name for problem in list_problems(view) if problem.cause is Cause.NODE_UPDATE}
     for departure in find_departures(facts, view.now):
+        if departure.node in rebooting:
+            continue  # the finding about its member says so
         yield Finding(
             FindingCode.NODE_LEAVING,
             f"leaving-{departure.node}",

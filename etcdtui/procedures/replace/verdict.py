@@ -130,14 +130,9 @@ def judge_removal(
             RemovalStatus.REFUSED, message, verdict.member_counts, hint, code=Refusal.MEMBER_ALIVE
         )
     first = assess_cluster(view.add_probe(member_id, probe)).find_problem(member_id)
-    if (
-        first is not None
-        and first.diagnosis is not None
-        and first.cause in (Cause.DISK_FULL, Cause.CLOCK_SKEW)
-    ):
-        return _recommend_smaller_repair(
-            first.diagnosis, verdict.member_counts
-        )  # the new member needs that too
+    if first and first.diagnosis and first.cause in (Cause.DISK_FULL, Cause.CLOCK_SKEW):
+        # A new member would fail on this host too.
+        return _recommend_smaller_repair(first.diagnosis, verdict.member_counts)
     if diagnosis.advice in {RecommendedAction.REPLACE, RecommendedAction.REMOVE}:
         return _allow_unless_alarm(view, verdict, only_removed=diagnosis.advice is RecommendedAction.REMOVE)
     if diagnosis.is_host_presumed_lost:
