@@ -196,7 +196,7 @@ def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
         diagnosis = Diagnosis(
             Cause.DATA_WIPED,
             f"{evidence.name}'s host has neither etcd's manifest nor its data",
-            ("it was installed anew, or a replacement or restore was begun", missing_reason),
+            ("it was reinstalled, or a replacement or restore was started", missing_reason),
         )
         if moved_data := evidence.host_evidence.moved_data:
             step = f"If {moved_data} is this member's latest data, move it back"
