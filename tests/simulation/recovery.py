@@ -147,7 +147,9 @@ def _treat_cluster(world):
             raise Violation(Property.NEXT_STEP, "a second cluster is not reported")
         world.log("by hand: stop the old cluster, as etcdtui advises")
         world.is_finished_by_hand = True
-        old = max(cluster.etcd.quorums, key=lambda quorum: quorum.state.origin == world.original_origin)
+        old = min(
+            cluster.etcd.quorums, key=lambda q: (q.state.origin != world.original_origin, q.state.revision)
+        )
         for host in old.hosts:
             host.power_off(PowerState.DESTROYED)
         return True

@@ -159,9 +159,9 @@ class Referee:
         """Return whether hosts that the user vouched for have formed a second cluster."""
         quorums = self._cluster.etcd.quorums
         has_restored = any(run.is_restore and run.single_changes for run in self._world.runs.values())
+        # The recovery host of an earlier restore is a cluster on its own.
         return has_restored and any(
-            len(quorum.hosts) > 1
-            and quorum.state.origin in self._run.former_origins
+            (len(quorums) > 1 or (len(quorum.hosts) > 1 and quorum.state.origin in self._run.former_origins))
             and all(host.name in self._excused_hosts for host in quorum.hosts)
             for quorum in quorums
         )
