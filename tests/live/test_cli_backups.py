@@ -109,7 +109,7 @@ def find_local_backup_directory(backup_lab: BackupLab) -> str:
         (no_fault, "rehearse STAMP", 0, "it matches the backup"),
         (no_fault, "rehearse last", 0, "The result is saved in snapshot_"),
         (no_fault, "maintenance masternode1", 0, "masternode1"),
-        (no_fault, "maintenance nosuch", 64, "There is no member called nosuch"),
+        (no_fault, "maintenance nosuch", 64, "no node or member called nosuch"),
         (no_fault, "resume", 0, "Nothing on lab was interrupted."),
         (no_fault, "resume nosuch-1", 2, "nosuch-1"),
         (no_fault, "prune", 0, "No backups needed to be removed."),

@@ -26,7 +26,7 @@ def test_drill_runs_in_a_terminal_from_briefing_to_debrief_and_cleans_up(tmp_pat
     with acquire_lab_slot(), TerminalProgram(args, home, columns=80, lines=24) as program:
         assert program.wait_for_text("Press Enter", timeout=WAIT_TIMEOUT), program.get_output_tail()
         program.send("\n")
-        for args in ("OpenShift 4.12", "WARNING  3/3 healthy", "masternode3: clock is"):
+        for args in ("OpenShift 4.12", "WARNING  3/3 healthy", "clock on masternode3 is"):
             assert program.wait_for_text(args, timeout=WAIT_TIMEOUT), (args, program.get_output_tail())
         program.send("q")
         assert program.wait_for_text("drill>", timeout=WAIT_TIMEOUT), program.get_output_tail()
