@@ -5,11 +5,11 @@ from __future__ import annotations
 import copy
 import re
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
-from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, text_at
+from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, parse_timestamp, text_at
 from etcdtui.text import join_with_and, sanitize
 
 NAMESPACE = "openshift-machine-api"
@@ -20,6 +20,8 @@ _ROLE_LABEL = "machine.openshift.io/cluster-api-machine-role"
 _CONTROL_PLANE_ROLES = ("master", "arbiter")  # their hosts run etcd
 CONTROL_PLANE_QUERY = (("labelSelector", f"{_ROLE_LABEL} in ({','.join(_CONTROL_PLANE_ROLES)})"),)
 """Query for control plane machines only: there may be hundreds of others."""
+SKIP_DRAIN_ANNOTATION = "machine.openshift.io/exclude-node-draining"
+_ETCD_HOOK_OWNER = "clusteroperator/etcd"
 _COPIED_METADATA = ("namespace", "labels")  # everything else belongs to the old object or host
 _HOST_NAME_TYPES = frozenset({"Hostname", "InternalDNS", "ExternalDNS"})
 
@@ -62,6 +64,32 @@ class Machine:
     deleting: bool = False
     hooks: tuple[str, ...] = ()  # owners of hooks that delay its deletion, for example clusteroperator/etcd
     control_plane: bool = False
+    created_at: float = field(default=0.0, compare=False)
+    document: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
+
+    @property
+    def node_names(self) -> tuple[str, ...]:
+        """The name of its Node, or the names that its Node may get."""
+        return (self.node,) if self.node else self.names
+
+    @property
+    def is_starting(self) -> bool:
+        early_phases = (MachinePhase.NONE, MachinePhase.PROVISIONING, MachinePhase.PROVISIONED)
+        return self.phase in early_phases and not self.node and not self.deleting
+
+    @property
+    def is_arbiter(self) -> bool:
+        return text_at(self.document, "metadata", "labels", _ROLE_LABEL) == "arbiter"
+
+    @property
+    def is_usable(self) -> bool:
+        return not self.deleting and self.phase is not MachinePhase.FAILED
+
+    @property
+    def is_protected_by_etcd_hook(self) -> bool:
+        """Whether a deletion waits until the etcd operator has removed the member."""
+        skips_drain = SKIP_DRAIN_ANNOTATION in dict_at(self.document, "metadata", "annotations")
+        return _ETCD_HOOK_OWNER in self.hooks and bool(self.node) and not skips_drain
 
     @property
     def description(self) -> str:
@@ -114,6 +142,8 @@ def parse_machine(document: Mapping[str, Any]) -> Machine | None:
         deleting="deletionTimestamp" in meta,
         hooks=tuple(text_at(hook, "owner") or text_at(hook, "name") for hook in hooks),
         control_plane=is_control_plane_machine(document),
+        created_at=parse_timestamp(text_at(meta, "creationTimestamp")) or 0.0,
+        document=document,
     )
 
 

@@ -13,6 +13,7 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup.decision import BackupDecision
 
 MANIFEST = "etcd-pod.yaml"
+NO_MEMBER_ID = 0  # of the target of a plan for a node without a member
 
 
 class ReplacementCase(StrEnum):
@@ -24,6 +25,9 @@ class ReplacementCase(StrEnum):
     SURPLUS = "no control plane node needs it"
     UNSTARTED = "it never started"
     SUPERSEDED = "its host has another member now"
+    REMOVED = "it has no member"
+    UNNEEDED = "the control plane is complete without it"
+    EXCHANGE = "it is healthy, and is exchanged"
 
 
 class MachineReplacement(StrEnum):
@@ -64,6 +68,17 @@ class PlatformDecision:
     machine_uid: str = ""
     successor: Mapping[str, Any] = field(default_factory=dict)
     node_uid: str | None = None
+    size: int = 0  # the intended number of voters; older records have none
+    enables_guard: bool | None = None  # older records turn it on only if they turn it off
+    template: str = ""  # the Machine that ``successor`` is a copy of
+    failed_machines: Mapping[str, str] = field(default_factory=dict)  # UIDs by name; to be deleted
+    unrelated_nodes: tuple[str, ...] = ()  # have no member either, but are not the successor
+    blocking_nodes: Mapping[str, str] = field(default_factory=dict)  # UIDs of those that are down
+    existing_host: str = ""  # the Machine or Node of a successor that somebody has provided
+    is_host_reinstalled: bool = False  # its kubelet has to be restarted to register a new Node
+    needs_power_off: bool = False  # the old host is running, and the user has to switch it off
+    done: tuple[str, ...] = ()  # for people: what was done before this plan
+    warning: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,9 +114,26 @@ class ReplaceDecision:
         """Return the key of this member's step. The steps of all members but the first are numbered."""
         return f"{key} {len(self.replaced_earlier) + 1}" if self.replaced_earlier else key
 
+    def select_steps(self, *keys: str) -> frozenset[str]:
+        return frozenset(map(self.format_step_key, keys))
+
     @property
     def name(self) -> str:
-        return self.target.label
+        return self.target.label if self.has_member else self.target.name or "the missing node"
+
+    @property
+    def has_member(self) -> bool:
+        return self.target.id != NO_MEMBER_ID
+
+    @property
+    def is_exchange(self) -> bool:
+        return self.case is ReplacementCase.EXCHANGE
+
+    @property
+    def needs_successor(self) -> bool:
+        if self.is_exchange:
+            return len(self.remaining_members) < self.platform.size
+        return not self.is_removal_only
 
     @property
     def confirmation_phrase(self) -> str:
@@ -112,13 +144,22 @@ class ReplaceDecision:
 
     @property
     def is_removal_only(self) -> bool:
-        """Whether the member is only removed. The quorum guard, secrets and host are then left alone."""
-        return self.case in {ReplacementCase.SURPLUS, ReplacementCase.UNSTARTED, ReplacementCase.SUPERSEDED}
+        """Whether the member has failed and nothing takes its place."""
+        return self.case in {
+            ReplacementCase.UNNEEDED,
+            ReplacementCase.SURPLUS,
+            ReplacementCase.UNSTARTED,
+            ReplacementCase.SUPERSEDED,
+        }
 
     @property
     def gets_new_node(self) -> bool:
         """Whether a new host joins OpenShift in its place."""
-        return self.platform.operator and self.platform.rebuild is not MachineReplacement.NONE
+        return (
+            self.needs_successor
+            and self.platform.operator
+            and self.platform.rebuild is not MachineReplacement.NONE
+        )
 
     @property
     def replaced_earlier(self) -> tuple[Member, ...]:
@@ -142,7 +183,7 @@ class ReplaceDecision:
     @property
     def final_voter_count(self) -> int:
         """The number of voters once this member's removal or replacement is finished."""
-        added = 0 if self.is_removal_only else 1 + len(self.replaced_earlier)
+        added = 1 + len(self.replaced_earlier) if self.needs_successor else 0
         return added + sum(1 for member in self.remaining_members if not member.learner)
 
     @property

@@ -1,0 +1,186 @@
+"""Finds what is left of a control plane node, and what exists of its successor. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+
+from etcdtui.model.cluster.platform import NodeFacts
+from etcdtui.model.membership.members import Member
+from etcdtui.openshift.machine_api import Machine, MachinePhase
+
+NEW_OBJECT_SECONDS = 24 * 3600.0
+INSTALLATION_SECONDS = 3600.0  # an installer may create a Machine this long after its Node
+_SILENT_KUBELET_REASONS = ("NodeStatusUnknown", "NodeStatusNeverUpdated")
+
+
+@dataclass(frozen=True, slots=True)
+class ControlPlane:
+    """The control plane as it was read for a plan. ``size`` is the intended number of voters."""
+
+    members: Sequence[Member]
+    nodes: Sequence[NodeFacts]
+    machines: Sequence[Machine]
+    size: int
+    now: float
+
+    @property
+    def has_machine_api(self) -> bool:
+        """Whether the etcd operator regards the Machine API as functional."""
+        return any(machine.phase is MachinePhase.RUNNING for machine in self.machines)
+
+
+@dataclass(frozen=True, slots=True)
+class HostObjects:
+    """The Node and the Machine of one host. Either may be missing."""
+
+    name: str = ""
+    node: NodeFacts | None = None
+    machine: Machine | None = None
+
+    def is_called(self, name: str) -> bool:
+        return name == self.name or (self.machine is not None and name == self.machine.name)
+
+
+@dataclass(frozen=True, slots=True)
+class NodeInventory:
+    """The objects that one replacement deals with.
+
+    ``old`` is to be deleted, and ``new`` gets the member. A host that is kept is in ``new``. Both can have
+    the same name, and then deleting the old Machine also deletes the new Node.
+    """
+
+    control_plane: ControlPlane
+    name: str
+    old: HostObjects
+    new: HostObjects
+    needs_successor: bool
+    is_exchange: bool
+    kept_nodes: frozenset[str]  # those of the other members
+    kept_machines: tuple[Machine, ...]  # those that belong, or may belong, to the other members
+    failed_machines: tuple[Machine, ...]  # earlier attempts at a successor, also to be deleted
+    unrelated: tuple[HostObjects, ...]  # other hosts without a member, which need a plan of their own
+    machine_names: frozenset[str]  # in use, or planned for another member
+
+    @property
+    def template(self) -> Machine | None:
+        """The Machine to copy: the old one, or else the newest usable one of another member."""
+        siblings = sorted(
+            self.kept_machines, key=lambda machine: (not machine.is_usable, -machine.created_at)
+        )
+        return self.old.machine or next((machine for machine in siblings if not machine.is_arbiter), None)
+
+    @property
+    def keeps_host(self) -> bool:
+        """Whether the node is Ready and lacks only a member."""
+        has_machine = self.new.machine is not None or not self.control_plane.has_machine_api
+        is_ready = self.new.node is not None and self.new.node.ready
+        has_leftovers = self.old.machine is not None or bool(self.failed_machines)
+        return self.new.name == self.name and is_ready and has_machine and not has_leftovers
+
+
+def take_inventory(
+    plane: ControlPlane, target: Member, *, is_exchange: bool = False, claimed: Collection[str] = ()
+) -> NodeInventory:
+    """Assign the objects that no other member uses. ``target`` need not be in the member list.
+
+    ``claimed`` names the Nodes and Machines that this plan has already assigned to other members.
+    """
+    others = [member for member in plane.members if member.id != target.id]
+    is_listed = len(others) < len(plane.members)
+    kept_nodes = _list_member_nodes(plane, others)
+    kept_machines = _list_member_machines(plane, kept_nodes, target.name)
+    machines = [m for m in plane.machines if m not in kept_machines and m.name not in claimed]
+    nodes = [node for node in plane.nodes if node.name not in kept_nodes and node.name not in claimed]
+    live, lost, failed = _sort_hosts(plane, nodes, machines, target.name if is_listed else "")
+    vacancies = plane.size - sum(not member.learner for member in others)
+
+    old = next((host for host in lost if host.is_called(target.name)), None)
+    new = next((host for host in live if host.is_called(old.name if old else target.name)), None)
+    if new and is_listed and not old and (is_exchange or len(live) > vacancies):
+        live.remove(new)
+        lost.append(new)
+        old, new = new, None
+    # Hosts with different names belong together only if the control plane has no place for both.
+    host_count = len({host.name for host in (*live, *lost)}) + (old is None and new is None)
+    if host_count > vacancies > 0:
+        new = new or next(iter(live), None)
+        if not is_listed:
+            old = old or next(iter(lost), None)
+    name = target.name if is_listed else (old or new or HostObjects(target.name)).name
+    return NodeInventory(
+        plane,
+        name,
+        old or HostObjects(),
+        new or HostObjects(),
+        needs_successor=vacancies > 0,
+        is_exchange=is_exchange,
+        kept_nodes=kept_nodes,
+        kept_machines=kept_machines,
+        failed_machines=tuple(m for m in failed if not m.node or m.node == name),
+        unrelated=tuple(host for host in (*live, *lost) if host not in (old, new)),
+        machine_names=frozenset((*claimed, *(machine.name for machine in plane.machines))),
+    )
+
+
+def is_kubelet_silent(node: NodeFacts) -> bool:
+    return not node.ready and node.reason in _SILENT_KUBELET_REASONS
+
+
+def _list_member_nodes(plane: ControlPlane, members: Sequence[Member]) -> frozenset[str]:
+    """Return the names of the members' nodes. A member that is named after none is found by its address."""
+    node_names = {node.name for node in plane.nodes}
+    addresses = [node.address for node in plane.nodes]
+    unmatched = {member.host_address for member in members if member.name not in node_names}
+    by_address = (n.name for n in plane.nodes if n.address in unmatched and addresses.count(n.address) == 1)
+    return frozenset((*(member.name for member in members if member.name), *by_address))
+
+
+def _list_member_machines(plane: ControlPlane, kept_nodes: frozenset[str], name: str) -> tuple[Machine, ...]:
+    linked_names = {node_name for machine in plane.machines for node_name in machine.node_names}
+    unlinked_nodes = [node for node in plane.nodes if node.name in kept_nodes - linked_names]
+
+    def may_belong_to_member(machine: Machine) -> bool:
+        if machine.node or name in machine.names or kept_nodes.intersection(machine.names):
+            return bool(kept_nodes.intersection(machine.node_names))
+        # Some installations never link their Machines.
+        return any(
+            node.address in machine.addresses
+            or machine.created_at < (node.changed_at or plane.now) + INSTALLATION_SECONDS
+            for node in unlinked_nodes
+        )
+
+    return tuple(filter(may_belong_to_member, plane.machines))
+
+
+def _sort_hosts(
+    plane: ControlPlane, nodes: Sequence[NodeFacts], machines: Sequence[Machine], member_name: str
+) -> tuple[list[HostObjects], list[HostObjects], list[Machine]]:
+    """Return the hosts that can get a member, those that cannot, and the remaining unusable Machines."""
+    nodes_by_name = {node.name: node for node in nodes}
+    machines_by_name: dict[str, list[Machine]] = {name: [] for name in nodes_by_name}
+    live, lost, failed = [], [], []
+    for machine in sorted(machines, key=lambda machine: machine.created_at):
+        known_names = [name for name in machine.node_names if name in nodes_by_name or name == member_name]
+        if machine.is_usable or machine.node or known_names:
+            name = (*known_names, *machine.node_names, machine.name)[0]
+            machines_by_name.setdefault(name, []).append(machine)
+        else:
+            failed.append(machine)
+    for name, own_machines in machines_by_name.items():
+        node = nodes_by_name.get(name)
+        is_up = node is not None and (node.ready or (name != member_name and _is_joining(node, plane.now)))
+        usable = [m for m in own_machines if m.is_starting or (m.is_usable and is_up)]
+        unusable = [machine for machine in own_machines if machine not in usable[-1:]]
+        if not usable and any(machine.deleting for machine in unusable):
+            is_up = False  # the Node goes with its Machine
+        if is_up or usable:
+            live.append(HostObjects(name, node if is_up else None, usable[-1] if usable else None))
+        if unusable or (node and not is_up):
+            lost.append(HostObjects(name, None if is_up else node, next(iter(unusable), None)))
+        failed += unusable[1:]
+    return sorted(live, key=lambda host: host.machine is None), lost, failed
+
+
+def _is_joining(node: NodeFacts, now: float) -> bool:
+    return not is_kubelet_silent(node) and now - (node.changed_at or 0.0) < NEW_OBJECT_SECONDS
