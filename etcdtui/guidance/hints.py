@@ -105,6 +105,13 @@ class HintStyle:
             goal, self.format_repair_hint(row or node, read_only, node), only_explains=read_only
         )
 
+    def advise_node_command(self, key: WriteKey, node: str, goal: str, read_only: bool) -> str:
+        """Return a complete instruction such as "Run :exchange NODE to ...". ``goal`` is an infinitive."""
+        if read_only:
+            return self.format_instruction(key, goal, read_only)
+        command = f"{key.command} {node}".strip()
+        return _format_instruction(goal, self.format_key_hint(command, command), only_explains=False)
+
 
 DASHBOARD_HINTS = HintStyle()
 

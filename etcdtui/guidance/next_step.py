@@ -11,7 +11,8 @@ class NextStepKind(StrEnum):
 
     DIAGNOSE = "diagnose"
     REPAIR = "repair"
-    REPLACE = "replace"
+    REPLACE = "replace"  # a failed member, or a node without a member
+    EXCHANGE = "exchange"  # a healthy member, whose successor is added first
     RESTORE = "restore"
     APPROVE = "approve-csr"
     GUARD = "guard-on"
