@@ -59,3 +59,4 @@ class Refusal(StrEnum):
     DATA_MISSING = "data-missing"
     NAMESPACE_TERMINATING = "namespace-terminating"
     ALL_REFUSED = "all-refused"
+    SERVER_REQUIRED = "server-required"

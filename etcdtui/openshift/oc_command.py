@@ -17,6 +17,7 @@ _API_PATH_PATTERN = re.compile(
     r"/(?P<plural>[^/]+)(?:/(?P<name>[^/]+)(?:/(?P<part>[^/]+))?)?\Z"
 )
 _KIND_BY_PLURAL = {
+    "baremetalhosts": "bmh",
     "certificatesigningrequests": "csr",
     "etcds": "etcd",
     "kubeapiservers": "kubeapiserver",
@@ -76,6 +77,7 @@ def build_oc_command(
                 "patch",
                 str(api_target),
                 *namespace_args,
+                *([f"--subresource={api_target.subresource}"] if api_target.subresource else []),
                 "--type=merge",
                 "-p",
                 patch,

@@ -221,6 +221,7 @@ class ApiClient:
         body: Mapping[str, Any],
         *,
         dry_run: bool = False,
+        strict: bool = False,
         timeout: tuple[float, float] = WRITE_TIMEOUTS,
     ) -> dict[str, Any]:
         """Create an object in the collection at ``path`` and return it. A dry run is server-side.
@@ -229,7 +230,7 @@ class ApiClient:
         raises WriteUnconfirmed if the request was sent but the response was lost, and NotAllowed in read-only
         mode.
         """
-        return self._write("POST", ApiRequest("create", path, timeout, body, dry_run))
+        return self._write("POST", ApiRequest("create", path, timeout, body, dry_run, strict))
 
     def patch(
         self,
@@ -330,6 +331,8 @@ class ApiClient:
                 code=Refusal.READ_ONLY,
             )
         query = [("dryRun", "All")] if request.dry_run else []
+        if request.strict:
+            query.append(("fieldValidation", "Strict"))
         if self._log is None:
             return self._request_object(method, request, query, content_type)
         argv = oc_command.build_oc_command(request.verb, request.path, request.body, dry_run=request.dry_run)

@@ -62,6 +62,7 @@ class ApiRequest:
     timeout: tuple[float, float]
     body: Mapping[str, Any] | None = None
     dry_run: bool = False
+    strict: bool = False  # unknown fields are rejected instead of dropped
     tail_bytes: int = 0  # if set, only this much of the end of a file is requested
 
     @property

@@ -1,0 +1,1 @@
+"""Retires and provides hosts on bare metal, through the Kubernetes API alone."""
