@@ -28,6 +28,7 @@ class LabRelease:
     - guard-minimum: the quorum guard first counts the healthy members.
     - guard-pods: the quorum guard runs as static pods instead of a Deployment.
     - lease: the operator's lock is a Lease.
+    - machine-hooks: the operator adds and removes members with their Machines.
     - csr-v1: the API serves certificates.k8s.io/v1.
     - cached-lists: the API serves plain lists from its cache, as Kubernetes does from 1.31.
     - own-signer: etcd's signer is in openshift-etcd instead of openshift-config.
@@ -66,9 +67,9 @@ def _make_feature_set(*features: str) -> frozenset[str]:
 
 _SINCE_4_6 = _make_feature_set("checked", "csr-v1")
 _SINCE_4_10 = _SINCE_4_6 | {"guard", "lease"}
-_SINCE_4_12 = _SINCE_4_10 | {"guard-pods", "first", "bump"}
+_SINCE_4_12 = _SINCE_4_10 | {"guard-pods", "first", "bump", "machine-hooks"}
 _SINCE_4_18 = _make_feature_set(
-    "checked", "csr-v1", "guard", "guard-pods", "lease", "only", "cached-lists", "own-signer"
+    "checked", "csr-v1", "guard", "guard-pods", "lease", "only", "cached-lists", "own-signer", "machine-hooks"
 )
 _SINCE_4_19 = _SINCE_4_18 | {"guard-minimum"}
 

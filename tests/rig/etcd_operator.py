@@ -8,7 +8,15 @@ from functools import partial
 
 from etcdtui.lab import paths
 from etcdtui.lab.members import LabMemberMonitor, ReadinessProbe
-from etcdtui.lab.object_store import CONFIG_MAPS, ETCDS, LEASES, SECRETS, LabApiError, make_not_found_error
+from etcdtui.lab.object_store import (
+    CONFIG_MAPS,
+    ETCDS,
+    LEASES,
+    MACHINES,
+    SECRETS,
+    LabApiError,
+    make_not_found_error,
+)
 from etcdtui.lab.operators import conditions
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.etcd import EtcdOperator
@@ -29,6 +37,7 @@ COLLECTIONS = {
     CONFIG_MAPS: "/api/v1/namespaces/openshift-etcd/configmaps",
     ETCDS: "/apis/operator.openshift.io/v1/etcds",
     LEASES: "/apis/coordination.k8s.io/v1/namespaces/openshift-etcd-operator/leases",
+    MACHINES: "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines",
     SECRETS: "/api/v1/namespaces/openshift-etcd/secrets",
 }
 
@@ -43,6 +52,11 @@ def list_items(path):
 class ApiObjects:
     def find(self, resource, name):
         return request_json(f"{API}{COLLECTIONS[resource]}/{name}")
+
+    def list(self, resource):
+        """A kind that the API does not serve has no objects."""
+        listing = request_json(f"{API}{COLLECTIONS[resource]}")
+        return listing["items"] if listing else []
 
     def list_names(self, resource):
         return tuple(item["metadata"]["name"] for item in list_items(COLLECTIONS[resource]))

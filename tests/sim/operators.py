@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 from etcdtui.lab.hosts.certificates import CertificatePair
 from etcdtui.lab.members import LabMember
-from etcdtui.lab.object_store import ETCDS, NODES, PODS, SECRETS, qualify_operator_resource
-from etcdtui.lab.operators import conditions
+from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, NODES, PODS, SECRETS, qualify_operator_resource
+from etcdtui.lab.operators import conditions, machine_set
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.etcd import EtcdOperator, build_operator_status
@@ -67,7 +67,7 @@ class Secrets(CertificateSecrets):
 
 
 class Operators:
-    """``events`` is what etcd's did: ("install", node, revision), ("add", node), ("promote", node)."""
+    """``events`` are etcd's: ("install", node, revision), or "add", "promote" or "remove" and a node."""
 
     def __init__(self, cluster, delays):
         self._cluster, self._store = cluster, cluster.store
@@ -114,6 +114,8 @@ class Operators:
             self._store.create(resource, {"metadata": {"name": "cluster"}, "spec": {}, "status": status})
 
     def step(self, *, api_is_up):
+        if api_is_up and self._cluster.etcd.quorum:
+            machine_set.update_status(self._store, self._cluster.now)
         self._etcd_client.poll()
         self._etcd.step(api_is_up=api_is_up)
         for name, resource in self._others.items():
@@ -156,6 +158,9 @@ class Operators:
                 by_name[name] = [
                     {"type": r.type, "status": str(r.status), "message": r.message} for r in reports
                 ]
+        for document in self._store.list(MACHINE_SETS):
+            reported = document.get("status", {}).get("conditions", ())
+            by_name["control-plane-machine-set"] = [{"type": "Available", "status": "True"}, *reported]
         for name, kind in self.other_conditions.items():
             true_types = (kind,) if kind == "Degraded" else (kind, "Available")
             by_name[name] = [
@@ -208,6 +213,11 @@ class EtcdClient:
             quorum.add_member(cluster.etcd.make_member_id(), peer_url, learner=True)
             host = next(host for host in cluster.hosts.values() if host.peer_url == peer_url)
             cluster.operators.events.append(("add", host.name))
+        elif path.endswith("/remove"):
+            member = quorum.state.find_member(int(body["ID"]))
+            quorum.remove_member(member.id)
+            cluster.etcd.settle()
+            cluster.operators.events.append(("remove", member.name))
         else:
             quorum.promote_member(int(body["ID"]))
             cluster.operators.events.append(("promote", quorum.state.find_member(int(body["ID"])).name))

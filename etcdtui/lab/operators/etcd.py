@@ -7,6 +7,12 @@ Each of these rules is taken from the real operator in OpenShift 4.20:
   RevisionControllerDegraded.
 - Certificates are issued between rollouts, and cause the next one.
 - A learner is added only after the installer has started etcd's container on its node.
+- While any control plane Machine is Running (from 4.11):
+  - A new member needs a Machine with its address, which has the operator's hook and is not being deleted.
+  - The hook holds a deleted Machine until no member has its address.
+  - The member of a deleted Machine is removed if it is a learner or unhealthy, or else once all voters are
+    healthy and one is surplus. So is an unhealthy voter with neither Machine nor Node.
+  - No member is removed during a rollout, even one that is stuck on that member's node.
 - The installer picks the node in the worst state first. If that node is down, it waits until the Node is
   deleted.
 - The latest revision follows the ``revision-status`` ConfigMaps in the API server's cache. A revision whose
@@ -35,6 +41,7 @@ from etcdtui.lab.operators.environment import (
     apply_fields,
 )
 from etcdtui.lab.operators.leader_election import LeaderElection
+from etcdtui.lab.operators.member_machines import MemberMachines, list_master_machines, reconcile_hooks
 from etcdtui.lab.operators.rollout import RolloutStatus, SimulatedRollout, parse_rollout_status
 from etcdtui.lab.operators.scaling import MemberScaler
 from etcdtui.lab.operators.secrets import NAMESPACE, CertificateSecrets, CertificateSigner
@@ -100,7 +107,7 @@ class EtcdOperator:
             self._election.note_outage()
 
     def _reconcile(self, members: Sequence[LabMember]) -> None:
-        """Advance the rollout, update the status, issue certificates, and add or promote members."""
+        """Advance the rollout, update the status, issue certificates, and change the members."""
         resource = self._read_resource()
         nodes = self._pods.read_nodes()
         before = self._adopt_cached_revision(parse_rollout_status(resource))
@@ -123,7 +130,19 @@ class EtcdOperator:
         reports = [guard_report, *self._build_reports(members, nodes, status)]
         self._write_status(status, self._delay_reports(reports), resource)
         self._signer.step([state.node for state in nodes], rollout_done=status.is_done)
-        self._scaling.step(members, nodes)
+        self._scale(resource["spec"], members, nodes, status)
+
+    def _scale(
+        self, spec: Document, members: Sequence[LabMember], nodes: Sequence[NodeState], status: RolloutStatus
+    ) -> None:
+        uses_machines = "machine-hooks" in self._release.features
+        machines = MemberMachines(list_master_machines(self._objects) if uses_machines else (), nodes)
+        if machines.is_functional:
+            reconcile_hooks(self._objects, machines, members)
+            if status.is_done:
+                replicas = spec["observedConfig"]["controlPlane"]["replicas"]
+                self._scaling.scale_down(members, machines, replicas, status.inputs["voters"])
+        self._scaling.scale_up(members, machines)
 
     def _adopt_cached_revision(self, status: RolloutStatus) -> RolloutStatus:
         names = (*self._objects.list_names(CONFIG_MAPS), *self._list_stale_configmaps())

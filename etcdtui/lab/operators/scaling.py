@@ -1,20 +1,23 @@
 """The simulated member management of the etcd operator.
 
-It adds waiting members as learners and promotes them when they have caught up. It never removes a member.
+It adds waiting members as learners, promotes them when they have caught up, and removes those whose Machine
+is deleted.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from etcdtui.lab.members import LabMember
-from etcdtui.lab.operators.environment import Clock, EtcdClient, NodeState
+from etcdtui.lab.operators.environment import Clock, EtcdClient
+from etcdtui.lab.operators.member_machines import MemberMachines
 
 RETRY_SECONDS = 1.0
+_BOOTSTRAP_MEMBER = "etcd-bootstrap"  # which belongs to the installation
 
 
 class MemberScaler:
-    """Adds and promotes members whenever its owner calls ``step``.
+    """Changes the member list, one member at a time.
 
     ``error`` holds the operator's message while scaling is blocked, and is empty otherwise.
     """
@@ -24,24 +27,61 @@ class MemberScaler:
         self._next_attempt = 0.0
         self.error = ""
 
-    def step(self, members: Sequence[LabMember], nodes: Sequence[NodeState]) -> None:
+    def scale_up(self, members: Sequence[LabMember], machines: MemberMachines) -> None:
         """Add or promote at most one member. None is added before the installer has started its pod."""
         if self._clock() < self._next_attempt:
             return
         learner = next((member for member in members if member.learner), None)
         known_urls = {member.peer_url for member in members}
-        waiting = [state for state in nodes if state.awaits_member and state.node.peer_url not in known_urls]
+        waiting_urls = [state.node.peer_url for state in machines.nodes if state.awaits_member]
+        # The real operator only logs that a node has no Machine.
+        waiting = [url for url in waiting_urls if url not in known_urls and machines.can_join(url)]
         if learner is not None:
             # A member that has not started has no name and is not promoted.
-            self.error = self._promote(members, learner) if learner.name else ""
+            can_promote = learner.name and machines.can_join(learner.peer_url)
+            self.error = self._promote(members, learner) if can_promote else ""
         elif not waiting:
             self.error = ""
         elif not all(map(self._etcd.is_member_healthy, members)):
             self.error = "unhealthy members found during reconcile"
         else:
             self.error = self._send_member_request(
-                members, "add", {"peerURLs": [waiting[0].node.peer_url], "isLearner": True}
+                members, "add", {"peerURLs": [waiting[0]], "isLearner": True}
             )
+
+    def scale_down(
+        self,
+        members: Sequence[LabMember],
+        machines: MemberMachines,
+        replicas: int,
+        endpoint_ids: Collection[str],
+    ) -> None:
+        """Remove at most one member. ``endpoint_ids`` are the voters in the ConfigMap etcd-endpoints."""
+        if self._clock() < self._next_attempt:
+            return
+        candidates = [member for member in members if member.name != _BOOTSTRAP_MEMBER]
+        orphans = [
+            member
+            for member in candidates
+            if member.id in endpoint_ids
+            and not self._etcd.is_member_healthy(member)
+            and not machines.find_node(member.peer_url)
+            and not machines.list_by_address(member.peer_url, member.name)
+        ]
+        learners = [member for member in candidates if member.learner and machines.is_leaving(member)]
+        if removable := orphans or learners or self._list_removable_voters(candidates, machines, replicas):
+            others = [member for member in members if member is not removable[0]]
+            self._send_member_request(others, "remove", {"ID": str(int(removable[0].id, 16))})
+
+    def _list_removable_voters(
+        self, members: Sequence[LabMember], machines: MemberMachines, replicas: int
+    ) -> list[LabMember]:
+        """An unhealthy voter needs no successor, and keeps the healthy ones from being removed."""
+        voters = [member for member in members if not member.learner]
+        unhealthy = [voter for voter in voters if not self._etcd.is_member_healthy(voter)]
+        if len(voters) < replicas or (len(voters) == replicas and not unhealthy):
+            return []
+        return [voter for voter in unhealthy or voters if machines.is_leaving(voter)]
 
     def _promote(self, members: Sequence[LabMember], learner: LabMember) -> str:
         """Try to promote a learner. Return an error message, or an empty string."""

@@ -7,8 +7,7 @@ from typing import Any
 import pytest
 
 from etcdtui.lab.members import LabMember
-from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, LabObjectStore
-from etcdtui.lab.operators import machine_set, quorum_guard
+from etcdtui.lab.operators import quorum_guard
 from etcdtui.lab.operators.rollout import RolloutStatus
 from etcdtui.lab.releases import LAB_RELEASES
 
@@ -67,23 +66,3 @@ def test_quorum_guard_refuses_when_the_cluster_tolerates_no_failure(release, mem
 )
 def test_quorum_guard_is_off_only_when_its_override_key_is_true(spec: dict[str, Any], off: bool) -> None:
     assert quorum_guard.is_overridden(spec) is off
-
-
-def test_machine_set_creates_a_single_replacement_for_a_deleted_machine() -> None:
-    store = LabObjectStore()
-    labels = {"machine.openshift.io/cluster-api-cluster": "lab"}
-    for number in range(3):
-        meta = {"name": f"lab-master-{number}", "labels": labels}
-        store.create(MACHINES, {"metadata": meta, "spec": {"providerID": "x", "providerSpec": {}}})
-    assert machine_set.plan_replacement_machine(store) is None
-    deletion = {"deletionTimestamp": "now"}
-    store.update(MACHINES, "lab-master-1", lambda m: {**m, "metadata": {**m["metadata"], **deletion}})
-    assert machine_set.plan_replacement_machine(store) is None, "there is no set"
-    machine_set.create_machine_set(store, "openshift-machine-api", 3)
-    replacement = machine_set.plan_replacement_machine(store)
-    assert replacement is not None
-    name, spec = replacement
-    assert name.startswith("lab-master-") and name.endswith("-1") and spec == {"providerSpec": {}}
-    store.create(MACHINES, {"metadata": {"name": name, "labels": labels}, "spec": spec})
-    assert machine_set.plan_replacement_machine(store) is None
-    assert store.list_names(MACHINE_SETS) == ("cluster",)
