@@ -159,6 +159,20 @@ def is_control_plane_machine(document: Mapping[str, Any]) -> bool:
     return dict_at(document, "metadata", "labels").get(_ROLE_LABEL) in _CONTROL_PLANE_ROLES
 
 
+def is_worker_machine(document: Mapping[str, Any]) -> bool:
+    return dict_at(document, "metadata", "labels").get(_ROLE_LABEL) == "worker"
+
+
+def describe_machine_set_fault(machine_sets: Iterable[Mapping[str, Any]]) -> str:
+    """Return why the control plane machine set has stopped replacing machines, or "" if it has not."""
+    for machine_set in machine_sets:
+        for condition in dicts_at(machine_set, "status", "conditions"):
+            if condition.get("type") == "Degraded" and condition.get("status") == "True":
+                reason = sanitize(text_at(condition, "message") or text_at(condition, "reason"), 200)
+                return f"The control plane machine set is degraded, and creates no machine ({reason})."
+    return ""
+
+
 def find_nodes_being_deleted(machines: Iterable[Mapping[str, Any]]) -> frozenset[str]:
     """Return the nodes whose Machine is being deleted."""
     parsed_machines = (parse_machine(machine) for machine in machines)

@@ -47,6 +47,7 @@ from etcdtui.procedures.replace.failure_evidence import (
     summarize_evidence,
     weigh_evidence,
 )
+from etcdtui.procedures.replace.inventory import count_node_members
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_duration, join_with_and, sanitize
@@ -94,6 +95,21 @@ def check_still_surplus(context: StepContext, decision: ReplaceDecision) -> Chec
     )
 
 
+@precheck(Refusal.STATE_CHANGED)
+def check_complete_without_node(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    view = context.view()
+    member_list = view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS)
+    if member_list is None:
+        return refuse_unconfirmed_member_list(view)
+    count = count_node_members(
+        member for member in member_list.members if member.name != decision.target.name
+    )
+    message = f"Without {decision.name}, the control plane has {count} of {decision.platform.size} voters."
+    if count < decision.platform.size:
+        return CheckResult(False, f"{message} {advise_new_plan()}")
+    return CheckResult(True, message)
+
+
 @precheck(Refusal.MEMBER_UNHEALTHY)
 def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that no other member has failed since the plan was made. The next steps need all of them."""
@@ -129,7 +145,7 @@ def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> Che
 
 
 def _is_rolling_out_after_removal(view: ClusterView, decision: ReplaceDecision) -> bool:
-    """Return whether the member is gone and the operator is rolling out a new revision.
+    """Return whether the members have changed and the operator is rolling out a new revision.
 
     Uses the API's last response, however old, because with two members each restart takes the API down.
     """
@@ -139,7 +155,7 @@ def _is_rolling_out_after_removal(view: ClusterView, decision: ReplaceDecision) 
     return (
         rollout is not None
         and rollout.status == "True"
-        and assess_cluster(view).health.find_member(first_removed.id) is None
+        and (decision.is_exchange or assess_cluster(view).health.find_member(first_removed.id) is None)
     )
 
 
@@ -252,7 +268,7 @@ def check_member_removed(context: StepContext, decision: ReplaceDecision) -> Che
         return refuse_unconfirmed_member_list(view)
     if other_cluster := _refuse_other_cluster(decision, member_list.cluster_id):
         return other_cluster
-    label = f"{decision.name} ({decision.target.hex_id})"
+    label = decision.label
     if any(member.id == decision.target.id for member in member_list.members):
         return CheckResult(False, f"{label} is still in the member list.", {_LISTED_FACT: True})
     return CheckResult(True, f"{label} is no longer in the member list.")
@@ -273,7 +289,9 @@ def check_not_rejoined(decision: ReplaceDecision, view: ClusterView) -> CheckRes
         return refuse_unconfirmed_member_list(view)
     target, planned_ids = decision.target, {member.id for member in decision.members}
     for member in view.members.value.members:
-        is_same_host = member.name == target.name or set(member.peer_urls) & set(target.peer_urls)
+        is_same_host = (member.name and member.name == target.name) or set(member.peer_urls) & set(
+            target.peer_urls
+        )
         if is_same_host and member.id not in planned_ids:
             return CheckResult(
                 False,

@@ -11,11 +11,12 @@ from etcdtui.procedures.cluster_checks import distinguish_unknown_members
 from etcdtui.procedures.engine.conditions import evaluate_check, select_steps
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, Condition, Step, StepContext
-from etcdtui.procedures.replace import checks, machine_checks, node_steps, stop_etcd
-from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace import checks, exchange, machine_checks, node_steps, stop_etcd
+from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, ReplacementCase
 from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY, check_guard_still_off
+from etcdtui.procedures.replace.providers import get_provider
 
-_REMOVAL_KEYS = ("stop", "aside", GUARD_OFF_KEY, "remove")
+_REMOVAL_KEYS = ("power off", "stop", "aside", GUARD_OFF_KEY, "remove")
 # These restart the other members, or change the size of the quorum.
 _DISRUPTIVE_KEYS = ("old node", "secrets", "redeploy", "add", "promote")
 _NEW_HOST_KEYS = ("machine old", "machine new", "csr client", "csr serving", "csr late")
@@ -26,7 +27,7 @@ def make_conditions(decisions: Sequence[ReplaceDecision], steps: Sequence[Step])
 
     The slow ones come first, because another member can fail while they are checked.
     """
-    changing_keys = frozenset(step.key for step in steps if step.changes)
+    changing_keys = frozenset(step.key for step in steps if step.changes or step.key.startswith("power off"))
     irreversible_keys = frozenset(
         decision.format_step_key(key) for decision in decisions for key in ("remove", "machine old")
     )
@@ -39,7 +40,12 @@ def make_conditions(decisions: Sequence[ReplaceDecision], steps: Sequence[Step])
         ),
     ]
     for decision in decisions:
-        conditions += (*_make_removal_conditions(decision), *_make_rejoin_conditions(decision))
+        conditions += get_provider(decision).make_conditions()
+        if decision.is_exchange:
+            conditions += _make_exchange_conditions(decision)
+        else:
+            conditions += _make_removal_conditions(decision)
+        conditions += _make_rejoin_conditions(decision)
     return tuple(
         replace(
             condition,
@@ -51,23 +57,28 @@ def make_conditions(decisions: Sequence[ReplaceDecision], steps: Sequence[Step])
     )
 
 
-def _select(decision: ReplaceDecision, *keys: str) -> frozenset[str]:
-    return frozenset(map(decision.format_step_key, keys))
-
-
 def _make_removal_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
     def require(name: str, check: Check, *keys: str, may_recover: bool = False) -> Condition:
-        return Condition(name, _check_until_removed(decision, check), _select(decision, *keys), may_recover)
+        return Condition(
+            name, _check_until_removed(decision, check), decision.select_steps(*keys), may_recover
+        )
 
     yield Condition(
         "same host",
         _add_restart_advice(decision, stop_etcd.check_same_host(decision)),
-        _select(decision, "stop", "aside"),
+        decision.select_steps("stop", "aside"),
     )
+    if not decision.has_member:
+        yield Condition(
+            "host has no member", _check_not_rejoined(decision), decision.select_steps("aside", "power off")
+        )
+        return
     yield require("same members", checks.check_same_member(decision), *_REMOVAL_KEYS)
     # Before the data is moved, its host is asked directly instead.
-    yield require("member is down", checks.check_member_down(decision), "stop", GUARD_OFF_KEY, "remove")
-    if decision.case is ReplacementCase.CRASHING:
+    yield require(
+        "member is down", checks.check_member_down(decision), "power off", "stop", GUARD_OFF_KEY, "remove"
+    )
+    if decision.stops_etcd:
         yield require("data is moved", stop_etcd.check_data_still_moved(decision), GUARD_OFF_KEY, "remove")
     if decision.case is ReplacementCase.SURPLUS:
         yield require("member is surplus", checks.check_still_surplus(decision), "remove")
@@ -77,29 +88,82 @@ def _make_removal_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
         yield require("quorum guard is off", check_guard_still_off, "remove")
 
 
+def _make_exchange_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
+    select = decision.select_steps
+    provide_keys = [step.key for step in get_provider(decision).make_provide_steps()]
+    leaving_keys = ["power off", "remove"]
+    if decision.platform.rebuild is MachineReplacement.MACHINE_SET:
+        provide_keys.append("machine old")
+    else:
+        leaving_keys.append("machine old")
+    for name, check in (
+        ("member is down", checks.check_member_down(decision)),
+        ("quorum is kept", distinguish_unknown_members(checks.check_removal_allowed(decision))),
+    ):
+        yield Condition(name, _check_until_removed(decision, check), select("remove"), may_recover=True)
+    yield Condition(
+        "quorum guard is on", exchange.check_guard_on, select(*provide_keys, "power off", "machine old")
+    )
+    yield Condition(
+        "deletion is orderly", exchange.check_deletion_is_orderly(decision), select("machine old")
+    )
+    yield Condition(
+        "complete without it", checks.check_complete_without_node(decision), select(*leaving_keys)
+    )
+    yield Condition(
+        "all are healthy",
+        exchange.check_all_members_healthy(decision),
+        select(*provide_keys),
+        may_recover=True,
+    )
+
+
 def _make_rejoin_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
-    if decision.is_removal_only:
+    retire_keys = [step.key for step in get_provider(decision).make_retire_steps()]
+    if decision.case is ReplacementCase.UNNEEDED:
+        keys = decision.select_steps("power off", "remove", "old node", *retire_keys)
+        yield Condition("complete without it", checks.check_complete_without_node(decision), keys)
+    elif decision.is_removal_only:
         return
+    blocking_keys = []
+    for other in decision.list_blocking_nodes():
+        blocking_keys.append(f"old node {other.name}")
+        yield Condition("node is unused", node_steps.check_node_unused(other), frozenset(blocking_keys[-1:]))
     # The operator adds no member while another is unhealthy, so the old one must not be removed either.
-    removal_keys = _REMOVAL_KEYS if decision.platform.operator else ()
+    removal_keys = list(_REMOVAL_KEYS) if decision.platform.operator else []
+    if decision.is_exchange:
+        removal_keys.append("machine old")
+    new_host_keys = () if decision.is_exchange else _NEW_HOST_KEYS
     yield Condition(
         "others are healthy",
         checks.check_others_healthy(decision),
-        _select(decision, *removal_keys, *_DISRUPTIVE_KEYS),
+        decision.select_steps(*removal_keys, *blocking_keys, *_DISRUPTIVE_KEYS),
         may_recover=True,
     )
     yield Condition(
         "member is removed",
         checks.check_member_still_removed(decision),
-        _select(decision, *_DISRUPTIVE_KEYS, *_NEW_HOST_KEYS),
-    )
-    yield Condition("node is unused", node_steps.check_node_unused(decision), _select(decision, "old node"))
-    yield Condition(
-        "machine is unused", machine_checks.check_deletable(decision), _select(decision, "machine old")
+        decision.select_steps(*_DISRUPTIVE_KEYS, *retire_keys, *new_host_keys),
     )
     yield Condition(
-        "no extra machine", machine_checks.check_machine_count(decision), _select(decision, "machine new")
+        "node is unused", node_steps.check_node_unused(decision), decision.select_steps("old node")
     )
+    yield Condition(
+        "machine is unused", machine_checks.check_deletable(decision), decision.select_steps("machine old")
+    )
+    yield Condition(
+        "failed machines are unused",
+        machine_checks.check_failed_machines_unused(decision),
+        decision.select_steps("machine failed"),
+    )
+    yield Condition(
+        "no extra machine", machine_checks.check_machine_count(decision), decision.select_steps("machine new")
+    )
+
+
+@deferred
+def _check_not_rejoined(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    return checks.check_not_rejoined(decision, context.view())
 
 
 @deferred

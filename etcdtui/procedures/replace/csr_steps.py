@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from etcdtui.errors import NotFound
 from etcdtui.openshift import csrs
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.openshift.csrs import CertificateRequest
@@ -13,6 +12,7 @@ from etcdtui.openshift.machine_api import MACHINES_PATH, parse_machine
 from etcdtui.procedures.engine.procedure import Check, KubernetesApi, Step
 from etcdtui.procedures.node_csrs.approval import CsrApprover
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
+from etcdtui.procedures.replace.operator_steps import list_if_supported
 
 
 def make_approval_step(decision: ReplaceDecision, key: str, title: str) -> Step:
@@ -44,7 +44,7 @@ def _get_csr_path(decision: ReplaceDecision) -> str:
 
 def _format_question(decision: ReplaceDecision, requests: Sequence[CertificateRequest]) -> str:
     other_names = [request.node for request in requests if request.node != decision.target.name]
-    if other_names and decision.platform.rebuild is MachineReplacement.BY_HAND:
+    if other_names and decision.reusable_name and decision.platform.rebuild is MachineReplacement.BY_HAND:
         return f"Its name is not {decision.name}. Is it the new host for {decision.name}?"
     return "Is that the new host?"
 
@@ -55,11 +55,11 @@ def list_expected_nodes(decision: ReplaceDecision, api: KubernetesApi) -> dict[s
     They come from the new control plane Machines. Without any, the old name is expected, as are the other
     names that a rebuilt host may have.
     """
-    remaining_names = {member.name for member in decision.remaining_members}
+    remaining_names = decision.other_node_names
     names_by_node: dict[str, set[str]] = {}
     successor_metadata = decision.platform.successor.get("metadata")
     successor_names = {str(successor_metadata.get("name"))} if isinstance(successor_metadata, dict) else set()
-    machine_documents = _list_if_supported(api, MACHINES_PATH)
+    machine_documents = list_if_supported(api, MACHINES_PATH)
     # If the planned Machine was not needed, the host belongs to the one that took its place.
     successor_names &= {_get_name(document) for document in machine_documents}
     for document in machine_documents:
@@ -71,11 +71,12 @@ def list_expected_nodes(decision: ReplaceDecision, api: KubernetesApi) -> dict[s
         nodes = {machine.node} if machine.node else set(machine.names)
         for node in nodes - remaining_names:
             names_by_node.setdefault(node, set()).update(machine.names, machine.addresses)
-    node_documents = _list_if_supported(api, NODES_PATH)
-    if not names_by_node and decision.target.name:
+    node_documents = list_if_supported(api, NODES_PATH)
+    if not names_by_node:
         hosts = {url.partition("://")[2].rpartition(":")[0] for url in decision.target.peer_urls}
         names_by_node = {name: set() for name in _list_possible_new_names(decision, api, node_documents)}
-        names_by_node[decision.target.name] = hosts
+        if decision.reusable_name:
+            names_by_node[decision.reusable_name] = hosts
     for document in node_documents:
         node, status = _get_name(document), document.get("status")
         if node in names_by_node and isinstance(status, dict):
@@ -95,15 +96,15 @@ def _list_possible_new_names(
     bootstrapper's token. There are none once a node with the old name is Ready or has requested a
     certificate.
     """
-    old_name = decision.target.name
+    old_name = decision.reusable_name
     control_plane_nodes = parse_nodes(nodes)
     bootstrap_requests = [
         request
-        for request in csrs.parse_csrs(_list_if_supported(api, _get_csr_path(decision)))
+        for request in csrs.parse_csrs(list_if_supported(api, _get_csr_path(decision)))
         if request.requestor == csrs.BOOTSTRAPPER
     ]
     old_node_is_ready = any(node.name == old_name and node.ready for node in control_plane_nodes)
-    old_name_requested = any(request.node == old_name for request in bootstrap_requests)
+    old_name_requested = any(request.node == old_name for request in bootstrap_requests if old_name)
     if old_node_is_ready or old_name_requested or decision.platform.rebuild is not MachineReplacement.BY_HAND:
         return set()
     requesting_names = {
@@ -112,7 +113,7 @@ def _list_possible_new_names(
         if request.node and request.state is csrs.CsrState.PENDING
     }
     existing_names = {_get_name(document) for document in nodes}
-    member_names = {member.name for member in decision.remaining_members}
+    member_names = decision.other_node_names
     nodes_without_member = {node.name for node in control_plane_nodes} - member_names
     return nodes_without_member | (requesting_names - existing_names)
 
@@ -120,10 +121,3 @@ def _list_possible_new_names(
 def _get_name(document: dict[str, object]) -> str:
     meta = document.get("metadata")
     return str(meta.get("name") or "") if isinstance(meta, dict) else ""
-
-
-def _list_if_supported(api: KubernetesApi, path: str) -> Sequence[dict[str, object]]:
-    try:
-        return api.get_list(path)
-    except NotFound:
-        return ()

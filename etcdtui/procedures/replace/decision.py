@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
@@ -78,7 +78,8 @@ class PlatformDecision:
     is_host_reinstalled: bool = False  # its kubelet has to be restarted to register a new Node
     needs_power_off: bool = False  # the old host is running, and the user has to switch it off
     done: tuple[str, ...] = ()  # for people: what was done before this plan
-    warning: str = ""
+    note: str = ""  # for people: why the plan is unusual
+    warning: str = ""  # a reason not to run it
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,10 +110,18 @@ class ReplaceDecision:
     hostname: str | None = None
     # Only etcd's pod was read, so the host itself decides whether the old data can be kept ``beside``.
     is_mount_unknown: bool = False
+    has_stopped_pod: bool = False  # the host stays, and has neither a member nor etcd's manifest
 
     def format_step_key(self, key: str) -> str:
         """Return the key of this member's step. The steps of all members but the first are numbered."""
         return f"{key} {len(self.replaced_earlier) + 1}" if self.replaced_earlier else key
+
+    def list_blocking_nodes(self) -> list[ReplaceDecision]:
+        """Return a decision for each other Node that has to be deleted."""
+        return [
+            replace(self, target=Member(NO_MEMBER_ID, name), platform=PlatformDecision(node_uid=uid))
+            for name, uid in self.platform.blocking_nodes.items()
+        ]
 
     def select_steps(self, *keys: str) -> frozenset[str]:
         return frozenset(map(self.format_step_key, keys))
@@ -120,6 +129,10 @@ class ReplaceDecision:
     @property
     def name(self) -> str:
         return self.target.label if self.has_member else self.target.name or "the missing node"
+
+    @property
+    def label(self) -> str:
+        return f"{self.name} ({self.target.hex_id})" if self.has_member else self.name
 
     @property
     def has_member(self) -> bool:
@@ -130,10 +143,30 @@ class ReplaceDecision:
         return self.case is ReplacementCase.EXCHANGE
 
     @property
+    def is_removed_by_operator(self) -> bool:
+        """Whether the deletion of its Machine makes the etcd operator remove the member."""
+        return self.is_exchange and not self.platform.needs_power_off
+
+    @property
+    def stops_etcd(self) -> bool:
+        return self.case is ReplacementCase.CRASHING and not self.platform.needs_power_off
+
+    @property
     def needs_successor(self) -> bool:
         if self.is_exchange:
             return len(self.remaining_members) < self.platform.size
         return not self.is_removal_only
+
+    @property
+    def reusable_name(self) -> str:
+        """The old node's name, if its successor may have it too."""
+        return "" if self.is_exchange else self.target.name
+
+    @property
+    def other_node_names(self) -> set[str]:
+        """The nodes that cannot be the successor."""
+        members = self.members if self.is_exchange else self.remaining_members
+        return {*(member.name for member in members), *self.platform.unrelated_nodes}
 
     @property
     def confirmation_phrase(self) -> str:
@@ -185,6 +218,11 @@ class ReplaceDecision:
         """The number of voters once this member's removal or replacement is finished."""
         added = 1 + len(self.replaced_earlier) if self.needs_successor else 0
         return added + sum(1 for member in self.remaining_members if not member.learner)
+
+    @property
+    def missing_voter_count(self) -> int:
+        """How many voters the control plane still lacks afterwards."""
+        return max(0, self.platform.size - self.final_voter_count)
 
     @property
     def final_failure_tolerance(self) -> int:

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
+from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.machine_api import Machine, MachinePhase
 
 NEW_OBJECT_SECONDS = 24 * 3600.0
 INSTALLATION_SECONDS = 3600.0  # an installer may create a Machine this long after its Node
-_SILENT_KUBELET_REASONS = ("NodeStatusUnknown", "NodeStatusNeverUpdated")
+_SILENT_KUBELET_REASONS = ("NodeStatusUnknown", "NodeStatusNeverUpdated", "unreachable")
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +55,7 @@ class NodeInventory:
     name: str
     old: HostObjects
     new: HostObjects
+    has_member: bool
     needs_successor: bool
     is_exchange: bool
     kept_nodes: frozenset[str]  # those of the other members
@@ -90,14 +92,15 @@ def take_inventory(
     is_listed = len(others) < len(plane.members)
     kept_nodes = _list_member_nodes(plane, others)
     kept_machines = _list_member_machines(plane, kept_nodes, target.name)
+    claimed = {*claimed, *(machine.node for machine in plane.machines if machine.name in claimed)}
     machines = [m for m in plane.machines if m not in kept_machines and m.name not in claimed]
     nodes = [node for node in plane.nodes if node.name not in kept_nodes and node.name not in claimed]
     live, lost, failed = _sort_hosts(plane, nodes, machines, target.name if is_listed else "")
-    vacancies = plane.size - sum(not member.learner for member in others)
+    vacancies = plane.size - count_node_members(others)
 
     old = next((host for host in lost if host.is_called(target.name)), None)
     new = next((host for host in live if host.is_called(old.name if old else target.name)), None)
-    if new and is_listed and not old and (is_exchange or len(live) > vacancies):
+    if new and not old and (is_exchange or len(live) > vacancies) and (is_listed or vacancies <= 0):
         live.remove(new)
         lost.append(new)
         old, new = new, None
@@ -113,6 +116,7 @@ def take_inventory(
         name,
         old or HostObjects(),
         new or HostObjects(),
+        has_member=is_listed,
         needs_successor=vacancies > 0,
         is_exchange=is_exchange,
         kept_nodes=kept_nodes,
@@ -121,6 +125,11 @@ def take_inventory(
         unrelated=tuple(host for host in (*live, *lost) if host not in (old, new)),
         machine_names=frozenset((*claimed, *(machine.name for machine in plane.machines))),
     )
+
+
+def count_node_members(members: Iterable[Member]) -> int:
+    """Count the voters that fill a place in the control plane."""
+    return len({member.name for member in members if not member.learner} - {"", BOOTSTRAP_MEMBER_NAME})
 
 
 def is_kubelet_silent(node: NodeFacts) -> bool:

@@ -5,12 +5,15 @@ from __future__ import annotations
 from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.openshift import machine_api
-from etcdtui.openshift.machine_api import Machine, MachinePhase
+from etcdtui.openshift.machine_api import Machine, MachinePhase, describe_machine_set_fault
+from etcdtui.procedures.cluster_checks import advise_new_plan
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import KubernetesApi, StepContext
+from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, KubernetesApi, StepContext
 from etcdtui.procedures.replace.checks import advise_abandoning, check_not_rejoined
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
+from etcdtui.procedures.replace.operator_steps import list_if_supported
 from etcdtui.text import join_with_and, sanitize
 
 OTHER_MACHINE_FACT = "other_machine"  # the planned Machine was not created, because another takes its place
@@ -30,12 +33,51 @@ def check_deleted(context: StepContext, decision: ReplaceDecision) -> CheckResul
     return CheckResult(False, f"The machine {name} still exists.")
 
 
+@deferred
+def check_gone(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    machine = fetch_old_machine(context, decision)
+    if machine is None:
+        return CheckResult(True, f"The machine {decision.platform.machine} is gone.")
+    return CheckResult(False, machine.description)
+
+
+def fetch_old_machine(context: StepContext, decision: ReplaceDecision) -> Machine | None:
+    machine = _fetch_machine(context.get_api_client(), decision.platform.machine)
+    return machine if machine and machine.uid == decision.platform.machine_uid else None
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_failed_machines_unused(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that no member runs on the Node that a failed Machine would take with it."""
+    member_names = {row.member.name for row in assess_cluster(context.view()).health.members}
+    for machine in _list_live_machines(context.get_api_client()):
+        if machine.uid in decision.platform.failed_machines.values() and member_names & {*machine.node_names}:
+            return CheckResult(False, f"A member runs on the machine {machine.name}. {advise_new_plan()}")
+    return CheckResult(True, "No member runs on a failed machine.")
+
+
+def add_machine_progress(context: StepContext, decision: ReplaceDecision, result: CheckResult) -> CheckResult:
+    """Add the state of the new Machines to a result. Waiting does not help once all of them have failed."""
+    if decision.platform.rebuild is MachineReplacement.BY_HAND:
+        return result
+    api = context.get_api_client()
+    machines = [machine for machine in _list_live_machines(api) if not machine.node]
+    messages = [result.reason, *(machine.description for machine in machines)]
+    if decision.platform.rebuild is MachineReplacement.MACHINE_SET:
+        messages.append(describe_machine_set_fault(list_if_supported(api, machine_api.MACHINE_SETS_PATH)))
+    facts = {}
+    if machines and not any(machine.is_usable for machine in machines):
+        messages.append(advise_new_plan())
+        facts[OBSTACLES_FACT] = [machine.name for machine in machines]
+    return CheckResult(False, " ".join(filter(None, messages)), facts)
+
+
 @precheck(Refusal.STATE_CHANGED)
 def check_deletable(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that no member runs on the old Machine, and that it will be replaced as planned."""
     name, api = decision.platform.machine, context.get_api_client()
-    machine = _fetch_machine(api, name)
-    if machine is None or machine.uid != decision.platform.machine_uid or machine.deleting:
+    machine = fetch_old_machine(context, decision)
+    if machine is None or machine.deleting:
         return CheckResult(True, f"The machine {name} is already deleted.")
     if machine.node and machine.node != decision.target.name:
         return CheckResult(
@@ -73,6 +115,8 @@ def check_replacement_exists(context: StepContext, decision: ReplaceDecision) ->
 def check_machine_count(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that the Machine that is still to be created would not be one too many."""
     machines = _list_live_machines(context.get_api_client())
+    if decision.is_exchange:  # the old one stays until its successor votes
+        machines = [machine for machine in machines if machine.uid != decision.platform.machine_uid]
     planned_count = _count_planned_machines(decision, context)
     if len(machines) < planned_count:
         return CheckResult(True, f"The control plane has {len(machines)} of {planned_count} machines.")
@@ -89,7 +133,7 @@ def check_machine_count(context: StepContext, decision: ReplaceDecision) -> Chec
 
 def _count_planned_machines(decision: ReplaceDecision, context: StepContext) -> int:
     facts = context.view().api.value  # another member may have been missing when the plan was made
-    return max(decision.final_voter_count, facts.replicas if facts else 0)
+    return max(decision.final_voter_count, decision.platform.size, facts.replicas if facts else 0)
 
 
 def _is_unusable(decision: ReplaceDecision, machine: Machine) -> bool:
@@ -111,7 +155,4 @@ def _fetch_machine(api: KubernetesApi, name: str) -> Machine | None:
 
 
 def _is_machine_set_active(api: KubernetesApi) -> bool:
-    try:
-        return machine_api.has_active_machine_set(api.get_list(machine_api.MACHINE_SETS_PATH))
-    except NotFound:  # before OpenShift 4.12
-        return False
+    return machine_api.has_active_machine_set(list_if_supported(api, machine_api.MACHINE_SETS_PATH))

@@ -7,7 +7,8 @@ over either: OVN-Kubernetes rejects that host, and the operators install nothing
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.open_items import advise_on_unready_node
@@ -57,6 +58,16 @@ def make_early_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...
         "other members one by one, which can interrupt the API for a short time."
     )
     return (_make_node_deletion_step(decision, explanation),)
+
+
+def make_blocking_node_steps(decision: ReplaceDecision) -> Iterator[Step]:
+    """Build the steps that delete the Nodes of other lost hosts. Their Machines are left alone."""
+    for other in decision.list_blocking_nodes():
+        explanation = (
+            f"{other.name} is down and has no member, and every rollout waits for it. If its host starts "
+            "again, it registers a new Node."
+        )
+        yield replace(_make_node_deletion_step(other, explanation), key=f"old node {other.name}")
 
 
 def make_late_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:

@@ -7,7 +7,7 @@ so, because nothing here is urgent.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from etcdtui.errors import Conflict, EtcdTuiError, NotFound
@@ -192,6 +192,13 @@ def delete_secrets(context: StepContext, report: Reporter, secrets: Mapping[str,
         delete_by_uid(api, operators.build_secret_path(name), uid, report)
         report.log(f"{name}: deleted")
     return retry_while_unreachable(report, lambda: check_secrets_deleted(secrets)(context))
+
+
+def list_if_supported(api: KubernetesApi, path: str) -> Sequence[dict[str, Any]]:
+    try:
+        return api.get_list(path)
+    except NotFound:
+        return ()
 
 
 def fetch_uid(api: KubernetesApi, path: str) -> str:

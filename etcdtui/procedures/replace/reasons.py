@@ -11,9 +11,10 @@ from etcdtui.model.membership.members import MemberList
 from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.backup_steps import describe_reused_backup
-from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence, describe_evidence
-from etcdtui.text import join_with_and
+from etcdtui.procedures.replace.providers import get_provider
+from etcdtui.text import format_count, join_with_and
 
 _CAUSE_SUMMARIES = {
     ReplacementCase.MACHINE_GONE: "its machine is gone",
@@ -23,12 +24,6 @@ _CAUSE_SUMMARIES = {
     ReplacementCase.UNSTARTED: "it never started",
     ReplacementCase.SUPERSEDED: "its host has another member",
 }
-_HOST_SUMMARIES = {
-    MachineReplacement.NONE: "stays, old data is kept",
-    MachineReplacement.MACHINE_API: "deleted, a new machine is created",
-    MachineReplacement.MACHINE_SET: "deleted, the machine set creates a new one",
-    MachineReplacement.BY_HAND: "rebuilt by you",
-}
 
 
 def build_summary(
@@ -37,19 +32,36 @@ def build_summary(
     """Return the plan's summary: why each member is replaced, and the effect on quorum, host and backup."""
     first = decisions[0]
     new_backup = "taken first" if offers_backup else "not possible from here (press d on step 2)"
-    quorum = checks.describe_quorum_after_removal(view, first.target.id)
-    if not first.is_removal_only:
-        quorum += "; later, all restart in turn"
-    return (
-        *(("Member", f"{decision.name}: {_CAUSE_SUMMARIES[decision.case]}") for decision in decisions),
-        ("Quorum", quorum),
-        ("Host", "not touched" if first.is_removal_only else _HOST_SUMMARIES[first.platform.rebuild]),
+    lines = (
+        *(
+            (
+                "Member" if decision.has_member else "Node",
+                f"{decision.name}: {_CAUSE_SUMMARIES.get(decision.case, decision.case.value)}",
+            )
+            for decision in decisions
+        ),
+        ("Done", ", ".join(first.platform.done) if len(decisions) == 1 else ""),
+        ("Quorum", _summarize_quorum(view, first)),
+        ("Host", get_provider(first).summarize()),
         ("Backup", describe_reused_backup(view) or new_backup),
     )
+    return tuple((label, text) for label, text in lines if text)
+
+
+def _summarize_quorum(view: ClusterView, decision: ReplaceDecision) -> str:
+    if decision.is_exchange:
+        return f"kept: never fewer than {decision.final_voter_count} voters; the quorum guard stays on"
+    if decision.has_member:
+        quorum = checks.describe_quorum_after_removal(view, decision.target.id)
+    else:
+        quorum = f"{format_count(len(decision.members), 'voter')} now, {decision.final_voter_count} after"
+    return quorum if decision.is_removal_only else f"{quorum}; later, all restart in turn"
 
 
 def list_reasons(view: ClusterView, decision: ReplaceDecision, now: float) -> tuple[str, ...]:
     """Explain one replacement: why the member counts as down, why it may be removed, and the method."""
+    if decision.is_exchange or not decision.has_member:
+        return f"{decision.label}: {decision.case.value}.", _describe_method(decision)
     evidence = describe_evidence(collect_view_evidence(view, decision.target))
     # Members earlier in the order are already removed at that point.
     view_at_removal = replace(
@@ -82,17 +94,9 @@ def explain_joint_replacement(decisions: Sequence[ReplaceDecision]) -> tuple[str
 def _describe_method(decision: ReplaceDecision) -> str:
     """Describe what happens to the member's host, and who adds the new member."""
     if decision.is_removal_only:
-        return "It is only removed from the member list, and nothing replaces it."
+        return "It is only removed, and nothing replaces it."
     platform = decision.platform
-    machine_text = {
-        MachineReplacement.NONE: "Its host stays. The old etcd there is stopped, and its data is kept under "
-        "a dated name.",
-        MachineReplacement.MACHINE_API: f"Its machine {platform.machine} is deleted, and the Machine API "
-        "creates a new one.",
-        MachineReplacement.MACHINE_SET: f"Its machine {platform.machine} is deleted, and the machine set "
-        "creates a new one.",
-        MachineReplacement.BY_HAND: "You rebuild its host while etcdtui waits for it.",
-    }[platform.rebuild]
+    machine_text = f"{platform.note} Its host: {get_provider(decision).summarize()}.".lstrip()
     who_adds = (
         "The etcd operator adds the new member." if platform.operator else "etcdtui adds the new member."
     )

@@ -56,7 +56,9 @@ def list_new_members(decision: ReplaceDecision, view: ClusterView) -> list[Membe
     rows = [
         row
         for row in assess_cluster(view).health.members
-        if row.member.listed and row.member.id not in known_ids
+        if row.member.listed
+        and row.member.id not in known_ids
+        and row.member.name not in decision.platform.unrelated_nodes
     ]
     # The earlier replacements are voters by now, so they sort first.
     voters_first = sorted(rows, key=lambda row: not row.is_voting or row.member.learner)
@@ -191,7 +193,7 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
             _advise_on_old_disk(decision),
         )
         return CheckResult(False, " ".join(["No new member yet.", *filter(None, obstacles)]))
-    if len(rows) > 1 + len(decision.replaced_later):
+    if len(rows) > 1 + len(decision.replaced_later) + decision.missing_voter_count:
         names = join_with_and([f"{new_row.member.label} ({new_row.member.hex_id})" for new_row in rows])
         return CheckResult(False, f"{names} are new, but only one was expected. Find out who added them.")
     row = rows[0]
@@ -234,7 +236,11 @@ def _describe_blocking_members(decision: ReplaceDecision, view: ClusterView) -> 
 
 def _advise_on_old_disk(decision: ReplaceDecision) -> str:
     """Return advice for a rebuilt host whose old data may prevent the operator from adding it."""
-    if not decision.platform.operator or decision.platform.rebuild is not MachineReplacement.BY_HAND:
+    if (
+        not decision.platform.operator
+        or decision.platform.rebuild is not MachineReplacement.BY_HAND
+        or not decision.reusable_name
+    ):
         return ""
     return (
         f"If {decision.name} came back with its old disk, the old data keeps it from joining. "
@@ -253,7 +259,7 @@ def _describe_api_progress(decision: ReplaceDecision, view: ClusterView) -> str:
         expects_api = decision.platform.operator and view.api_configured
         return "The API does not answer; waiting for it." if expects_api else ""
     messages = []
-    remaining_names = {member.name for member in decision.remaining_members}
+    remaining_names = decision.other_node_names
     for pod in facts.pods:
         if pod.node not in remaining_names:
             waiting = f", {pod.waiting}" if pod.waiting else ""
@@ -359,7 +365,9 @@ def _check_cluster_healthy(context: StepContext, decision: ReplaceDecision) -> C
     if unhealthy:
         return CheckResult(False, f"Not yet: {join_with_and(unhealthy)}.")
     # After a removal without a replacement, the operator may add a member again.
-    too_many = len(voters) > decision.final_voter_count and not decision.is_removal_only
+    too_many = (
+        len(voters) > max(decision.final_voter_count, decision.platform.size) and not decision.is_removal_only
+    )
     if len(voters) < decision.final_voter_count or too_many:
         return CheckResult(
             False, f"{format_count(len(voters), 'voting member')}, {decision.final_voter_count} are needed."

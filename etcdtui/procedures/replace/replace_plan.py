@@ -1,13 +1,12 @@
-"""Plans a replacement: one member after another, without ever putting quorum at risk.
+"""Plans a replacement as the difference between the cluster's state and a complete control plane.
 
-The steps depend on the case (machine gone, node not ready, etcd keeps crashing) and on what the platform does
-by itself (operator, Machine API, machine set).
+``inventory`` finds what is there, ``survey`` decides what is left to do, and ``step_order`` makes the steps.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
@@ -17,36 +16,29 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import find_addition_blocker
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.etcd_versions import parse_version
-from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.membership.members import Member
+from etcdtui.openshift.json_values import text_at
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.cluster_checks import distinguish_unknown_members
-from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, list_reachable_hosts
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
-    Gate,
-    Goal,
-    HostCommand,
     KubernetesApi,
     Procedure,
-    Step,
 )
 from etcdtui.procedures.move_aside import can_move_data_out, is_data_mount_unknown
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.replace import (
-    backup_steps,
-    checks,
-    machine_steps,
     node_steps,
-    operator_steps,
-    rejoin_steps,
 )
+from etcdtui.procedures.replace.bare_metal.server import ServerChoice
 from etcdtui.procedures.replace.conditions import make_conditions
 from etcdtui.procedures.replace.decision import (
+    MANIFEST,
+    NO_MEMBER_ID,
     MachineReplacement,
     PlannedCommand,
     PlatformDecision,
@@ -54,26 +46,31 @@ from etcdtui.procedures.replace.decision import (
     Replacement,
     ReplacementCase,
 )
+from etcdtui.procedures.replace.inventory import NodeInventory
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
 from etcdtui.procedures.replace.reasons import build_summary, explain_joint_replacement, list_reasons
-from etcdtui.procedures.replace.report import make_report_step
-from etcdtui.procedures.replace.stop_etcd import find_alias, make_stop_steps
+from etcdtui.procedures.replace.step_order import list_steps
+from etcdtui.procedures.replace.stop_etcd import find_alias
 from etcdtui.procedures.replace.survey import determine_case, survey_platform
-from etcdtui.procedures.replace.verdict import judge_removal
-from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.replace.verdict import judge_exchange, judge_node, judge_removal
 from etcdtui.text import join_with_and, sanitize
 
 KIND = "replace"
 LEARNERS_SINCE = (3, 4, 0)  # the first etcd version with learners
-REMOVAL_VISIBLE_TIMEOUT = 30.0  # seconds until no remaining member lists the removed one
 
 
 @dataclass(frozen=True, slots=True)
 class ReplaceRequest:
-    """Replace a failed member; ``marked`` are all members to be replaced, in order."""
+    """Replace a member, or else the node with this name. ``marked`` are all members to replace, in order.
 
-    member_id: int
+    A node of which nothing is left has no name. A healthy member requires ``exchange``.
+    """
+
+    member_id: int | None = None
     marked: Sequence[int] = ()
+    node: str = ""
+    exchange: bool = False
+    server: ServerChoice | None = None  # for bare metal
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
@@ -86,30 +83,17 @@ class ReplaceRequest:
                     "Use :resume to continue that run, or to abandon it with a reason.",
                     code=Refusal.BUSY,
                 )
-        view, now, procedure_id = context.view, context.now, context.make_run_id(KIND)
-        procedure = plan_replacement(
-            view, self.member_id, context.cluster, procedure_id=procedure_id, now=now, marked=self.marked
-        )
+        view = context.view
+        procedure = _plan_replacement(self, context, context.make_run_id(KIND))
         return add_debug_pod_steps(procedure, view, list_reachable_hosts(view))
 
 
-def plan_replacement(
-    view: ClusterView,
-    member_id: int,
-    cluster: ClusterAccess,
-    *,
-    procedure_id: str,
-    now: float,
-    marked: Collection[int] = (),
-) -> Procedure:
-    """Plan the replacement of one member, together with the other ``marked`` ones in order.
-
-    Queries the API, which may take a few seconds. Raises NotAllowed if the member may not be removed, or is
-    alive.
-    """
-    row, judgement = _require_removable_member(view, member_id, marked, cluster, now)
-    first = _build_decision(view, row, judgement, (), cluster, now)
-    decisions, other_judgements = _include_other_failed_members(view, first, marked, cluster, now)
+def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_id: str) -> Procedure:
+    """Queries the API, which may take a few seconds. Raises NotAllowed."""
+    view, cluster, now = context.view, context.cluster, context.now
+    node, judgement = _require_replaceable_node(request, context)
+    first = _build_decision(request, context, node, judgement)
+    decisions, other_judgements = _include_other_failed_members(request, context, first)
     backup_decision, backup_obstacles = _plan_backup(view, cluster, procedure_id, now)
     reasons = (
         *(reason for decision in decisions for reason in list_reasons(view, decision, now)),
@@ -119,6 +103,7 @@ def plan_replacement(
     procedure = build(procedure_id, view.name, Replacement(decisions, backup_decision), reasons)
     warnings = (
         _combine_warnings([decision.name for decision in decisions], [judgement, *other_judgements]),
+        *(decision.platform.warning for decision in decisions),
         _describe_other_unready_nodes(view, decisions),
     )
     return replace(
@@ -150,37 +135,56 @@ def _describe_other_unready_nodes(view: ClusterView, decisions: Sequence[Replace
     facts, first = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS), decisions[0]
     if facts is None or first.is_removal_only or not first.platform.operator:
         return ""
-    return node_steps.describe_unready_nodes(view, [decision.target.name for decision in decisions])
+    joining = (node.name for node in facts.nodes if node.name not in first.other_node_names)
+    return node_steps.describe_unready_nodes(
+        view, [*(decision.target.name for decision in decisions), *first.platform.blocking_nodes, *joining]
+    )
 
 
-def _require_removable_member(
-    view: ClusterView, member_id: int, marked: Collection[int], cluster: ClusterAccess, now: float
-) -> tuple[MemberHealth, RemovalJudgement]:
-    """Return the health and the judgement of a member that is down and may be removed. Raises NotAllowed."""
-    row = assess_cluster(view).health.find_member(member_id)
-    if row is None:
-        raise NotAllowed(
-            f"{view.name} has no known member {member_id:x}.",
-            "Wait until its members are shown, then choose one of them.",
-            code=Refusal.BAD_REQUEST,
-        )
-    judgement = judge_removal(view, member_id, marked, now=now)
-    if judgement.status is RemovalStatus.DIAGNOSING or not row.member.started:
-        probe = cluster.probe_member(member_id, lambda progress: None)
-        judgement = judge_removal(view, member_id, marked, now=now, probe=probe)
+def _require_replaceable_node(
+    request: ReplaceRequest, context: PlanContext
+) -> tuple[ClusterNode, RemovalJudgement]:
+    """Return the requested node with its judgement. Raises NotAllowed."""
+    view, now = context.view, context.now
+    node = _find_node(request, view)
+    if node.row is None:
+        judgement = judge_node(view, node.name)
+    elif request.exchange:
+        judgement = judge_exchange(view, node)
+    else:
+        member = node.row.member
+        judgement = judge_removal(view, member.id, request.marked, now=now)
+        if judgement.status is RemovalStatus.DIAGNOSING or not member.started:
+            probe = context.cluster.probe_member(member.id, lambda progress: None)
+            judgement = judge_removal(view, member.id, request.marked, now=now, probe=probe)
     if not judgement.allowed:
         raise NotAllowed(judgement.message, judgement.hint or judgement.quorum_after, code=judgement.code)
-    return row, judgement
+    return node, judgement
+
+
+def _find_node(request: ReplaceRequest, view: ClusterView) -> ClusterNode:
+    for node in assess_cluster(view).nodes:
+        if node.name == request.node if request.member_id is None else node.member_id == request.member_id:
+            return node
+    subject = f"node {sanitize(request.node)}" if request.node else "missing node"
+    if request.member_id is not None:
+        subject = f"member {request.member_id:x}"
+    raise NotAllowed(
+        f"{view.name} has no known {subject}.",
+        "Wait until its members are shown, then choose one of them.",
+        code=Refusal.BAD_REQUEST,
+    )
 
 
 def _include_other_failed_members(
-    view: ClusterView, first: ReplaceDecision, marked: Collection[int], cluster: ClusterAccess, now: float
+    request: ReplaceRequest, context: PlanContext, first: ReplaceDecision
 ) -> tuple[tuple[ReplaceDecision, ...], list[RemovalJudgement]]:
     """Return the decisions for all members that must be replaced together, and the judgements of the others.
 
     If no member can be added while another failed one is in the list, that one is also removed before the
     first returns. It must be marked for that. Raises NotAllowed.
     """
+    view, marked = context.view, request.marked
     if not first.ailing or first.is_removal_only:
         return (first,), []
     refuser = find_addition_blocker(view, operator=first.platform.operator)
@@ -203,14 +207,15 @@ def _include_other_failed_members(
     judgements: list[RemovalJudgement] = []
     for number, member_id in enumerate(order, 1):
         removed_ids = ids[:number]
-        row, judgement = _require_removable_member(view, member_id, (member_id,), cluster, now)
+        # A server was chosen for the first member only.
+        next_request = ReplaceRequest(member_id, (member_id,), server=ServerChoice())
+        node, judgement = _require_replaceable_node(next_request, context)
         judgements.append(judgement)
-        reserved_machine_names = [
-            str(planned.platform.successor["metadata"]["name"])
+        claimed = [
+            planned.platform.existing_host or text_at(planned.platform.successor, "metadata", "name")
             for planned in decisions
-            if planned.platform.successor
         ]
-        decision = _build_decision(view, row, judgement, reserved_machine_names, cluster, now)
+        decision = _build_decision(next_request, context, node, judgement, claimed)
         decisions.append(
             replace(
                 decision,
@@ -221,40 +226,45 @@ def _include_other_failed_members(
             )
         )
     # The other failed members are not expected to answer until the last of them is removed.
-    decisions = [replace(planned, ailing=ids[index + 1 :]) for index, planned in enumerate(decisions)]
+    decisions = [
+        replace(planned, ailing=ids[index + 1 :], platform=replace(planned.platform, unrelated_nodes=()))
+        for index, planned in enumerate(decisions)
+    ]
     return tuple(decisions), judgements
 
 
 def _build_decision(
-    view: ClusterView,
-    row: MemberHealth,
+    request: ReplaceRequest,
+    context: PlanContext,
+    node: ClusterNode,
     judgement: RemovalJudgement,
-    reserved_machine_names: Sequence[str],
-    cluster: ClusterAccess,
-    now: float,
+    claimed: Collection[str] = (),
 ) -> ReplaceDecision:
-    """Decide how to remove or replace one member: the case, the platform's part, and the etcdctl commands."""
-    target, member_list = row.member, view.members.value
+    """Decide how to remove or replace one node: the case, the platform's part, and the etcdctl commands."""
+    view, cluster, now = context.view, context.cluster, context.now
+    member_list = view.members.value
     assert member_list is not None
+    target = node.row.member if node.row else Member(NO_MEMBER_ID, node.name)
+    case = _choose_case(request, view, node, judgement)
+    if case in (ReplacementCase.SURPLUS, ReplacementCase.SUPERSEDED, ReplacementCase.UNSTARTED):
+        facts = view.api.value
+        platform = PlatformDecision(operator=facts is not None and facts.has_etcd_operator)
+    else:
+        platform, inventory = survey_platform(
+            _connect_to_api(cluster), view, target, case, claimed, request.server
+        )
+        if inventory and not inventory.needs_successor and not inventory.is_exchange:
+            case = ReplacementCase.UNNEEDED
+        if inventory and not inventory.has_member:
+            target = _describe_removed_member(inventory)
     other_members = [other for other in assess_cluster(view).health.members if other.member.id != target.id]
     urls = [
         other.member.client_urls[0] for other in other_members if other.is_voting and other.member.client_urls
     ]
     etcdctl_host, access = _choose_etcdctl_host(view, cluster, target)
-    if judgement.is_removal_only:
-        if is_surplus_member(view, target):
-            case = ReplacementCase.SURPLUS
-        elif target.started:
-            case = ReplacementCase.SUPERSEDED
-        else:
-            case = ReplacementCase.UNSTARTED
-        facts = view.api.value
-        platform = PlatformDecision(operator=facts is not None and facts.has_etcd_operator)
-    else:
-        case = determine_case(view, target)
-        platform = survey_platform(_connect_to_api(cluster), view, target, case, reserved_machine_names)
-    if row.host:
-        member_host = row.host.name
+    host = node.row.host if node.row else view.find_host(target.name)
+    if host:
+        member_host = host.name
     elif judgement.is_removal_only:
         member_host = ""
     else:
@@ -286,7 +296,51 @@ def _build_decision(
         ),
         beside=can_move_data_out(view, member_host),
         is_mount_unknown=is_data_mount_unknown(view, member_host),
-        hostname=find_alias(view, member_host, row.member.name),
+        hostname=find_alias(view, member_host, target.name),
+        has_stopped_pod=case is ReplacementCase.REMOVED
+        and platform.rebuild is MachineReplacement.NONE
+        and _lacks_manifest(host),
+    )
+
+
+def _choose_case(
+    request: ReplaceRequest, view: ClusterView, node: ClusterNode, judgement: RemovalJudgement
+) -> ReplacementCase:
+    if node.row is None:
+        return ReplacementCase.REMOVED
+    member = node.row.member
+    if request.exchange:
+        return ReplacementCase.EXCHANGE
+    if not judgement.is_removal_only:
+        return determine_case(view, member)
+    if (
+        member.started
+        and (node.machine or node.api_node)
+        and view.api.value
+        and view.api.value.has_etcd_operator
+    ):
+        return determine_case(view, member)  # its objects have to go, too
+    if is_surplus_member(view, member):
+        return ReplacementCase.SURPLUS
+    return ReplacementCase.SUPERSEDED if member.started else ReplacementCase.UNSTARTED
+
+
+def _describe_removed_member(inventory: NodeInventory) -> Member:
+    """Return a stand-in with the name and address by which a new member on that host is recognised."""
+    node = inventory.old.node or (inventory.new.node if inventory.new.name == inventory.name else None)
+    if node is None or not node.address:
+        return Member(NO_MEMBER_ID, inventory.name)
+    address = f"[{node.address}]" if ":" in node.address else node.address
+    return Member(NO_MEMBER_ID, inventory.name, (f"https://{address}:2380",))
+
+
+def _lacks_manifest(host: HostView | None) -> bool:
+    facts = host.facts.value if host and not host.link.problem else None
+    return (
+        facts is not None
+        and facts.has_host_access
+        and facts.has_backup_script
+        and MANIFEST not in facts.manifests
     )
 
 
@@ -327,36 +381,13 @@ def _plan_backup(
 
 
 def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple[str, ...] = ()) -> Procedure:
-    """Build the procedure: back up, remove all members, delete their nodes, add the new ones, and verify."""
     decisions = decision.members
-    first, last = decisions[0], decisions[-1]
-    toggles_guard = first.platform.operator and first.platform.guard
-    steps = [
-        _make_quorum_check_step(first),
-        *backup_steps.make_backup_steps(procedure_id, cluster, decision.backup),
-    ]
-    guard_steps: tuple[Step, ...] = ()
-    if toggles_guard:
-        guard_steps = (operator_steps.make_disable_guard_step(),)
-    steps += _label_steps_for_member(first, _make_removal_steps(first, guard_steps), REMOVAL_PHASE)
-    for member_decision in decisions[1:]:
-        steps += _label_steps_for_member(member_decision, _make_removal_steps(member_decision), REMOVAL_PHASE)
-    # Delete all old nodes before adding any member, whose rollout would otherwise wait for the next old node.
-    for member_decision in decisions:
-        steps += _label_steps_for_member(
-            member_decision,
-            node_steps.make_early_node_deletion_steps(member_decision),
-            NODE_DELETION_PHASE,
-        )
-    for member_decision in decisions:
-        steps += _label_steps_for_member(member_decision, _make_rejoin_steps(member_decision), ADDITION_PHASE)
-    if toggles_guard:
-        steps.append(operator_steps.make_enable_guard_step(first.platform.overrides))
-    deleted_secrets = {name for decision in decisions for name in decision.platform.secrets}
-    steps += rejoin_steps.make_health_steps(last, deleted_secrets)
-    steps += node_steps.make_static_pods_steps(decisions)
-    steps.append(make_report_step(decisions))
-    verb = "Remove" if first.is_removal_only else "Replace"
+    steps = list_steps(procedure_id, cluster, decision)
+    verb, noun = "Replace", "replacement"
+    if decisions[0].is_exchange:
+        verb, noun = "Exchange", "exchange"
+    elif decisions[0].is_removal_only:
+        verb, noun = "Remove", "removal"
     title = f"{verb} {join_with_and([decision.name for decision in decisions])} in {cluster}"
     return Procedure(
         KIND,
@@ -368,120 +399,5 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         reasons,
         conditions=make_conditions(decisions, steps),
         action=verb,
-        noun="removal" if first.is_removal_only else "replacement",
-    )
-
-
-# The phases when several members are replaced. {} stands for the member's name.
-REMOVAL_PHASE = "Remove {}"
-ADDITION_PHASE = "Add a new member for {}"
-NODE_DELETION_PHASE = "Delete the old nodes"
-
-
-def _label_steps_for_member(decision: ReplaceDecision, steps: Iterable[Step], phase: str) -> tuple[Step, ...]:
-    """Give a member's steps unique keys and, if several members are replaced, its name in titles and phases.
-
-    ``phase`` may contain ``{}`` for its name.
-    """
-
-    def format_title(step: Step) -> str:
-        unambiguous = (
-            not decision.together or decision.name in step.title or step.key == operator_steps.GUARD_OFF_KEY
-        )
-        return step.title if unambiguous else f"{step.title} ({decision.name})"
-
-    def format_phase(step: Step) -> str:
-        return phase.format(decision.name) if decision.together else step.phase
-
-    return tuple(
-        replace(
-            step, key=decision.format_step_key(step.key), title=format_title(step), phase=format_phase(step)
-        )
-        for step in steps
-    )
-
-
-def _make_removal_steps(decision: ReplaceDecision, guard_steps: tuple[Step, ...] = ()) -> tuple[Step, ...]:
-    """Build the steps that remove the member."""
-    if decision.is_removal_only:
-        return _make_verify_down_step(decision), _make_remove_member_step(decision)
-    return (
-        _make_verify_down_step(decision),
-        *(make_stop_steps(decision) if decision.case is ReplacementCase.CRASHING else ()),
-        *guard_steps,
-        _make_remove_member_step(decision),
-    )
-
-
-def _make_rejoin_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
-    """Build the steps that add a new member in its place and wait until it votes."""
-    if decision.is_removal_only:
-        return ()
-    platform = decision.platform
-    steps: list[Step] = []
-    if platform.secrets:
-        steps.append(operator_steps.make_delete_secrets_step(decision))
-    steps += machine_steps.make_machine_steps(decision)
-    if _needs_redeployment(platform):
-        steps.append(operator_steps.make_redeploy_step(decision))
-    if platform.operator:
-        steps.append(rejoin_steps.make_scale_up_step(decision))
-    else:
-        steps += rejoin_steps.make_manual_join_steps(decision)
-    steps += machine_steps.make_late_approval_steps(decision)
-    return tuple(steps)
-
-
-def _needs_redeployment(platform: PlatformDecision) -> bool:
-    return platform.operator and platform.rebuild is MachineReplacement.NONE
-
-
-def _make_quorum_check_step(decision: ReplaceDecision) -> Step:
-    return Step(
-        key="state",
-        title="Verify that quorum is kept",
-        explanation="Members, quorum and alarms are read again.",
-        prechecks=(distinguish_unknown_members(checks.check_removal_allowed(decision)),),
-        already_done=checks.check_member_removed(decision),
-        skippable=False,
-    )
-
-
-def _make_verify_down_step(decision: ReplaceDecision) -> Step:
-    """Build the step that verifies that this is still the planned member, is down, and may be removed."""
-    target = decision.target
-    surplus_checks = (
-        (checks.check_still_surplus(decision),) if decision.case is ReplacementCase.SURPLUS else ()
-    )
-    return Step(
-        key="right one",
-        title=f"Verify that {decision.name} is down",
-        explanation=f"{decision.name}, ID {target.hex_id}: two independent sources must say that it is down.",
-        prechecks=(
-            checks.check_same_member(decision),
-            checks.check_member_down(decision),
-            distinguish_unknown_members(checks.check_removal_allowed(decision)),
-            *surplus_checks,
-        ),
-        already_done=checks.check_member_removed(decision),
-        skippable=False,
-    )
-
-
-def _make_remove_member_step(decision: ReplaceDecision) -> Step:
-    """Build the step that removes the member, after the user has typed its name."""
-    return Step(
-        key="remove",
-        title=f"Remove {decision.name} from the member list",
-        explanation="While it is listed, it counts toward quorum, and no member can be added safely.",
-        action=HostCommand(decision.remove.argv, explain=checks.make_removal_error_explainer(decision)),
-        host=decision.remove.host,
-        gate=Gate(GateKind.PHRASE, decision.confirmation_phrase, f"Remove {decision.name} from the cluster?"),
-        make_gate=checks.build_name_gate(decision),
-        prechecks=(checks.check_host_reachable(decision.remove.host),),
-        already_done=checks.check_member_removed(decision),
-        goal=Goal(checks.check_removed_everywhere(decision), REMOVAL_VISIBLE_TIMEOUT),
-        cancel_note="Once removed, it can only return as a new member.",
-        changes=(StepChange(f"{decision.name} is removed from the member list", "cannot be undone"),),
-        skippable=False,
+        noun=noun,
     )

@@ -12,7 +12,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import build_open_item_facts
-from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.machine_checks import OTHER_MACHINE_FACT
 from etcdtui.procedures.replace.operator_steps import FINAL_PHASE
 from etcdtui.procedures.replace.rejoin_steps import list_new_members
@@ -29,8 +29,8 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
         context.refresh_view(REFRESH_TIMEOUT)  # after a resume the view may still be empty
         for line in _format_report_lines(decisions, context):
             report.log(line)
-        old_labels = [f"{decision.name} ({decision.target.hex_id})" for decision in decisions]
-        if decisions[0].is_removal_only:
+        old_labels = [decision.label for decision in decisions]
+        if not decisions[0].needs_successor:
             return CheckResult(
                 True,
                 f"{old_labels[0]} was removed. {_describe_cluster_health(context)}",
@@ -67,8 +67,9 @@ def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepCont
         target = decision.target
         verb = "removed" if decision.is_removal_only else "replaced"
         yield f"# {decision.name} was {verb}: {decision.case.value}"
-        yield f"- removed: {decision.name}, ID {target.hex_id}, {join_with_and(target.peer_urls)}"
-        if decision.case is ReplacementCase.CRASHING:
+        if decision.has_member:
+            yield f"- removed: {decision.name}, ID {target.hex_id}, {join_with_and(target.peer_urls)}"
+        if decision.stops_etcd:
             yield f"- kept on {decision.host}: {decision.moved_manifest_path}"
             yield f"- kept on {decision.host}: {decision.moved_data_path}; delete it after a few healthy days"
             if not decision.beside:

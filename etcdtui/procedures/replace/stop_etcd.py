@@ -113,6 +113,27 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     )
 
 
+def make_leftover_data_step(decision: ReplaceDecision) -> Step:
+    """Build the step that moves the data of a member that somebody else has removed.
+
+    etcd is not stopped for it, because the operator may add the new member at any moment.
+    """
+    _, move_step = make_stop_steps(decision)
+    return replace(
+        move_step,
+        phase="",
+        already_done=_check_no_data_to_move(decision),
+        skippable=True,
+    )
+
+
+@deferred
+def _check_no_data_to_move(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    if "manifest" in (read_host_state(decision, context) or ()):
+        return CheckResult(True, "etcd's pod is installed, and archives any old data when it gets a member.")
+    return _check_data_moved(decision)(context)
+
+
 def _build_move_data_command(decision: ReplaceDecision) -> tuple[str, ...]:
     sudo, paths = decision.layout.sudo, (decision.data_path, decision.moved_data_path)
     if not decision.is_mount_unknown:

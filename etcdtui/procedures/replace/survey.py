@@ -2,31 +2,55 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import math
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, Forbidden, InvalidObject, NotAllowed, NotFound
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
+from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift import machine_api, quorum_guard
-from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, NODES_PATH, parse_version
-from etcdtui.openshift.csrs import V1_PATH
-from etcdtui.openshift.machine_api import (
-    MACHINE_SETS_PATH,
-    MACHINES_PATH,
-    build_replacement_manifest,
-    find_machine_of_node,
-    has_active_machine_set,
-    is_bare_metal,
+from etcdtui.openshift.api_objects import (
+    CLUSTER_VERSION_PATH,
+    ETCD_PATH,
+    NODES_PATH,
+    parse_nodes,
+    parse_version,
 )
+from etcdtui.openshift.csrs import V1_PATH
+from etcdtui.openshift.json_values import text_at
+from etcdtui.openshift.machine_api import (
+    MACHINES_PATH,
+    is_bare_metal,
+    parse_machine,
+)
+from etcdtui.openshift.operator_activity import parse_creation_time
 from etcdtui.openshift.operators import build_secret_path, list_node_secret_names
 from etcdtui.openshift.releases import get_release_features
 from etcdtui.procedures.engine.procedure import KubernetesApi
-from etcdtui.procedures.replace.decision import MachineReplacement, PlatformDecision, ReplacementCase
+from etcdtui.procedures.replace.bare_metal.server import ServerChoice
+from etcdtui.procedures.replace.decision import (
+    MANIFEST,
+    MachineReplacement,
+    PlatformDecision,
+    ReplacementCase,
+)
+from etcdtui.procedures.replace.exchange import describe_missing_hook
+from etcdtui.procedures.replace.inventory import (
+    NEW_OBJECT_SECONDS,
+    ControlPlane,
+    NodeInventory,
+    is_kubelet_silent,
+    take_inventory,
+)
+from etcdtui.procedures.replace.machine_provider import decide_machine
+from etcdtui.procedures.replace.operator_steps import fetch_uid, list_if_supported
 from etcdtui.text import sanitize
 
 
@@ -92,29 +116,36 @@ def survey_platform(
     view: ClusterView,
     target: Member,
     case: ReplacementCase,
-    reserved_machine_names: Sequence[str] = (),
-) -> PlatformDecision:
-    """Query the API for the facts about the platform that the plan needs.
+    claimed: Collection[str] = (),
+    server: ServerChoice | None = None,
+) -> tuple[PlatformDecision, NodeInventory | None]:
+    """Query the API, and decide what is left to do there. Without an etcd operator there is no inventory.
 
-    ``api`` is None if none is configured. ``reserved_machine_names`` belong to machines that this procedure
-    creates earlier. Raises NotAllowed if the API does not answer, or would refuse a later step.
+    ``api`` is None if none is configured. ``claimed`` is as for ``take_inventory``. Raises NotAllowed if the
+    API does not answer, or would refuse a later step.
     """
-    if api is None:
-        return _decide_without_operator(case)
+    name = target.name or "the missing node"
     try:
-        return _query_platform(api, target, case, reserved_machine_names)
+        etcd = _get_if_exists(api, ETCD_PATH) if api else None
+        if api is None or etcd is None:
+            return _decide_without_operator(case), None
+        plane = _read_control_plane(api, view, case)
+        inventory = take_inventory(
+            plane, target, is_exchange=case is ReplacementCase.EXCHANGE, claimed=claimed
+        )
+        return _decide_with_operator(api, view, etcd, inventory, server), inventory
     except NotAllowed:
         raise
     except (Forbidden, InvalidObject) as exc:
         advice = exc.hint if isinstance(exc, Forbidden) else ""
         raise NotAllowed(
-            f"Cannot replace {target.label} with this login. {exc.message} Nothing was changed.",
+            f"Cannot replace {name} with this login. {exc.message} Nothing was changed.",
             advice or "Log in as a user with that permission. On a managed cluster, contact the provider.",
             code=Refusal.NO_ACCESS,
         ) from exc
     except EtcdTuiError as exc:
         raise NotAllowed(
-            f"Replacing {target.label} requires the API, which holds the quorum guard, the secrets and the "
+            f"Replacing {name} requires the API, which holds the quorum guard, the secrets and the "
             f"machine. {exc.message}",
             exc.hint or "Wait until the API answers. As long as quorum holds, waiting does no harm.",
             code=Refusal.NO_API,
@@ -128,40 +159,144 @@ def _decide_without_operator(case: ReplacementCase) -> PlatformDecision:
     return PlatformDecision(rebuild=MachineReplacement.BY_HAND)
 
 
-def _query_platform(
-    api: KubernetesApi, target: Member, case: ReplacementCase, reserved_machine_names: Sequence[str]
+def _read_control_plane(api: KubernetesApi, view: ClusterView, case: ReplacementCase) -> ControlPlane:
+    try:
+        documents = list_if_supported(api, MACHINES_PATH)
+    except Forbidden:
+        if case is not ReplacementCase.CRASHING:
+            raise
+        documents = ()  # a host that stays needs no access to Machines
+    machines = [machine for machine in map(parse_machine, documents) if machine and machine.control_plane]
+    assessment = assess_cluster(view)
+    node_count = len(assessment.nodes)
+    # With an even number of nodes, one is the successor of another.
+    usual_size = max(USUAL_NODE_COUNT, node_count if node_count % 2 else node_count - 1)
+    size = (view.api.value.replicas if view.api.value else 0) or usual_size
+    members = [row.member for row in assessment.health.members]
+    return ControlPlane(members, parse_nodes(api.get_list(NODES_PATH)), machines, size, view.now)
+
+
+def _decide_with_operator(
+    api: KubernetesApi,
+    view: ClusterView,
+    etcd: Mapping[str, Any],
+    inventory: NodeInventory,
+    server: ServerChoice | None,
 ) -> PlatformDecision:
-    """Read the release, quorum guard, secrets, Node and Machine, and test the deletions in a dry run."""
-    etcd = _get_if_exists(api, ETCD_PATH)
-    if etcd is None:  # Kubernetes without OpenShift's operator
-        return _decide_without_operator(case)
+    """Decide on the quorum guard, the secrets and the host, and test the deletions in a dry run."""
     version = _get_if_exists(api, CLUSTER_VERSION_PATH)
     release = parse_version(version)[0] if version is not None else ""
     # The features of an unknown release are None and count as present: an unnecessary step does no harm.
     features = get_release_features(release)
-    spec = etcd.get("spec")
-    secrets: dict[str, str] = {}
-    if features.needs_secret_deletion is not False and target.name:
-        secrets = _fetch_secret_uids(api, target.name)
-    base = PlatformDecision(
+    is_guard_off = quorum_guard.is_disabled(etcd)
+    needs_guard_off = (
+        features.has_quorum_guard is not False and inventory.needs_successor and not inventory.is_exchange
+    )
+    secrets = _fetch_old_secret_uids(api, inventory) if features.needs_secret_deletion is not False else {}
+    unrelated_nodes = [host.node for host in inventory.unrelated if host.node]
+    platform = PlatformDecision(
         operator=True,
         version=release,
-        guard=features.has_quorum_guard is not False and not quorum_guard.is_disabled(etcd),
-        overrides=spec.get("unsupportedConfigOverrides") if isinstance(spec, dict) else None,
+        guard=needs_guard_off and not is_guard_off,
+        enables_guard=needs_guard_off or is_guard_off,
+        overrides=quorum_guard.get_overrides(etcd),
         secrets=secrets,
         csrs=features.csr_path or V1_PATH,
+        size=inventory.control_plane.size,
+        unrelated_nodes=tuple(host.name for host in inventory.unrelated),
+        blocking_nodes={
+            node.name: _fetch_node_uid(api, node) for node in unrelated_nodes if is_kubelet_silent(node)
+        },
+        done=_list_done_work(inventory, is_guard_off and needs_guard_off),
     )
-    if case is ReplacementCase.CRASHING:
-        return base
-    node_path = f"{NODES_PATH}/{target.name}"
-    node = _get_if_exists(api, node_path)
-    node_uid = _get_uid(node) if node else ""
-    platform = _add_machine_decision(api, replace(base, node_uid=node_uid), target, reserved_machine_names)
-    if platform.machine:
-        _dry_run_deletion(api, machine_api.build_machine_path(platform.machine))
-    if node:
-        _dry_run_deletion(api, node_path)
+    if not inventory.keeps_host:
+        platform = _decide_host(api, inventory, _add_old_objects(api, view, inventory, platform), server)
+    template = inventory.template
+    takes_server = not inventory.keeps_host and template is not None and is_bare_metal(template.document)
+    if server not in (None, ServerChoice()) and not takes_server:
+        raise NotAllowed(
+            "This replacement needs no bare-metal host.", "Plan it without one.", code=Refusal.BAD_REQUEST
+        )
+    old_machine = inventory.old.machine
+    if (
+        inventory.is_exchange
+        and old_machine
+        and not platform.needs_power_off
+        and (fault := describe_missing_hook(old_machine))
+    ):
+        hint = f"Fix that, then plan again: oc edit machine -n {machine_api.NAMESPACE} {old_machine.name}"
+        raise NotAllowed(fault, hint, code=Refusal.QUORUM_AT_RISK)
+    for machine in filter(None, (platform.machine, *platform.failed_machines)):
+        _dry_run_deletion(api, machine_api.build_machine_path(machine))
+    if platform.node_uid:
+        _dry_run_deletion(api, f"{NODES_PATH}/{inventory.name}")
     return platform
+
+
+def _list_done_work(inventory: NodeInventory, is_guard_off: bool) -> tuple[str, ...]:
+    old, new, plane = inventory.old, inventory.new, inventory.control_plane
+    is_replaced = not inventory.keeps_host
+    states = {
+        "member removed": not inventory.has_member,
+        "quorum guard off": is_guard_off,
+        "Node deleted": old.node is None and (new.node is None or new.name != inventory.name),
+        "Machine deleted": is_replaced
+        and plane.has_machine_api
+        and (not old.machine or old.machine.deleting),
+        "new Machine created": is_replaced and new.machine is not None,
+        f"{sanitize(new.name)} registered": is_replaced and new.node is not None,
+        "successor is voting": not inventory.needs_successor,
+    }
+    return tuple(state for state, is_reached in states.items() if is_reached)
+
+
+def _add_old_objects(
+    api: KubernetesApi, view: ClusterView, inventory: NodeInventory, base: PlatformDecision
+) -> PlatformDecision:
+    old, new = inventory.old, inventory.new
+    host = view.find_host(inventory.name)
+    is_reachable = host is not None and host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None
+    facts = host.facts.value if host and is_reachable else None
+    return replace(
+        base,
+        node_uid=_fetch_node_uid(api, old.node) if old.node else "",
+        machine=old.machine.name if old.machine else "",
+        machine_uid=old.machine.uid if old.machine else "",
+        failed_machines={
+            machine.name: machine.uid for machine in inventory.failed_machines if not machine.deleting
+        },
+        existing_host=new.machine.name if new.machine else new.name,
+        is_host_reinstalled=facts is not None
+        and facts.has_host_access
+        and not facts.has_backup_script
+        and MANIFEST not in facts.manifests,
+        needs_power_off=_needs_power_off(inventory),
+    )
+
+
+def _needs_power_off(inventory: NodeInventory) -> bool:
+    """Return whether the old host is running, and deleting its Machine would not retire it in order."""
+    old, plane = inventory.old, inventory.control_plane
+    if not inventory.is_exchange and (old.node is None or not old.node.ready):
+        return False
+    has_hooks = plane.has_machine_api and any(machine.hooks for machine in plane.machines)  # from 4.11
+    return old.machine is None or (inventory.is_exchange and not has_hooks)
+
+
+def _decide_host(
+    api: KubernetesApi, inventory: NodeInventory, base: PlatformDecision, server: ServerChoice | None
+) -> PlatformDecision:
+    """Choose the provider of the new host, and add its decisions."""
+    template = inventory.template
+    if template is None or not (inventory.control_plane.has_machine_api or inventory.old.machine):
+        return replace(base, rebuild=MachineReplacement.BY_HAND)
+    if is_bare_metal(template.document):
+        raise make_bare_metal_refusal(Member(0, inventory.name), template.name)
+    return decide_machine(api, inventory, template, base)
+
+
+def _fetch_node_uid(api: KubernetesApi, node: NodeFacts) -> str:
+    return fetch_uid(api, f"{NODES_PATH}/{node.name}")
 
 
 def _dry_run_deletion(api: KubernetesApi, path: str) -> None:
@@ -179,35 +314,18 @@ def _dry_run_deletion(api: KubernetesApi, path: str) -> None:
             raise
 
 
-def _fetch_secret_uids(api: KubernetesApi, node: str) -> dict[str, str]:
+def _fetch_old_secret_uids(api: KubernetesApi, inventory: NodeInventory) -> dict[str, str]:
+    """Return the UIDs of the node's secrets, except those that were issued for its new member."""
+    node = inventory.new.node
+    renewed_after = math.inf
+    if node and node.name == inventory.name and not inventory.has_member:
+        renewed_after = max(node.changed_at or 0.0, inventory.control_plane.now - NEW_OBJECT_SECONDS)
     uids = {}
-    for name in list_node_secret_names(node):
+    for name in list_node_secret_names(inventory.name) if inventory.name else ():
         secret = _get_if_exists(api, build_secret_path(name))
-        if secret is not None:
-            uids[name] = _get_uid(secret)
+        if secret is not None and (parse_creation_time(secret) or 0.0) < renewed_after:
+            uids[name] = text_at(secret, "metadata", "uid")
     return uids
-
-
-def _add_machine_decision(
-    api: KubernetesApi, base: PlatformDecision, target: Member, reserved_machine_names: Sequence[str]
-) -> PlatformDecision:
-    """Add how the machine is replaced: by hand, by the machine set, or by a copy. Refuses bare metal."""
-    machines = _list_if_supported(api, MACHINES_PATH)
-    old_machine = find_machine_of_node(machines, target.name)
-    if old_machine is None:
-        return replace(base, rebuild=MachineReplacement.BY_HAND)
-    name = str(old_machine["metadata"]["name"])
-    if is_bare_metal(old_machine):
-        raise make_bare_metal_refusal(target, name)
-    with_machine = replace(base, machine=name, machine_uid=_get_uid(old_machine))
-    if has_active_machine_set(_list_if_supported(api, MACHINE_SETS_PATH)):
-        return replace(with_machine, rebuild=MachineReplacement.MACHINE_SET)
-    names = [*reserved_machine_names, *(str(machine["metadata"]["name"]) for machine in machines)]
-    return replace(
-        with_machine,
-        rebuild=MachineReplacement.MACHINE_API,
-        successor=build_replacement_manifest(old_machine, names),
-    )
 
 
 def _get_if_exists(api: KubernetesApi, path: str) -> dict[str, Any] | None:
@@ -215,15 +333,3 @@ def _get_if_exists(api: KubernetesApi, path: str) -> dict[str, Any] | None:
         return api.get(path)
     except NotFound:
         return None
-
-
-def _list_if_supported(api: KubernetesApi, path: str) -> Sequence[dict[str, Any]]:
-    try:
-        return api.get_list(path)
-    except NotFound:
-        return ()
-
-
-def _get_uid(document: Mapping[str, Any]) -> str:
-    meta = document.get("metadata")
-    return str(meta.get("uid") or "") if isinstance(meta, dict) else ""

@@ -7,10 +7,17 @@ from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.member_removal import RemovalVerdict, assess_member_removal
+from etcdtui.model.advice.member_removal import NO_QUORUM_REASON, RemovalVerdict, assess_member_removal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.health import MemberHealth, MemberState, list_blocking_nospace_members
-from etcdtui.model.cluster.probe import MachineInfo, MemberProbeResult
+from etcdtui.model.cluster.health import (
+    MemberHealth,
+    MemberState,
+    describe_member_state,
+    list_blocking_nospace_members,
+)
+from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode
+from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
@@ -21,9 +28,8 @@ from etcdtui.model.diagnosis.causes import (
     RecommendedAction,
 )
 from etcdtui.model.diagnosis.report import DiagnosisReport
-from etcdtui.model.membership.members import Member
+from etcdtui.procedures.cluster_checks import CONNECTION_ADVICE
 from etcdtui.procedures.engine.procedure import ManualCommand
-from etcdtui.procedures.replace.decision import ReplacementCase
 from etcdtui.procedures.replace.failure_evidence import (
     OPERATOR_LAG_MESSAGE,
     FailureEvidence,
@@ -32,7 +38,8 @@ from etcdtui.procedures.replace.failure_evidence import (
     is_only_lagging,
 )
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
-from etcdtui.procedures.replace.survey import determine_case, make_bare_metal_refusal
+from etcdtui.procedures.replace.survey import determine_case
+from etcdtui.text import sanitize
 
 
 def judge_removal(
@@ -56,15 +63,8 @@ def judge_removal(
             hint="Choose a member that is shown.",
             code=Refusal.BAD_REQUEST,
         )
-    external_manager = find_external_manager(view)
-    if external_manager is not None:
-        reason, hint = external_manager.reason, external_manager.hint
-        return RemovalJudgement(
-            RemovalStatus.REFUSED,
-            f"Cannot replace {row.member.label}: {reason}.",
-            hint=hint,
-            code=Refusal.MANAGED_ELSEWHERE,
-        )
+    if refusal := _refuse_if_managed_elsewhere(view, row.member.label):
+        return refusal
     if not verdict.allowed:
         status = RemovalStatus.WAITING if verdict.must_wait else RemovalStatus.REFUSED
         return RemovalJudgement(
@@ -74,7 +74,7 @@ def judge_removal(
         return RemovalJudgement(
             RemovalStatus.UNNECESSARY,
             f"{row.member.label} is healthy: nothing to replace.",
-            hint="For a new host, see “Replacing a healthy etcd member” in OpenShift's documentation.",
+            hint=f"To move it to a new host, use {_format_exchange_command(view, row.member.label)}",
             code=Refusal.NOTHING_TO_DO,
         )
     observations = collect_view_evidence(view, row.member)
@@ -111,12 +111,11 @@ def judge_removal(
         )
     has_host = view.is_name_owner(row.member)  # otherwise its host now belongs to another member
     try:
-        case = determine_case(view, row.member) if has_host else ReplacementCase.SUPERSEDED
-        if probe is not None and probe.machine is not None and case is not ReplacementCase.CRASHING:
-            _refuse_bare_metal(row.member, probe.machine)
-    except NotAllowed as refusal:
+        if has_host:
+            determine_case(view, row.member)
+    except NotAllowed as error:
         return RemovalJudgement(
-            RemovalStatus.REFUSED, refusal.message, verdict.member_counts, refusal.hint, code=refusal.code
+            RemovalStatus.REFUSED, error.message, verdict.member_counts, error.hint, code=error.code
         )
     if probe is None:
         message = f"Diagnosing {row.member.label}: a restart may be enough."
@@ -141,6 +140,94 @@ def judge_removal(
             return replace(judgement, message=f"{diagnosis.conditional_replacement}. {judgement.message}")
         return judgement
     return _recommend_smaller_repair(diagnosis, verdict.member_counts)
+
+
+def judge_node(view: ClusterView, name: str) -> RemovalJudgement:
+    """Judge the replacement of a node that has no member."""
+    label = sanitize(name) or "the missing node"
+    if refusal := _refuse_unless_operator_can_add(view, label):
+        return refusal
+    summary = f"Safe to replace {label}: it has no member, so quorum does not depend on it."
+    return _allow_unless_alarm(view, RemovalVerdict(True, summary, summary=summary), only_removed=False)
+
+
+def judge_exchange(view: ClusterView, node: ClusterNode) -> RemovalJudgement:
+    """Judge the exchange of a healthy member for one on a new host."""
+    if refusal := _refuse_unless_operator_can_add(view, node.name):
+        return refusal
+    assessment, facts = assess_cluster(view), view.api.value or ApiFacts()
+    leaving = [other.name for other in assessment.nodes if other.row and other.is_being_deleted]
+    voters = assessment.health.quorum.voters
+    if leaving and node.name not in leaving:
+        reason = f"the machine of {leaving[0]} is being deleted"
+        hint = f"Finish that first: {_format_exchange_command(view, leaving[0])}"
+    elif facts.topology == "SingleReplica":
+        reason, hint = "a single-node cluster cannot get a second member", "Take a backup, and reinstall it."
+    elif voters < (facts.replicas or USUAL_NODE_COUNT):
+        reason, hint = "another node has no member", "Replace that node first."
+    elif node.api_node is None or not node.api_node.ready:
+        reason = "it has no Ready node, and every rollout would wait for that"
+        hint = f"Diagnose it ({view.hints.format_diagnosis_hint('its row')})."
+    else:
+        summary = f"Safe to exchange {node.name}: its successor votes before it is removed."
+        return _allow_unless_alarm(view, RemovalVerdict(True, summary, summary=summary), only_removed=False)
+    message = f"Cannot exchange {node.name}: {reason}."
+    return RemovalJudgement(RemovalStatus.REFUSED, message, hint=hint, code=Refusal.QUORUM_AT_RISK)
+
+
+def _format_exchange_command(view: ClusterView, name: str) -> str:
+    return view.hints.choose_wording(
+        f":exchange {name}", view.hints.format_cli_command("replace", name, "--dry-run", "--exchange")
+    )
+
+
+def _refuse_unless_operator_can_add(view: ClusterView, name: str) -> RemovalJudgement | None:
+    def refuse(reason: str, hint: str, code: Refusal) -> RemovalJudgement:
+        return RemovalJudgement(
+            RemovalStatus.REFUSED, f"Cannot replace {name}: {reason}.", hint=hint, code=code
+        )
+
+    if refusal := _refuse_if_managed_elsewhere(view, name):
+        return refusal
+    health, facts = assess_cluster(view).health, view.current_api_facts
+    diagnose = view.hints.format_diagnosis_hint("its row")
+    if view.read_only:
+        return refuse(
+            f"{view.name} is open in read-only mode", "Open it without --read-only.", Refusal.READ_ONLY
+        )
+    if not health.members or any(
+        not row.member.listed or row.state is MemberState.UNKNOWN for row in health.members
+    ):
+        return refuse("the state of the members is unknown", CONNECTION_ADVICE, Refusal.STALE_DATA)
+    if not health.quorum.has_majority:
+        return refuse(NO_QUORUM_REASON, f"Diagnose a failed member first ({diagnose}).", Refusal.NO_QUORUM)
+    for row in health.members:
+        if row.member.learner:
+            hint = f"Wait until it votes. If it does not, diagnose it ({diagnose})."
+            return refuse(f"{row.member.label} is still joining", hint, Refusal.BUSY)
+        if not row.is_voting:
+            reason = f"no member can be added while {row.member.label} {describe_member_state(row.state)}"
+            return refuse(reason, f"Repair or replace it first ({diagnose}).", Refusal.MEMBER_UNHEALTHY)
+    if facts is None:
+        hint = "Wait until it answers." if view.api_configured else "Open the cluster with a kubeconfig."
+        return refuse("that requires the API", hint, Refusal.NO_API)
+    if not facts.has_etcd_operator:
+        hint = "Add the new member by hand, with etcdctl member add --learner."
+        return refuse("that requires OpenShift's etcd operator", hint, Refusal.NO_REPAIR)
+    return None
+
+
+def _refuse_if_managed_elsewhere(view: ClusterView, name: str) -> RemovalJudgement | None:
+    external_manager = find_external_manager(view)
+    if external_manager is not None:
+        reason, hint = external_manager.reason, external_manager.hint
+        return RemovalJudgement(
+            RemovalStatus.REFUSED,
+            f"Cannot replace {name}: {reason}.",
+            hint=hint,
+            code=Refusal.MANAGED_ELSEWHERE,
+        )
+    return None
 
 
 def _allow_unless_alarm(
@@ -201,8 +288,3 @@ def _recommend_smaller_repair(diagnosis: DiagnosisReport, quorum_after: str) -> 
 
 def _format_not_recommended(reason: str) -> str:
     return f"Not recommended: {reason}"
-
-
-def _refuse_bare_metal(member: Member, machine: MachineInfo) -> None:
-    if machine.name and machine.bare_metal:
-        raise make_bare_metal_refusal(member, machine.name)

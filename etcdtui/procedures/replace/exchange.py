@@ -1,0 +1,167 @@
+"""The steps and checks that retire a healthy member once its successor votes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.openshift import machine_api, quorum_guard
+from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.openshift.machine_api import Machine
+from etcdtui.procedures.cluster_checks import advise_new_plan, refuse_if_only_unknown
+from etcdtui.procedures.engine.conditions import CheckState, get_check_state
+from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.procedure import (
+    OBSTACLES_FACT,
+    Gate,
+    Goal,
+    LocalWork,
+    ManualCommand,
+    ManualTask,
+    Step,
+    StepContext,
+)
+from etcdtui.procedures.operator.goals import check_control_plane_settled
+from etcdtui.procedures.operator.wait import OperatorWait
+from etcdtui.procedures.replace import checks, machine_checks, machine_steps
+from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
+from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
+from etcdtui.procedures.replace.inventory import is_kubelet_silent
+from etcdtui.procedures.replace.operator_steps import NEW_MEMBER_PHASE, confirm_unless_done, list_if_supported
+from etcdtui.procedures.states import GateKind
+from etcdtui.text import join_with_and
+
+RETIREMENT_PHASE = "Retire the old member"
+POWER_OFF_TIMEOUT = 1800.0  # seconds, including the drain
+
+
+def make_settle_step() -> Step:
+    return Step(
+        key="settle",
+        title="Wait for the rollout",
+        explanation="No host may go down while the operators restart their pods one by one.",
+        phase=NEW_MEMBER_PHASE,
+        action=LocalWork(checks.do_nothing),
+        goal=OperatorWait(check_control_plane_settled, steady=True).as_goal(),
+        changes=(),
+        skippable=False,
+    )
+
+
+def make_delete_machine_step(decision: ReplaceDecision, host_summary: str) -> Step:
+    explanation = "The etcd operator keeps the member until its successor votes, and then removes it."
+    gate = Gate(
+        GateKind.PHRASE,
+        decision.platform.machine,
+        f"Delete the machine {decision.platform.machine}? This cannot be undone.",
+        facts=(("Member", f"{decision.name}, healthy"), ("Host", host_summary), ("Then", explanation)),
+        action="Delete",
+    )
+    return replace(
+        machine_steps.make_delete_machine_step(decision),
+        explanation=explanation,
+        gate=gate,
+        make_gate=confirm_unless_done(machine_checks.check_deleted(decision), gate),
+        skippable=False,
+    )
+
+
+def make_await_removal_step(decision: ReplaceDecision) -> Step:
+    return Step(
+        key="removed",
+        title=f"Wait until {decision.name} is removed",
+        explanation="The etcd operator removes it when all members are healthy and no rollout is running. "
+        "Do not remove the Machine's hook.",
+        phase=RETIREMENT_PHASE,
+        action=LocalWork(checks.do_nothing),
+        goal=OperatorWait(members=checks.check_member_removed(decision)).as_goal(),
+        changes=(),
+        cancel_note="The operator continues.",
+        skippable=False,
+    )
+
+
+def make_power_off_step(decision: ReplaceDecision) -> Step:
+    """Build the step in which the user stops the old host. The operator would add a running one again."""
+    commands = (
+        ManualCommand(f"oc adm drain {decision.name} --ignore-daemonsets --delete-emptydir-data --force"),
+        ManualCommand("sudo systemctl poweroff", decision.host),
+    )
+    return Step(
+        key="power off",
+        title=f"Drain and power off {decision.name}",
+        explanation=f"Take it out of the load balancers, too. {decision.platform.note}".strip(),
+        action=ManualTask(commands),
+        already_done=_check_powered_off(decision),
+        goal=Goal(_check_powered_off(decision), POWER_OFF_TIMEOUT),
+        skippable=False,
+    )
+
+
+@deferred
+def _check_powered_off(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    view = context.view()
+    others = checks.check_others_healthy(decision)(context)
+    if not others.allowed and decision.is_exchange:
+        message = f"Keep {decision.name} running, or start it again. {others.reason}"
+        is_certain = get_check_state(others) is CheckState.BROKEN
+        return CheckResult(False, message, {OBSTACLES_FACT: ["another member"]} if is_certain else {})
+    facts = view.current_api_facts
+    if facts is None:
+        return CheckResult(False, "The API does not answer; waiting for it.")
+    node = facts.find_node(decision.target.name)
+    if node and not is_kubelet_silent(node):
+        return CheckResult(False, f"The kubelet of {decision.name} is still reporting.")
+    evidence = collect_view_evidence(view, decision.target)
+    if sign_of_life := next((item.description for item in evidence if not item.is_down), ""):
+        return CheckResult(False, f"So far {sign_of_life}.")
+    return CheckResult(True, f"{decision.name} no longer answers.")
+
+
+@precheck(Refusal.MEMBER_UNHEALTHY)
+def check_all_members_healthy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check the old member too, because the operator adds none while any is unhealthy."""
+    row = assess_cluster(context.view()).health.find_member(decision.target.id)
+    if row is not None and row.is_voting:
+        return checks.check_others_healthy(decision)(context)
+    unknown = refuse_if_only_unknown([row]) if row else None
+    return unknown or CheckResult(
+        False, f"{decision.name} is no longer a healthy member. {advise_new_plan()}"
+    )
+
+
+@precheck(Refusal.QUORUM_AT_RISK)
+def check_deletion_is_orderly(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that deleting the Machine leaves its member running until the operator has removed it."""
+    machine, api = machine_checks.fetch_old_machine(context, decision), context.get_api_client()
+    if machine is None or machine.deleting or checks.check_member_removed(decision)(context).allowed:
+        return CheckResult(True, f"{decision.name} is already leaving.")
+    obstacle = describe_missing_hook(machine)
+    nodes = assess_cluster(context.view()).nodes
+    if others := [node.name for node in nodes if node.row and node.is_being_deleted]:
+        obstacle = f"The machine of {join_with_and(sorted(others))} is being deleted. Finish that first."
+    elif (
+        decision.platform.rebuild is MachineReplacement.MACHINE_SET and not decision.platform.failed_machines
+    ):
+        fault = machine_api.describe_machine_set_fault(list_if_supported(api, machine_api.MACHINE_SETS_PATH))
+        obstacle = f"{fault} Fix that, then try again." if fault else obstacle
+    return CheckResult(not obstacle, obstacle or f"The etcd operator's hook protects {machine.name}.")
+
+
+def describe_missing_hook(machine: Machine) -> str:
+    if machine.deleting or machine.is_protected_by_etcd_hook:
+        return ""
+    return (
+        f"Deleting {machine.name} would stop its member at once. The Machine needs a Node and the etcd "
+        f"operator's hook, and must not have the annotation {machine_api.SKIP_DRAIN_ANNOTATION}."
+    )
+
+
+def check_guard_on(context: StepContext) -> CheckResult:
+    etcd = context.get_api_client().get(ETCD_PATH)
+    if not quorum_guard.is_disabled(etcd):
+        return CheckResult(True, "The quorum guard is on.")
+    message = f"Somebody has turned the quorum guard off. Find out why. {advise_new_plan()}"
+    return CheckResult(False, message, code=Refusal.STATE_CHANGED)

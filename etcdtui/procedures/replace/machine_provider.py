@@ -1,0 +1,107 @@
+"""Hosts that come and go with their Machine, as in a cloud or on vSphere."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.openshift import machine_api, machine_placement
+from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.machine_api import Machine
+from etcdtui.procedures.engine.procedure import KubernetesApi, Step
+from etcdtui.procedures.replace import join_steps, machine_steps
+from etcdtui.procedures.replace.decision import MachineReplacement, PlatformDecision
+from etcdtui.procedures.replace.inventory import NodeInventory
+from etcdtui.procedures.replace.operator_steps import fetch_uid, list_if_supported
+from etcdtui.procedures.replace.provider import HostProvider
+from etcdtui.text import sanitize
+
+
+class MachineProvider(HostProvider):
+    def summarize(self) -> str:
+        platform = self._decision.platform
+        if not self._decision.needs_successor:
+            return "deleted with its disk" if platform.machine else "leaves the cluster"
+        if platform.existing_host:
+            successor = f"{platform.existing_host} takes its place"
+        elif platform.rebuild is MachineReplacement.MACHINE_SET:
+            successor = "the machine set creates a new one"
+        else:
+            zone = machine_placement.read_zone(platform.successor)
+            successor = (
+                f"a new machine is created in {sanitize(zone)}" if zone else "a new machine is created"
+            )
+        return f"deleted, {successor}" if platform.machine else successor
+
+    def make_retire_steps(self) -> Iterator[Step]:
+        decision = self._decision
+        if decision.platform.machine and not decision.is_removed_by_operator:
+            yield machine_steps.make_delete_machine_step(decision)
+        if not decision.needs_successor:
+            yield from machine_steps.make_delete_failed_machine_steps(decision)
+
+    def make_provide_steps(self) -> Iterator[Step]:
+        yield from machine_steps.make_delete_failed_machine_steps(self._decision)
+        yield from machine_steps.make_create_machine_steps(self._decision)
+        yield join_steps.make_new_host_step(self._decision)
+
+
+def decide_machine(
+    api: KubernetesApi, inventory: NodeInventory, template: Machine, base: PlatformDecision
+) -> PlatformDecision:
+    """Add where the new Machine comes from, unless it exists. Raises NotAllowed."""
+    if inventory.new.node and not inventory.new.machine:
+        base = _retire_node_without_machine(api, inventory, base)
+    if base.existing_host or not inventory.needs_successor:
+        return replace(base, rebuild=MachineReplacement.MACHINE_API)
+    if machine_api.has_active_machine_set(list_if_supported(api, machine_api.MACHINE_SETS_PATH)):
+        return replace(base, rebuild=MachineReplacement.MACHINE_SET)
+    is_template_kept = inventory.is_exchange or template is not inventory.old.machine
+    if is_template_kept and machine_placement.has_static_address(template.document):
+        raise NotAllowed(
+            f"Cannot copy the machine {template.name}: the copy would take its static IP address.",
+            "Create the new Machine with a free address, then plan again.",
+            code=Refusal.NO_REPAIR,
+        )
+    manifest = machine_api.build_replacement_manifest(template.document, inventory.machine_names)
+    decision = replace(
+        base, rebuild=MachineReplacement.MACHINE_API, template=template.name, successor=manifest
+    )
+    return decision if inventory.old.machine else _choose_zone(api, inventory, decision)
+
+
+def _retire_node_without_machine(
+    api: KubernetesApi, inventory: NodeInventory, base: PlatformDecision
+) -> PlatformDecision:
+    """The operator adds no member on such a node, and these providers cannot adopt a running host."""
+    name = inventory.new.name
+    reason = f"{name} has no usable Machine, so the etcd operator would never add a member there."
+    if name != inventory.name:
+        raise NotAllowed(
+            reason,
+            f"Power off {name}, then delete its Node and plan again: oc delete node {name}",
+            code=Refusal.NO_REPAIR,
+        )
+    node_uid = fetch_uid(api, f"{NODES_PATH}/{name}")
+    return replace(base, existing_host="", node_uid=node_uid, needs_power_off=True, note=reason)
+
+
+def _choose_zone(
+    api: KubernetesApi, inventory: NodeInventory, decision: PlatformDecision
+) -> PlatformDecision:
+    machines = [machine for machine in inventory.control_plane.machines if machine.is_usable]
+    used_zones = [zone for machine in machines if (zone := machine_placement.read_zone(machine.document))]
+    if not used_zones:
+        return decision
+    workers = list(filter(machine_api.is_worker_machine, api.get_list(machine_api.MACHINES_PATH)))
+    manifest = machine_placement.move_to_free_zone(decision.successor, used_zones, workers)
+    zone = machine_placement.read_zone(manifest)
+    warning = ""
+    if len(set(used_zones)) > 1 and used_zones.count(zone) >= inventory.control_plane.size // 2:
+        warning = (
+            f"the lost machine's zone is unknown, and an outage of {sanitize(zone)} would then break quorum. "
+            "To use another zone, create the Machine yourself and plan again."
+        )
+    return replace(decision, successor=manifest, warning=warning)

@@ -1,0 +1,243 @@
+"""Orders the steps of a replacement. A decision names only what is left to do."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+
+from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
+from etcdtui.procedures.cluster_checks import distinguish_unknown_members
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step
+from etcdtui.procedures.replace import (
+    backup_steps,
+    checks,
+    exchange,
+    join_steps,
+    machine_steps,
+    node_steps,
+    operator_steps,
+    rejoin_steps,
+)
+from etcdtui.procedures.replace.decision import (
+    MachineReplacement,
+    ReplaceDecision,
+    Replacement,
+    ReplacementCase,
+)
+from etcdtui.procedures.replace.operator_steps import FINAL_PHASE
+from etcdtui.procedures.replace.providers import get_provider
+from etcdtui.procedures.replace.report import make_report_step
+from etcdtui.procedures.replace.stop_etcd import make_leftover_data_step, make_stop_steps
+from etcdtui.procedures.states import GateKind
+
+REMOVAL_VISIBLE_TIMEOUT = 30.0  # seconds until no remaining member lists the removed one
+# The phases when several members are replaced. {} stands for the member's name.
+PREPARATION_PHASE = "Prepare the new hosts"
+REMOVAL_PHASE = "Remove {}"
+ADDITION_PHASE = "Add a new member for {}"
+NODE_DELETION_PHASE = "Delete the old nodes"
+
+
+def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> list[Step]:
+    decisions = replacement.members
+    first, last = decisions[0], decisions[-1]
+    steps = [
+        _make_quorum_check_step(first),
+        *backup_steps.make_backup_steps(procedure_id, cluster, replacement.backup),
+    ]
+    for decision in decisions:
+        steps += _label_steps_for_member(
+            decision, get_provider(decision).make_prepare_steps(), PREPARATION_PHASE
+        )
+    steps += _make_exchange_steps(first) if first.is_exchange else _make_replacement_steps(decisions)
+    for decision in decisions:
+        if decision.platform.machine:
+            step = machine_steps.make_machine_gone_step(decision)
+            key = decision.format_step_key(step.key)
+            if all(other.key != key for other in steps):
+                steps.append(replace(step, key=key, phase=FINAL_PHASE))
+    deleted_secrets = {name for decision in decisions for name in decision.platform.secrets}
+    steps += rejoin_steps.make_health_steps(last, deleted_secrets)
+    steps += node_steps.make_static_pods_steps(decisions)
+    steps.append(make_report_step(decisions))
+    if not any(step.key == operator_steps.GUARD_ON_KEY and step.phase == FINAL_PHASE for step in steps):
+        return [replace(step, phase="Verify health") if step.phase == FINAL_PHASE else step for step in steps]
+    return steps
+
+
+def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[Step]:
+    """Remove all members, delete their nodes, and then add the new members."""
+    first = decisions[0]
+    for decision in decisions:
+        steps = _make_removal_steps(decision, disables_guard=decision is first and first.platform.guard)
+        yield from _label_steps_for_member(decision, steps, REMOVAL_PHASE)
+    # Delete all old nodes before adding any member, whose rollout would otherwise wait for the next old node.
+    for decision in decisions:
+        yield from _label_steps_for_member(
+            decision, node_steps.make_early_node_deletion_steps(decision), NODE_DELETION_PHASE
+        )
+    yield from node_steps.make_blocking_node_steps(first)
+    for decision in decisions:
+        rejoining = (
+            *_make_secret_steps(decision),
+            *get_provider(decision).make_retire_steps(),
+            *_make_addition_steps(decision),
+        )
+        yield from _label_steps_for_member(decision, rejoining, ADDITION_PHASE)
+    if first.platform.enables_guard is None:
+        enables_guard = first.platform.guard
+    else:  # while members are missing, it would block the rollout
+        enables_guard = first.platform.enables_guard and decisions[-1].final_voter_count >= USUAL_NODE_COUNT
+    if enables_guard:
+        yield operator_steps.make_enable_guard_step(first.platform.overrides)
+
+
+def _make_exchange_steps(decision: ReplaceDecision) -> Iterator[Step]:
+    """Add the new member, and only then remove the old one."""
+    provider = get_provider(decision)
+    if decision.platform.enables_guard:
+        yield replace(operator_steps.make_enable_guard_step(decision.platform.overrides), phase="", undoes="")
+    yield from node_steps.make_blocking_node_steps(decision)
+    deletion = exchange.make_delete_machine_step(decision, provider.summarize())
+    # A machine set creates the successor only for a Machine that is being deleted.
+    is_deleted_first = (
+        decision.is_removed_by_operator and decision.platform.rebuild is MachineReplacement.MACHINE_SET
+    )
+    if is_deleted_first:
+        yield deletion
+    yield from _make_addition_steps(decision)
+    if not is_deleted_first:
+        yield exchange.make_settle_step()
+    if decision.is_removed_by_operator:
+        if not is_deleted_first:
+            yield deletion
+        yield exchange.make_await_removal_step(decision)
+    else:
+        yield exchange.make_power_off_step(decision)
+        yield _make_remove_member_step(decision)
+        yield from node_steps.make_early_node_deletion_steps(decision)
+    retirement = tuple(provider.make_retire_steps())
+    yield from retirement
+    # The operator issues the secrets again for as long as the Node exists.
+    waiting = machine_steps.make_machine_gone_step(decision)
+    if decision.platform.machine and all(step.key != waiting.key for step in retirement):
+        yield replace(waiting, phase=exchange.RETIREMENT_PHASE)
+    yield from _make_secret_steps(decision)
+
+
+def _make_removal_steps(decision: ReplaceDecision, *, disables_guard: bool) -> Iterator[Step]:
+    if decision.has_member:
+        yield _make_verify_down_step(decision)
+    if decision.platform.needs_power_off:
+        yield exchange.make_power_off_step(decision)
+    if decision.stops_etcd:
+        yield from make_stop_steps(decision)
+    if decision.has_stopped_pod:
+        yield make_leftover_data_step(decision)
+    if disables_guard:
+        yield operator_steps.make_disable_guard_step()
+    if decision.has_member:
+        yield _make_remove_member_step(decision)
+
+
+def _make_secret_steps(decision: ReplaceDecision) -> Iterator[Step]:
+    if decision.platform.secrets:
+        yield operator_steps.make_delete_secrets_step(decision)
+
+
+def _make_addition_steps(decision: ReplaceDecision) -> Iterator[Step]:
+    """Build the steps that provide a host and wait until its member votes."""
+    if not decision.needs_successor:
+        return
+    provider = get_provider(decision)
+    yield from provider.make_provide_steps()
+    yield from join_steps.make_join_steps(decision)
+    yield from provider.make_link_steps()
+    if decision.platform.operator:
+        yield rejoin_steps.make_scale_up_step(decision)
+    else:
+        yield from rejoin_steps.make_manual_join_steps(decision)
+    yield from join_steps.make_late_approval_steps(decision)
+
+
+def _label_steps_for_member(decision: ReplaceDecision, steps: Iterable[Step], phase: str) -> tuple[Step, ...]:
+    """Give a member's steps unique keys and, if several members are replaced, its name in titles and phases.
+
+    ``phase`` may contain ``{}`` for its name.
+    """
+
+    def format_title(step: Step) -> str:
+        unambiguous = (
+            not decision.together or decision.name in step.title or step.key == operator_steps.GUARD_OFF_KEY
+        )
+        return step.title if unambiguous else f"{step.title} ({decision.name})"
+
+    def format_phase(step: Step) -> str:
+        return phase.format(decision.name) if decision.together else step.phase
+
+    return tuple(
+        replace(
+            step, key=decision.format_step_key(step.key), title=format_title(step), phase=format_phase(step)
+        )
+        for step in steps
+    )
+
+
+def _make_quorum_check_step(decision: ReplaceDecision) -> Step:
+    if decision.is_exchange or not decision.has_member:
+        return Step(
+            key="state",
+            title="Verify that all members are healthy",
+            explanation="The etcd operator adds no member while one is unhealthy.",
+            prechecks=(checks.wait_longer_during_rollout(decision, checks.check_others_healthy(decision)),),
+            skippable=False,
+        )
+    return Step(
+        key="state",
+        title="Verify that quorum is kept",
+        explanation="Members, quorum and alarms are read again.",
+        prechecks=(distinguish_unknown_members(checks.check_removal_allowed(decision)),),
+        already_done=checks.check_member_removed(decision),
+        skippable=False,
+    )
+
+
+def _make_verify_down_step(decision: ReplaceDecision) -> Step:
+    """Build the step that verifies that this is still the planned member, is down, and may be removed."""
+    target = decision.target
+    surplus_checks = (
+        (checks.check_still_surplus(decision),) if decision.case is ReplacementCase.SURPLUS else ()
+    )
+    return Step(
+        key="right one",
+        title=f"Verify that {decision.name} is down",
+        explanation=f"{decision.name}, ID {target.hex_id}: two independent sources must say that it is down.",
+        prechecks=(
+            checks.check_same_member(decision),
+            checks.check_member_down(decision),
+            distinguish_unknown_members(checks.check_removal_allowed(decision)),
+            *surplus_checks,
+        ),
+        already_done=checks.check_member_removed(decision),
+        skippable=False,
+    )
+
+
+def _make_remove_member_step(decision: ReplaceDecision) -> Step:
+    """Build the step that removes the member, after the user has typed its name."""
+    return Step(
+        key="remove",
+        title=f"Remove {decision.name} from the member list",
+        explanation="While it is listed, it counts toward quorum, and no member can be added safely.",
+        action=HostCommand(decision.remove.argv, explain=checks.make_removal_error_explainer(decision)),
+        host=decision.remove.host,
+        gate=Gate(GateKind.PHRASE, decision.confirmation_phrase, f"Remove {decision.name} from the cluster?"),
+        make_gate=checks.build_name_gate(decision),
+        prechecks=(checks.check_host_reachable(decision.remove.host),),
+        already_done=checks.check_member_removed(decision),
+        goal=Goal(checks.check_removed_everywhere(decision), REMOVAL_VISIBLE_TIMEOUT),
+        cancel_note="Once removed, it can only return as a new member.",
+        changes=(StepChange(f"{decision.name} is removed from the member list", "cannot be undone"),),
+        skippable=False,
+    )
