@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 from etcdtui.model.advice.restore_advice import RestoreNeed, advise_restore
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.restore import selection
 from etcdtui.procedures.restore.survey import survey_hosts
 from etcdtui.procedures.restore.undo import undo_plan
 from etcdtui.procedures.service import Operations
@@ -103,7 +105,13 @@ def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(moni
     assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.failures)
     assert read_wanted_keys(monitor) == {"/wanted/after"}
     assert_settled(monitor)
-    twin.etcdtui.complete(plan_undo(twin.etcdtui, simulated_restore))
+    # While the lab is being written to, any host can turn out to have the newest data.
+    choose_host, undo_host = selection.choose_recovery_host, undo.decision.second_restore.recovery.host
+    with mock.patch.object(
+        selection, "choose_recovery_host", lambda *args: choose_host(*args[:-1], undo_host)
+    ):
+        simulated_undo = plan_undo(twin.etcdtui, simulated_restore)
+    twin.etcdtui.complete(simulated_undo)
     twin.assert_same_state()
 
 
