@@ -62,7 +62,7 @@ def test_member_of_a_lost_machine_is_replaced_with_a_new_machine(simulate):
         *("state", "right one", "guard off", "remove", "old node", "secrets"),
         *("machine old", "machine shown", "machine new"),
         *("host", "csr client", "registers", "csr serving", "node"),
-        *("scale", "csr late", "guard on", "whole", "hash", "static pods", "report"),
+        *("scale", "csr late", "guard on", "machine gone", "whole", "hash", "static pods", "report"),
     ]
     assert_replaced(cluster, etcdtui)
     assert [change for change in cluster.changes if change[0] != "API"] == cluster.list_changes("remove")
@@ -116,12 +116,12 @@ def test_move_is_skipped_when_the_data_is_already_gone(simulate):
     assert next(s.message for s in steps if s.step == "aside") == "There is no etcd data on masternode3."
 
 
-def test_machine_set_creates_the_new_machine_and_a_guard_that_was_off_stays_off(simulate):
+def test_machine_set_creates_the_new_machine_and_a_guard_that_was_off_is_turned_on(simulate):
     cluster, etcdtui = simulate(planned(GONE), machines="set")
     cluster.set_quorum_guard(off=True)
     etcdtui.complete(etcdtui.plan(REQUEST), make_user())
     assert "prod-master-2" in list_written(cluster, "delete") and not list_written(cluster, "create")
-    assert len(cluster.voting_hosts) == 3 and cluster.is_guard_off
+    assert len(cluster.voting_hosts) == 3 and not cluster.is_guard_off
 
 
 @pytest.mark.parametrize("version", ["3.5.14", pytest.param("3.4.23", marks=CI)])
@@ -227,7 +227,7 @@ def test_plan_shows_the_cause_the_quorum_counts_and_the_machine_and_warns_of_a_r
     reasons = " ".join(plan.reasons)
     assert "masternode3, ID a3, https://192.168.50.12:2380: the node is not ready." in reasons
     assert "2 of 2 healthy afterwards" in reasons
-    assert "prod-master-2 is deleted, and the Machine API creates a new one" in reasons
+    assert "deleted, a new machine is created" in reasons
     assert plan.warning.startswith("masternode3's machine is stopped. Start its machine.")
     assert "it may be rebooting" in simulate(planned(OFF), machines="none")[1].prepared.warning
 

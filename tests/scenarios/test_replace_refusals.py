@@ -129,7 +129,7 @@ def manage_as(topology):
 PLANNING_REFUSALS = [
     (GONE, None, 0xA1, Refusal.QUORUM_AT_RISK, "quorum would be lost"),
     (GONE, None, 0xFF, Refusal.BAD_REQUEST, "no known member ff"),
-    (None, None, 0xA3, Refusal.NOTHING_TO_DO, "is healthy: nothing to replace.*Replacing a healthy etcd"),
+    (None, None, 0xA3, Refusal.NOTHING_TO_DO, "is healthy: nothing to replace.*:exchange masternode3"),
     (None, add_unstarted_voter, 0xA1, Refusal.QUORUM_AT_RISK, "remove the surplus member unstarted .* first"),
     (None, give_fault("expired"), 0xA3, Refusal.MEMBER_ALIVE, "renew the certificate instead"),
     (GONE, distortion(keep_only_failed_member), 0xA3, Refusal.NO_QUORUM, "the cluster has no quorum"),
@@ -139,7 +139,6 @@ PLANNING_REFUSALS = [
     (GONE, distortion(lambda view: replace(view, read_only=True)), 0xA3, Refusal.READ_ONLY, "read-only"),
     (GONE, distortion(answer_for_other_cluster), 0xA3, Refusal.MEMBER_ALIVE, "belongs to cluster dd, not c1"),
     (GONE, lose_api, 0xA3, Refusal.NO_API, "Replacing masternode3 requires the API"),
-    (GONE, run_on_bare_metal, 0xA3, Refusal.NO_REPAIR, "a new Machine gets no host until you register one"),
     (GONE, manage_as("DualReplica"), 0xA3, Refusal.MANAGED_ELSEWHERE, "pacemaker runs etcd"),
     (GONE, manage_as("External"), 0xA3, Refusal.MANAGED_ELSEWHERE, "control plane is hosted"),
     (CRASHING, lose_access_to_host, 0xA3, Refusal.NO_HOST, "cannot be reached by SSH: .*masternode3"),

@@ -135,7 +135,11 @@ def _describe_other_unready_nodes(view: ClusterView, decisions: Sequence[Replace
     facts, first = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS), decisions[0]
     if facts is None or first.is_removal_only or not first.platform.operator:
         return ""
-    joining = (node.name for node in facts.nodes if node.name not in first.other_node_names)
+    joining = (
+        node.name
+        for node in assess_cluster(view).nodes
+        if first.platform.existing_host in (node.name, node.machine and node.machine.name)
+    )
     return node_steps.describe_unready_nodes(
         view, [*(decision.target.name for decision in decisions), *first.platform.blocking_nodes, *joining]
     )

@@ -90,6 +90,26 @@ def add_failed_machine(situation):
     situation.cluster.store.patch(MACHINES, "by-hand", {"status": {"phase": "Failed"}})
 
 
+def turn_guard_off(situation):
+    situation.cluster.set_quorum_guard(off=True)
+
+
+def remove_hook(situation):
+    situation.cluster.store.patch(MACHINES, "prod-master-2", {"spec": {"lifecycleHooks": None}})
+
+
+def remove_successor(situation):
+    situation.cluster.remove_member("masternode4")
+
+
+def stop_old_member(situation):
+    situation.hosts[NODE_3].power_off()
+
+
+def link_failed_machine(situation):
+    situation.cluster.store.patch(MACHINES, "by-hand", {"status": {"nodeRef": {"name": NODE_2}}})
+
+
 REMOVAL_BLOCKERS = (swap_cluster, answer_probe, make_read_only, fail_second_member)
 OTHER_MACHINE = (swap_machine, swap_machine_and_node)
 REMOVAL = {
@@ -133,6 +153,33 @@ WITHOUT_OPERATOR = {
     "add": (swap_cluster, fail_second_member, add_other_learner),
     "promote": (fail_second_member,),
 }
+EXCHANGE = {
+    "state": (fail_second_member,),
+    "machine new": (turn_guard_off, stop_old_member, fail_second_member),
+    "machine old": (turn_guard_off, remove_hook, remove_successor, fail_second_member),
+}
+WITHOUT_MEMBER = {
+    "state": (fail_second_member,),
+    "power off": (rejoin_member,),
+    "machine failed": (link_failed_machine,),
+}
+
+
+def exchange_member(cluster, etcdtui):
+    return etcdtui.plan(ReplaceRequest(0xA3, exchange=True))
+
+
+def replace_node_without_member_or_machine(cluster, etcdtui):
+    cluster.store.delete(MACHINES, "prod-master-2")
+    cluster.remove_member(NODE_3)
+    etcdtui.wait(60)
+    cluster.store.create(MACHINES, build_machine("by-hand"))
+    cluster.store.patch(MACHINES, "by-hand", {"status": {"phase": "Failed"}})
+    return etcdtui.plan(ReplaceRequest(node=NODE_3))
+
+
+def power_off_host(user, cluster):
+    user.at("power off", StepState.WAITING, cluster.hosts[NODE_3].power_off)
 
 
 def replace_lost_machine(cluster, etcdtui):
@@ -168,6 +215,8 @@ PLAIN_ETCD = {"size": 5, "has_operator": False, "api": False}
 SCENARIOS = (
     Scenario(replace_lost_machine, LOST_MACHINE),
     Scenario(replace_crashing_member, CRASHING),
+    Scenario(exchange_member, EXCHANGE, tier="ci"),
+    Scenario(replace_node_without_member_or_machine, WITHOUT_MEMBER, {}, power_off_host, tier="ci"),
     Scenario(remove_surplus_member, SURPLUS),
     Scenario(replace_without_operator, WITHOUT_OPERATOR, PLAIN_ETCD, start_new_member),
 )

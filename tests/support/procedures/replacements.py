@@ -4,6 +4,7 @@ import functools
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
+from etcdtui.lab.object_store import MACHINES
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_3
@@ -77,3 +78,24 @@ def distort_views(etcdtui, change):
 
 def with_facts(view, **changes):
     return replace(view, api=replace(view.api, value=replace(view.api.value, **changes)))
+
+
+def list_changing_keys(plan):
+    """Leave out the backup and the certificate requests."""
+    steps = plan.steps[list_keys(plan).index("backup") :]
+    return [step.key for step in steps if step.changes and not step.key.startswith("csr")]
+
+
+def assert_complete(cluster):
+    assert len(cluster.state.members) == 3 and cluster.voting_hosts == sorted(cluster.nodes.control_plane)
+    assert len(cluster.store.list(MACHINES)) == len(cluster.live_machines) in (0, 3)
+    assert not cluster.is_guard_off and not cluster.lock_holders and cluster.stays_stable()
+
+
+def make_exchanging_user(cluster, user=None):
+    """Also does the manual steps on a platform without Machines."""
+    user = user or make_user()
+    if not cluster.live_machines:
+        user.at("host", StepState.WAITING, lambda: cluster.build_host(4))
+        user.at("power off", StepState.WAITING, cluster.hosts[NODE_3].power_off)
+    return user

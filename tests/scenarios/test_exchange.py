@@ -1,0 +1,79 @@
+"""The exchange of a healthy member: its successor votes before it is removed."""
+
+import pytest
+
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.lab.object_store import MACHINES, SECRETS
+from etcdtui.openshift.machine_api import SKIP_DRAIN_ANNOTATION
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.states import Ending, StepState
+from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.faults import inject
+from tests.support.procedures.replacements import (
+    OFF,
+    assert_complete,
+    get_refusal,
+    list_changing_keys,
+    list_written,
+    make_exchanging_user,
+    make_user,
+)
+
+REQUEST = ReplaceRequest(node=NODE_3, exchange=True)
+CI = pytest.mark.tier("ci")
+
+
+def reach_four_voters(cluster, etcdtui):
+    plan = etcdtui.plan(REQUEST)
+    etcdtui.run(plan, make_user().leave_at("settle", StepState.DONE))
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "continued by hand")
+
+
+@pytest.mark.parametrize("machines", ["api", pytest.param("set", marks=CI), pytest.param("none", marks=CI)])
+def test_exchange_keeps_three_voters_and_the_quorum_guard(simulate, machines):
+    cluster, etcdtui = simulate(machines=machines)
+    states = set()
+    cluster.observers.append(lambda: states.add((len(cluster.state.voters), cluster.is_guard_off)))
+    etcdtui.complete(etcdtui.plan(REQUEST), make_exchanging_user(cluster))
+    assert_complete(cluster)
+    assert states == {(3, False), (4, False)} and NODE_3 not in cluster.voting_hosts
+    assert cluster.store.find(SECRETS, f"etcd-peer-{NODE_3}") is None
+
+
+@CI
+def test_healthy_member_whose_machine_is_being_deleted_gets_a_successor_before_any_other(simulate):
+    cluster, etcdtui = simulate()
+    cluster.delete_object(MACHINES, "prod-master-2")
+    etcdtui.wait(600)
+    assert NODE_3 in get_refusal(etcdtui, ReplaceRequest(node=NODE_2, exchange=True)).hint
+    etcdtui.complete(etcdtui.plan(REQUEST), make_user())
+    assert_complete(cluster)
+    assert not list_written(cluster, "patch"), "the hook is left to the operator"
+
+
+@CI
+@pytest.mark.parametrize("is_off", [False, True])
+def test_fourth_voter_is_retired_and_nothing_is_created(simulate, is_off):
+    cluster, etcdtui = simulate(reach_four_voters)
+    if is_off:
+        inject(cluster, OFF, NODE_3)
+    plan = etcdtui.plan(ReplaceRequest(node=NODE_3, exchange=not is_off))
+    expected = ["remove", "old node", "secrets", "machine old"] if is_off else ["machine old", "secrets"]
+    assert list_changing_keys(plan) == expected
+    etcdtui.complete(plan, make_user())
+    assert_complete(cluster)
+
+
+def test_exchange_is_refused_if_the_deletion_would_skip_the_hook(simulate):
+    cluster, etcdtui = simulate()
+    cluster.store.patch(MACHINES, "prod-master-2", {"metadata": {"annotations": {SKIP_DRAIN_ANNOTATION: ""}}})
+    assert get_refusal(etcdtui, REQUEST).code is Refusal.QUORUM_AT_RISK
+
+
+@CI
+def test_request_to_power_off_is_withdrawn_when_another_member_fails(simulate):
+    cluster, etcdtui = simulate(machines="none")
+    user = make_user().at("host", StepState.WAITING, lambda: cluster.build_host(4))
+    user.at("power off", StepState.WAITING, cluster.hosts[NODE_2].power_off)
+    assert etcdtui.run(etcdtui.plan(REQUEST), user).ending is Ending.STOPPED
+    assert f"Keep {NODE_3} running" in user.questions[-1].message
