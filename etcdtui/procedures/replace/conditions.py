@@ -102,7 +102,7 @@ def _make_exchange_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
     ):
         yield Condition(name, _check_until_removed(decision, check), select("remove"), may_recover=True)
     yield Condition(
-        "quorum guard is on", exchange.check_guard_on, select(*provide_keys, "power off", "machine old")
+        "quorum guard is on", exchange.check_guard_on, select(*provide_keys, "power off", *_NEW_HOST_KEYS)
     )
     yield Condition(
         "deletion is orderly", exchange.check_deletion_is_orderly(decision), select("machine old")
