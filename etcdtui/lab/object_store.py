@@ -11,9 +11,11 @@ from http import HTTPStatus
 from etcdtui.lab.metadata import Document, format_now
 
 # The stored resources, named as in the API's messages.
+BARE_METAL_HOSTS = "baremetalhosts.metal3.io"
 CONFIG_MAPS = "configmaps"  # only the etcd operator's; all others are in etcd
 CSRS = "certificatesigningrequests.certificates.k8s.io"
 ETCDS = "etcds.operator.openshift.io"
+HOST_SECRETS = "secrets in openshift-machine-api"
 LEASES = "leases.coordination.k8s.io"
 MACHINES = "machines.machine.openshift.io"
 MACHINE_SETS = "controlplanemachinesets.machine.openshift.io"

@@ -27,7 +27,7 @@ from etcdtui.lab.metadata import Document, MetadataFactory, format_now
 from etcdtui.lab.object_store import NODES, LabObjectStore, qualify_operator_resource
 from etcdtui.lab.operators import machine_config_pools
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS, ControlPlaneOperators
-from etcdtui.lab.operators.machines import SimulatedMachineApi
+from etcdtui.lab.operators.lab_machines import LabMachines
 from etcdtui.lab.operators.node_joining import NodeJoiner, register_node
 from etcdtui.lab.operators.revision_file import record_revisions
 from etcdtui.lab.operators.secrets import CertificateSecrets
@@ -97,8 +97,8 @@ class LabSupervisor:
             lambda: self.api.watches.find_cache(),
         )
         node_joiner = NodeJoiner(self.fleet, self.store, CertificateAuthority("kube-csr-signer"), pace)
-        self.machines = SimulatedMachineApi(self.fleet, self.store, node_joiner, self.layout, pace)
-        self.machines.create_initial_machines()
+        self.machines = LabMachines(self.fleet, self.store, node_joiner, self.layout, pace)
+        self.machines.install_machines()
         metadata_factory = MetadataFactory(identity, format_now())
         objects = LabObjects(
             self.fleet, self.store, self.monitor, self.operator, self.machines, pace, metadata_factory

@@ -13,6 +13,11 @@ class LabDelays:
     notice: float = 2.0  # until an unreachable node is NotReady
     remove: float = 2.0  # until a deleted machine is gone
     build: float = 5.0  # until a new machine has a host
+    bmc: float = 1.0  # for one operation of a server's BMC
+    inspect: float = 3.0  # for the inspection of a server
+    provision: float = 5.0  # for the installation of a server
+    search: float = 1.0  # between two searches of a Machine for an available host
+    backoff: float = 10.0  # the unit of the waits after a host's errors; a minute in a real cluster
     boot: float = 2.0  # until the kubelet of a new host requests its certificates
     join: float = 1.0  # from the approval of a certificate to its effect
     install: float = 2.5  # for an installer pod on one node

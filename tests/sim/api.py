@@ -3,15 +3,23 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 
 import msgspec
 
 from etcdtui import errors
 from etcdtui.lab import object_store
-from etcdtui.lab.api.writes import apply_merge_patch
+from etcdtui.lab.api.selectors import matches_selectors
 from etcdtui.lab.metadata import format_timestamp
-from etcdtui.lab.object_store import CSRS, MACHINES, PODS, LabApiError, make_already_exists_error
-from etcdtui.lab.operators.machines import FINALIZER
+from etcdtui.lab.object_changes import apply_merge_patch
+from etcdtui.lab.object_store import (
+    BARE_METAL_HOSTS,
+    CSRS,
+    HOST_SECRETS,
+    MACHINES,
+    LabApiError,
+    make_already_exists_error,
+)
 from etcdtui.model.cluster.invariants.api_caches import (
     CacheCheck,
     CacheState,
@@ -21,6 +29,7 @@ from etcdtui.model.cluster.invariants.api_caches import (
 )
 from etcdtui.openshift import api_cache
 from etcdtui.openshift.watches import TEST_WATCH_PATH
+from etcdtui.remote.kubernetes.api_errors import ApiRequest, make_status_error
 from tests.sim.api_cache import WatchCache
 from tests.sim.etcd import EtcdError
 
@@ -39,8 +48,12 @@ _RESOURCES = {
         *(CLUSTER_VERSIONS, INFRASTRUCTURES, NETWORKS, "clusteroperators"),
     )
 }
+_NAMESPACED_RESOURCES = {
+    ("openshift-ovn-kubernetes", "pods"): OVN_PODS,
+    ("openshift-machine-api", "secrets"): HOST_SECRETS,
+}
 _PATH_PATTERN = re.compile(
-    r"/apis?/(?:[\w.]+/)?(v\w+)/(?:namespaces/([\w-]+)/)?(\w+)(?:/([^/]+))?(?:/approval)?"
+    r"/apis?/(?:[\w.]+/)?(v\w+)/(?:namespaces/([\w-]+)/)?(\w+)(?:/([^/]+))?(?:/approval|/status)?"
 )
 _NO_OBJECTS = {}
 
@@ -210,6 +223,10 @@ class ApiReader:
     def get(self, path):
         resource, name = self._resolve("get", path)
         document = self._store.find(resource, name)
+        if resource == "clusteroperators":
+            document = next(
+                (item for item in self._list_operators() if item["metadata"]["name"] == name), None
+            )
         if document is None:
             raise errors.NotFound(f"The API has no {path}.")
         return document
@@ -217,8 +234,19 @@ class ApiReader:
     def get_list(self, path, query=()):
         resource, _ = self._resolve("list", path)
         if resource == "clusteroperators":
-            return self._cluster.operators.describe_cluster_operators()
-        return self._cluster.api.read_list(resource)
+            return self._list_operators()
+        items = self._cluster.api.read_list(resource)
+        if query and resource in (MACHINES, BARE_METAL_HOSTS, HOST_SECRETS):  # others lack their labels
+            return [item for item in items if matches_selectors(item, dict(query))]
+        return items
+
+    def _list_operators(self):
+        operators, metal = self._cluster.operators, self._cluster.metal
+        items = operators.describe_cluster_operators()
+        if metal.servers and "baremetal" not in operators.other_conditions:
+            available = {"type": "Available", "status": str(not metal.is_operator_down)}
+            items.append({"metadata": {"name": "baremetal"}, "status": {"conditions": [available]}})
+        return items
 
     def _resolve(self, verb, path):
         """Return the resource and name of a path. Raises the error that the request gets."""
@@ -234,7 +262,7 @@ class ApiReader:
         resource = _RESOURCES[plural]
         if resource == CSRS and (version == "v1") != ("csr-v1" in cluster.release.features):
             raise errors.NotFound(f"The API has no {path}.")
-        return OVN_PODS if resource == PODS and namespace == "openshift-ovn-kubernetes" else resource, name
+        return _NAMESPACED_RESOURCES.get((namespace, plural), resource), name
 
 
 class ApiClient(ApiReader):
@@ -249,7 +277,7 @@ class ApiClient(ApiReader):
 
     def get_list(self, path, query=()):
         self._send()
-        return _copy(super().get_list(path))
+        return _copy(super().get_list(path, query))
 
     def watch(self, path, since, seconds):
         self._send()
@@ -259,26 +287,25 @@ class ApiClient(ApiReader):
             self._cluster.scheduler.wait(seconds)
         return events
 
-    def create(self, path, body, *, dry_run=False):
+    def create(self, path, body, *, dry_run=False, strict=False):
         self._send()
         resource, _ = self._resolve("create", path)
-        document = _copy({key: value for key, value in body.items() if key != "status"})
-        if resource == MACHINES:
-            document["metadata"]["finalizers"] = [FINALIZER]
-        if dry_run:
-            return document
-        return self._write("create", path, document, lambda: self._store.create(resource, document))
+        create = partial(self._cluster.create_object, resource, _copy(body), dry_run=dry_run, strict=strict)
+        return self._write("create", path, body["metadata"]["name"], create, body, dry_run)
 
-    def patch(self, path, body):
-        resource, name, current = self._read_for_change("patch", path)
-        return self._write("patch", path, current, lambda: self._store.patch(resource, name, _copy(body)))
+    def patch(self, path, body, *, dry_run=False, strict=False):
+        resource, name, _ = self._read_for_change("patch", path)
+        ignored_part = "spec" if path.endswith("/status") else "status"
+        changes = _copy({key: value for key, value in body.items() if key != ignored_part})
+        patch = partial(self._cluster.patch_object, resource, name, changes, dry_run=dry_run, strict=strict)
+        return self._write("patch", path, name, patch, body, dry_run)
 
     def put(self, path, body):
         resource, name, current = self._read_for_change("update", path)
         if body["metadata"].get("resourceVersion") != current["metadata"]["resourceVersion"]:
             raise errors.Conflict(f"{name} has been modified.")
         return self._write(
-            "put", path, current, lambda: self._store.update(resource, name, lambda _: _copy(body))
+            "put", path, name, partial(self._cluster.replace_object, resource, name, _copy(body))
         )
 
     def delete(self, path, body=None, *, dry_run=False):
@@ -289,7 +316,7 @@ class ApiClient(ApiReader):
         if dry_run:
             self._cluster.api.dry_run_deletions.append(name)
             return {}
-        return self._write("delete", path, current, lambda: self._cluster.delete_object(resource, name) or {})
+        return self._write("delete", path, name, lambda: self._cluster.delete_object(resource, name) or {})
 
     def _send(self):
         cluster, api = self._cluster, self._cluster.api
@@ -310,14 +337,18 @@ class ApiClient(ApiReader):
             raise errors.NotFound(f"The API has no {path}.")
         return resource, name, current
 
-    def _write(self, verb, path, document, write):
+    def _write(self, verb, path, name, write, body=None, dry_run=False):
         try:
             result = write()
         except EtcdError as error:
             raise errors.DatabaseFull(f"The API cannot write {path}: {error}.") from error
         except LabApiError as error:
-            raise errors.AlreadyExists(error.message) from error
-        self._cluster.record_change("API", verb, document["metadata"]["name"])
+            request = ApiRequest(verb.replace("put", "replace"), path, (0, REQUEST_TIMEOUT), body, dry_run)
+            status = msgspec.json.encode(error.to_document())
+            raise make_status_error("api.prod:6443", "admin", request, int(error.code), status) from error
+        if dry_run:
+            return _copy(result)
+        self._cluster.record_change("API", verb, name)
         if self._cluster.api.lost_responses:
             self._cluster.api.lost_responses -= 1
             raise errors.WriteUnconfirmed(f"The API did not confirm the change of {path}.")

@@ -9,9 +9,20 @@ from contextlib import suppress
 from dataclasses import replace
 
 from etcdtui.etcd.cluster_version import CLUSTER_VERSION_KEY
+from etcdtui.lab.api.writes import check_identity
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.metadata import format_timestamp
-from etcdtui.lab.object_store import ETCDS, MACHINES, NODES, PODS
+from etcdtui.lab.object_changes import apply_merge_patch, finish_deletion, get_name, request_deletion
+from etcdtui.lab.object_store import (
+    BARE_METAL_HOSTS,
+    ETCDS,
+    MACHINES,
+    NODES,
+    PODS,
+    make_already_exists_error,
+    make_bad_request_error,
+    make_not_found_error,
+)
 from etcdtui.lab.operators import machine_set, quorum_guard
 from etcdtui.lab.releases import LAB_RELEASES
 from etcdtui.model.membership.members import EndpointStatus, Member
@@ -21,7 +32,7 @@ from tests.sim.data import INSTALLATION, EtcdState, MemberData
 from tests.sim.etcd import Etcd, EtcdError
 from tests.sim.files import DATA, STATIC_PODS
 from tests.sim.hosts import Host
-from tests.sim.machines import Machines
+from tests.sim.machines import INSTALLATIONS, Machines
 from tests.sim.nodes import SIGNERS, Nodes
 from tests.sim.operators import DAY, FIRST_REVISION, REAL_DELAYS, Operators
 from tests.sim.scheduler import Scheduler
@@ -35,8 +46,11 @@ NODE_1, NODE_2, NODE_3 = "masternode1", "masternode2", "masternode3"
 class SimulatedCluster:
     """A healthy cluster named prod. masternode1 leads, and the members have the IDs 0xA1, 0xA2 and so on.
 
-    ``machines`` is "api", "set" (an active control plane machine set) or "none". Without ``has_operator`` it
-    is plain Kubernetes. ``changes`` lists what etcdtui changed, as (host or "API", verb, arguments...).
+    ``machines`` is "api", "set" (an active control plane machine set), "none", or bare metal whose hosts are
+    provisioned ("metal"), externally provisioned ("external") or unmanaged ("agent"). Without
+    ``has_operator`` it is plain Kubernetes.
+
+    ``changes`` lists what etcdtui changed, as (host or "API", verb, arguments...).
     """
 
     def __init__(
@@ -50,6 +64,7 @@ class SimulatedCluster:
         self.store = ObjectStore(self.scheduler, self.etcd)
         self.api = ApiServers(self.scheduler, self.hosts, self.etcd, self.release)
         self.nodes, self.machines = Nodes(self), Machines(self)
+        self.metal = self.machines.metal
         self.operators = Operators(self, delays)
         self.changes, self.started_jobs = [], []
         self.observers = []  # called after every change by etcdtui, and after every round
@@ -142,13 +157,12 @@ class SimulatedCluster:
             self.store.create(CLUSTER_VERSIONS, {"metadata": {"name": "version"}, **version})
             self.store.create(NETWORKS, {"metadata": {"name": "cluster"}, **network})
             topology = "SingleReplica" if size == 1 else "HighlyAvailable"
-            self.store.create(
-                INFRASTRUCTURES,
-                {"metadata": {"name": "cluster"}, "status": {"controlPlaneTopology": topology}},
-            )
+            platform = {"api": "AWS", "set": "AWS", "none": "None"}.get(machines, "BareMetal")
+            status = {"controlPlaneTopology": topology, "platformStatus": {"type": platform}}
+            self.store.create(INFRASTRUCTURES, {"metadata": {"name": "cluster"}, "status": status})
             self.operators.write_initial_status()
             if machines != "none":
-                self.machines.create_initial_machines()
+                self.machines.create_initial_machines(INSTALLATIONS.get(machines))
             if machines == "set":
                 machine_set.create_machine_set(self.store, "openshift-machine-api", size)
         self._step()
@@ -157,7 +171,7 @@ class SimulatedCluster:
     def _backdate_objects(self, installed_at):
         """etcdtui is patient with whatever is new, which an installed cluster must not profit from."""
         timestamp = format_timestamp(installed_at)
-        for resource in (NODES, MACHINES, PODS):
+        for resource in (NODES, MACHINES, BARE_METAL_HOSTS, PODS):
             for name, document in self.store.get_all(resource).items():
                 conditions = [
                     {**item, "lastTransitionTime": timestamp}
@@ -179,16 +193,39 @@ class SimulatedCluster:
         self.hosts[host.name] = host
         return host
 
+    def create_object(self, resource, document, *, dry_run=False, strict=False):
+        """Unlike the store, these methods apply defaults, webhooks and finalizers. They raise LabApiError."""
+        server_fields = dict.fromkeys(("creationTimestamp", "deletionTimestamp"))
+        document = apply_merge_patch(document, {"metadata": server_fields, "status": None})
+        document = self.metal.admit(resource, document, strict=strict)
+        if "resourceVersion" in document["metadata"] and not dry_run:
+            raise make_bad_request_error("resourceVersion should not be set on objects to be created")
+        if self.store.find(resource, get_name(document)):
+            raise make_already_exists_error(resource, get_name(document))
+        return document if dry_run else self.store.create(resource, document)
+
+    def patch_object(self, resource, name, patch, **options):
+        return self.replace_object(
+            resource, name, apply_merge_patch(self.store.find(resource, name), patch), **options
+        )
+
+    def replace_object(self, resource, name, document, *, dry_run=False, strict=False):
+        before = self.store.find(resource, name)
+        if before is None:
+            raise make_not_found_error(resource, name)
+        check_identity(resource, before["metadata"], document["metadata"])
+        document = self.metal.admit(resource, document, before, strict=strict)
+        if not dry_run:
+            document = self.store.update(resource, name, lambda _: document)
+            if before["metadata"].get("finalizers"):
+                finish_deletion(self.store, resource, document)
+        return document
+
     def delete_object(self, resource, name):
-        if self.store.find(resource, name) is None:
+        document = self.store.find(resource, name)
+        if document is None:
             return
-        if resource == MACHINES:
-            deleted_at = self.store.find(resource, name)["metadata"].get("deletionTimestamp")
-            self.store.patch(
-                resource, name, {"metadata": {"deletionTimestamp": deleted_at or format_timestamp(self.now)}}
-            )
-            return
-        self.store.delete(resource, name)
+        request_deletion(self.store, resource, document, self.now)
         if resource == NODES:
             self.store.delete(PODS, f"etcd-{name}")
 
@@ -254,7 +291,7 @@ class SimulatedCluster:
     def live_machines(self):
         return [
             m["metadata"]["name"]
-            for m in self.store.list(MACHINES)
+            for m in self.machines.list_masters()
             if "deletionTimestamp" not in m["metadata"]
         ]
 

@@ -46,13 +46,17 @@ class Pod:
     stops_at: float | None = None
 
 
+def make_address(number):
+    return f"192.168.50.{number + 9}"
+
+
 class Host:
     """A test may assign to the faults at any time."""
 
     def __init__(self, scheduler, number):
         self._scheduler, self.number = scheduler, number
         self.name = self.hostname = f"masternode{number}"
-        self.address = f"192.168.50.{number + 9}"
+        self.address = make_address(number)
         self.node = LabNode(self.name, Path("/nowhere"), 2379, 2380, 9978, 22, address=self.address)
         self.client_url, self.peer_url = self.node.client_url, self.node.peer_url
         self.power, self.booted_at = PowerState.ON, scheduler.now()

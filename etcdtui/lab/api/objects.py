@@ -14,7 +14,7 @@ from etcdtui.lab.metadata import UUID_NAMESPACE, Document, MetadataFactory, buil
 from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, NODES, LabObjectStore
 from etcdtui.lab.operators.conditions import summarize_conditions
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS, ControlPlaneOperators
-from etcdtui.lab.operators.machines import SimulatedMachineApi
+from etcdtui.lab.operators.lab_machines import LabMachines
 from etcdtui.lab.paths import LabLayout
 from etcdtui.lab.timing import LabDelays
 
@@ -44,7 +44,7 @@ class LabObjects:
     store: LabObjectStore
     monitor: LabMemberMonitor
     operator: ControlPlaneOperators
-    machines: SimulatedMachineApi
+    machines: LabMachines
     pace: LabDelays
     metadata_factory: MetadataFactory
     pods: DebugPodRegistry = field(default_factory=DebugPodRegistry)
@@ -112,11 +112,6 @@ def strip_computed_taints(node: Document) -> Document:
     return {**node, "spec": {**node["spec"], "taints": taints}}
 
 
-def list_machines(lab: LabObjects) -> list[Document]:
-    """Return the control plane machines with their status."""
-    return [{**stored, "status": lab.machines.compute_status(stored)} for stored in lab.store.list(MACHINES)]
-
-
 def list_machine_sets(lab: LabObjects) -> list[Document]:
     """Return the active control plane machine set, if there is one."""
     replicas = len(lab.store.list_names(MACHINES))
@@ -139,6 +134,8 @@ def list_operator_resources(lab: LabObjects, plural: str) -> list[Document]:
 def list_cluster_operators(lab: LabObjects) -> list[Document]:
     """Return the ClusterOperator objects that this cluster shows."""
     names = list(CLUSTER_OPERATORS)
+    if lab.machines.metal.servers:
+        names.append("baremetal")
     if lab.is_hosted:
         # A hosted control plane runs in another cluster, so the lab leaves out its operators.
         control_plane_operators = {"etcd", *_PLURAL_BY_OPERATOR}
@@ -183,7 +180,7 @@ def build_cluster_version(lab: LabObjects) -> Document:
 
 def build_infrastructure(lab: LabObjects) -> Document:
     """Build the Infrastructure object. Its platform is "None" if hosts are installed by hand."""
-    platform = lab.machines.platform if lab.store.list_names(MACHINES) else "None"
+    platform = lab.machines.platform
     return {
         "metadata": lab.metadata_factory.make_metadata("infrastructure", "cluster"),
         "spec": {"platformSpec": {"type": platform}},

@@ -11,11 +11,14 @@ from etcdtui.lab.api.machine_config_pools import list_pools
 from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.pods import list_etcd_pods
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import make_invalid_error
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, HOST_SECRETS, MACHINES, make_invalid_error
+from etcdtui.lab.operators.machines import is_master
 from etcdtui.lab.releases import LabRelease
 
 _CORE, _CONFIG, _OPERATOR = "v1", "config.openshift.io/v1", "operator.openshift.io/v1"
 _MACHINE = "machine.openshift.io/v1beta1"
+_METAL3 = "metal3.io/v1alpha1"
+_ALL_WRITES = frozenset({"create", "change", "delete"})
 _MACHINE_CONFIG = "machineconfiguration.openshift.io/v1"
 
 
@@ -36,6 +39,7 @@ class ServedResource:
     prepare_for_storage: Callable[[Document], Document] = lambda document: document
     subresources: frozenset[str] = frozenset()
     is_served: Callable[[LabRelease], bool] = lambda release: True
+    stored_as: str = ""  # if another namespace has the same resource
 
     @property
     def plural(self) -> str:
@@ -45,11 +49,11 @@ class ServedResource:
     def name(self) -> str:
         """The name that is used in messages and in the store."""
         group = self.version.rpartition("/")[0]
-        return f"{self.plural}.{group}" if group else self.plural
+        return self.stored_as or (f"{self.plural}.{group}" if group else self.plural)
 
     @property
     def is_custom(self) -> bool:
-        return self.version.rpartition("/")[0].endswith(".openshift.io")
+        return self.version.rpartition("/")[0].endswith((".openshift.io", "metal3.io"))
 
 
 def list_stored_objects(name: str, lab: LabObjects) -> list[Document]:
@@ -70,17 +74,9 @@ def _validate_operator(kind: str, document: Document) -> None:
 
 
 def _validate_machine(document: Document) -> None:
-    name = document["metadata"]["name"]
-    provider = (document.get("spec") or {}).get("providerSpec")
-    if not isinstance(provider, dict) or not isinstance(provider.get("value"), dict):
-        raise make_invalid_error(
-            "Machine", name, "spec.providerSpec.value: Required value: must not be empty"
-        )
-    labels = document["metadata"].get("labels") or {}
-    if labels.get("machine.openshift.io/cluster-api-machine-role") != "master":
-        raise make_invalid_error(
-            "Machine", name, "metadata.labels: Invalid value: this lab only creates control plane machines"
-        )
+    if not is_master(document):
+        reason = "metadata.labels: Invalid value: this lab only creates control plane machines"
+        raise make_invalid_error("Machine", document["metadata"]["name"], reason)
 
 
 def _make_operator_resource(
@@ -171,9 +167,25 @@ _RESOURCES = (
         f"/apis/{_MACHINE}/namespaces/openshift-machine-api/machines",
         "Machine",
         _MACHINE,
-        objects.list_machines,
-        frozenset({"create", "change", "delete"}),
+        partial(list_stored_objects, MACHINES),
+        _ALL_WRITES,
         _validate_machine,
+    ),
+    ServedResource(
+        f"/apis/{_METAL3}/namespaces/openshift-machine-api/baremetalhosts",
+        "BareMetalHost",
+        _METAL3,
+        partial(list_stored_objects, BARE_METAL_HOSTS),
+        _ALL_WRITES,
+        subresources=frozenset({"status"}),
+    ),
+    ServedResource(
+        "/api/v1/namespaces/openshift-machine-api/secrets",
+        "Secret",
+        _CORE,
+        partial(list_stored_objects, HOST_SECRETS),
+        _ALL_WRITES,
+        stored_as=HOST_SECRETS,
     ),
     ServedResource(
         "/apis/machine.openshift.io/v1/namespaces/openshift-machine-api/controlplanemachinesets",

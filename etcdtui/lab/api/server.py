@@ -331,20 +331,20 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             return
         resource, name, subresource = _resolve_path(path, self.server.owner.objects.layout.release)
         objects = self._require_quorum()
-        dry_run = query.get("dryRun") == "All"
+        dry_run, strict = query.get("dryRun") == "All", query.get("fieldValidation") == "Strict"
         if self.command == "DELETE" and isinstance(body, dict):
             dry_run = body.get("dryRun") == ["All"]  # as in the real server, a body replaces the query
         if resource.kind == "Pod" and self._try_pod_write(objects, path, name, body, dry_run=dry_run):
             return
         if self.command == "POST" and not name:
-            written = writes.create_object(objects, resource, body, dry_run=dry_run)
+            written = writes.create_object(objects, resource, body, dry_run=dry_run, strict=strict)
             self._send_json(
                 HTTPStatus.CREATED, {"kind": resource.kind, "apiVersion": resource.version, **written}
             )
         elif self.command in ("PUT", "PATCH") and name:
             patch_type = self._get_patch_type() if self.command == "PATCH" else None
             written = writes.update_object(
-                objects, resource, name, subresource, body, patch_type, dry_run=dry_run
+                objects, resource, name, subresource, body, patch_type, dry_run=dry_run, strict=strict
             )
             self._send_json(HTTPStatus.OK, {"kind": resource.kind, "apiVersion": resource.version, **written})
         elif self.command == "DELETE" and name and not subresource:

@@ -11,6 +11,7 @@ from typing import Any
 from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.resources import ServedResource
 from etcdtui.lab.metadata import Document, format_now
+from etcdtui.lab.object_changes import apply_merge_patch, finish_deletion
 from etcdtui.lab.object_store import (
     MODIFIED_MESSAGE,
     LabApiError,
@@ -22,7 +23,6 @@ from etcdtui.lab.object_store import (
     make_not_found_error,
     make_unknown_path_error,
 )
-from etcdtui.lab.operators.machines import FINALIZER
 
 MERGE_PATCH_TYPE = "application/merge-patch+json"  # the only kind of patch that etcdtui sends
 MAX_PATCH_ATTEMPTS = 5
@@ -37,7 +37,9 @@ def get_object(objects: LabObjects, resource: ServedResource, name: str) -> Docu
     raise make_not_found_error(resource.name, name)
 
 
-def create_object(objects: LabObjects, resource: ServedResource, body: Any, *, dry_run: bool) -> Document:
+def create_object(
+    objects: LabObjects, resource: ServedResource, body: Any, *, dry_run: bool, strict: bool = False
+) -> Document:
     """Handle a POST. Raises LabApiError."""
     _require_verb(resource, "create")
     document = parse_object(resource.kind, resource.version, body)
@@ -48,13 +50,13 @@ def create_object(objects: LabObjects, resource: ServedResource, body: Any, *, d
         raise make_invalid_error(
             resource.kind, "", "metadata.name: Required value: name or generateName is required"
         )
-    if meta.get("resourceVersion"):
+    if meta.get("resourceVersion") and not dry_run:
         raise make_bad_request_error("resourceVersion should not be set on objects to be created")
     resource.validate(document)
     for server_field in ("uid", "creationTimestamp", "deletionTimestamp", "generation", "managedFields"):
         meta.pop(server_field, None)
-    meta["finalizers"] = [FINALIZER]
     document.pop("status", None)
+    document = objects.machines.metal.admit(resource.name, document, strict=strict)
     stored = {key: value for key, value in document.items() if key not in ("kind", "apiVersion")}
     if dry_run:
         if meta["name"] in objects.store.list_names(resource.name):
@@ -73,6 +75,7 @@ def update_object(
     patch_type: str | None,
     *,
     dry_run: bool,
+    strict: bool = False,
 ) -> Document:
     """Handle a PATCH or PUT of an object or its subresource. Raises LabApiError.
 
@@ -90,10 +93,11 @@ def update_object(
         else:
             after = parse_object(resource.kind, resource.version, apply_patch(before, body, patch_type))
         check_identity(resource.name, before["metadata"], after["metadata"])
-        if subresource:  # the only one is the approval of a CSR
+        if subresource == "approval":
             _check_approval(resource, name, after)
         else:
             resource.validate(after)
+            after = objects.machines.metal.admit(resource.name, after, before, strict=strict)
         apply_update = partial(
             _apply_update, resource, before, resource.prepare_for_storage(after), subresource
         )
@@ -101,13 +105,15 @@ def update_object(
             stored = objects.store.find(resource.name, name) or before
             return {**before, **apply_update(stored)}
         try:
-            objects.store.update(resource.name, name, apply_update)
+            stored = objects.store.update(resource.name, name, apply_update)
         except LabApiError as exc:
             # After a concurrent write a patch is applied again, as in the real server.
             if exc.reason != "Conflict" or not attempts_left:
                 raise
         else:
             break
+    if finish_deletion(objects.store, resource.name, stored):
+        return stored
     return get_object(objects, resource, name)
 
 
@@ -122,6 +128,8 @@ def _apply_update(
     name = stored["metadata"]["name"]
     if stored["metadata"]["resourceVersion"] != before["metadata"]["resourceVersion"]:
         raise make_conflict_error(resource.name, name, MODIFIED_MESSAGE)
+    if subresource == "status":
+        return {**stored, "status": after.get("status", {})}
     if subresource:
         conditions = [_add_timestamps(item) for item in after["status"]["conditions"]]
         return {**stored, "status": {**stored.get("status", {}), "conditions": conditions}}
@@ -129,7 +137,8 @@ def _apply_update(
     server_metadata = {
         key: value for key, value in stored["metadata"].items() if key not in _WRITABLE_METADATA
     }
-    return {**stored, "metadata": {**server_metadata, **writable_metadata}, "spec": after.get("spec") or {}}
+    content = "data" if resource.kind == "Secret" else "spec"
+    return {**stored, "metadata": {**server_metadata, **writable_metadata}, content: after.get(content) or {}}
 
 
 def check_identity(resource: str, before: Document, after: Document) -> None:
@@ -199,19 +208,6 @@ def apply_patch(before: Document, body: Any, patch_type: str) -> Any:
     if not isinstance(body, dict):
         raise make_bad_request_error("a merge patch must be an object")
     return apply_merge_patch(before, body)
-
-
-def apply_merge_patch(document: Any, patch: Any) -> Any:
-    """Return ``document`` with a merge patch (RFC 7386) applied. A null value removes its key."""
-    if not isinstance(patch, dict):
-        return patch
-    result = dict(document) if isinstance(document, dict) else {}
-    for key, value in patch.items():
-        if value is None:
-            result.pop(key, None)
-        else:
-            result[key] = apply_merge_patch(result.get(key), value)
-    return result
 
 
 def _check_approval(resource: ServedResource, name: str, after: Document) -> None:

@@ -9,6 +9,7 @@ from etcdtui.lab import status, user_keys
 from etcdtui.lab.action_registry import ACTIONS, ActionTarget, LabAction, LoggedAction
 from etcdtui.lab.faults import (
     api_access,
+    bare_metal,
     database,
     disasters,
     etcd_process,
@@ -23,6 +24,7 @@ from etcdtui.lab.supervisor import LabSupervisor
 # These modules register their actions when they are imported.
 _MODULES = (
     api_access,
+    bare_metal,
     database,
     disasters,
     etcd_process,

@@ -83,21 +83,21 @@ def destroy_node(lab: LabSupervisor, host: LabHost) -> str:
 @register_action("build-node", ActionTarget.NAME)
 def build_node(lab: LabSupervisor, name: str) -> str:
     """Build a node with an empty disk, which then sends CSRs; to reuse a name, run delete-node first."""
-    host = lab.machines.build_host(name)
+    host = lab.machines.hardware.build_host(name)
     return f"{name} was built, with SSH on port {host.node.ssh_port}."
 
 
 @register_action("reuse-address", ActionTarget.HOST)
 def reuse_address(lab: LabSupervisor, host: LabHost) -> str:
     """Give the next new node the address (the ports) of a destroyed one, whatever its name."""
-    lab.machines.set_next_address(host.node.name)
+    lab.machines.hardware.set_next_address(host.node.name)
     return f"The next new node will get the address of {host.node.name}."
 
 
 @register_action("new-address", ActionTarget.LAB)
 def use_new_address(lab: LabSupervisor) -> str:
     """Give the next new node its own address, even if it has the name of a former node."""
-    lab.machines.set_next_address("")
+    lab.machines.hardware.set_next_address("")
     return "The next new node will get a new address."
 
 
@@ -111,15 +111,8 @@ def disable_machine_api(lab: LabSupervisor) -> str:
 @register_action("machine-api-on", ActionTarget.LAB)
 def enable_machine_api(lab: LabSupervisor) -> str:
     """Undo machine-api-off."""
-    lab.machines.create_initial_machines()
+    lab.machines.install_machines()
     return "Every node has a Machine object again."
-
-
-@register_action("bare-metal", ActionTarget.LAB)
-def switch_to_bare_metal(lab: LabSupervisor) -> str:
-    """Switch to bare-metal machines: a new machine gets no host, because no spare is registered."""
-    lab.machines.convert_to_bare_metal()
-    return "The machines are now bare-metal machines."
 
 
 @register_action("machine-set-on", ActionTarget.LAB)

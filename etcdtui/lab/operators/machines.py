@@ -1,272 +1,177 @@
-"""A simulated Machine API, which creates hosts for new machines and removes the hosts of deleted ones."""
+"""The simulated Machine controller. The lab runs it, and so does the simulated cluster of the tests.
+
+Each of these rules is taken from the real controller:
+
+- A deletion waits for the preDrain hooks, drains the node, deletes the instance, deletes the Node that has
+  the name in ``nodeRef``, and removes the finalizer.
+- The hooks and the drain are skipped without a ``nodeRef``, or if the Machine is excluded from draining.
+- Another cordoned control plane node delays the drain, and the status does not say so.
+- A Machine that has a provider ID but no instance is Failed, and stays so.
+- A Node is linked by the Machine's first address, unless it has the provider ID of another Machine.
+"""
 
 from __future__ import annotations
 
-import contextlib
-import re
-import threading
-import time
-import uuid
-from dataclasses import dataclass
-from functools import partial
-from typing import Any
+from typing import Protocol
 
-from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.lab import paths
-from etcdtui.lab.hosts.fleet import Fleet, LabHost, PowerState
-from etcdtui.lab.metadata import Document, format_now
-from etcdtui.lab.object_store import MACHINES, NODES, LabApiError, LabObjectStore
-from etcdtui.lab.operators import machine_set
-from etcdtui.lab.operators.node_joining import NodeJoiner
-from etcdtui.lab.paths import LabLayout
+from etcdtui.lab.metadata import Document
+from etcdtui.lab.object_changes import (
+    ChangeableStore,
+    get_annotations,
+    get_name,
+    is_being_deleted,
+    patch_object,
+    read_field,
+    remove_finalizer,
+)
+from etcdtui.lab.object_store import MACHINES, NODES
+from etcdtui.lab.operators.environment import Clock
+from etcdtui.lab.operators.hardware import Hardware
+from etcdtui.lab.paths import LOOPBACK
 from etcdtui.lab.timing import LabDelays
 
 NAMESPACE = "openshift-machine-api"
-NO_HOST_MESSAGE = "No available BareMetalHost found"
+API_VERSION = "machine.openshift.io/v1beta1"
 FINALIZER = "machine.machine.openshift.io"
-_RECONCILE_INTERVAL = 0.2
-_INSTANCE_STATE_BY_POWER = {
-    PowerState.ON: "running",
-    PowerState.OFF: "stopped",
-    PowerState.DESTROYED: "terminated",
-}
+EXCLUDE_DRAINING_ANNOTATION = "machine.openshift.io/exclude-node-draining"
+BARE_METAL_KIND = "BareMetalMachineProviderSpec"
+_LABEL_PREFIX = "machine.openshift.io/cluster-api"
 
 
-@dataclass(slots=True)
-class _MachineState:
-    """What the lab tracks about a Machine besides its API object."""
+class MachineProvider(Protocol):
+    """Provides the instances of Machines. Each call takes one step, and none blocks."""
 
-    created_at: float
-    node: str = ""
-    error: str = ""
-    deleted_at: float | None = None
+    def refresh_instance(self, machine: Document) -> bool:
+        """Write what is known about the instance into its Machine, and return whether it exists."""
+
+    def create_instance(self, machine: Document) -> None: ...
+
+    def delete_instance(self, machine: Document) -> bool:
+        """Return whether the instance is gone."""
 
 
-class SimulatedMachineApi:
-    """Creates a host for each Machine and destroys it with the Machine. It also lets new kubelets join."""
+class MachineController:
+    """Its owner calls ``step`` repeatedly."""
 
     def __init__(
-        self, fleet: Fleet, store: LabObjectStore, node_joiner: NodeJoiner, layout: LabLayout, pace: LabDelays
+        self,
+        store: ChangeableStore,
+        hardware: Hardware,
+        cloud: MachineProvider,
+        metal: MachineProvider,
+        pace: LabDelays,
+        clock: Clock,
     ) -> None:
-        self._fleet = fleet
-        self._store = store
-        self._node_joiner = node_joiner
-        self._layout = layout
-        self._pace = pace
-        self.infrastructure_name = f"lab-{layout.identity[:5]}"
-        self.platform, self.topology = "AWS", "HighlyAvailable"
-        self._states: dict[str, _MachineState] = {}
-        self._nodes_by_name = {node.name: node for node in layout.nodes}
-        self._next_address_source: str | None = None
+        self._store, self._hardware, self._pace, self._clock = store, hardware, pace, clock
+        self._cloud, self._metal = cloud, metal
+        self._drained_at: dict[str, float] = {}  # by the UID of a Machine
+        self._linked_names: set[str] = set()  # of all Nodes that ever had a Machine
 
-    def create_initial_machines(self) -> None:
-        """Create the machines of the initial hosts."""
-        for number, node in enumerate(self._layout.nodes):
-            name = f"{self.infrastructure_name}-master-{number}"
-            spec = {**self._build_spec(number), "providerID": _make_provider_id(node.name)}
-            self._store.create(MACHINES, self.build_machine(name, spec))
-            self._states[name] = _MachineState(created_at=0.0, node=node.name)
-
-    def delete_all_machines(self) -> None:
-        """Delete all machines, as if the cluster had been installed on hosts that were created by hand."""
-        for name in self._store.list_names(MACHINES):
-            self._store.delete(MACHINES, name)
-        self._states.clear()
-
-    def convert_to_bare_metal(self) -> None:
-        """Back every machine with a BareMetalHost from the installation. No spare host is registered."""
-        self.platform = "BareMetal"
-        for name, machine in self._states.items():
-            self._store.update(MACHINES, name, partial(_convert_to_bare_metal, node=machine.node))
-
-    def build_host(self, name: str) -> LabHost:
-        """Create a host as a technician would. Raises NotAllowed, for example for an invalid name."""
-        name_match = re.fullmatch(r"masternode([1-9][0-9]?)", name)
-        if name_match is None:
-            raise NotAllowed(f"{name!r} is not a valid name for a lab node.", "For example: masternode4")
-        number = int(name_match[1])
-        # Unless set_next_address chose otherwise, reuse the address of a former host with the same name.
-        address_source = name if self._next_address_source is None else self._next_address_source
-        self._next_address_source = None
-        former_node = self._nodes_by_name.get(address_source)
-        ports = former_node.ports if former_node else None
-        node = paths.make_numbered_node(self._layout.directory, number, ports, self._layout.release)
-        host = self._fleet.build_host(node)
-        self._nodes_by_name[name] = node
-        return host
-
-    def set_next_address(self, name: str) -> None:
-        """Give the next new host the address of ``name``, or a new address if no host has that name."""
-        self._next_address_source = name
-
-    def compute_status(self, machine: Document) -> Document:
-        """Return the current status of a Machine."""
-        state = self._states.get(machine["metadata"]["name"])
-        host = self._fleet.find(state.node) if state and state.node else None
-        if host is None and _is_bare_metal(machine):
-            return {"phase": "Provisioning", "errorMessage": NO_HOST_MESSAGE}
-        if state is None or host is None:
-            if state and state.error:
-                return {"phase": "Failed", "errorMessage": state.error}
-            return {"phase": "Provisioning"}
-        status: Document = {
-            "lastUpdated": format_now(),
-            "phase": self._compute_phase(machine, host),
-            "providerStatus": {
-                "instanceId": _make_instance_id(host.node.name),
-                "instanceState": _INSTANCE_STATE_BY_POWER[host.power],
-            },
-            "addresses": [
-                {"type": "InternalIP", "address": paths.LOOPBACK},
-                {"type": "Hostname", "address": host.node.name},
-            ],
-        }
-        node = self._store.find(NODES, host.node.name)
-        if node is not None:
-            uid = node["metadata"]["uid"]
-            status["nodeRef"] = {"kind": "Node", "name": host.node.name, "uid": uid}
-        if _is_bare_metal(machine):
-            del status["providerStatus"]  # the state of the hardware is unknown
-        elif host.power is PowerState.DESTROYED:
-            status["errorMessage"] = "Can't find created instance."
-        return status
-
-    def build_machine(self, name: str, spec: Document) -> Document:
-        """Build a control plane Machine."""
-        prefix = "machine.openshift.io/cluster-api"
-        return {
-            "metadata": {
-                "name": name,
-                "namespace": NAMESPACE,
-                "labels": {
-                    f"{prefix}-cluster": self.infrastructure_name,
-                    f"{prefix}-machine-role": "master",
-                    f"{prefix}-machine-type": "master",
-                },
-                "finalizers": [FINALIZER],
-            },
-            "spec": spec,
-        }
-
-    def _compute_phase(self, machine: Document, host: LabHost) -> str:
-        if "deletionTimestamp" in machine["metadata"]:
-            return "Deleting"
-        if host.power is PowerState.DESTROYED and not _is_bare_metal(machine):
-            return "Failed"
-        return "Running" if host.registered else "Provisioned"
-
-    def _build_spec(self, number: int) -> Document:
-        zone = "abc"[number % 3]
-        provider_spec: dict[str, Any] = {
-            "apiVersion": "machine.openshift.io/v1beta1",
-            "kind": "AWSMachineProviderConfig",
-            "ami": {"id": "ami-0lab"},
-            "instanceType": "m6i.xlarge",
-            "placement": {"availabilityZone": f"lab-1{zone}", "region": "lab-1"},
-            "credentialsSecret": {"name": "aws-cloud-credentials"},
-            "userDataSecret": {"name": "master-user-data"},
-        }
-        return {"lifecycleHooks": {}, "metadata": {}, "providerSpec": {"value": provider_spec}}
-
-    def run(self, stopping: threading.Event) -> None:
-        while not stopping.wait(_RECONCILE_INTERVAL):
-            # If an object or host disappears meanwhile, the next round handles it.
-            for step in (self._reconcile_all, self._node_joiner.step):
-                with contextlib.suppress(LabApiError, OSError):
-                    step()
-
-    def _reconcile_all(self) -> None:
+    def step(self) -> None:
         for machine in self._store.list(MACHINES):
-            self._reconcile_machine(machine)
-        replacement = machine_set.plan_replacement_machine(self._store)
-        if replacement is not None:
-            self._store.create(MACHINES, self.build_machine(*replacement))
+            provider = self._metal if is_bare_metal(machine) else self._cloud
+            if is_being_deleted(machine):
+                self._reconcile_deletion(machine, provider)
+            elif read_field(machine, "status", "phase") != "Failed":
+                self._reconcile(machine, provider)
 
-    def _reconcile_machine(self, machine: Document) -> None:
-        """Take the next step for a Machine: delete it, build its host, or record its provider ID."""
-        name = machine["metadata"]["name"]
-        state = self._states.get(name)
-        if state is None:
-            state = self._states[name] = _MachineState(time.monotonic())
-        if "deletionTimestamp" in machine["metadata"]:
-            self._reconcile_deletion(machine, state)
-        elif not state.node and _is_bare_metal(machine):
-            return  # it waits for an available BareMetalHost
-        elif not state.node and not state.error:
-            if time.monotonic() - state.created_at >= self._pace.build:
-                self._provision_host(name, state)
-        elif state.node and not machine["spec"].get("providerID"):
-            self._store.update(MACHINES, name, lambda document: _add_provider_id(document, state.node))
+    def _reconcile(self, machine: Document, provider: MachineProvider) -> None:
+        if provider.refresh_instance(machine):
+            machine = self._link_node(self._store.find(MACHINES, get_name(machine)) or machine)
+            self._set_phase(machine, "Running" if get_node_name(machine) else "Provisioned")
+        elif machine["spec"].get("providerID"):
+            fail_machine(self._store, machine, "Can't find created instance.")
+        else:
+            self._set_phase(machine, "Provisioning")
+            provider.create_instance(machine)
 
-    def _provision_host(self, name: str, state: _MachineState) -> None:
-        try:
-            state.node = self.build_host(self._choose_node_name(name)).node.name
-        except (EtcdTuiError, OSError) as exc:
-            state.error = str(exc)
+    def _set_phase(self, machine: Document, phase: str) -> None:
+        if read_field(machine, "status", "phase") != phase:
+            patch_object(self._store, MACHINES, machine, status={"phase": phase})
 
-    def _choose_node_name(self, machine_name: str) -> str:
-        """Return the node name that matches the machine's number, or the next free one if that is taken."""
-        number_match = re.search(r"(\d+)$", machine_name)
-        # Machines are numbered from 0, and nodes from 1.
-        name = f"masternode{int(number_match[1]) + 1}" if number_match else ""
-        host = self._fleet.find(name)
-        host_exists = host is not None and host.power is not PowerState.DESTROYED
-        taken = name in self._store.list_names(NODES) or host_exists
-        # An old Machine may still hold the name. Deleting it would also remove the host and Node of that
-        # name.
-        claimed = any(other.node == name for other in self._states.values())
-        if name and not taken and not claimed:
-            return name
-        numbers = [int(re.sub(r"\D", "", other)) for other in self._nodes_by_name]
-        return f"masternode{max(numbers) + 1}"
+    def _link_node(self, machine: Document) -> Document:
+        """Link the Machine and its Node. The reference stays after the Node is deleted."""
+        provider_id = machine["spec"].get("providerID")
+        if read_field(self._store.find(NODES, get_node_name(machine)), "spec", "providerID") == provider_id:
+            return machine
+        node = self._find_node_by_address(machine)
+        if node is None or node["spec"].get("providerID", provider_id) != provider_id:
+            return machine
+        name = get_name(node)
+        if is_bare_metal(machine) and name in self._linked_names and not self._hardware.is_node_ready(name):
+            return machine  # the real controller may overlook a Node with a known name until it is Ready
+        self._linked_names.add(name)
+        patch_object(self._store, NODES, node, spec={"providerID": provider_id})
+        reference = {"kind": "Node", "name": name, "uid": node["metadata"]["uid"]}
+        return patch_object(self._store, MACHINES, machine, status={"nodeRef": reference})
 
-    def _reconcile_deletion(self, machine: Document, state: _MachineState) -> None:
-        """Remove a deleted Machine with its host and Node after a delay, unless it has a preDrain hook."""
-        name = machine["metadata"]["name"]
-        if machine["spec"].get("lifecycleHooks", {}).get("preDrain"):
+    def _find_node_by_address(self, machine: Document) -> Document | None:
+        for host in self._hardware.list_hosts():
+            if list_addresses(machine, "InternalIP")[:1] != [host.node.address]:
+                continue
+            # All hosts of a lab share one address.
+            if host.node.address != LOOPBACK or host.node.name in list_addresses(machine, "Hostname"):
+                return self._store.find(NODES, host.node.name)
+        return None
+
+    def _reconcile_deletion(self, machine: Document, provider: MachineProvider) -> None:
+        self._set_phase(machine, "Deleting")
+        if FINALIZER not in machine["metadata"].get("finalizers", ()) or not self._drain(machine):
             return
-        if state.deleted_at is None:
-            state.deleted_at = time.monotonic()
-        if time.monotonic() - state.deleted_at < self._pace.remove:
+        if read_field(machine, "spec", "lifecycleHooks", "preTerminate"):
             return
-        if state.node:
-            self._fleet.destroy(state.node)
-            with contextlib.suppress(LabApiError):
-                self._store.delete(NODES, state.node)
-            self._fleet.forget(state.node)
-        with contextlib.suppress(LabApiError):
-            self._store.delete(MACHINES, name)
-        del self._states[name]
+        if provider.delete_instance(machine):
+            if node_name := get_node_name(machine):
+                self._hardware.delete_node(node_name)
+            remove_finalizer(self._store, MACHINES, machine, FINALIZER)
+
+    def _drain(self, machine: Document) -> bool:
+        """Take the next step of the drain, and return whether it is over."""
+        uid = machine["metadata"]["uid"]
+        if get_node_name(machine) and EXCLUDE_DRAINING_ANNOTATION not in get_annotations(machine):
+            if read_field(machine, "spec", "lifecycleHooks", "preDrain"):
+                return False
+            if uid not in self._drained_at and not self._cordon(get_node_name(machine)):
+                return False
+        return self._clock() >= self._drained_at.setdefault(uid, self._clock() + self._pace.remove)
+
+    def _cordon(self, name: str) -> bool:
+        node = self._store.find(NODES, name)
+        if node is None or node["spec"].get("unschedulable"):
+            return True
+        control_plane = (self._store.find(NODES, host.node.name) for host in self._hardware.list_hosts())
+        if any(read_field(other, "spec", "unschedulable") for other in control_plane):
+            return False
+        patch_object(self._store, NODES, node, spec={"unschedulable": True})
+        return True
 
 
-def _is_bare_metal(machine: Document) -> bool:
-    return bool(machine["spec"]["providerSpec"]["value"].get("kind") == "BareMetalMachineProviderSpec")
-
-
-def _convert_to_bare_metal(machine: Document, node: str) -> Document:
-    provider_spec = {
-        "apiVersion": "baremetal.cluster.k8s.io/v1alpha1",
-        "kind": "BareMetalMachineProviderSpec",
-        "image": {"url": "", "checksum": ""},
-        "userData": {"name": "master-user-data-managed"},
+def build_machine(cluster: str, name: str, spec: Document, role: str = "master") -> Document:
+    labels = {
+        f"{_LABEL_PREFIX}-cluster": cluster,
+        f"{_LABEL_PREFIX}-machine-role": role,
+        f"{_LABEL_PREFIX}-machine-type": role,
     }
-    meta = {**machine["metadata"], "annotations": {"metal3.io/BareMetalHost": f"{NAMESPACE}/{node}"}}
-    spec = {
-        **machine["spec"],
-        "providerID": f"baremetalhost:///{NAMESPACE}/{node}/{uuid.uuid5(uuid.NAMESPACE_DNS, node)}",
-        "providerSpec": {"value": provider_spec},
-    }
-    return {**machine, "metadata": meta, "spec": spec}
+    metadata = {"name": name, "namespace": NAMESPACE, "labels": labels, "finalizers": [FINALIZER]}
+    return {"apiVersion": API_VERSION, "kind": "Machine", "metadata": metadata, "spec": spec}
 
 
-def _add_provider_id(machine: Document, node: str) -> Document:
-    return {**machine, "spec": {**machine["spec"], "providerID": _make_provider_id(node)}}
+def fail_machine(store: ChangeableStore, machine: Document, message: str) -> None:
+    patch_object(store, MACHINES, machine, status={"phase": "Failed", "errorMessage": message})
 
 
-def _make_instance_id(node: str) -> str:
-    """Return a made-up AWS instance ID that is always the same for this node."""
-    return f"i-0{sum(node.encode()) * 2654435761 % 2**32:08x}"
+def is_master(machine: Document) -> bool:
+    return bool(read_field(machine, "metadata", "labels", f"{_LABEL_PREFIX}-machine-role") == "master")
 
 
-def _make_provider_id(node: str) -> str:
-    return f"aws:///lab-1/{_make_instance_id(node)}"
+def is_bare_metal(machine: Document) -> bool:
+    return bool(read_field(machine, "spec", "providerSpec", "value", "kind") == BARE_METAL_KIND)
+
+
+def get_node_name(machine: Document) -> str:
+    return read_field(machine, "status", "nodeRef", "name") or ""
+
+
+def list_addresses(machine: Document, *types: str) -> list[str]:
+    entries = read_field(machine, "status", "addresses") or ()
+    return [entry["address"] for entry in entries if entry["type"] in types]

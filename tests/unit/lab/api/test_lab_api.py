@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
@@ -12,8 +13,12 @@ import pytest
 
 from etcdtui.lab.api import resources, writes
 from etcdtui.lab.metadata import Document
+from etcdtui.lab.object_changes import apply_merge_patch
 from etcdtui.lab.object_store import LabApiError, LabObjectStore
+from etcdtui.lab.operators.machine_api import SimulatedMachineApi
 from etcdtui.lab.operators.machines import FINALIZER
+from etcdtui.lab.releases import DEFAULT_RELEASE
+from etcdtui.lab.timing import LabDelays
 
 
 def make_stored_resource(path: str) -> resources.ServedResource:
@@ -39,7 +44,8 @@ def api_context() -> Any:
     store.create(NODES.name, {"metadata": {"name": "masternode1"}, "spec": {"taints": []}})
     store.create(SECRETS.name, {"metadata": {"name": "etcd-peer-masternode1"}, "data": {}})
     store.create(CSRS.name, {"metadata": {"name": "csr-1"}, "spec": {"signerName": "x"}, "status": {}})
-    return SimpleNamespace(store=store)
+    machines = SimulatedMachineApi("lab", store, None, DEFAULT_RELEASE, LabDelays(), time.time)
+    return SimpleNamespace(store=store, machines=machines)
 
 
 def make_machine(name: str = "lab-master-3", **metadata: Any) -> Document:
@@ -71,7 +77,7 @@ def patch_object(
     ],
 )
 def test_merge_patch_merges_objects_replaces_lists_and_removes_nulls(before, patch, after):
-    assert writes.apply_merge_patch(before, patch) == after
+    assert apply_merge_patch(before, patch) == after
 
 
 def test_patches_turn_the_quorum_guard_off_and_on_and_raise_the_resource_version(api_context):

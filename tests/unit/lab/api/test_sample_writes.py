@@ -9,8 +9,9 @@ import pytest
 
 from etcdtui.lab.api import configmaps, samples
 from etcdtui.lab.api.sample_writes import create_sample, patch_sample
-from etcdtui.lab.api.writes import MERGE_PATCH_TYPE, apply_merge_patch
+from etcdtui.lab.api.writes import MERGE_PATCH_TYPE
 from etcdtui.lab.metadata import Document
+from etcdtui.lab.object_changes import apply_merge_patch
 from etcdtui.lab.object_store import LabApiError
 from etcdtui.lab.operators.workloads import WorkloadController
 from etcdtui.lab.protobuf import decode_object
