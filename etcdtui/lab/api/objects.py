@@ -11,7 +11,7 @@ from etcdtui.lab.hosts.debug_pods import DebugPodRegistry
 from etcdtui.lab.hosts.fleet import Fleet, LabHost
 from etcdtui.lab.members import LabMemberMonitor
 from etcdtui.lab.metadata import UUID_NAMESPACE, Document, MetadataFactory, build_condition
-from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, NODES, LabObjectStore
+from etcdtui.lab.object_store import NODES, LabObjectStore
 from etcdtui.lab.operators.conditions import summarize_conditions
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS, ControlPlaneOperators
 from etcdtui.lab.operators.lab_machines import LabMachines
@@ -110,13 +110,6 @@ def strip_computed_taints(node: Document) -> Document:
     """Return the Node without the taints that are computed from its state."""
     taints = [taint for taint in node["spec"].get("taints") or [] if taint.get("key") not in _COMPUTED_TAINTS]
     return {**node, "spec": {**node["spec"], "taints": taints}}
-
-
-def list_machine_sets(lab: LabObjects) -> list[Document]:
-    """Return the active control plane machine set, if there is one."""
-    replicas = len(lab.store.list_names(MACHINES))
-    status = {"replicas": replicas, "readyReplicas": sum(host.is_ready for host in lab.list_cluster_hosts())}
-    return [{**stored, "status": status} for stored in lab.store.list(MACHINE_SETS)]
 
 
 def list_etcd_resources(lab: LabObjects) -> list[Document]:

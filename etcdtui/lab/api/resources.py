@@ -11,7 +11,13 @@ from etcdtui.lab.api.machine_config_pools import list_pools
 from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.pods import list_etcd_pods
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import BARE_METAL_HOSTS, HOST_SECRETS, MACHINES, make_invalid_error
+from etcdtui.lab.object_store import (
+    BARE_METAL_HOSTS,
+    HOST_SECRETS,
+    MACHINE_SETS,
+    MACHINES,
+    make_invalid_error,
+)
 from etcdtui.lab.operators.machines import is_master
 from etcdtui.lab.releases import LabRelease
 
@@ -170,6 +176,7 @@ _RESOURCES = (
         partial(list_stored_objects, MACHINES),
         _ALL_WRITES,
         _validate_machine,
+        subresources=frozenset({"status"}),
     ),
     ServedResource(
         f"/apis/{_METAL3}/namespaces/openshift-machine-api/baremetalhosts",
@@ -191,7 +198,7 @@ _RESOURCES = (
         "/apis/machine.openshift.io/v1/namespaces/openshift-machine-api/controlplanemachinesets",
         "ControlPlaneMachineSet",
         "machine.openshift.io/v1",
-        objects.list_machine_sets,
+        partial(list_stored_objects, MACHINE_SETS),
     ),
     ServedResource(
         f"/apis/{_MACHINE_CONFIG}/machineconfigpools",

@@ -65,7 +65,7 @@ class MachineController:
         self._store, self._hardware, self._pace, self._clock = store, hardware, pace, clock
         self._cloud, self._metal = cloud, metal
         self._drained_at: dict[str, float] = {}  # by the UID of a Machine
-        self._linked_names: set[str] = set()  # of all Nodes that ever had a Machine
+        self._owners: dict[str, str] = {}  # by the name of a Node: the UID of its latest Machine
 
     def step(self) -> None:
         for machine in self._store.list(MACHINES):
@@ -95,12 +95,14 @@ class MachineController:
         if read_field(self._store.find(NODES, get_node_name(machine)), "spec", "providerID") == provider_id:
             return machine
         node = self._find_node_by_address(machine)
-        if node is None or node["spec"].get("providerID", provider_id) != provider_id:
+        if node is None:
             return machine
-        name = get_name(node)
-        if is_bare_metal(machine) and name in self._linked_names and not self._hardware.is_node_ready(name):
+        name, uid = get_name(node), machine["metadata"]["uid"]
+        if node["spec"].get("providerID") and self._owners.get(name) != uid:
+            return machine
+        if is_bare_metal(machine) and name in self._owners and not self._hardware.is_node_ready(name):
             return machine  # the real controller may overlook a Node with a known name until it is Ready
-        self._linked_names.add(name)
+        self._owners[name] = uid
         patch_object(self._store, NODES, node, spec={"providerID": provider_id})
         reference = {"kind": "Node", "name": name, "uid": node["metadata"]["uid"]}
         return patch_object(self._store, MACHINES, machine, status={"nodeRef": reference})
@@ -118,6 +120,8 @@ class MachineController:
         self._set_phase(machine, "Deleting")
         if FINALIZER not in machine["metadata"].get("finalizers", ()) or not self._drain(machine):
             return
+        drained = {"type": "Drained", "status": "True"}
+        patch_object(self._store, MACHINES, machine, status={"conditions": [drained]})
         if read_field(machine, "spec", "lifecycleHooks", "preTerminate"):
             return
         if provider.delete_instance(machine):
