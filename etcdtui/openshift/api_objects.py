@@ -113,8 +113,8 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
         updating=updating,
         installed=installed,
         conditions=conditions,
-        nodes=_add_machines(nodes, machine_objects),
-        machines=tuple(_parse_machines(machine_objects)),
+        nodes=_mark_deleted_nodes(nodes, machine_objects),
+        machines=tuple(_parse_machines(machine_objects, nodes)),
         other_nodes=other_nodes,
         pods=pods,
         operators=operators,
@@ -158,37 +158,27 @@ def _read_revision_voters(get: Get, revision: int) -> tuple[frozenset[int] | Non
     return operator_activity.parse_voters(endpoints), ""
 
 
-def _add_machines(nodes: Iterable[NodeFacts], machine_objects: Sequence[Any]) -> tuple[NodeFacts, ...]:
-    """Add the name of each node's Machine, and mark the node as deleting if its Machine is."""
-    leaving = machine_api.find_nodes_being_deleted(machine_objects)
-    names = {
-        machine.node: machine.name for machine in map(machine_api.parse_machine, machine_objects) if machine
-    }
-    deleted_at = {
-        machine.node: machine.changed_at for machine in _parse_machines(machine_objects) if machine.deleting
-    }
+def _mark_deleted_nodes(nodes: Iterable[NodeFacts], machine_objects: Sequence[Any]) -> tuple[NodeFacts, ...]:
+    """A deleted Machine takes the Node that it refers to with it, even a new one of the same name."""
+    machines = filter(None, map(machine_api.parse_machine, machine_objects))
+    deleted_at = {m.node: _parse_lifecycle_time(m.document) for m in machines if m.deleting}
     return tuple(
-        replace(
-            node,
-            deleting=node.deleting or node.name in leaving,
-            machine=names.get(node.name, ""),
-            changed_at=deleted_at.get(node.name, node.changed_at),
-        )
+        replace(node, deleting=True, changed_at=deleted_at[node.name]) if node.name in deleted_at else node
         for node in nodes
     )
 
 
-def _parse_machines(documents: Iterable[Any]) -> Iterator[MachineFacts]:
-    phases = machine_api.MachinePhase
-    for document in documents:
-        if machine := machine_api.parse_machine(document):
-            yield MachineFacts(
-                machine.name,
-                machine.node or next(iter(machine.names), ""),
-                machine.phase in (phases.NONE, phases.PROVISIONING, phases.PROVISIONED),
-                machine.deleting,
-                _parse_lifecycle_time(document),
-            )
+def _parse_machines(documents: Iterable[Any], nodes: Sequence[NodeFacts]) -> Iterator[MachineFacts]:
+    for machine in filter(None, map(machine_api.parse_machine, documents)):
+        known_names = [node.name for node in nodes if node.name in machine.node_names]
+        yield MachineFacts(
+            machine.name,
+            next(iter(known_names or machine.node_names), ""),
+            machine.is_starting,
+            machine.deleting,
+            _parse_lifecycle_time(machine.document),
+            failed=machine.phase is machine_api.MachinePhase.FAILED,
+        )
 
 
 def _parse_lifecycle_time(document: Any) -> float | None:

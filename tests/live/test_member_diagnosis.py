@@ -18,7 +18,6 @@ from etcdtui.model.diagnosis.report import (
     DiagnosisReport,
     LayerStatus,
     RecommendedAction,
-    ReplacementScenario,
 )
 from tests.live.lab_monitor import LabMonitor, ObservedState, monitor_lab
 from tests.live.labs import Lab
@@ -105,7 +104,6 @@ class FaultCase:
     advice: RecommendedAction
     message: str
     bad_layer: str  # a layer that shows it
-    case: ReplacementScenario = ReplacementScenario.NONE
 
 
 DOWN_STATES = (MemberState.DOWN, MemberState.UNRESPONSIVE)
@@ -190,7 +188,6 @@ FAULT_CASES = [
         RecommendedAction.REPLACE,
         "database corrupt",
         "Container",
-        ReplacementScenario.CRASH_LOOP,
     ),
     FaultCase(
         "wipe-data",
@@ -200,7 +197,6 @@ FAULT_CASES = [
         RecommendedAction.REPLACE,
         "its data was deleted",
         "Container",
-        ReplacementScenario.CRASH_LOOP,
     ),
     FaultCase(
         "power-off",
@@ -239,11 +235,10 @@ def _assert_fault_is_diagnosed(monitor: LabMonitor, fault: FaultCase) -> None:
             M3,
             lambda report: report.confidence is Confidence.CERTAIN and report.cause is not Cause.STARTING,
         )
-        assert (diagnosis.cause, diagnosis.confidence, diagnosis.advice, diagnosis.case) == (
+        assert (diagnosis.cause, diagnosis.confidence, diagnosis.advice) == (
             fault.cause,
             Confidence.CERTAIN,
             fault.advice,
-            fault.case,
         ), diagnosis.one_line_text
         assert fault.message in diagnosis.one_line_text
         assert get_layer_status(diagnosis, fault.bad_layer) is LayerStatus.BAD
@@ -352,10 +347,9 @@ def test_destroyed_machine_is_diagnosed_as_gone_and_needs_replacing(tmp_path: Pa
         lab.run_action("destroy-node", M3)
         monitor.wait_until(match_member_state(*DOWN_STATES))
         diagnosis = diagnose(monitor, M3)
-        assert (diagnosis.cause, diagnosis.advice, diagnosis.case) == (
+        assert (diagnosis.cause, diagnosis.advice) == (
             Cause.MACHINE_GONE,
             RecommendedAction.REPLACE,
-            ReplacementScenario.MACHINE,
         ), diagnosis.one_line_text
 
 

@@ -70,12 +70,7 @@ def list_next_steps(
         steps += [_derive_step(view, f) for code in _LAST_COMMANDS for f in findings if f.code is code]
     unique_steps: dict[tuple[str, str], NextStep] = {}
     for step in filter(None, steps):
-        is_cluster_wide = step.problem in (
-            Cause.QUOTA,
-            Cause.CSR_PENDING,
-            Cause.GUARD_BLOCKS,
-            Cause.POD_MISSING,
-        )
+        is_cluster_wide = step.problem in (Cause.QUOTA, Cause.CSR_PENDING, Cause.POD_MISSING)
         unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
     return tuple(unique_steps.values())
 

@@ -7,8 +7,6 @@ from dataclasses import dataclass
 from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS, ApiFacts, NodeFacts, NodeUpdate
 from etcdtui.text import sanitize
 
-DELETION_OVERDUE_SECONDS = 3600.0
-
 
 @dataclass(frozen=True, slots=True)
 class Departure:
@@ -30,9 +28,6 @@ def find_departures(facts: ApiFacts, now: float = 0.0) -> tuple[Departure, ...]:
 def _find_departure(node: NodeFacts, now: float) -> Departure | None:
     """Return why the node is going down and what to do about it, or None if it is not going down."""
     name = sanitize(node.name, 100)
-    if node.deleting and now - (node.changed_at or now) > DELETION_OVERDUE_SECONDS:
-        next_step = "To see why, run: oc describe machines -n openshift-machine-api"
-        return Departure(node.name, f"The deletion of {name} is stuck.", next_step, False, is_overdue=True)
     if node.update and not node.deleting and node.count_unready_seconds(now) > REBOOT_OVERDUE_SECONDS:
         next_step = f"To see why, run: oc describe node {name}"
         return Departure(node.name, f"The update of {name} is stuck.", next_step, False, is_overdue=True)

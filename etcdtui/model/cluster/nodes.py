@@ -36,6 +36,10 @@ class ClusterNode:
         return any(part.deleting for part in (self.api_node, self.machine) if part)
 
     @property
+    def is_usable(self) -> bool:
+        return not self.is_being_deleted and not (self.machine and self.machine.failed)
+
+    @property
     def changed_at(self) -> float:
         """When its Node or Machine was last created or marked for deletion, or 0 if that is unknown."""
         return max((part.changed_at or 0.0 for part in (self.api_node, self.machine) if part), default=0.0)
@@ -70,7 +74,7 @@ def _match_unstarted_member(
     for node in free_nodes:
         if node.api_node and node.api_node.address == member.host_address:
             return node
-    candidates = [node for node in free_nodes if node.api_node is None or node.api_node.ready]
+    candidates = [n for n in free_nodes if n.is_usable and (n.api_node is None or n.api_node.ready)]
     return candidates[0] if len(candidates) == sum(not row.member.started for row in rows) == 1 else None
 
 
@@ -80,7 +84,7 @@ def _collect_parts(view: ClusterView, name: str) -> ClusterNode:
         name,
         host=view.find_host(name),
         api_node=facts.find_node(name),
-        machine=next((machine for machine in facts.machines if name == (machine.node or machine.name)), None),
+        machine=facts.find_machine(name),
         has_pending_csr=name in facts.csr_nodes,
     )
 
@@ -99,9 +103,11 @@ def _list_nodes_without_started_member(view: ClusterView, rows: Sequence[MemberH
     if member_names.isdisjoint(api_names):
         api_names = []  # the members are not named after these nodes
     nodes = [_collect_parts(view, name) for name in dict.fromkeys(api_names) if name not in member_names]
+    superseded = [m for m in facts.machines if m.node and m is not facts.find_machine(m.node)]
     # A configured host may have been retired, so it counts only where a node is known to be missing.
     expected_count = facts.replicas or min(len(view.hosts), max(USUAL_NODE_COUNT, len(rows)))
     host_names = (host.node or host.name for host in view.hosts)
     spare_names = (name for name in host_names if name not in member_names and name not in api_names)
-    missing_count = expected_count - len(member_names) - sum(not node.is_being_deleted for node in nodes)
-    return nodes + [_collect_parts(view, next(spare_names, "")) for _ in range(missing_count)]
+    missing_count = expected_count - len(member_names) - len(nodes)
+    nodes += [_collect_parts(view, next(spare_names, "")) for _ in range(missing_count)]
+    return nodes + [ClusterNode(machine.name, machine=machine) for machine in superseded]

@@ -86,10 +86,8 @@ def is_guard_blocking(facts: ApiFacts, health: ClusterHealth) -> bool:
 
 def format_node_deletion_command(facts: ApiFacts | None, name: str) -> str:
     """Return the command that deletes a node. If it has a Machine, deleting that also deletes the Node."""
-    node = facts.find_node(name) if facts else None
-    machines = (m.name for m in (facts.machines if facts else ()) if name in (m.node, m.name))
-    if machine := node.machine if node else next(machines, ""):
-        return f"oc delete machine -n openshift-machine-api {shlex.quote(sanitize(machine, 253))}"
+    if machine := facts.find_machine(name) if facts else None:
+        return f"oc delete machine -n openshift-machine-api {shlex.quote(sanitize(machine.name, 253))}"
     return f"oc delete node {shlex.quote(sanitize(name, 253))}"
 
 

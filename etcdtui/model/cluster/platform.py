@@ -205,7 +205,6 @@ class NodeFacts:
     update: NodeUpdate = NodeUpdate.NONE
     deleting: bool = False
     disk_pressure: bool = False
-    machine: str = ""  # the name of its Machine, if it has one
     changed_at: float | None = None  # when its deletion began, or else when it was created
     ready_changed_at: float = field(default=0.0, compare=False)
 
@@ -222,6 +221,11 @@ class MachineFacts:
     provisioning: bool = False
     deleting: bool = False
     changed_at: float | None = None  # as for a node
+    failed: bool = False
+
+    @property
+    def is_usable(self) -> bool:
+        return not (self.deleting or self.failed)
 
 
 @dataclass(frozen=True, slots=True)
@@ -359,6 +363,11 @@ class ApiFacts:
     def find_node(self, name: str) -> NodeFacts | None:
         """Return the node with this name, whatever its role."""
         return next((node for node in (*self.nodes, *self.other_nodes) if node.name == name), None)
+
+    def find_machine(self, name: str) -> MachineFacts | None:
+        """Return the node's current Machine. An old one may still name the same node."""
+        machines = (machine for machine in self.machines if name == (machine.node or machine.name))
+        return max(machines, key=lambda machine: (machine.is_usable, machine.changed_at or 0.0), default=None)
 
     def find_pod_on_node(self, node: str) -> PodFacts | None:
         return next((pod for pod in self.pods if pod.node == node), None)

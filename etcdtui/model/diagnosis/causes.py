@@ -29,17 +29,6 @@ class RecommendedAction(StrEnum):
     LEAVE = "do not touch"
 
 
-class ReplacementScenario(StrEnum):
-    """The chapter of the official documentation on replacing a member. NONE means that no replacement is
-    needed.
-    """
-
-    NONE = ""
-    MACHINE = "the machine is not running or the node is not ready"
-    CRASH_LOOP = "the etcd pod is crash-looping"
-    BARE_METAL = "bare metal, the machine is not running or the node is not ready"
-
-
 class Cause(StrEnum):
     """What is wrong with a member. The values appear in JSON output and in the journal, and must never
     change.
@@ -119,6 +108,7 @@ class Cause(StrEnum):
     ROLLOUT = "rollout"
     NODE_UPDATE = "node-update"
     EXCHANGE = "node-exchange"
+    EXCHANGE_UNFINISHED = "exchange-unfinished"
     NO_MEMBER = "no-member"
     GUARD_BLOCKS = "blocked-by-quorum-guard"
     NODE_LOST = "node-lost"
@@ -144,11 +134,9 @@ class Remedy:
     advice: RecommendedAction
     step: str
     command: str = ""
-    case: ReplacementScenario = ReplacementScenario.NONE
     runs_anywhere: bool = False
 
 
-_MACHINE_DOWN, _CRASH_LOOP = ReplacementScenario.MACHINE, ReplacementScenario.CRASH_LOOP
 # Once the secret is deleted, the etcd operator issues a new certificate, but only while all members are
 # healthy. A certificate that is already invalid therefore takes more than this command.
 _DELETE_SECRET_COMMAND = "oc delete secret -n openshift-etcd {secret}"
@@ -203,7 +191,7 @@ REMEDIES: dict[Cause, Remedy] = {
     ),
     Cause.NETWORK: Remedy(RecommendedAction.REPAIR, "Repair its network path (firewall, route, interface)"),
     Cause.ADDRESS_REUSED: Remedy(
-        RecommendedAction.REPLACE, "Find out whose machine it is, then replace the member", case=_MACHINE_DOWN
+        RecommendedAction.REPLACE, "Find out whose machine it is, then replace the member"
     ),
     Cause.FORMER_MEMBER: Remedy(
         RecommendedAction.REMOVE,
@@ -212,11 +200,9 @@ REMEDIES: dict[Cause, Remedy] = {
         runs_anywhere=True,
     ),
     Cause.OTHER_CLUSTER: Remedy(
-        RecommendedAction.REPLACE,
-        "Stop it before clients write to it, then replace the member",
-        case=_CRASH_LOOP,
+        RecommendedAction.REPLACE, "Stop it before clients write to it, then replace the member"
     ),
-    Cause.MACHINE_GONE: Remedy(RecommendedAction.REPLACE, "Replace the member", case=_MACHINE_DOWN),
+    Cause.MACHINE_GONE: Remedy(RecommendedAction.REPLACE, "Replace the member"),
     Cause.NODE_DOWN: Remedy(RecommendedAction.REPAIR, "Check its power, network and address"),
     Cause.MANIFEST_MISSING: Remedy(
         RecommendedAction.REPAIR, "Find out who moved etcd-pod.yaml, then move it back"
@@ -271,9 +257,9 @@ REMEDIES: dict[Cause, Remedy] = {
         "sudo crictl stop {container}",
     ),
     Cause.DATA_WIPED: Remedy(
-        RecommendedAction.REPLACE, "Replace the member: it cannot rejoin with its old ID", case=_CRASH_LOOP
+        RecommendedAction.REPLACE, "Replace the member: it cannot rejoin with its old ID"
     ),
-    Cause.DATA_DAMAGED: Remedy(RecommendedAction.REPLACE, "Replace the member", case=_CRASH_LOOP),
+    Cause.DATA_DAMAGED: Remedy(RecommendedAction.REPLACE, "Replace the member"),
     Cause.FILESYSTEM_ERROR: Remedy(
         RecommendedAction.REPAIR,
         "Repair the disk first: a new member would fail on it too",
@@ -287,14 +273,9 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.DIVERGED: Remedy(
         RecommendedAction.REPLACE,
         "Compare and snapshot all members ({hashes}), then replace the one that differs",
-        case=_CRASH_LOOP,
     ),
-    Cause.REMOVED: Remedy(
-        RecommendedAction.REPLACE, "Replace the member: it has to be added again", case=_CRASH_LOOP
-    ),
-    Cause.MISCONFIGURED: Remedy(
-        RecommendedAction.REPAIR, "Put the member list into ETCD_INITIAL_CLUSTER", case=_CRASH_LOOP
-    ),
+    Cause.REMOVED: Remedy(RecommendedAction.REPLACE, "Replace the member: it has to be added again"),
+    Cause.MISCONFIGURED: Remedy(RecommendedAction.REPAIR, "Put the member list into ETCD_INITIAL_CLUSTER"),
     Cause.ADDRESS_MISSING: Remedy(RecommendedAction.REPAIR, "Restore the host's IP address", "ip address"),
     Cause.PORT_TAKEN: Remedy(
         RecommendedAction.REPAIR,
@@ -374,11 +355,12 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.NODE_LOST: Remedy(
         RecommendedAction.REPAIR, "If it is gone for good, delete it", runs_anywhere=True
     ),
-    Cause.NODE_MISSING: Remedy(RecommendedAction.REPAIR, "Build a host with empty disks"),
-    Cause.MACHINE_MISSING: Remedy(RecommendedAction.REPAIR, "Create a Machine with that node's address"),
+    Cause.NODE_MISSING: Remedy(RecommendedAction.REPLACE, "Add a node"),
+    Cause.MACHINE_MISSING: Remedy(RecommendedAction.REPLACE, "Give it a Machine and a member"),
     Cause.CSR_PENDING: Remedy(RecommendedAction.REPAIR, "Review and approve it"),
     Cause.POD_MISSING: Remedy(RecommendedAction.REPAIR, "Force a redeployment of etcd", runs_anywhere=True),
     Cause.EXCHANGE: Remedy(RecommendedAction.WAIT, "Wait up to an hour for the exchange to finish"),
+    Cause.EXCHANGE_UNFINISHED: Remedy(RecommendedAction.REPLACE, "Finish the exchange"),
 }
 
 

@@ -28,7 +28,6 @@ from etcdtui.model.diagnosis.causes import (
     Confidence,
     Diagnosis,
     RecommendedAction,
-    ReplacementScenario,
     format_default_step,
 )
 from etcdtui.model.diagnosis.check_names import describe_checks
@@ -158,13 +157,6 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
     """Combine the diagnosis with the default remedy for its cause, and add the checks of all layers."""
     remedy = REMEDIES[diagnosis.cause]
     advice = diagnosis.advice or remedy.advice
-    case = remedy.case if advice is RecommendedAction.REPLACE else ReplacementScenario.NONE
-    if (
-        case is ReplacementScenario.MACHINE
-        and evidence.probe.machine is not None
-        and evidence.probe.machine.bare_metal
-    ):
-        case = ReplacementScenario.BARE_METAL
     command_template = remedy.command if diagnosis.command is None else diagnosis.command
     command = _fill_in_command(evidence, command_template)
     step = diagnosis.step or format_default_step(diagnosis.cause, evidence.view.hints)
@@ -181,7 +173,6 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
         step,
         command,
         host="" if remedy.runs_anywhere or not command else evidence.host_name,
-        case=case,
         reasons=diagnosis.reasons,
         is_complete=evidence.probe.is_complete,
         needs_ssh=evidence.is_accessed_via_api and diagnosis.cause in CAUSES_NEEDING_SSH,

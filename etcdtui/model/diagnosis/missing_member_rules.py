@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
-
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode, join_nodes
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.open_items import (
     GUARD_OFF_COMMAND,
-    format_node_deletion_command,
     format_redeployment_command,
     is_guard_blocking,
     is_revision_pending,
@@ -22,7 +19,14 @@ from etcdtui.model.diagnosis.causes import (
     Cause,
     Confidence,
     Diagnosis,
+    RecommendedAction,
     format_default_step,
+)
+from etcdtui.model.diagnosis.exchange_rules import (
+    count_extra_voters,
+    diagnose_unfinished_exchange,
+    is_recent,
+    needs_machine,
 )
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.text import sanitize
@@ -31,31 +35,32 @@ NODE_STARTUP_SECONDS = 600.0  # for a new Node to become Ready
 _OPERATOR_LOG_COMMAND = REMEDIES[Cause.NOT_ADDED_YET].command
 
 
-def diagnose_missing_member(view: ClusterView, health: ClusterHealth, node: ClusterNode) -> DiagnosisReport:
+def diagnose_membership(view: ClusterView, health: ClusterHealth, node: ClusterNode) -> list[DiagnosisReport]:
+    """Return why the node has no member, or why it still has one that should have left."""
     name = sanitize(node.name, 100) or "a control plane node"
-    obstacle = _find_obstacle(view, health, node, name)
-    return DiagnosisReport(
+    obstacle = (
+        diagnose_unfinished_exchange(view, health, node)
+        if node.row
+        else _find_obstacle(view, health, node, name)
+    )
+    if obstacle is None:
+        return []
+    report = DiagnosisReport(
         name,
         (),
         obstacle.cause,
         obstacle.confidence,
-        f"{name} has no member: {obstacle.summary}",
-        REMEDIES[obstacle.cause].advice,
+        f"{name} {obstacle.summary}" if node.row else f"{name} has no member: {obstacle.summary}",
+        obstacle.advice or REMEDIES[obstacle.cause].advice,
         obstacle.step or format_default_step(obstacle.cause, view.hints),
         obstacle.command or "",
         host=node.name if (obstacle.command or "").startswith("sudo ") else "",
-        reasons=obstacle.reasons,
     )
+    return [report]
 
 
-def is_exchange_running(view: ClusterView, health: ClusterHealth) -> bool:
-    """Return whether a node has recently begun to join or leave a control plane that has all its voters."""
-    facts = view.current_api_facts
-    expected_count = (facts.replicas if facts else 0) or USUAL_NODE_COUNT
-    nodes = join_nodes(view)
-    is_complete = health.quorum.healthy == health.quorum.voters >= expected_count
-    is_recent = any(view.now - node.changed_at < WAIT_SECONDS[Cause.EXCHANGE] for node in nodes)
-    return is_complete and is_recent and sum(bool(n.api_node or n.machine) for n in nodes) > expected_count
+def _advise_plan(cause: Cause, summary: str, step: str = "Finish its replacement") -> Diagnosis:
+    return Diagnosis(cause, summary, step=step, advice=RecommendedAction.REPLACE)
 
 
 def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, name: str) -> Diagnosis:
@@ -75,75 +80,88 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
     if not facts.nodes:
         step = "Check the nodes with a login that can list them"
         return Diagnosis(Cause.NO_MEMBER, "the nodes could not be read", (), Confidence.UNSURE, step)
-    if is_exchange_running(view, health):
-        return Diagnosis(
-            Cause.EXCHANGE, f"it is {'leaving' if node.is_being_deleted else 'joining'} in an exchange"
-        )
-    if node.api_node is None or not node.api_node.ready or node.is_being_deleted:
+    if node.machine and any(row.member.name == node.machine.node != "" for row in health.members):
+        step = f"Delete this Machine, then restart the kubelet on {node.machine.node}, whose Node goes too"
+        return Diagnosis(Cause.NO_MEMBER, "a newer Machine has its node", step=step)
+    if count_extra_voters(view, health) >= 0 and (diagnosis := _diagnose_extra_node(view, facts, node)):
+        return diagnosis
+    if node.api_node is None or not node.api_node.ready or not node.is_usable:
         return _diagnose_absent_node(view, facts, node, name)
-    if health.quorum.voters >= (facts.replicas or USUAL_NODE_COUNT) and len(facts.nodes) % 2 == 0:
-        step = "Delete the node that is not needed, or read the operator's log"
-        return Diagnosis(
-            Cause.NO_MEMBER, "no further one is needed", step=step, command=_OPERATOR_LOG_COMMAND
-        )
-    if facts.machines and node.machine is None and facts.release >= (4, 11):
+    if needs_machine(view, node):
         return Diagnosis(Cause.MACHINE_MISSING, "the operator ignores a node without a Machine")
-    if is_guard_blocking(facts, health):
-        summary = "the quorum guard is blocking the operator"
-        return Diagnosis(Cause.GUARD_BLOCKS, summary, (), Confidence.CERTAIN, command=GUARD_OFF_COMMAND)
-    is_rollout_due = bool(facts.nodes_behind) or is_revision_pending(view, facts.revision_voters)
-    host_facts = node.host.facts.value if node.host else None
-    has_pod = facts.find_pod_on_node(node.name) is not None
-    if host_facts and host_facts.has_host_access:  # after a restore, the API has the backup's pods
-        has_pod = "etcd-pod.yaml" in host_facts.manifests
-    if not has_pod and not is_rollout_due and view.now - node.changed_at > NODE_STARTUP_SECONDS:
-        summary, command = "it has no etcd pod, and no rollout is due", format_redeployment_command("etcd")
-        return Diagnosis(Cause.POD_MISSING, summary, command=command)
+    if obstacle := diagnose_missing_pod(view, health, node):
+        return _advise_plan(obstacle.cause, obstacle.summary, "Give it a new member")
     last_change = max((condition.changed_at or view.now for condition in facts.conditions), default=view.now)
-    if (
-        view.now - last_change > WAIT_SECONDS[Cause.NOT_ADDED_YET]
-        and has_pod
-        and not facts.may_operators_lag(view.now)
-    ):
-        step = "Read the operator's log"
-        return Diagnosis(Cause.NO_MEMBER, "the operator is stuck", step=step, command=_OPERATOR_LOG_COMMAND)
+    if view.now - last_change > WAIT_SECONDS[Cause.NOT_ADDED_YET] and not facts.may_operators_lag(view.now):
+        return _advise_plan(Cause.NO_MEMBER, "the operator is not adding one", "Give it a new member")
     return Diagnosis(
         Cause.NOT_ADDED_YET, "the etcd operator has yet to add it", command=_OPERATOR_LOG_COMMAND
     )
 
 
+def diagnose_missing_pod(view: ClusterView, health: ClusterHealth, node: ClusterNode) -> Diagnosis | None:
+    """Return why the operator is not going to install etcd on this Ready node."""
+    facts = view.current_api_facts
+    if not (facts and facts.has_etcd_operator and node.api_node and node.api_node.ready):
+        return None
+    if is_guard_blocking(facts, health):
+        return Diagnosis(
+            Cause.GUARD_BLOCKS, "the quorum guard is blocking the operator", command=GUARD_OFF_COMMAND
+        )
+    is_rollout_due = bool(facts.nodes_behind) or is_revision_pending(view, facts.revision_voters)
+    host_facts = node.host.facts.value if node.host else None
+    has_pod = facts.find_pod_on_node(node.name) is not None
+    if host_facts and host_facts.has_host_access:  # after a restore, the API has the backup's pods
+        has_pod = "etcd-pod.yaml" in host_facts.manifests
+    if has_pod or is_rollout_due or view.now - node.changed_at < NODE_STARTUP_SECONDS:
+        return None
+    summary = "it has no etcd pod, and no rollout is due"
+    return Diagnosis(Cause.POD_MISSING, summary, command=format_redeployment_command("etcd"))
+
+
+def _diagnose_extra_node(view: ClusterView, facts: ApiFacts, node: ClusterNode) -> Diagnosis | None:
+    """Diagnose a node beside a complete cluster, unless the control plane is growing to an odd size."""
+    if is_recent(view, node) and (node.is_usable or node.is_being_deleted):
+        return Diagnosis(Cause.EXCHANGE, f"it is {'joining' if node.is_usable else 'leaving'} in an exchange")
+    if not (node.api_node and node.api_node.ready and node.is_usable):
+        return _advise_plan(Cause.NODE_LOST, "it is left over", "Delete what is left of it")
+    if len(facts.nodes) % 2:
+        return None
+    step = f"If {node.name} is being retired, drain it and power it off. Otherwise, read the operator's log"
+    return Diagnosis(Cause.NO_MEMBER, "no further one is needed", step=step, command=_OPERATOR_LOG_COMMAND)
+
+
 def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode, name: str) -> Diagnosis:
-    """Diagnose a node whose Node does not exist, is not Ready, or is being deleted."""
-    age, machine = view.now - node.changed_at, node.machine
+    """Diagnose a node whose Node does not exist or is not Ready, or whose Machine cannot be used."""
+    is_new = view.now - node.changed_at < NODE_STARTUP_SECONDS
+    wait = f"Wait up to an hour for the Machine API to finish {name}"
+    if node.is_being_deleted and is_new and any(m.provisioning for m in facts.machines):
+        return Diagnosis(Cause.EXCHANGE, "it is being deleted", step=wait)
+    if not node.is_usable:
+        return _advise_plan(
+            Cause.NODE_LOST, "it is being deleted" if node.is_being_deleted else "its Machine has failed"
+        )
     if node.has_pending_csr or (not node.name and facts.csr_nodes):
         return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending")
-    is_changing = node.is_being_deleted or (machine is not None and machine.provisioning)
-    if is_changing and age < WAIT_SECONDS[Cause.EXCHANGE]:
-        summary = f"it is being {'deleted' if node.is_being_deleted else 'created'}"
-        return Diagnosis(
-            Cause.EXCHANGE, summary, step=f"Wait up to an hour for the Machine API to finish {name}"
-        )
-    if is_changing and machine is not None:
-        command = shlex.join(("oc", "describe", "machine", "-n", "openshift-machine-api", machine.name))
-        return Diagnosis(Cause.NO_MEMBER, "its Machine is stuck", step="Read its events", command=command)
-    is_reachable = node.host is not None and node.host.link.read_at and not node.host.link.problem
-    if is_reachable and node.api_node is not None and age < NODE_STARTUP_SECONDS:
+    if node.machine and node.machine.provisioning:
+        if is_recent(view, node):
+            return Diagnosis(Cause.EXCHANGE, "it is being created", step=wait)
+        return _advise_plan(Cause.NO_MEMBER, "its Machine has not become a node")
+    if node.api_node and is_new:
         return Diagnosis(Cause.NOT_ADDED_YET, "its new Node is not Ready yet", command=_OPERATOR_LOG_COMMAND)
-    host_facts = node.host.facts.value if node.host else None
-    if (
-        is_reachable
-        and node.api_node is None
-        and not (host_facts and "etcd-pod.yaml" in host_facts.manifests)
-    ):
+    if node.host is None or not node.host.link.read_at or node.host.link.problem:
+        if node.api_node or node.machine:
+            return _advise_plan(Cause.NODE_LOST, "its node is down", "Replace it, if it is gone for good")
+        return Diagnosis(Cause.NODE_MISSING, "its Node does not exist")
+    host_facts = node.host.facts.value
+    if node.api_node is None and not (host_facts and "etcd-pod.yaml" in host_facts.manifests):
         step = f"Wait up to 30 minutes for a CSR from {name}, then restart its kubelet"
         return Diagnosis(Cause.NOT_ADDED_YET, "its new host has not registered yet", step=step)
-    if is_reachable:
-        summary, step = "its host is up, but is not a Ready node", f"Restart the kubelet on {name}"
-        return Diagnosis(Cause.KUBELET_FAILING, summary, step=step, command="sudo systemctl restart kubelet")
-    if node.api_node is not None or machine is not None:
-        reason = "the operator waits for a node that is down, and a rebuilt host cannot reuse its Node"
-        step = f"If {name} is gone for good, delete it"
-        command = format_node_deletion_command(facts, node.name)
-        return Diagnosis(Cause.NODE_LOST, "its node is down", (reason,), step=step, command=command)
-    step = "Create a Machine, modelled on another node's" if facts.machines else ""
-    return Diagnosis(Cause.NODE_MISSING, "its Node does not exist", step=step)
+    if (
+        host_facts
+        and host_facts.has_host_access
+        and not (host_facts.manifests or host_facts.has_backup_script)
+    ):
+        return _advise_plan(Cause.NODE_LOST, "its host was rebuilt, and cannot use the old Node")
+    summary, step = "its host is up, but is not a Ready node", f"Restart the kubelet on {name}"
+    return Diagnosis(Cause.KUBELET_FAILING, summary, step=step, command="sudo systemctl restart kubelet")

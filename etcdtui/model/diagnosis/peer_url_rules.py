@@ -19,7 +19,7 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.exit_rules import diagnose_fatal_log_message
-from etcdtui.model.diagnosis.missing_member_rules import diagnose_missing_member
+from etcdtui.model.diagnosis.missing_member_rules import diagnose_missing_pod
 from etcdtui.model.membership.members import parse_url_host
 
 
@@ -58,13 +58,11 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     )
     diagnosis = Diagnosis(Cause.UNSTARTED, summary, reasons, Confidence.CERTAIN)
     facts = evidence.view.current_api_facts
-    if node and evidence.probe.own_host and evidence.probe.own_host.has_manifest is False:
-        obstacle = diagnose_missing_member(evidence.view, evidence.health, node)
-        if obstacle.cause in (Cause.GUARD_BLOCKS, Cause.POD_MISSING):
-            template = obstacle.command.replace("{", "{{").replace("}", "}}")
-            return Diagnosis(
-                obstacle.cause, f"the new member on {node.name} has no pod", reasons, command=template
-            )
+    lacks_pod = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest is False
+    if node and lacks_pod and (obstacle := diagnose_missing_pod(evidence.view, evidence.health, node)):
+        template = (obstacle.command or "").replace("{", "{{").replace("}", "}}")
+        summary = f"the new member on {node.name} has no pod"
+        return Diagnosis(obstacle.cause, summary, reasons, command=template)
     unstarted = facts.find_condition("EtcdMembersProgressing") if facts else None
     since = unstarted.changed_at if unstarted and unstarted.status == "True" else None
     if since and evidence.view.now - since > WAIT_SECONDS[Cause.UNSTARTED] and evidence.last_exited_container:

@@ -11,22 +11,13 @@ from etcdtui.model.diagnosis.causes import (
     Confidence,
     Culprit,
     RecommendedAction,
-    ReplacementScenario,
     capitalize_summary,
 )
 from etcdtui.model.diagnosis.host_evidence_text import HostObservation
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 
-__all__ = [
-    "Cause",
-    "Confidence",
-    "DiagnosisReport",
-    "Layer",
-    "LayerStatus",
-    "RecommendedAction",
-    "ReplacementScenario",
-]
+__all__ = ["Cause", "Confidence", "DiagnosisReport", "Layer", "LayerStatus", "RecommendedAction"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +38,6 @@ class DiagnosisReport:
     step: str = ""
     command: str = ""
     host: str = ""
-    case: ReplacementScenario = ReplacementScenario.NONE
     reasons: tuple[str, ...] = ()
     is_complete: bool = True
     # The repair needs SSH, but the host is reachable only through the API.

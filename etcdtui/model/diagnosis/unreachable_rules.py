@@ -41,9 +41,7 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     has_machine = machine_info is not None and bool(machine_info.name) and not machine_info.is_gone
     is_refusing = evidence.all_attempts_failed_with(Fault.REFUSED)
     is_replying = is_refusing or any(attempt.connected for attempt in evidence.client_attempts)
-    is_given_up = evidence.is_node_deleted and not is_replying
-    if machine_info is not None and has_machine and not machine_info.bare_metal:
-        is_given_up = False
+    is_given_up = evidence.is_node_deleted and not is_replying and not has_machine
     if not evidence.is_host_unreachable:
         if not is_given_up or not evidence.all_attempts_failed:
             return None
@@ -76,7 +74,7 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     elif machine_info is not None:
         # A missing Machine explains the lack of details, but is no evidence of the cause, so it comes last.
         reasons.append(_describe_machine(machine_info))
-    if machine_info is not None and machine_info.is_gone and not machine_info.bare_metal:
+    if machine_info is not None and machine_info.is_gone:
         summary = f"{evidence.name}'s machine is gone"
         return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons), Confidence.CERTAIN)
     if is_given_up and evidence.client_attempts:

@@ -13,8 +13,8 @@ from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealt
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES, RecommendedAction
+from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
-from etcdtui.model.diagnosis.missing_member_rules import is_exchange_running
 from etcdtui.model.diagnosis.report import Cause, DiagnosisReport
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode

@@ -174,35 +174,20 @@ def _check_operator_report(
 
 
 def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report nodes that are not Ready, are going down or have no member, and pods that are waiting."""
+    """Report nodes that are not Ready, are going down or are missing, and pods that are waiting."""
     facts = view.current_api_facts
     if facts is None or not facts.nodes:
         return
     members = {row.member.name: row.member for row in health.members if row.member.name}
-    node_names = {node.name for node in facts.nodes}
-    if members and members.keys() != node_names:
-        without_node = sorted(members.keys() - node_names)
-        without_member = sorted(node_names - members.keys())
-        details = []
-        if without_node:
-            member_list = text.join_with_and(list(map(text.sanitize, without_node)))
-            details.append(f"Members without a node: {member_list}.")
-        if without_member:
-            node_list = text.join_with_and(list(map(text.sanitize, without_member)))
-            details.append(f"Nodes without a member: {node_list}.")
-        failure_keys = [
-            make_failed_member_key(row.member)
-            for row in list_failed_members(health)
-            if row.member.name not in node_names
-        ]
+    if without_node := sorted(members.keys() - {node.name for node in facts.nodes}):
         yield Finding(
             FindingCode.NODES_DIFFER,
             "nodes",
             Severity.WARNING,
             "The member list does not match the control plane nodes.",
-            " ".join(details),
+            f"Members without a node: {text.sanitize(text.join_with_and(without_node))}.",
             "Unless a member is being replaced, restart the kubelet of each host that has no node.",
-            effect_of=tuple(failure_keys if without_node else ["voters", *failure_keys]),
+            effect_of=tuple(make_failed_member_key(members[name]) for name in without_node),
         )
     for node in facts.nodes:
         if not node.ready:
@@ -229,9 +214,10 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 "Free up space over SSH: sudo du -xhd2 /var | sort -h | tail",
                 node.name,
             )
-    rebooting = {problem.node.name for problem in list_problems(view) if problem.cause is Cause.NODE_UPDATE}
+    causes = (Cause.NODE_UPDATE, Cause.EXCHANGE_UNFINISHED, Cause.NODE_LOST)
+    explained = {problem.node.name for problem in list_problems(view) if problem.cause in causes}
     for departure in find_departures(facts, view.now):
-        if departure.node in rebooting:
+        if departure.node in explained:
             continue  # the finding about its member says so
         yield Finding(
             FindingCode.NODE_LEAVING,

@@ -11,7 +11,7 @@ from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
-from etcdtui.model.diagnosis.missing_member_rules import is_exchange_running
+from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
@@ -109,11 +109,27 @@ def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[
         "A control plane node is being exchanged." if is_routine else summary,
         " ".join((health.summary, *(f"{problem.summary}." for problem in problems))),
         f"Do not reboot other nodes. {step}",
-        effect_of=(SPLIT_CLUSTER_FINDING_KEY,),
+        effect_of=(SPLIT_CLUSTER_FINDING_KEY, "exchange"),
         cause=problems[0].cause if problems else None,
         action=action,
         is_routine=is_routine,
     )
+
+
+def check_unfinished_exchange(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    for problem in list_problems(view):
+        if problem.cause is Cause.EXCHANGE_UNFINISHED:
+            yield Finding(
+                FindingCode.NODE_LEAVING,
+                "exchange",
+                Severity.WARNING if problem.node.is_being_deleted else Severity.ADVICE,
+                f"{problem.summary}.",
+                "Never remove the etcd operator's hook from a Machine: it protects the member.",
+                problem.step.message,
+                problem.node.name,
+                cause=problem.cause,
+                action=problem.step,
+            )
 
 
 def _has_no_fault_tolerance(health: ClusterHealth) -> bool:
@@ -148,4 +164,4 @@ def check_all_healthy(view: ClusterView, health: ClusterHealth) -> Iterator[Find
         )
 
 
-RULES: tuple[Rule, ...] = (check_quorum, check_missing_members, check_all_healthy)
+RULES: tuple[Rule, ...] = (check_quorum, check_missing_members, check_unfinished_exchange, check_all_healthy)

@@ -26,10 +26,6 @@ from etcdtui.text import join_with_and, sanitize
 def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report each node that still runs a restore pod instead of the regular etcd pod."""
     facts = view.current_api_facts
-    requirements = ""
-    if health.expected_members:
-        guard_clause = "" if facts and facts.quorum_guard_off else " and turning the quorum guard off"
-        requirements = f" This requires deleting any nodes that are gone{guard_clause}."
     for node, kind in find_restore_pods(view).items():
         status = describe_restore_pod(node, kind)
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1
@@ -46,7 +42,7 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
             f"restore-pod-{node}",
             Severity.CRITICAL if endangers_others else Severity.WARNING,
             f"{status.state}.",
-            f"The etcd operator will replace it in its next rollout.{requirements}",
+            "The etcd operator will replace it in its next rollout.",
             status.next_step,
             node,
             action=action,

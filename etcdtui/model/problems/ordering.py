@@ -21,7 +21,7 @@ from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause, RecommendedAction
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
-from etcdtui.model.diagnosis.missing_member_rules import diagnose_missing_member
+from etcdtui.model.diagnosis.missing_member_rules import diagnose_membership
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 from etcdtui.model.problems.problem import NodeProblem
@@ -39,6 +39,7 @@ from etcdtui.model.sources.problems import Fault
 _DEPENDENT_CAUSES = (Cause.NO_QUORUM, Cause.WAITING_FOR_MEMBER)
 # No member runs for long on such a host, whether it is repaired, replaced or restored.
 _PREREQUISITE_CAUSES = (Cause.DISK_FULL, Cause.CLOCK_SKEW, Cause.KUBELET_STOPPED)
+_PLAN_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
 
 
 class _Urgency(IntEnum):
@@ -48,7 +49,7 @@ class _Urgency(IntEnum):
     REPAIR_VOTER = 3  # before a replacement, whose rollout restarts it
     REMOVE = 4
     REPLACE = 5
-    DELETE_NODE = 6  # the operator's installer waits for it
+    REPLACE_NODE = 6  # the operator's installer waits for one that is down
     ADD_MEMBER = 7
     AWAIT_MEMBER = 8
     IMPROVE = 9
@@ -101,8 +102,11 @@ def _order_problems(
         ):
             chosen[problem] = replace(problem, step=make_manual_repair(view, problem.step))
     ready = sorted(chosen.values(), key=partial(_rank_problem, outlook))
-    ready = [_wait_for_operator_report(view, problem) for problem in ready]
-    waiting = (problem for problem in problems if problem not in chosen)
+    # Nodes get their members one at a time, and a plan also deals with its node's successor.
+    plan = next((problem for problem in ready if problem.step.kind in _PLAN_KINDS), None)
+    later = [problem for problem in ready[ready.index(plan) + 1 :] if not problem.node.row] if plan else []
+    ready = [_wait_for_operator_report(view, problem) for problem in ready if problem not in later]
+    waiting = (problem for problem in problems if problem not in chosen or problem in later)
     return (*ready, *(_defer_problem(view, health, problem, ready) for problem in waiting))
 
 
@@ -134,12 +138,13 @@ def _list_diagnoses(
 ) -> list[DiagnosisReport | None]:
     row = node.row
     if row is None:
-        return [diagnose_missing_member(view, health, node)]
+        return [*diagnose_membership(view, health, node)]
     main, *others = diagnose_all_members(view)[row.member.id]
     was_queried = row.state is not MemberState.UNKNOWN or bool(
         row.problem and row.problem.fault is not Fault.NOT_QUERIED
     )
     diagnoses = [main, *others] if main or (was_queried and not row.is_healthy) else others
+    diagnoses += diagnose_membership(view, health, node)
     return sorted(diagnoses, key=lambda report: report is None or report.cause not in _PREREQUISITE_CAUSES)
 
 
@@ -162,6 +167,8 @@ def _list_obstacles(view: ClusterView, health: ClusterHealth, problem: NodeProbl
     row, kind = problem.node.row, problem.step.kind
     others = [other for other in health.members if other is not row and not other.is_healthy]
     failed = [other for other in others if not other.is_voting and not other.member.learner]
+    if kind is NextStepKind.EXCHANGE or (row is None and kind is NextStepKind.REPLACE):
+        return [other for other in health.members if other.member.learner or not other.is_healthy]
     if row is None:  # the operator adds no member while another is unhealthy
         return [other for other in others if not other.member.learner]
     if kind is NextStepKind.REPAIR:
@@ -210,14 +217,14 @@ def _rank_problem(outlook: QuorumOutlook | None, problem: NodeProblem) -> tuple[
 
 def _rate_urgency(problem: NodeProblem) -> _Urgency:
     row, kind = problem.node.row, problem.step.kind
-    if kind is NextStepKind.REPLACE:
+    if row and kind in _PLAN_KINDS:
         is_removal = problem.diagnosis and problem.diagnosis.advice is RecommendedAction.REMOVE
         return _Urgency.REMOVE if is_removal else _Urgency.REPLACE
     if kind is NextStepKind.REPAIR and problem.cause in CERTIFICATE_CAUSES and row and not row.is_voting:
         return _Urgency.REPLACE  # it needs a rollout too
     if row is None or row.member.learner:
         if problem.cause is Cause.NODE_LOST:
-            return _Urgency.DELETE_NODE
+            return _Urgency.REPLACE_NODE
         return _Urgency.AWAIT_MEMBER if kind is NextStepKind.WAIT else _Urgency.ADD_MEMBER
     if problem.endangers_vote:
         return _Urgency.KEEP_VOTE
@@ -250,11 +257,13 @@ def _defer_problem(
     if first is None:
         message = "Wait a minute for the state of the other members to be known."
         return replace(problem, step=NextStep(NextStepKind.WAIT, message, wait_seconds=60.0), must_wait=True)
-    subject = first.node.name
+    subject = first.node.name or "the missing node"
     if first.node is problem.node:
         subject = "the full disk" if first.cause is Cause.DISK_FULL else "its other problem"
     if first.cause is Cause.QUOTA:
         subject = "the NOSPACE alarm"
-    later = ", then replace the member" if problem.step.kind is NextStepKind.REPLACE else ""
+    later = (
+        ", then replace the member" if problem.node.row and problem.step.kind is NextStepKind.REPLACE else ""
+    )
     step = replace(first.step, message=f"Deal with {subject} first{later}. {first.step.message}")
     return replace(problem, step=step, must_wait=True)

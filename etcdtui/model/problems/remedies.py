@@ -42,6 +42,15 @@ def choose_remedy(
             NextStepKind.DIAGNOSE, hints.advise_diagnosis(label), node.member_id, node.name, command
         )
     make_step = partial(NextStep, member_id=node.member_id, node=node.name, problem=diagnosis.cause)
+    if diagnosis.cause is Cause.EXCHANGE_UNFINISHED or (
+        not row and diagnosis.advice is RecommendedAction.REPLACE
+    ):
+        kind, key = (
+            (NextStepKind.EXCHANGE, WriteKey.EXCHANGE) if row else (NextStepKind.REPLACE, WriteKey.REPLACE)
+        )
+        goal = f"{diagnosis.step[:1].lower()}{diagnosis.step[1:]}"
+        message = hints.advise_node_command(key, node.name, goal, view.read_only)
+        return make_step(kind, message, command=f"{key.command} {node.name}".strip())
     is_registering = node.api_node is None or (
         not node.api_node.ready and diagnosis.cause is Cause.DATA_WIPED
     )

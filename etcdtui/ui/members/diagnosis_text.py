@@ -17,7 +17,6 @@ from etcdtui.model.diagnosis.report import (
     Layer,
     LayerStatus,
     RecommendedAction,
-    ReplacementScenario,
 )
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.text import format_duration, format_number, join_with_and, sanitize
@@ -180,8 +179,6 @@ def _render_evidence(diagnosis: DiagnosisReport) -> list[Paragraph]:
     """Render the further reasons, then the evidence of each layer, failed layers first."""
     paragraphs: list[Paragraph] = []
     reasons = list(diagnosis.reasons[1:])  # the first is shown with the conclusion
-    if diagnosis.case is not ReplacementScenario.NONE:
-        reasons.append(f"OpenShift's documentation calls this case: {diagnosis.case.value}")
     if diagnosis.ruled_out:
         reasons.append(f"ruled out: {join_with_and(diagnosis.ruled_out)}")
     if reasons:

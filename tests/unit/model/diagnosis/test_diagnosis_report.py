@@ -39,7 +39,6 @@ from etcdtui.model.diagnosis.report import (
     DiagnosisReport,
     LayerStatus,
     RecommendedAction,
-    ReplacementScenario,
 )
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.membership.members import MemberList
@@ -175,10 +174,9 @@ def test_exited_process_is_diagnosed_with_advice_to_restart():
     report = diagnose_node3(
         NODE3_DOWN, make_probe(make_attempts(REFUSED), make_inspection(make_exited_container(143)))
     )
-    assert (report.cause, report.advice, report.case) == (
+    assert (report.cause, report.advice) == (
         Cause.PROCESS_EXITED,
         RecommendedAction.RESTART,
-        ReplacementScenario.NONE,
     )
     assert report.summary == "etcd on masternode3 stopped (exit code 143)"
     assert (report.command, report.host) == ("sudo systemctl restart kubelet", "masternode3")
@@ -402,8 +400,6 @@ def test_crash_loop_is_diagnosed_from_the_last_log_lines(line, cause, advice):
     )
     assert (report.cause, report.confidence, report.advice) == (cause, Confidence.CERTAIN, advice)
     assert report.summary.startswith("etcd on masternode3 keeps crashing: ")
-    if advice is RecommendedAction.REPLACE:
-        assert report.case is ReplacementScenario.CRASH_LOOP
 
 
 def test_crash_loop_with_an_unknown_log_line_quotes_that_line():
@@ -481,14 +477,12 @@ def test_host_that_was_never_reached_is_diagnosed_as_down_unless_it_refuses_conn
 def test_deleted_node_or_terminated_machine_is_diagnosed_as_machine_gone():
     view, probe_result = make_unreachable_node3(api=make_api_with_node3(None))
     report = diagnose_node3(view, probe_result)
-    assert (report.cause, report.confidence, report.advice, report.case) == (
-        Cause.MACHINE_GONE, Confidence.LIKELY, RecommendedAction.REPLACE, ReplacementScenario.MACHINE,
+    assert (report.cause, report.confidence, report.advice) == (
+        Cause.MACHINE_GONE, Confidence.LIKELY, RecommendedAction.REPLACE,
     )  # fmt: skip
     assert (
         "its node was deleted" in report.one_line_text and get_layer_status(report, "Node") is LayerStatus.BAD
     )
-    metal = MachineInfo("master-3", "Provisioned", bare_metal=True)
-    assert diagnose_node3(view, replace(probe_result, machine=metal)).case is ReplacementScenario.BARE_METAL
     # The Machine shows the loss before the Node is deleted.
     ready = make_api_with_node3(NodeFacts(NODE3, "192.168.50.12", True))
     terminated = MachineInfo("lab-master-2", "Failed", "terminated", "Can't find created instance.")
@@ -508,12 +502,11 @@ def test_node_is_diagnosed_as_down_even_if_a_power_loss_cut_its_inspection_short
     assert diagnose_node3(view, replace(probe_result, own_host_problem=cut)).cause is Cause.NODE_DOWN
 
 
-@pytest.mark.parametrize("bare_metal", [True, False])
-def test_missing_machine_object_is_not_the_main_evidence_for_a_node_being_down(bare_metal):
+def test_missing_machine_object_is_not_the_main_evidence_for_a_node_being_down():
     view, probe_result = make_unreachable_node3(
         10.0, api=make_api_with_node3(NodeFacts(NODE3, "192.168.50.12", False, "unreachable"))
     )
-    report = diagnose_node3(view, replace(probe_result, machine=MachineInfo("", bare_metal=bare_metal)))
+    report = diagnose_node3(view, replace(probe_result, machine=MachineInfo()))
     assert report.cause is Cause.NODE_DOWN and report.reasons[0].startswith("SSH to ")
     assert (
         "the Machine API has no machine for it" in report.reasons
@@ -899,7 +892,7 @@ def test_any_probe_result_gives_a_report_that_fits_a_line_and_has_safe_advice(
     assert len(report.step) <= 74
     # never for a member that responds or can be repaired
     if report.advice is RecommendedAction.REPLACE:
-        assert not third.status.get_if_fresh(NOW, 3.5) and report.case is not ReplacementScenario.NONE
+        assert not third.status.get_if_fresh(NOW, 3.5)
         assert report.confidence is not Confidence.UNSURE
     if any(p is None for p in problems):
         assert report.cause not in (Cause.MACHINE_GONE, Cause.NODE_DOWN, Cause.CANNOT_PROBE)
@@ -907,10 +900,6 @@ def test_any_probe_result_gives_a_report_that_fits_a_line_and_has_safe_advice(
 
 def test_every_cause_has_a_remedy():
     assert set(REMEDIES) == set(Cause)
-    for remedy in REMEDIES.values():
-        assert (remedy.case is not ReplacementScenario.NONE) <= (
-            remedy.advice in (RecommendedAction.REPLACE, RecommendedAction.REPAIR)
-        )
 
 
 def test_changed_ssh_host_key_is_diagnosed_as_address_reused():
@@ -1099,10 +1088,9 @@ def test_startup_that_finds_its_data_destroyed_is_diagnosed_as_data_wiped():
             ),
         ),
     )
-    assert (report.cause, report.advice, report.case) == (
+    assert (report.cause, report.advice) == (
         Cause.DATA_WIPED,
         RecommendedAction.REPLACE,
-        ReplacementScenario.CRASH_LOOP,
     )
     assert "its data was deleted" in report.one_line_text
 

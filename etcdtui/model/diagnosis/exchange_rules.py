@@ -1,0 +1,73 @@
+"""Tells an exchange of a healthy member that is under way from one that nothing will finish."""
+
+from __future__ import annotations
+
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode, join_nodes
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause, Diagnosis
+
+MACHINE_API_SECONDS = 120.0  # for a machine set to create a successor, or a Machine to be linked to its Node
+
+
+def count_extra_voters(view: ClusterView, health: ClusterHealth) -> int:
+    """The result is negative while voters are missing."""
+    return health.quorum.voters - ((view.api.value.replicas if view.api.value else 0) or USUAL_NODE_COUNT)
+
+
+def is_exchange_running(view: ClusterView, health: ClusterHealth) -> bool:
+    """Return whether a node has recently begun to join or leave a control plane that has all its voters."""
+    nodes, extra_count = join_nodes(view), count_extra_voters(view, health)
+    is_complete = health.quorum.healthy == health.quorum.voters and extra_count >= 0
+    return (
+        is_complete
+        and len(nodes) + extra_count > health.quorum.voters
+        and any(is_recent(view, n) for n in nodes)
+    )
+
+
+def is_recent(view: ClusterView, node: ClusterNode) -> bool:
+    return view.now - node.changed_at < WAIT_SECONDS[Cause.EXCHANGE]
+
+
+def needs_machine(view: ClusterView, node: ClusterNode) -> bool:
+    """Return whether the etcd operator ignores this Ready node, as it does once any Machine is running."""
+    facts = view.current_api_facts
+    if facts is None or node.machine or not (node.api_node and node.api_node.ready):
+        return False
+    is_required = facts.release >= (4, 11) and any(m.is_usable and not m.provisioning for m in facts.machines)
+    return is_required and view.now - node.changed_at > MACHINE_API_SECONDS
+
+
+def diagnose_unfinished_exchange(
+    view: ClusterView, health: ClusterHealth, node: ClusterNode
+) -> Diagnosis | None:
+    """Return a diagnosis if this is the voter to retire, and no controller is going to do that."""
+    facts, extra_count = view.current_api_facts, count_extra_voters(view, health)
+    if not (facts and facts.has_etcd_operator and facts.nodes) or extra_count < 0:
+        return None
+    voters = [other for other in join_nodes(view) if other.row and other.row.is_voting]
+    if len(voters) < len(health.members) or node is not min(voters, key=_rank_for_retirement):
+        return None
+    successors = [n for n in join_nodes(view) if not n.row and n.is_usable]
+    if node.is_being_deleted:
+        is_joining = any(is_recent(view, other) and not needs_machine(view, other) for other in successors)
+        is_leaving = extra_count > 0 and any(is_recent(view, other) for other in voters)
+        if is_joining or is_leaving or view.now - node.changed_at < MACHINE_API_SECONDS:
+            return None
+        obstacle = "its member was not removed" if extra_count else "no successor is joining"
+        return Diagnosis(Cause.EXCHANGE_UNFINISHED, f"is being deleted, but {obstacle}")
+    # A control plane that has grown to an odd size is meant to stay so.
+    host_count = len(voters) + sum(
+        needs_machine(view, n) and n.changed_at > node.changed_at for n in successors
+    )
+    if host_count % 2 or host_count + extra_count == len(voters) or facts.nodes_behind:
+        return None
+    summary = f"is one of {host_count} nodes, which tolerate no more failures than {host_count - 1}"
+    return Diagnosis(Cause.EXCHANGE_UNFINISHED, summary, step="Retire it, or name another node instead")
+
+
+def _rank_for_retirement(node: ClusterNode) -> tuple[bool, bool, bool, float]:
+    """Prefer the node that somebody has begun to retire, and then the oldest."""
+    is_in_service = node.is_usable and node.api_node is not None and not node.api_node.cordoned
+    return not node.is_being_deleted, is_in_service, node.machine is not None, node.changed_at
