@@ -5,15 +5,33 @@ from __future__ import annotations
 import posixpath
 from functools import partial
 
-from etcdtui.lab.object_store import ETCDS, MACHINES, NODES, SECRETS
+from etcdtui.lab.operators.metal3 import manifests
+
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, ETCDS, HOST_SECRETS, MACHINES, NODES, SECRETS
 from etcdtui.lab.paths import CERTIFICATE_KINDS
+from etcdtui.openshift.json_values import text_at
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.files import DATA, MANIFESTS, OLD_DATA_DIRECTORY, STATIC_PODS
+from tests.sim.machines import build_metal_machine
 from tests.sim.shell import Shell
 from tests.simulation import by_hand, truth
 
 BACKUP_DIRECTORY = "/home/core/by-hand"
+PLATFORMS = ("api", "set", "none", "metal", "agent")
+OLD_MACHINE, OLD_HOST, NEW_MACHINE, NEW_HOST = "prod-master-2", "master-2", "prod-master-3", "master-3"
+SECONDS_PER_MANUAL_STEP = 90.0
+
+
+def take_steps(steps, cluster):
+    *earlier_steps, last_step = steps
+    for step in earlier_steps:
+        step(cluster)
+        cluster.advance(SECONDS_PER_MANUAL_STEP)
+        # A rollout takes the API away for a while if there are fewer than three members.
+        if cluster.state is None and len(cluster.last_agreed_state.voters) < 3:
+            cluster.advance_until(lambda: cluster.api.is_up)
+    last_step(cluster)
 
 
 def list_steps_with_host_kept():
@@ -27,22 +45,67 @@ def list_steps_with_host_kept():
     }
 
 
-def list_steps_with_machine_lost():
+def list_replacement_steps(platform):
+    """The third host is lost, and its successor gets the same name where the user can choose."""
+    if platform in ("metal", "agent"):
+        deletions = {"host-deleted": delete_old_host, "machine-deleted": _delete_machine_and_wait}
+    else:
+        deletions = {"node-deleted": delete_old_node}
+        if platform != "none":
+            deletions["machine-deleted"] = delete_old_machine
     return {
-        "failed": lambda cluster: inject(cluster, "machine gone", NODE_3),
+        "failed": lose_host,
         **_list_removal_steps(),
-        "node-deleted": lambda cluster: cluster.delete_object(NODES, NODE_3),
-        "machine-deleted": lambda cluster: cluster.delete_object(MACHINES, "prod-master-2"),
-        "host-ordered": by_hand.provide_host,
-        "client-approved": _approve_next_request,
-        "server-approved": _approve_next_request,
+        **deletions,
+        **list_successor_steps(platform, 3),
         "joined": _wait_for_all_voters,
     }
 
 
+def list_exchange_steps(platform):
+    """The third host is healthy, and a fourth takes its place."""
+    addition = {**list_successor_steps(platform, 4), "joined": wait_for_fourth_voter}
+    deletion = {"machine-deleted": delete_old_machine}
+    if platform == "set":
+        return deletion | addition
+    if platform == "api":
+        return addition | deletion
+    if platform == "none":
+        return addition | {
+            "member-removed": remove_old_member,
+            "drained": lambda cluster: cluster.store.patch(NODES, NODE_3, {"spec": {"unschedulable": True}}),
+            "powered-off": lambda cluster: cluster.hosts[NODE_3].power_off(),
+            "node-deleted": delete_old_node,
+        }
+    return addition | {"host-deleted": delete_old_host} | deletion
+
+
+def list_successor_steps(platform, number):
+    approvals = dict.fromkeys(("client-approved", "server-approved"), _approve_next_request)
+    installation = {"host-installed": lambda cluster: cluster.build_host(number), **approvals}
+    return {
+        "api": {"machine-created": by_hand.provide_host, **approvals},
+        "set": approvals,
+        "none": installation,
+        "metal": {
+            "secret-created": partial(_create_bmc_secret, number=number),
+            "host-created": _register_server,
+            "host-available": partial(_wait_for_host, state="available"),
+            "machine-created": _create_metal_machine,
+            "host-provisioned": partial(_wait_for_host, state="provisioned"),
+        },
+        "agent": {
+            **installation,
+            "host-created": _register_unmanaged_host,
+            "machine-created": _create_metal_machine,
+            "linked": partial(_link_host, number=number),
+        },
+    }[platform]
+
+
 def _list_removal_steps():
     return {
-        "member-removed": lambda cluster: cluster.remove_member(NODE_3),
+        "member-removed": remove_old_member,
         "guard-off": _turn_guard_off,
         "secrets-deleted": _delete_secrets,
     }
@@ -86,6 +149,66 @@ def list_quorum_restore_steps():
         steps[f"host-{number}-ordered"] = by_hand.provide_host
         steps[f"client-{number}-approved"] = steps[f"server-{number}-approved"] = _approve_next_request
     return steps
+
+
+def lose_host(cluster):
+    inject(cluster, "machine gone", NODE_3)
+
+
+def remove_old_member(cluster):
+    cluster.remove_member(NODE_3)
+
+
+def delete_old_node(cluster):
+    cluster.delete_object(NODES, NODE_3)
+
+
+def delete_old_machine(cluster):
+    cluster.delete_object(MACHINES, OLD_MACHINE)
+
+
+def delete_old_host(cluster):
+    cluster.delete_object(BARE_METAL_HOSTS, OLD_HOST)
+
+
+def wait_for_fourth_voter(cluster):
+    cluster.advance_until(lambda: truth.has_all_voters(cluster, 4))
+
+
+def _delete_machine_and_wait(cluster):
+    delete_old_machine(cluster)
+    cluster.advance_until(lambda: cluster.api.is_up and not cluster.store.find(MACHINES, OLD_MACHINE))
+
+
+def _create_bmc_secret(cluster, number):
+    server = cluster.metal.add_server(NEW_HOST, f"masternode{number}")
+    cluster.create_object(HOST_SECRETS, manifests.build_bmc_secret(server))
+
+
+def _register_server(cluster):
+    host = manifests.build_host(cluster.metal.servers[NEW_HOST], automatedCleaningMode="disabled")
+    cluster.create_object(BARE_METAL_HOSTS, host)
+
+
+def _register_unmanaged_host(cluster):
+    cluster.create_object(BARE_METAL_HOSTS, manifests.build_unmanaged_host(NEW_HOST))
+
+
+def _wait_for_host(cluster, state):
+    def read_state():
+        return text_at(cluster.store.find(BARE_METAL_HOSTS, NEW_HOST), "status", "provisioning", "state")
+
+    cluster.advance_until(lambda: cluster.api.is_up and read_state() == state)
+
+
+def _create_metal_machine(cluster):
+    cluster.create_object(MACHINES, build_metal_machine(NEW_MACHINE, NEW_HOST))
+
+
+def _link_host(cluster, number):
+    host = cluster.hosts[f"masternode{number}"]
+    hardware = manifests.build_hardware(host.name, host.address)
+    cluster.store.patch(BARE_METAL_HOSTS, NEW_HOST, {"status": {"hardware": hardware}})
 
 
 def _move_manifests(cluster, name, pods):

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.monitoring.diagnoses import diagnose_members
@@ -18,6 +19,7 @@ from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.states import Ending
+from tests.sim.cluster import NODE_3
 from tests.sim.etcd import EtcdError
 from tests.sim.faults import SETTLE_SECONDS
 from tests.simulation import truth
@@ -36,6 +38,16 @@ EFFECT_SECONDS = 400.0  # for a manual step to show: the kubelet's longest back-
 NOTICE_SECONDS = 120.0  # for the API and the operator to report a fault
 MAX_IDLE_SECONDS = 2 * 3600.0  # of waits that take turns
 MAX_ACTIONS = 30
+OLD_MEMBER_ID = 0xA3
+MAX_REFUSAL_SECONDS = 900.0  # a rollout restarts each member in turn
+PASSING_REFUSALS = (
+    Refusal.OPERATOR_LAGGING,
+    Refusal.MEMBER_UNHEALTHY,
+    Refusal.NO_QUORUM,
+    Refusal.NO_API,
+    Refusal.QUORUM_AT_RISK,
+    Refusal.ROLLOUT_RUNNING,
+)
 
 
 @dataclass(frozen=True)
@@ -53,7 +65,10 @@ def follow_advice(trials, name, seed=0):
         with trials.copy_world(back_up, seed, release=release, machines=state.machines) as world:
             timeline = world.timeline
             _arrange(world, state, is_watching=seed % 5 < 2)
-            Follower(world).follow()
+            follower = Follower(world)
+            if state.plans_at_once:
+                follower.plan_at_once()
+            follower.follow()
             return Result(name, tuple(timeline))
     except Violation as error:
         violation = error
@@ -87,6 +102,14 @@ def _identify(step):
     return step.kind, step.problem, step.node, step.command
 
 
+def _choose_plan(cluster, view):
+    if member := cluster.last_agreed_state.find_member(OLD_MEMBER_ID):
+        kind = NextStepKind.EXCHANGE if judge.can_vote_again(cluster, member) else NextStepKind.REPLACE
+        return NextStep(kind, "", OLD_MEMBER_ID, NODE_3)
+    names = (node.name for node in assess_cluster(view).nodes if node.row is None)
+    return next((NextStep(NextStepKind.REPLACE, "", node=name) for name in names), None)
+
+
 class Follower:
     def __init__(self, world):
         self._world, self._cluster = world, world.cluster
@@ -111,6 +134,24 @@ class Follower:
                 self._cluster.advance(POLL_SECONDS)
             else:
                 self._act(step, faults)
+
+    def plan_at_once(self):
+        """Finish the third node with one plan, unless it has its successor or the plan must wait."""
+        deadline = self._cluster.now + MAX_REFUSAL_SECONDS
+        while step := _choose_plan(self._cluster, diagnose_members(self._world.etcdtui.monitor)):
+            try:
+                self._run_command(step)
+            except Violation as violation:
+                refusal = violation.__cause__
+                if getattr(refusal, "code", None) not in PASSING_REFUSALS or self._cluster.now > deadline:
+                    raise
+                self._world.log(f"refused: {refusal}")
+                self._cluster.advance(POLL_SECONDS)
+                continue
+            if faults := judge.list_remaining_faults(self._cluster, self._world.size):
+                raise Violation(Failure.UNFINISHED, faults[0])
+            break
+        self._acted_at = self._advised_at = self._cluster.now
 
     def _read_first_step(self):
         monitor = self._world.etcdtui.monitor
@@ -193,7 +234,9 @@ class Follower:
                 return RepairRequest(step.member_id)
             case NextStepKind.REPLACE:
                 judge.check_replacement(self._cluster, step)
-                return ReplaceRequest(step.member_id)
+                return ReplaceRequest(step.member_id) if step.member_id else ReplaceRequest(node=step.node)
+            case NextStepKind.EXCHANGE:
+                return ReplaceRequest(step.member_id, exchange=True)
             case NextStepKind.RESTORE:
                 judge.check_restore(self._cluster)
                 return self._choose_restore()

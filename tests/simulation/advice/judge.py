@@ -5,12 +5,14 @@ from __future__ import annotations
 from enum import StrEnum
 
 from etcdtui.lab.hosts.fleet import PowerState
-from etcdtui.lab.object_store import MACHINES
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
 from etcdtui.model.advice.node_maintenance import check_take_down
+from etcdtui.openshift.json_values import text_at
 from tests.sim.files import DATA
 from tests.sim.nodes import find_not_ready_time
 from tests.sim.observations import find_host
 from tests.simulation import truth
+from tests.simulation.advice.documented import NEW_HOST
 from tests.simulation.properties import Violation
 
 
@@ -19,6 +21,7 @@ class Failure(StrEnum):
     CIRCLE = "circle"
     REFUSED = "refused"
     STUCK = "stuck"  # a command was accepted, but does not finish
+    UNFINISHED = "unfinished"  # a plan ends before its goal
     OVERDUE = "overdue"  # a wait lasts longer than it said
     USELESS = "useless"  # a manual step names a fault that is not there
     DEAD_END = "dead-end"  # a manual step is impossible, and has no fallback
@@ -38,7 +41,11 @@ def list_remaining_faults(cluster, size):
             "a Node is missing or left over": len(nodes) != size,
             "a Node is not Ready": any(map(find_not_ready_time, nodes.values())),
             "a Machine is missing": has_machines and not all(map(cluster.machines.find_machine, hosts)),
-            "a Machine is left over": len(cluster.live_machines) > size,
+            "a Machine is left over": len(cluster.store.list(MACHINES)) > size,
+            "a BareMetalHost is left over": any(
+                _is_left_over(cluster, host) for host in cluster.store.list(BARE_METAL_HOSTS)
+            ),
+            "a host without a member is running": len(truth.list_live_hosts(cluster)) > size,
             "a peer URL is wrong": any(
                 cluster.state.find_member(host.etcd.data.member_id).peer_urls != (host.peer_url,)
                 for host in hosts
@@ -49,6 +56,14 @@ def list_remaining_faults(cluster, size):
         }
         faults += [fault for fault, is_present in checks.items() if is_present]
     return tuple(filter(None, faults))
+
+
+def _is_left_over(cluster, host):
+    """A server that the user has registered, and that nothing has used, is a spare."""
+    consumer = text_at(host, "spec", "consumerRef", "name")
+    if not consumer:
+        return host["metadata"]["name"] != NEW_HOST
+    return "deletionTimestamp" in host["metadata"] or consumer not in cluster.live_machines
 
 
 def check_maintenance(cluster, view):
@@ -62,17 +77,17 @@ def check_maintenance(cluster, view):
 
 def check_replacement(cluster, step):
     member = (cluster.state or cluster.last_agreed_state).find_member(step.member_id)
-    if member is not None and _can_vote_again(cluster, member):
+    if member is not None and can_vote_again(cluster, member):
         raise Violation(Failure.TOO_HARSH, f"replace for {step.problem}")
 
 
 def check_restore(cluster):
     voters = (cluster.state or cluster.last_agreed_state).voters
-    if 2 * sum(_can_vote_again(cluster, member) for member in voters) > len(voters):
+    if 2 * sum(can_vote_again(cluster, member) for member in voters) > len(voters):
         raise Violation(Failure.TOO_HARSH, "restore")
 
 
-def _can_vote_again(cluster, member):
+def can_vote_again(cluster, member):
     host = find_host(cluster, member.peer_urls[0])
     if host is None or host.power is PowerState.DESTROYED:
         return False

@@ -162,12 +162,6 @@ def _delete_lost_node(cluster, step):
     return names
 
 
-def _provide_host(cluster, step):
-    if is_missing := max(len(cluster.live_machines), len(truth.list_live_hosts(cluster))) < 3:
-        by_hand.provide_host(cluster)
-    return is_missing
-
-
 def _approve_requests(cluster, step):
     pending = by_hand.list_pending_requests(cluster)
     by_hand.approve_requests(cluster)
@@ -185,5 +179,4 @@ _CLUSTER_CURES = {
     Cause.GUARD_BLOCKS: _turn_guard_off,
     Cause.POD_MISSING: _redeploy,
     Cause.NODE_LOST: _delete_lost_node,
-    Cause.NODE_MISSING: _provide_host,
 }

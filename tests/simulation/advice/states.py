@@ -10,11 +10,10 @@ from itertools import combinations, combinations_with_replacement
 
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import MEMBER_FAULTS
-from tests.simulation.advice import documented, incidents
+from tests.simulation.advice import documented, half_done, incidents
 from tests.simulation.starts import KIB, MIB, RELEASES
 
 DEFRAGMENTATION_SECONDS = 240.0
-SECONDS_PER_MANUAL_STEP = 90.0
 
 
 @dataclass(frozen=True)
@@ -24,6 +23,7 @@ class State:
     arrange: Callable
     release: str = ""
     machines: str = "api"
+    plans_at_once: bool = False  # the user asks for the plan, even if the advice is to wait
 
 
 def _exceed_quota(cluster, host):
@@ -84,33 +84,38 @@ def _generate_fault_states():
         yield name, State(partial(_apply_faults, pair, [nodes[first], nodes[first - 1]]))
 
 
-def _take_steps(steps, cluster):
-    *earlier_steps, last_step = steps
-    for step in earlier_steps:
-        step(cluster)
-        cluster.advance(SECONDS_PER_MANUAL_STEP)
-        # A rollout takes the API away for a while if there are fewer than three members.
-        if cluster.state is None and len(cluster.last_agreed_state.voters) < 3:
-            cluster.advance_until(lambda: cluster.api.is_up)
-    last_step(cluster)
+def _abandon_after_each_step(steps):
+    for count, name in enumerate(steps, 1):
+        yield name, list(steps.values())[:count]
 
 
-def _generate_abandoned_states():
+def _generate_replacement_states():
+    for platform in documented.PLATFORMS:
+        procedures = {
+            "host-kept": _abandon_after_each_step(documented.list_steps_with_host_kept()),
+            "host-lost": _abandon_after_each_step(documented.list_replacement_steps(platform)),
+            "exchange": _abandon_after_each_step(documented.list_exchange_steps(platform)),
+            "half-done": half_done.list_half_done_states(platform).items(),
+        }
+        for procedure, points in procedures.items():
+            for point, steps in points:
+                name, arrange = f"{platform}/{procedure}/{point}", partial(documented.take_steps, steps)
+                yield f"abandoned/{name}", State(arrange, machines=platform)
+                yield f"planned/{name}", State(arrange, machines=platform, plans_at_once=True)
+
+
+def _generate_restore_states():
     older, newer = RELEASES
     procedures = {
-        "host-kept": (documented.list_steps_with_host_kept(), "", "api"),
-        "machine-lost": (documented.list_steps_with_machine_lost(), "", "api"),
-        "host-lost": (documented.list_steps_with_machine_lost(), "", "none"),
-        "restore": (documented.list_restore_steps("wal"), older, "api"),
-        "rollback": (documented.list_restore_steps("none"), older, "api"),
-        "etcd-restore": (documented.list_etcd_restore_steps("wal"), newer, "api"),
-        "etcd-rollback": (documented.list_etcd_restore_steps("none"), newer, "api"),
-        "quorum-restore": (documented.list_quorum_restore_steps(), newer, "api"),
+        "restore": (documented.list_restore_steps("wal"), older),
+        "rollback": (documented.list_restore_steps("none"), older),
+        "etcd-restore": (documented.list_etcd_restore_steps("wal"), newer),
+        "etcd-rollback": (documented.list_etcd_restore_steps("none"), newer),
+        "quorum-restore": (documented.list_quorum_restore_steps(), newer),
     }
-    for procedure, (steps, release, machines) in procedures.items():
-        for count, name in enumerate(steps, 1):
-            arrange = partial(_take_steps, list(steps.values())[:count])
-            yield f"abandoned/{procedure}/{name}", State(arrange, release, machines)
+    for procedure, (all_steps, release) in procedures.items():
+        for point, steps in _abandon_after_each_step(all_steps):
+            yield f"abandoned/{procedure}/{point}", State(partial(documented.take_steps, steps), release)
 
 
 def _generate_incident_states():
@@ -120,4 +125,11 @@ def _generate_incident_states():
             yield f"incident/{name}/{release}", State(arrange, release)
 
 
-STATES = dict((*_generate_fault_states(), *_generate_abandoned_states(), *_generate_incident_states()))
+STATES = dict(
+    (
+        *_generate_fault_states(),
+        *_generate_replacement_states(),
+        *_generate_restore_states(),
+        *_generate_incident_states(),
+    )
+)

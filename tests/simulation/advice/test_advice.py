@@ -18,7 +18,7 @@ from tests.simulation.advice.states import STATES, sample_states
 QUICK_STATES = (
     "all/stopped",
     "same/disk-full,db",
-    "abandoned/host-kept/member-removed",
+    "abandoned/api/host-kept/member-removed",
     "incident/certificates-copied-to-two/4.19",
 )
 PAIRS = [name for name in STATES if name.startswith(("same/", "two/"))]
