@@ -136,7 +136,7 @@ def test_quorum_guard_blocks_a_forced_redeployment_after_a_restore(restored):
     assert "found 1 healthy member(s)" in operators.find_condition("RevisionControllerDegraded")["message"]
     assert "didn't show up" in operators.find_condition("MissingStaticPodControllerDegraded")["message"]
     finding = list_findings(etcdtui)[FindingCode.MEMBERS_MISSING]
-    assert finding.next_step.endswith(GUARD_OFF_COMMAND) and f"{NODE_3} has no member" in finding.evidence
+    assert finding.cause is Cause.GUARD_BLOCKS and f"{NODE_3} has no member" in finding.evidence
 
 
 def test_quorum_guard_does_not_block_the_rollout_to_a_rebuilt_node(simulate):
@@ -285,7 +285,7 @@ def test_following_the_final_advice_repairs_a_cluster_restored_with_two_hosts_of
 
     findings = list_findings(etcdtui)
     assert {FindingCode.RESTORE_POD, FindingCode.QUORUM_GUARD_OFF} <= findings.keys()
-    assert findings[FindingCode.MEMBERS_MISSING].next_step.endswith(f"oc delete node {NODE_2}")
+    assert findings[FindingCode.MEMBERS_MISSING].action.command == f":replace {NODE_2}"
     for name in (NODE_2, NODE_3):
         cluster.delete_object(NODES, name)
     assert assess_cluster_health(etcdtui.wait(600)).level is HealthLevel.DEGRADED

@@ -450,11 +450,8 @@ def _check_nodes(case: _MaintenanceCase, facts: ApiFacts) -> Iterator[WeightedRe
                 yield make_warning(f"{pod_state} already.")
             else:
                 yield make_blocker(f"{pod_state}.", Refusal.NODE_NOT_READY)
-    nodes_without_member = sorted(set(nodes_by_name) - {row.member.name for row in case.health.members})
-    if nodes_without_member:
-        yield make_warning(
-            f"No etcd member runs on {join_with_and([sanitize(name, 100) for name in nodes_without_member])}."
-        )
+    if names := [sanitize(n.name, 100) for n in assess_cluster(case.view).nodes if n.api_node and not n.row]:
+        yield make_warning(f"No etcd member runs on {join_with_and(names)}.")
     elif all_ready:
         yield make_ok_reason("All control plane nodes and etcd pods are ready.")
 

@@ -8,6 +8,7 @@ from etcdtui import text
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.open_items import advise_enabling_quorum_guard
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, OperatorMemberReport
@@ -77,7 +78,7 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
                 text.sanitize(operator.message),
                 f"{lead_in}: oc describe clusteroperator {name}",
                 operator.name,
-                effect_of=_list_degraded_operator_causes(facts, health, operator.name),
+                effect_of=_list_degraded_operator_causes(view, operator.name),
             )
         elif operator.name in facts.progressing_operators:
             yield Finding(
@@ -128,22 +129,17 @@ def _check_rollouts_of_degraded_operators(facts: ApiFacts) -> Iterator[Finding]:
     )
 
 
-def _list_degraded_operator_causes(facts: ApiFacts, health: ClusterHealth, name: str) -> tuple[str, ...]:
+def _list_degraded_operator_causes(view: ClusterView, name: str) -> tuple[str, ...]:
     """Return the keys of the findings that would explain a degraded operator.
 
     Any failed member explains the etcd operator. For the other control plane operators, the member's node
     must be down too. A node that is down and has no member explains all of them.
     """
-    down_nodes = {node.name for node in facts.nodes if not node.ready}
-    failed_member_keys = tuple(
-        make_failed_member_key(row.member)
-        for row in list_failed_members(health)
-        if name == "etcd" or (name in CONTROL_PLANE_OPERATORS and row.member.name in down_nodes)
-    )
-    member_names = {row.member.name for row in health.members}
-    if name == "etcd" or (name in CONTROL_PLANE_OPERATORS and down_nodes - member_names):
-        return (*failed_member_keys, "voters")  # the key of the finding about missing members
-    return failed_member_keys
+    if name not in CONTROL_PLANE_OPERATORS:
+        return ()
+    nodes = [n for n in join_nodes(view) if name == "etcd" or (n.api_node and not n.api_node.ready)]
+    keys = tuple(make_failed_member_key(n.row.member) for n in nodes if n.row and not n.row.is_healthy)
+    return (*keys, "voters") if name == "etcd" or any(node.row is None for node in nodes) else keys
 
 
 def _check_operator_report(

@@ -54,6 +54,71 @@ def test_machine_or_node_that_may_belong_to_a_voter_is_no_further_node(facts):
     assert (len(assessment.nodes), assessment.problems) == (3, ())
 
 
+MACHINES = tuple(MachineFacts(f"prod-master-{n - 1}", f"masternode{n}") for n in (1, 2, 3))
+FAILED_MACHINE = MachineFacts("prod-master-3", changed_at=NOW - 60, failed=True)
+STARTING_MACHINE = MachineFacts("prod-master-3", provisioning=True, changed_at=NOW - 60)
+
+
+def list_plan_commands(view):
+    kinds = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
+    return [step.command for step in assess_cluster(view).next_steps if step.kind in kinds]
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_node_that_two_machines_name_gets_the_usable_one(order):
+    old, new = replace(MACHINES[2], failed=True), replace(STARTING_MACHINE, node="masternode3")
+    machines = (*MACHINES[:2], old, new)[::order]
+    view = make_two_member_view(nodes=make_nodes(ready=False), machines=machines)
+    nodes = [(node.name, node.machine) for node in assess_cluster(view).nodes[2:]]
+    assert nodes == [("masternode3", new), (old.name, old)]
+    assert list_plan_commands(view) == [f":replace {old.name}"]
+
+
+def test_old_machine_that_names_a_voter_is_reported_with_the_effect_of_its_deletion():
+    machines = (*MACHINES, replace(FAILED_MACHINE, node="masternode3"))
+    (problem,) = assess_cluster(make_healthy_view(api=make_api_reading(machines=machines))).problems
+    assert (problem.node.name, problem.step.kind) == (FAILED_MACHINE.name, NextStepKind.MANUAL)
+    assert "restart the kubelet on masternode3" in problem.step.message
+
+
+def test_failed_machine_without_addresses_stands_for_the_missing_node():
+    view = make_two_member_view(nodes=make_nodes()[:2], machines=(*MACHINES[:2], FAILED_MACHINE), replicas=3)
+    assert (len(assess_cluster(view).nodes), list_plan_commands(view)) == (3, [":replace prod-master-3"])
+
+
+def test_only_the_first_of_several_missing_nodes_is_offered():
+    view = make_two_member_view(
+        nodes=make_nodes(ready=False), machines=(*MACHINES[:2], replace(MACHINES[2], failed=True)), replicas=5
+    )
+    assert (len(assess_cluster(view).problems), list_plan_commands(view)) == (3, [":replace masternode3"])
+
+
+@pytest.mark.parametrize(
+    ("seconds", "successors", "is_offered"),
+    [(30, (), False), (600, (), True), (600, (FAILED_MACHINE,), True), (86400, (STARTING_MACHINE,), False)],
+)
+def test_deleted_machine_of_a_healthy_member_needs_an_exchange_without_a_usable_successor(
+    seconds, successors, is_offered
+):
+    machines = (*MACHINES[:2], replace(MACHINES[2], deleting=True, changed_at=NOW - seconds), *successors)
+    view = make_healthy_view(api=make_api_reading(machines=machines))
+    assert list_plan_commands(view) == [":exchange masternode3"] * is_offered
+
+
+@pytest.mark.parametrize(("size", "replicas", "is_offered"), [(4, 3, True), (4, 4, False), (5, 3, False)])
+def test_cordoned_voter_is_offered_for_retirement_only_at_an_unintended_even_size(size, replicas, is_offered):
+    numbers = range(1, size + 1)
+    nodes = tuple(
+        NodeFacts(f"masternode{n}", make_member(n).host_address, True, cordoned=n == 2) for n in numbers
+    )
+    view = make_healthy_view(
+        members=Reading(MemberList(0xC1, tuple(map(make_member, numbers)), 0xA1), NOW),
+        endpoints=tuple(map(make_endpoint, numbers)),
+        api=make_api_reading(nodes=nodes, replicas=replicas),
+    )
+    assert list_plan_commands(view) == [":exchange masternode2"] * is_offered
+
+
 def test_unreadable_nodes_do_not_count_as_deleted():
     assessment = assess_cluster(make_two_member_view(nodes=(), replicas=3))
     (problem,) = assessment.problems

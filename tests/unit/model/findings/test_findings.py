@@ -343,7 +343,7 @@ def test_missing_voters_finding_explains_how_the_missing_member_will_join():
     # A leftover node whose member was replaced should be deleted. Three voters tolerate a reboot.
     three = get_voters_finding(3, node_count=4)
     assert three.summary == "3 members for 4 control plane nodes: 1 failure tolerated."
-    assert three.action.node == "masternode4" and "Delete the node that is not needed" in three.next_step
+    assert three.action.node == "masternode4" and "drain it and power it off" in three.next_step
 
 
 def test_cordoned_node_is_reported_with_the_uncordon_command():
@@ -364,7 +364,7 @@ def test_node_problems_and_operator_rollouts_or_failures_are_reported():
         )
     )
     assert (
-        "other" in get_finding(view, "nodes").evidence
+        "other" in get_finding(view, "voters").evidence
         and "masternode2" in get_finding(view, "nodes").evidence
     )
     assert set(get_finding(view, "voters").effect_keys) == {"node-other", "operator-etcd"}

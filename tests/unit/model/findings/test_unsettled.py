@@ -72,16 +72,3 @@ def test_cluster_with_a_restore_pod_is_not_labelled_healthy():
         assess_cluster_health(view), [list_findings(view)[FindingCode.RESTORE_POD]]
     )
     assert label == "WARNING"
-
-
-@pytest.mark.parametrize("is_guard_off", [False, True])
-def test_restore_pod_finding_asks_to_turn_the_quorum_guard_off_only_while_it_is_on(is_guard_off):
-    view = make_healthy_view(
-        members=ONE_MEMBER,
-        endpoints=(make_endpoint(1),),
-        hosts=(change_facts(1, restore_pod=RestorePod.BACKUP),),
-        api=make_api_reading(quorum_guard_off=is_guard_off),
-    )
-    evidence = list_findings(view)[FindingCode.RESTORE_POD].evidence
-    assert "deleting any nodes that are gone" in evidence
-    assert ("turning the quorum guard off" in evidence) != is_guard_off
