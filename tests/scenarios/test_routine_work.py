@@ -69,24 +69,17 @@ def defragment(cluster):
         cluster.advance(36)  # the operator's pause between two members
 
 
-def add_successor(cluster):
+def exchange_node(cluster):
     """The operator's hook holds the deleted Machine, and the machine approver admits the new one."""
     cluster.observers.append(lambda: by_hand.approve_requests(cluster))
-    hooks = {"preDrain": [{"name": "EtcdQuorumOperator", "owner": "clusteroperator/etcd"}]}
-    cluster.store.patch(MACHINES, "prod-master-2", {"spec": {"lifecycleHooks": hooks}})
+    start_exchange(cluster)
+    cluster.advance_until(lambda: cluster.state and not cluster.store.find(MACHINES, "prod-master-2"))
+    cluster.advance_until(lambda: cluster.state and cluster.operators.rollout.is_done)
+
+
+def start_exchange(cluster):
     by_hand.provide_host(cluster)
     cluster.delete_object(MACHINES, "prod-master-2")
-    cluster.advance_until(lambda: len(cluster.voting_hosts) == 4)
-    cluster.advance(30)
-    cluster.advance_until(lambda: cluster.state and cluster.operators.rollout.is_done)
-
-
-def exchange_node(cluster):
-    add_successor(cluster)
-    cluster.remove_member(NODE_3)
-    cluster.store.patch(MACHINES, "prod-master-2", {"spec": {"lifecycleHooks": None}})
-    cluster.advance(120)
-    cluster.advance_until(lambda: cluster.state and cluster.operators.rollout.is_done)
 
 
 def read_dashboard(etcdtui):
@@ -187,7 +180,7 @@ def defragment_forever(cluster):
 @pytest.mark.parametrize("read", [read_dashboard, run_status])
 @pytest.mark.parametrize(
     "get_stuck",
-    [hang_in_rollout, stay_off_in_update, stay_off_when_cordoned, defragment_forever, add_successor],
+    [hang_in_rollout, stay_off_in_update, stay_off_when_cordoned, defragment_forever, start_exchange],
 )
 def test_routine_work_needs_action_once_its_wait_is_over(simulate, get_stuck, read):
     cluster, etcdtui = simulate(take_backup)

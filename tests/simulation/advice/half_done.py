@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from etcdtui.lab.object_store import MACHINES
+from tests.sim.faults import start_rollout
 from tests.sim.machines import build_machine
 from tests.simulation.advice.documented import (
     NEW_MACHINE,
@@ -32,7 +33,7 @@ def list_half_done_states(platform):
         }
     if platform != "none":
         states |= {
-            "listed-machine-deleting": [lose_host, delete_old_machine],
+            "listed-machine-deleting": [lose_host, _start_stuck_rollout, delete_old_machine],
             "listed-machine-gone": [lose_host, _force_machine_deletion],
             "healthy-machine-deleting": [delete_old_machine],
         }
@@ -55,9 +56,15 @@ def list_half_done_states(platform):
     return states
 
 
+def _start_stuck_rollout(cluster):
+    """It keeps the operator from removing the member."""
+    cluster.set_quorum_guard(off=True)
+    start_rollout(cluster)
+
+
 def _force_machine_deletion(cluster):
-    delete_old_machine(cluster)
-    cluster.patch_object(MACHINES, OLD_MACHINE, {"metadata": {"finalizers": None}})
+    """Without its finalizer, it leaves the Node behind."""
+    cluster.store.delete(MACHINES, OLD_MACHINE)
 
 
 def _create_failed_machine(cluster):
