@@ -173,16 +173,6 @@ def describe_machine_set_fault(machine_sets: Iterable[Mapping[str, Any]]) -> str
     return ""
 
 
-def find_nodes_being_deleted(machines: Iterable[Mapping[str, Any]]) -> frozenset[str]:
-    """Return the nodes whose Machine is being deleted."""
-    parsed_machines = (parse_machine(machine) for machine in machines)
-    return frozenset(
-        machine.node
-        for machine in parsed_machines
-        if machine is not None and machine.deleting and machine.node
-    )
-
-
 def parse_machine_set(document: Mapping[str, Any]) -> MachineSet | None:
     """Parse a ControlPlaneMachineSet. Return None for an object without a name."""
     name = text_at(document, "metadata", "name")

@@ -80,6 +80,7 @@ def exchange_node(cluster):
 def start_exchange(cluster):
     by_hand.provide_host(cluster)
     cluster.delete_object(MACHINES, "prod-master-2")
+    cluster.advance(30)
 
 
 def read_dashboard(etcdtui):

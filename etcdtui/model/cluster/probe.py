@@ -202,7 +202,6 @@ class MachineInfo:
     phase: str = ""  # Running, Failed, Deleting, …
     state: str = ""  # state reported by the provider: running, stopped, terminated
     message: str = ""
-    bare_metal: bool = False  # without a cloud provider
     provider_kind: str = ""  # the kind of its providerSpec
 
     @property

@@ -97,22 +97,25 @@ def parse_member_probe(
 def parse_machine_of_node(items: Sequence[Mapping[str, Any]], node: str) -> MachineInfo:
     """Return the Machine of ``node`` among those in the Machine API. Its name is empty if there is none."""
     control_plane = [item for item in items if is_control_plane_machine(item)]
+    matches = []
     for item in control_plane or items:
         names = [value_at(item, "status", "nodeRef", "name")]
         names += [address.get("address") for address in dicts_at(item, "status", "addresses")]
         if node not in names:
             continue
         provider_kind = _clean_text_at(item, "spec", "providerSpec", "value", "kind")
-        return MachineInfo(
+        machine = MachineInfo(
             name=_clean_text_at(item, "metadata", "name"),
             phase=_clean_text_at(item, "status", "phase"),
             state=sanitize(read_instance_state(item), 200),
             message=_clean_text_at(item, "status", "errorMessage"),
-            bare_metal="BareMetal" in provider_kind,
             provider_kind=provider_kind,
         )
-    # A cluster without any control plane Machines counts as bare metal.
-    return MachineInfo(bare_metal=not control_plane)
+        matches.append(machine)
+    # An old Machine may still name the node that a newer one is running.
+    return min(
+        matches, key=lambda machine: (machine.phase != "Running", not machine.is_gone), default=MachineInfo()
+    )
 
 
 def _clean_text_at(item: Any, *path: str) -> str:

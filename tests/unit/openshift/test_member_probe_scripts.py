@@ -309,12 +309,7 @@ def test_machine_is_matched_to_its_node_and_bare_metal_is_detected():
         make_node_machine("a-2", "masternode3", "terminated"),
     ]
     matched = parse_machine_of_node(machines, "masternode3")
-    assert (matched.name, matched.state, matched.is_gone, matched.bare_metal) == (
-        "a-2",
-        "terminated",
-        True,
-        False,
-    )
+    assert (matched.name, matched.state, matched.is_gone) == ("a-2", "terminated", True)
     assert not parse_machine_of_node(machines, "masternode1").is_gone
     assert not parse_machine_of_node(machines, "masternode9").is_gone, "it may have been added by hand"
     arbiter = make_node_machine("a-arbiter-0", "arbiter1", "stopped", role="arbiter")
@@ -322,11 +317,9 @@ def test_machine_is_matched_to_its_node_and_bare_metal_is_detected():
     assert not parse_machine_of_node([*machines, arbiter], "arbiter1").is_gone, (
         "it is switched off, and can be started"
     )
-    assert parse_machine_of_node([], "masternode3").bare_metal, (
-        "no machines at all: hosts are built by people"
-    )
-    metal = make_node_machine("m", "masternode3", "", "BareMetalMachineProviderSpec")
-    assert parse_machine_of_node([metal], "masternode3").bare_metal
+    successor = make_node_machine("a-3", "masternode3", "running")
+    machines[1]["status"]["phase"], successor["status"]["phase"] = "Failed", "Running"
+    assert parse_machine_of_node([*machines, successor], "masternode3").name == "a-3"
     assert parse_machine_of_node([{"metadata": None, "status": 3}], "x").name == ""
 
 
