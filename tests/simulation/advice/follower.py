@@ -41,6 +41,7 @@ MAX_ACTIONS = 30
 OLD_MEMBER_ID = 0xA3
 MAX_REFUSAL_SECONDS = 900.0  # a rollout restarts each member in turn
 PASSING_REFUSALS = (
+    Refusal.BUSY,
     Refusal.OPERATOR_LAGGING,
     Refusal.MEMBER_UNHEALTHY,
     Refusal.NO_QUORUM,

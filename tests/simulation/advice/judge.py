@@ -6,13 +6,14 @@ from enum import StrEnum
 
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
+from etcdtui.lab.operators.member_machines import list_master_machines
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.openshift.json_values import text_at
 from tests.sim.files import DATA
 from tests.sim.nodes import find_not_ready_time
 from tests.sim.observations import find_host
 from tests.simulation import truth
-from tests.simulation.advice.documented import NEW_HOST
+from tests.simulation.advice.documented import OLD_HOST
 from tests.simulation.properties import Violation
 
 
@@ -41,7 +42,7 @@ def list_remaining_faults(cluster, size):
             "a Node is missing or left over": len(nodes) != size,
             "a Node is not Ready": any(map(find_not_ready_time, nodes.values())),
             "a Machine is missing": has_machines and not all(map(cluster.machines.find_machine, hosts)),
-            "a Machine is left over": len(cluster.store.list(MACHINES)) > size,
+            "a Machine is left over": len(list_master_machines(cluster.store)) > size,
             "a BareMetalHost is left over": any(
                 _is_left_over(cluster, host) for host in cluster.store.list(BARE_METAL_HOSTS)
             ),
@@ -59,11 +60,11 @@ def list_remaining_faults(cluster, size):
 
 
 def _is_left_over(cluster, host):
-    """A server that the user has registered, and that nothing has used, is a spare."""
+    """Any other server that nothing uses is a spare."""
     consumer = text_at(host, "spec", "consumerRef", "name")
     if not consumer:
-        return host["metadata"]["name"] != NEW_HOST
-    return "deletionTimestamp" in host["metadata"] or consumer not in cluster.live_machines
+        return host["metadata"]["name"] == OLD_HOST
+    return "deletionTimestamp" in host["metadata"] or cluster.store.find(MACHINES, consumer) is None
 
 
 def check_maintenance(cluster, view):
