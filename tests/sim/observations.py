@@ -15,14 +15,14 @@ from etcdtui.model.cluster.probe import (
     DataDirectoryInfo,
     HealthResponse,
     HostInspection,
-    MachineInfo,
     Port,
     ServerCertificate,
 )
 from etcdtui.model.membership.members import DiskMetrics, Traffic
 from etcdtui.model.sources.problems import Fault, Problem
-from etcdtui.openshift import etcd_pod, machine_api
+from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.host.lock_state import parse_lock
+from etcdtui.openshift.host.probe_output import parse_machine_of_node
 from tests.sim.containers import read_containers
 from tests.sim.files import LAYOUT, MANIFESTS, File
 from tests.sim.jobs import format_lock
@@ -202,12 +202,4 @@ def collect_host_evidence(cluster, host):
 def describe_machine(cluster, node):
     """Return None if the cluster has no Machines."""
     machines = cluster.store.list(MACHINES)
-    document = machine_api.find_machine_of_node(machines, node)
-    if document is None:
-        return MachineInfo() if machines else None
-    machine = machine_api.parse_machine(document)
-    kind, is_bare_metal = (
-        document["spec"]["providerSpec"]["value"]["kind"],
-        machine_api.is_bare_metal(document),
-    )
-    return MachineInfo(machine.name, machine.phase.value, machine.instance_state, "", is_bare_metal, kind)
+    return parse_machine_of_node(machines, node) if machines else None

@@ -5,9 +5,8 @@ from __future__ import annotations
 import posixpath
 from functools import partial
 
-from etcdtui.lab.operators.metal3 import manifests
-
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, ETCDS, HOST_SECRETS, MACHINES, NODES, SECRETS
+from etcdtui.lab.operators.metal3 import manifests
 from etcdtui.lab.paths import CERTIFICATE_KINDS
 from etcdtui.openshift.json_values import text_at
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
