@@ -13,6 +13,9 @@ from tests.simulation.trial import Outcome
 
 SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 120), "all": range(120, 440)}
 FOUND_BUGS = {
+    "loss of the only restored host": "restore-quorum,4.19,3,ssh,undo,7001016,"
+    "command-reply-lost:3:60:command:left:20,nothing:0:643:question:killed:0,"
+    "old-data-deleted:3:158:command:running:200,host-off:3:644:question:running:200",
     "approval whose node was deleted": "csrs,4.16,3,ssh,resume,5004973,host-off:3:399:before:paused:0,"
     "members-return:0:259:command:paused:0,locks-taken:0:518:question:running:0,"
     "machines-deleted:0:518:question:away:0",

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from itertools import takewhile
 
 from etcdtui.errors import NotAllowed
@@ -16,6 +17,7 @@ from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
 from etcdtui.procedures.restore.decision import UNDO_KIND
 from etcdtui.procedures.restore.steps.raise_revision import RAISE_STEP_KEY, START_FACT
+from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.states import Ending
 from etcdtui.text import format_duration, sanitize
 
@@ -48,6 +50,15 @@ def find_highest_recorded_revision(runs: Iterable[RunRecord]) -> int:
         for step, fact in (("safe", "revision"), (RAISE_STEP_KEY, START_FACT), ("etcd", "revision"))
     )
     return max((revision for revision in revisions if isinstance(revision, int)), default=0)
+
+
+def add_former_client_urls(survey: Survey, runs: Sequence[RunRecord]) -> Survey:
+    """Add the URLs that earlier restores recorded. A host that has not joined since is in no member list."""
+    decisions = (read_decision(run) for run in reversed(runs) if run.kind in RESTORE_KINDS)
+    nodes = (node for decision in decisions if decision for node in (decision.recovery, *decision.others))
+    return replace(
+        survey, former_client_urls={node.host: node.client_url for node in nodes if node.client_url}
+    )
 
 
 def find_newest_restore_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:

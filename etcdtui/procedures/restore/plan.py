@@ -30,6 +30,7 @@ from etcdtui.procedures.restore.decision import (
     RestoreTargets,
 )
 from etcdtui.procedures.restore.earlier_runs import (
+    add_former_client_urls,
     find_highest_recorded_revision,
     refuse_if_restore_unfinished,
 )
@@ -59,7 +60,7 @@ class RestoreRequest:
     def plan(self, context: PlanContext) -> Procedure:
         refuse_if_restore_unfinished(context.list_runs())
         return plan_restore(
-            self.survey,
+            add_former_client_urls(self.survey, context.list_runs()),
             context.cluster.get_layout,
             procedure_id=context.make_run_id(KIND),
             stamp=format_name_timestamp(context.now),
@@ -214,7 +215,7 @@ def make_control_plane_node(
         host=host.name,
         node=find_node_name(view, host),
         layout=layout_of(host.name),
-        client_url=find_client_url(view, host),
+        client_url=find_client_url(view, host) or survey.former_client_urls.get(host.name, ""),
         reached=is_host_reachable(host),
         disabled=disabled_manifest_directory,
     )

@@ -26,6 +26,7 @@ from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import selection
 from etcdtui.procedures.restore.decision import QUORUM_RESTORE_KIND, QuorumDecision
 from etcdtui.procedures.restore.earlier_runs import (
+    add_former_client_urls,
     find_highest_recorded_revision,
     refuse_if_restore_unfinished,
 )
@@ -58,7 +59,7 @@ class QuorumRequest:
         """Plan the restore. Raises NotAllowed, for example if there is quorum or no quorum-restore.sh."""
         refuse_if_restore_unfinished(context.list_runs())
         return plan_quorum_restore(
-            self.survey,
+            add_former_client_urls(self.survey, context.list_runs()),
             context.cluster.get_layout,
             procedure_id=context.make_run_id(KIND),
             stamp=format_name_timestamp(context.now),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from urllib.parse import urlsplit
 
@@ -43,6 +43,7 @@ class Survey:
     view: ClusterView
     survivors: tuple[Survivor, ...]
     reports: Mapping[str, HostReport | str]
+    former_client_urls: Mapping[str, str] = field(default_factory=dict)  # by host
 
     @property
     def highest_revision(self) -> int:

@@ -30,7 +30,7 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
     RestoreTargets,
 )
-from etcdtui.procedures.restore.earlier_runs import find_highest_recorded_revision
+from etcdtui.procedures.restore.earlier_runs import add_former_client_urls, find_highest_recorded_revision
 from etcdtui.procedures.restore.plan import (
     make_restore_decision,
     require_client_url,
@@ -125,10 +125,11 @@ def _make_missing_data_error(restore: RestoreTargets, searched: Collection[Contr
 
 
 def decide_second_restore(
-    context: PlanContext, survey: Survey, restore: RestoreTargets, old_data: OldData, restored_at: float
+    context: PlanContext, survey: Survey, old_data: OldData, restored_at: float
 ) -> tuple[RestoreDecision, tuple[str, ...]]:
     """Return the decision that restores ``old_data``, and the reasons for it. Raises NotAllowed."""
     require_restore_possible(survey.view, survey.has_pacemaker)
+    survey = add_former_client_urls(survey, context.list_runs())
     stamp = format_name_timestamp(context.now)
     backup = _describe_planned_backup(old_data.databases[0], restored_at, stamp)
     candidate, reasons = selection.choose_recovery_host(survey, (backup.size, 0), frozenset(), None)
@@ -141,13 +142,9 @@ def decide_second_restore(
         stores=[store.name for store in context.cluster.backup_locations.stores],
         earlier_revision=find_highest_recorded_revision(context.list_runs()),
     )
-    # A host that has not joined the restored cluster is in no member list.
-    old_urls = {node.host: node.client_url for node in (restore.recovery, *restore.others)}
-    recovery = decision.recovery
-    recovery = replace(recovery, client_url=recovery.client_url or old_urls.get(recovery.host, ""))
-    require_client_url(recovery)
+    require_client_url(decision.recovery)
     lost = f"everything written since the restore at {backup.when}"
-    decision = replace(decision, recovery=recovery, old_data=old_data, lost=lost, counted=False)
+    decision = replace(decision, old_data=old_data, lost=lost, counted=False)
     return decision, (*reasons, decision.raising)
 
 
