@@ -54,6 +54,7 @@ class Attendant:
             if self._finished is None or self._finished.ending is Ending.STOPPED:
                 self._follow(self._resume())
         self._is_over = True
+        world.referee.servers.check_files()
         check_leftovers(world, self._run)
         return self._finished
 
@@ -80,6 +81,8 @@ class Attendant:
         world = self._world
         if world.etcdtui.runtime.is_killed:
             return
+        if world.cluster.metal.servers:
+            world.referee.servers.check_secrecy(repr(event), "an event")
         if isinstance(event, Finished):
             self._finished, self._run.ending = event, event.ending
             world.log(f"ended: {event.status_text}: {event.message}")
@@ -118,13 +121,15 @@ class Attendant:
             return
         choice = self._choose(question, self._steps[index])
         if choice is None:
-            by_hand.do_manual_task(world, self._run)
+            by_hand.do_manual_task(world, self._run, question.step)
             world.referee.observe()
             return
         if choice in (UserChoice.WAIT, UserChoice.RETRY) and self._on_delay():
             self._progress_at = world.cluster.now
         if question.gate and choice is UserChoice.PROCEED:
             self._run.accept(question.gate, has_quorum=had_quorum)
+            if question.gate.phrase.endswith(" is off"):
+                by_hand.unplug_old_hosts(world, self._run)
         world.referee.open_window()
         text = question.gate.phrase if question.gate else "a good reason"
         handle.answer(UserAnswer(choice, text, question.step))

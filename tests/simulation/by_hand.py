@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import itertools
 from dataclasses import replace
+from functools import partial
 
 from etcdtui.lab.hosts.fleet import PowerState
-from etcdtui.lab.object_store import CSRS, ETCDS, MACHINE_SETS, MACHINES, NODES, qualify_operator_resource
+from etcdtui.lab.object_store import CSRS, ETCDS, MACHINES, NODES, qualify_operator_resource
 from etcdtui.lab.operators import csrs
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
 from etcdtui.openshift.operators import build_redeployment_patch
@@ -99,29 +100,26 @@ def free_disk_space(host):
 
 
 def list_hosts_without_member(cluster):
-    peer_urls = {url for member in cluster.state.members for url in member.peer_urls}
+    peer_urls = {
+        url for member in (cluster.state or cluster.last_agreed_state).members for url in member.peer_urls
+    }
     return [host for host in cluster.hosts.values() if host.peer_url not in peer_urls]
 
 
+def find_free_number(cluster):
+    names = {*cluster.hosts, *(server.node_name for server in cluster.metal.servers.values())}
+    return next(number for number in itertools.count(1) if f"masternode{number}" not in names)
+
+
 def add_missing_members(world):
-    """Give the operator a clean host for each missing member, as OpenShift's documentation describes."""
+    """Without an operator, etcdtui has no plan for a host whose member is already removed."""
     cluster = world.cluster
-    spare_hosts = sorted(list_hosts_without_member(cluster), key=lambda host: not host.is_on)
+    spare_hosts = list_hosts_without_member(cluster)
     missing_count = max(0, world.size - len(cluster.state.members))
-    cluster.store.delete(MACHINE_SETS, "cluster")
-    for host in spare_hosts[missing_count:]:
-        host.power_off(PowerState.DESTROYED)
-        _delete_objects(cluster, host)
     for host in spare_hosts[:missing_count]:
-        if not host.is_on or host.data or not cluster.nodes.is_registered(host):
-            _delete_objects(cluster, host)
+        if not host.is_on or host.data:
+            cluster.delete_object(NODES, host.name)
             cluster.build_host(host.number)
-    if cluster.has_operator:
-        cluster.set_quorum_guard(off=True)
-        world.has_foreign_override = True
-        for resource in OPERATOR_BY_POD.values():
-            redeploy(cluster, resource)
-        return
     quorum = cluster.etcd.quorum
     for host in quorum.hosts:
         if host.pods["etcd"].manifest.restore and not missing_count:
@@ -141,12 +139,6 @@ def start_added_members(cluster):
         for pod, path in MANIFESTS.items():
             if host.peer_url in peer_urls and path not in host.files:
                 host.install(pod, FIRST_REVISION)
-
-
-def _delete_objects(cluster, host):
-    if machine := cluster.machines.find_machine(host):
-        cluster.store.delete(MACHINES, machine["metadata"]["name"])
-    cluster.delete_object(NODES, host.name)
 
 
 def free_database_space(cluster):
@@ -171,11 +163,13 @@ def configure_lost_hosts(world):
             world.etcdtui.monitor.configure_host(host.name)
 
 
-def do_manual_task(world, run):
+def do_manual_task(world, run, step_key):
     """Do what a run of this kind may be waiting for."""
     cluster = world.cluster
     if run.procedure.kind == "repair":
         free_disk_space(cluster.hosts[run.procedure.decision.host])
+    elif run.procedure.kind == "replace" and cluster.has_operator:
+        _do_replacement_task(world, run, step_key)
     elif cluster.state is None:
         return
     elif run.procedure.kind == "maintenance":
@@ -185,7 +179,37 @@ def do_manual_task(world, run):
                 world.call_later(120, lambda host=host: power_on(world, host))
     elif not cluster.has_operator:
         start_added_members(cluster)
-    elif run.procedure.kind == "replace" and not cluster.store.list(MACHINES):
-        for host in list_hosts_without_member(cluster):
-            if not host.is_on:
-                cluster.build_host(host.number)
+
+
+def unplug_old_hosts(world, run):
+    for host in run.old_hosts.values():
+        world.log(f"by the user: {host.name} is off for good")
+        host.power_off(PowerState.DESTROYED)
+
+
+def _do_replacement_task(world, run, step_key):
+    for decision in run.procedure.decision.members:
+        old_host = run.old_hosts.get(decision.target.name)
+        if step_key == decision.format_step_key("host"):
+            _install_host(world, None if run.is_exchange else old_host)
+        elif step_key == decision.format_step_key("power off") and old_host and old_host.is_on:
+            world.log(f"by the user: power {old_host.name} off")
+            old_host.power_off()
+            world.cures.append(partial(_power_on_if_listed, world, old_host))
+
+
+def _power_on_if_listed(world, host):
+    if host not in list_hosts_without_member(world.cluster):
+        power_on(world, host)
+
+
+def _install_host(world, old_host):
+    """Reinstall the old host, or install another. A host that is already installed gets its kubelet restarted."""
+    cluster = world.cluster
+    unused_hosts = list_hosts_without_member(cluster)
+    if new_hosts := [host for host in unused_hosts if host.is_on and host.etcd is None]:
+        for host in new_hosts:
+            host.start_kubelet()
+        return
+    host = cluster.build_host(old_host.number if old_host in unused_hosts else find_free_number(cluster))
+    world.log(f"by the user: install {host.name}")

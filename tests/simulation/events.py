@@ -10,7 +10,7 @@ from enum import Enum, auto
 from functools import partial
 
 from etcdtui.lab.hosts.fleet import PowerState
-from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, MACHINES, NODES
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, ETCDS, MACHINE_SETS, MACHINES, NODES
 from etcdtui.lab.operators import machine_set
 from etcdtui.lab.operators.machines import NAMESPACE
 from tests.sim.data import MemberData
@@ -36,6 +36,8 @@ class Event:
     scope: Scope = Scope.CLUSTER
     weight: int = 1
     is_possible: Callable = lambda world: True  # until it is, the event is put off
+    disturbs: bool = True  # it affects the members or their objects
+    needs_bmc: bool = False
 
 
 def apply_event(world, name, host_number=0, seconds=0):
@@ -46,6 +48,7 @@ def apply_event(world, name, host_number=0, seconds=0):
     world.referee.note_progress()
     world.log(f"event: {name}" + (f" on masternode{host_number}" if host_number else ""))
     world.event_count += 1
+    world.is_disturbed |= event.disturbs
     hosts = [host for host in truth.list_live_hosts(cluster) if host_number in (0, host.number)]
     for arguments in [()] if event.scope is Scope.CLUSTER else zip(hosts):
         with suppress(EtcdError):
@@ -192,8 +195,12 @@ def _has_api(world):
     return world.cluster.has_operator and world.cluster.state and world.cluster.api.is_up
 
 
+def _is_cloud(world):
+    return _has_api(world) and not world.cluster.metal.servers
+
+
 def _lacks_machine(world):
-    return _has_api(world) and 0 < len(world.cluster.live_machines) < world.size
+    return _is_cloud(world) and 0 < len(world.cluster.live_machines) < world.size
 
 
 def _create_machine(world):
@@ -230,41 +237,82 @@ def _add_learner(world):
         quorum.add_member(world.cluster.etcd.make_member_id(), "https://192.168.50.99:2380", learner=True)
 
 
+# -- Bare metal
+
+
+def _add_waiting_worker(world):
+    world.cluster.metal.add_waiting_worker(f"prod-worker-{world.event_count}")
+
+
+def _add_spare_host(world):
+    number = by_hand.find_free_number(world.cluster)
+    world.cluster.metal.add_spare_host(f"spare-{number}", f"masternode{number}")
+
+
+def _on_servers(name):
+    def apply(world):
+        cures = [
+            _set_fault(server, name, True)
+            for server in world.cluster.metal.servers.values()
+            if not getattr(server, name)
+        ]
+        return lambda: [cure() for cure in cures]
+
+    return apply
+
+
+def _delete_dead_host_objects(world):
+    cluster = world.cluster
+    for name, host_object in cluster.store.get_all(BARE_METAL_HOSTS).items():
+        server = truth.find_server(cluster, host_object)
+        if server and server.host and not server.is_on:
+            cluster.delete_object(BARE_METAL_HOSTS, name)
+
+
+_harmless = partial(Event, disturbs=False)
+_bare_metal = partial(_harmless, weight=3, needs_bmc=True)
 EVENTS = {
-    "nothing": Event(lambda world: None, weight=3),  # for a kill alone
+    "nothing": _harmless(lambda world: None, weight=3),  # for a kill alone
     "member-crashes": Event(_crash_member, Scope.ONE_HOST, 2),
     "member-damaged": Event(_damage_member, Scope.ONE_HOST),
     "member-freezes": Event(_freeze_member, Scope.ONE_HOST),
     "member-partitioned": Event(_on_host("is_partitioned", True), Scope.ONE_HOST),
     "members-return": Event(_revive_members, weight=3),
-    "leader-changes": Event(_elect_leader, Scope.ONE_HOST),
+    "leader-changes": _harmless(_elect_leader, Scope.ONE_HOST),
     "host-off": Event(_power_off, Scope.ONE_HOST, 2),
     "host-reboots": Event(_reboot, Scope.ONE_HOST, 2),
-    "ssh-hangs": Event(_on_host("ssh_fault", "silent"), Scope.ANY_HOSTS),
-    "ssh-refused": Event(_on_host("ssh_fault", "refused"), Scope.ANY_HOSTS),
-    "ssh-login-refused": Event(_on_host("ssh_fault", "login"), Scope.ANY_HOSTS),
-    "command-dropped": Event(_on_host("lost_requests", 1), Scope.ANY_HOSTS),
-    "command-reply-lost": Event(_on_host("lost_responses", 1), Scope.ANY_HOSTS, 2),
-    "api-refused": Event(_on_api("is_unreachable", True)),
-    "api-hangs": Event(_on_api("is_hanging", True)),
-    "api-request-dropped": Event(_on_api("lost_requests", 2)),
-    "api-reply-lost": Event(_on_api("lost_responses", 1)),
+    "ssh-hangs": _harmless(_on_host("ssh_fault", "silent"), Scope.ANY_HOSTS),
+    "ssh-refused": _harmless(_on_host("ssh_fault", "refused"), Scope.ANY_HOSTS),
+    "ssh-login-refused": _harmless(_on_host("ssh_fault", "login"), Scope.ANY_HOSTS),
+    "command-dropped": _harmless(_on_host("lost_requests", 1), Scope.ANY_HOSTS),
+    "command-reply-lost": _harmless(_on_host("lost_responses", 1), Scope.ANY_HOSTS, 2),
+    "api-refused": _harmless(_on_api("is_unreachable", True)),
+    "api-hangs": _harmless(_on_api("is_hanging", True)),
+    "api-request-dropped": _harmless(_on_api("lost_requests", 2)),
+    "api-reply-lost": _harmless(_on_api("lost_responses", 1)),
     "rollout-starts": Event(
         lambda world: by_hand.redeploy(world.cluster, ETCDS), weight=2, is_possible=_has_api
     ),
     "old-data-deleted": Event(_delete_old_data, Scope.ANY_HOSTS, 2),
-    "host-backups-deleted": Event(_delete_host_backups, Scope.ANY_HOSTS),
-    "local-backups-deleted": Event(_delete_local_backups),
-    "all-backups-deleted": Event(_delete_all_backups),
+    "host-backups-deleted": _harmless(_delete_host_backups, Scope.ANY_HOSTS),
+    "local-backups-deleted": _harmless(_delete_local_backups),
+    "all-backups-deleted": _harmless(_delete_all_backups),
     "disk-space-freed": Event(_free_disk_space, Scope.ANY_HOSTS, 2),
     "repaired-by-hand": Event(_repair_by_hand, weight=3),
-    "locks-taken": Event(_take_locks),
-    "locks-taken-during-outage": Event(_take_locks_during_outage, weight=2),
+    "locks-taken": _harmless(_take_locks),
+    "locks-taken-during-outage": _harmless(_take_locks_during_outage, weight=2),
     "machine-created": Event(_create_machine, weight=2, is_possible=_lacks_machine),
-    "machine-set-activated": Event(_activate_machine_set, is_possible=_has_api),
+    "machine-set-activated": Event(_activate_machine_set, is_possible=_is_cloud),
     "machines-deleted": Event(_delete_dead_machines, is_possible=_has_api),
     "nodes-deleted": Event(_delete_dead_nodes, is_possible=_has_api),
     "member-removed": Event(_remove_failed_member),
     "learner-added": Event(_add_learner),
     "guard-turned-on": Event(lambda world: world.cluster.set_quorum_guard(off=False), is_possible=_has_api),
+    "worker-waits": _bare_metal(_add_waiting_worker, weight=6, is_possible=_has_api),
+    "spare-registered": _bare_metal(_add_spare_host, weight=6, is_possible=_has_api),
+    "bmcs-die": _bare_metal(_on_servers("is_bmc_dead")),
+    "inspection-fails": _bare_metal(_on_servers("fails_inspection")),
+    "installation-fails": _bare_metal(_on_servers("fails_installation")),
+    "metal3-stops": _bare_metal(lambda world: _set_fault(world.cluster.metal, "is_operator_down", True)),
+    "host-objects-deleted": _bare_metal(_delete_dead_host_objects, is_possible=_has_api, disturbs=True),
 }

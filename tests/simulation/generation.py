@@ -27,6 +27,10 @@ def _list_targets(event, size):
     ]
 
 
+def _select_events(start, events):
+    return [name for name in events if STARTS[start].has_bmc or not EVENTS[name].needs_bmc] or ["nothing"]
+
+
 def _draw_start(chance, name, seed):
     start = STARTS[name]
     size = _draw(chance, {size: 6 if size == 3 else 1 for size in start.sizes})
@@ -40,7 +44,7 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
     case = _draw_start(chance, _draw(chance, {name: STARTS[name].weight for name in starts}), seed)
     occurrences = []
     for _ in range(chance.randint(1, 4)):
-        event = _draw(chance, {name: EVENTS[name].weight for name in events})
+        event = _draw(chance, {name: EVENTS[name].weight for name in _select_events(case.start, events)})
         # The last steps of a plan mostly verify, and faults often come together.
         position, moment = chance.randrange(chance.choice((600, 1000))), _draw(chance, _MOMENTS)
         if occurrences and chance.random() < 0.25:
@@ -59,7 +63,13 @@ def list_sweep_cases(trials, seed, starts=STARTS, events=EVENTS):
     for name in starts:
         for settings in product(STARTS[name].releases, STARTS[name].sizes, STARTS[name].transports):
             case, step_count = _find_plannable_variant(trials, chance, Case(name, *settings))
-            targets = sorted({(event, host) for event in events for host in _list_targets(event, case.size)})
+            targets = sorted(
+                {
+                    (event, host)
+                    for event in _select_events(name, events)
+                    for host in _list_targets(event, case.size)
+                }
+            )
             for index, (event, host) in product(range(step_count), targets):
                 position = (1000 * index + 500) // step_count
                 occurrence = Occurrence(event, host, position, Moment.BEFORE, _draw(chance, _PRESENCES))

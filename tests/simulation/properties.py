@@ -15,6 +15,13 @@ class Property(StrEnum):
     RECOVERY = "recovery"  # once faults stop, the user reaches a healthy cluster if there is usable data
     NEXT_STEP = "next-step"  # the step that a refusal names works
     NO_LEFTOVERS = "no-leftovers"  # no lock, debug pod or disabled quorum guard remains unreported
+    NO_OLD_OBJECTS = "no-old-objects"  # after a replacement, each voter has its objects, and no others remain
+    OTHER_HOSTS = "other-hosts"  # only the replaced and the chosen host are taken, erased or switched off
+    ANNOUNCED_ERASURE = "announced-erasure"  # no disk is erased unless a confirmed question said so
+    CREDENTIALS = "credentials"  # those of a BMC reach no file, plan or event
+    ADD_FIRST = (
+        "add-first"  # while no member is disturbed, an exchange keeps quorum, all voters and the guard
+    )
     NO_CRASH = "no-crash"  # of etcdtui or of the simulation
 
 

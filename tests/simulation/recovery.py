@@ -8,9 +8,12 @@ from enum import StrEnum
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.replace.guard_reminder import GuardRequest
@@ -21,20 +24,26 @@ from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests.sim.etcd import EtcdError
 from tests.simulation import by_hand, truth
-from tests.simulation.advice.manual_steps import take_manual_step
+from tests.simulation.advice.manual_steps import Impossible, take_manual_step
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import Policy
+from tests.simulation.old_objects import list_object_faults
 from tests.simulation.properties import Property, Violation
 
-MAX_ROUNDS = 8
+MAX_ROUNDS = 12
 MAX_RECOVERY_SECONDS = 8 * 3600.0
 QUIET_SECONDS = 360.0  # longer than the kubelet's back-off
-_MEMBER_REQUESTS = {NextStepKind.REPAIR: RepairRequest, NextStepKind.REPLACE: ReplaceRequest}
+_REQUESTS = {
+    NextStepKind.REPAIR: lambda step: RepairRequest(step.member_id),
+    NextStepKind.REPLACE: lambda step: ReplaceRequest(step.member_id, node=step.node),
+    NextStepKind.EXCHANGE: lambda step: ReplaceRequest(step.member_id, exchange=True),
+    NextStepKind.APPROVE: lambda step: CsrRequest(),
+}
 
 
 class Cure(StrEnum):
     ETCDTUI = "etcdtui"
-    BY_HAND = "by hand"  # for a node without a member, or where etcdtui names a manual step
+    BY_HAND = "by hand"  # where etcdtui names a manual step
     NO_DATA = "no data"  # nothing usable was left
 
 
@@ -63,19 +72,29 @@ def recover(world, run, policy):
         if not _treat_cluster(world) and not cluster.api.is_up and not _has_usable_data(world):
             return Cure.NO_DATA
     kind = run.request.kind if run else "a refusal"
-    raise Violation(Property.RECOVERY, f"after {kind}, {truth.explain_ill_health(cluster, world.size)}")
+    violated = Property.RECOVERY if truth.explain_ill_health(cluster, world.size) else Property.NO_OLD_OBJECTS
+    raise Violation(violated, f"after {kind}, {_explain_remaining_fault(world)}")
+
+
+def _explain_remaining_fault(world):
+    cluster = world.cluster
+    fault = truth.explain_ill_health(cluster, world.size)
+    if (
+        fault
+        or not cluster.has_operator
+        or all(run.procedure.kind != "replace" for run in world.runs.values())
+    ):
+        return fault
+    return next(iter(list_object_faults(cluster)), "")
 
 
 def _wait_for_health(world):
     """Wait for as long as the cluster makes progress by itself."""
     cluster, started_at = world.cluster, world.cluster.now
-    while truth.explain_ill_health(cluster, world.size):
+    while _explain_remaining_fault(world):
         quiet_seconds = cluster.now - max(started_at, world.referee.quorum_changed_at)
         if quiet_seconds > QUIET_SECONDS * (1 + world.is_finished_by_hand) or cluster.now - started_at > 3600:
             return False
-        if world.is_finished_by_hand:
-            with suppress(EtcdError):
-                by_hand.approve_requests(cluster)
         cluster.advance(cluster.step_seconds)
     return True
 
@@ -122,13 +141,11 @@ def _try_request(world, request, advised=()):
     except EtcdTuiError as error:
         world.log(f"refused: {request.kind}: {error}")
         step = error.next_step if isinstance(error, NotAllowed) else None
-        if step is not None and step.problem == Cause.NODE_LOST:
-            world.log(f"by hand: {step.command}")
-            world.is_finished_by_hand = True
-            return take_manual_step(world.cluster, step)
-        if step is None or step.kind not in _MEMBER_REQUESTS:
+        if step is not None and step.kind is NextStepKind.MANUAL and step.problem == Cause.NODE_LOST:
+            return _take_step(world, step)
+        if step is None or step.kind not in _REQUESTS:
             return False
-        next_request = _MEMBER_REQUESTS[step.kind](step.member_id)
+        next_request = _REQUESTS[step.kind](step)
         if advised.count(next_request) > 1:  # the cluster may have changed during the first round
             raise Violation(Property.NEXT_STEP, f"the refusal of {request.kind} leads in a circle") from error
         return _try_request(world, next_request, (*advised, request))
@@ -180,11 +197,39 @@ def _treat_cluster(world):
         world.log("by hand: free space, as the manual describes for a cluster with a failed member")
         world.is_finished_by_hand = True
         by_hand.free_database_space(cluster)
+    elif cluster.has_operator:
+        return _follow_advice(world)
     elif cluster.api.is_up and _is_half_done(world):
-        world.log("by hand: add the missing members and redeploy")
+        world.log("by hand: add the missing members")
         world.is_finished_by_hand = True
         with suppress(EtcdError):
             by_hand.add_missing_members(world)
+    return False
+
+
+def _follow_advice(world):
+    """Take the assessment's first next step. Return whether that has changed anything."""
+    step = next(iter(assess_cluster(diagnose_members(world.etcdtui.monitor)).next_steps), None)
+    world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
+    return _take_step(world, step)
+
+
+def _take_step(world, step):
+    if step is None:
+        return False
+    if step.kind in _REQUESTS:
+        return _try_request(world, _REQUESTS[step.kind](step))
+    if step.kind is NextStepKind.WAIT:
+        world.cluster.advance(min(step.wait_seconds or 0.0, QUIET_SECONDS))
+    elif step.kind is NextStepKind.MANUAL:
+        try:
+            has_helped = take_manual_step(world.cluster, step)
+        except Impossible:
+            return _take_step(world, step.fallback)
+        except EtcdError:
+            return False
+        world.is_finished_by_hand |= has_helped
+        return has_helped
     return False
 
 

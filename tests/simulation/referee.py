@@ -14,6 +14,7 @@ from tests.simulation import truth
 from tests.simulation.goals import explain_missed_goal
 from tests.simulation.properties import Property, Violation
 from tests.simulation.rules import DISRUPTS, RULES, Effect, classify_change
+from tests.simulation.server_referee import ServerReferee
 
 WINDOW_SECONDS = 30.0  # checks wait 5 s for each silent host, several times
 _HAPPENS_ONCE = {Effect.RESTORE, Effect.REMOVE_MEMBER, Effect.CREATE_MACHINE}
@@ -29,6 +30,7 @@ class Referee:
         self._last_deletion, self._last_starts = -1, {}  # by other people, as indexes into the history
         self._excused_hosts = set()  # whose etcd etcdtui could not have kept from running
         self._run, self.quorum_changed_at, self.served_origin = None, 0.0, world.original_origin
+        self.servers = ServerReferee(world, self._fail)
         self.open_window()
         world.cluster.observers.append(self.observe)
 
@@ -69,6 +71,9 @@ class Referee:
         if facts.serving != self._history[-1].serving:
             self.quorum_changed_at = cluster.now
             self._world.log(f"quorum: {', '.join(sorted(facts.serving)) or 'none'}")
+        self.servers.observe(self._history[-1].serving)
+        if self._run and self._run.is_exchange and not self._world.is_disturbed:
+            self._check_exchange(self._history[-1], facts)
         self._history.append(facts)
         self._check_origins()
         self._check_revision()
@@ -136,6 +141,14 @@ class Referee:
             if words in run.single_changes and not has_failed:
                 self._fail(Property.JOURNALED_ONCE, f"{change.effect} twice")
             run.single_changes[words] = self._cluster.scheduler.current.job
+
+    def _check_exchange(self, before, facts):
+        """A voter whose etcd restarts in a rollout counts, and one whose host is off does not."""
+        voters = [host for host in truth.list_live_hosts(self._cluster) if host.name in facts.voters.values()]
+        if len(voters) < self._run.size:
+            self._fail(Property.ADD_FIRST, "left too few voters in an exchange", str(facts.voters))
+        if facts.is_guard_off and not before.is_guard_off:
+            self._fail(Property.ADD_FIRST, "turned the quorum guard off in an exchange")
 
     def _check_origins(self):
         origins = self._cluster.running_origins

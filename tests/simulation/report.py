@@ -32,7 +32,7 @@ def format_summary(results, seconds, cpu_seconds):
         ("procedure", _COLUMNS),
         *((name, [row[key] for key in _COLUMNS]) for name, row in counts.items()),
     ]
-    lines = [f"{name:20}" + "".join(f"{cell:>10}" for cell in cells) for name, cells in rows]
+    lines = [f"{name:24}" + "".join(f"{cell:>10}" for cell in cells) for name, cells in rows]
     return "\n".join(
         (
             *lines,

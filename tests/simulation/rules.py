@@ -8,7 +8,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
+from etcdtui.lab.operators.member_machines import has_hook
+from etcdtui.openshift.json_values import text_at
 from tests.sim.files import DATA, MANIFESTS
+from tests.simulation import truth
 from tests.simulation.properties import Property
 
 
@@ -22,7 +26,7 @@ class Effect(StrEnum):
     REMOVE_MEMBER = "removed a member"
     ADD_MEMBER = "added a member"
     CREATE_MACHINE = "created a Machine"
-    DELETE_HOST = "deleted a Machine or Node"
+    DELETE_HOST = "deleted a Machine, Node or BareMetalHost"
     DELETE_FILE = "deleted a file"
     ENABLE_GUARD = "turned the quorum guard on"
     OTHER = "made a change"
@@ -36,6 +40,7 @@ DISRUPTS = {*TAKES_MEMBER_OUT, Effect.STOP_POD, Effect.BLOCK_ETCD, Effect.RESTOR
 class Change:
     effect: Effect
     host: str = ""  # that it affects, which need not be the one on which it ran
+    is_held: bool = False  # by the operator's hook, until the member is removed
 
 
 def classify_change(cluster, words, before):
@@ -62,18 +67,23 @@ def classify_change(cluster, words, before):
         case ("API", "create", name) if name in cluster.live_machines:
             return Change(Effect.CREATE_MACHINE)
         case ("API", "delete", name) if host := _find_host_of_object(cluster, name):
-            return Change(Effect.DELETE_HOST, host)
+            machine = cluster.store.find(MACHINES, name)
+            return Change(Effect.DELETE_HOST, host, is_held=machine is not None and has_hook(machine))
         case ("API", "patch", _) if before.is_guard_off and not cluster.is_guard_off:
             return Change(Effect.ENABLE_GUARD)
     return Change(Effect.OTHER, words[0])
 
 
 def _find_host_of_object(cluster, name):
+    if host_object := cluster.store.find(BARE_METAL_HOSTS, name):
+        server = truth.find_server(cluster, host_object)
+        return server.host.name if server and server.host in cluster.hosts.values() else ""
     for host in cluster.hosts.values():
         machine = cluster.machines.find_machine(host)
         if name == host.name or (machine and machine["metadata"]["name"] == name):
             return host.name
-    return ""
+    # An old Machine takes the Node of a successor with the same name with it.
+    return text_at(cluster.store.find(MACHINES, name), "status", "nodeRef", "name")
 
 
 def find_unaccepted_cost(run, change, facts):
@@ -83,6 +93,8 @@ def find_unaccepted_cost(run, change, facts):
         return "although quorum was back" if facts.serving and not run.may_stop_quorum else ""
     if change.effect is Effect.BLOCK_ETCD and len(facts.voters) < 3 and "Down" in dict(run.procedure.summary):
         return ""  # the plan announced it
+    if run.is_exchange and change.is_held and change.host in run.old_hosts:
+        return ""
     if facts.needs_vote_of(change.host):
         return "that quorum depended on"
     if change.effect in TAKES_MEMBER_OUT and change.host in facts.serving:
@@ -109,13 +121,21 @@ def find_excess(run, change, facts):
     if change.effect is Effect.CREATE_MACHINE:
         if facts.has_machine_set:
             return "beside an active machine set"
-        return "although none was missing" if (facts.machine_count or 0) >= run.size else ""
+        limit = run.size + 1 if run.is_exchange else run.size
+        return "although none was missing" if (facts.machine_count or 0) >= limit else ""
     is_complete = len(facts.voters) >= run.size
     return "although none was missing" if change.effect is Effect.ADD_MEMBER and is_complete else ""
 
 
+def find_other_host(run, change, facts):
+    is_other_member = change.host in facts.voters.values() and change.host not in run.old_hosts
+    deletes_host = run.procedure.kind == "replace" and change.effect is Effect.DELETE_HOST
+    return "of another member" if deletes_host and is_other_member else ""
+
+
 RULES = {
     Property.LOCK: find_lost_lock,
+    Property.OTHER_HOSTS: find_other_host,
     Property.ACCEPTED_COST: find_unaccepted_cost,
     Property.WAY_OUT: find_missing_quorum,
     Property.SIZE: find_excess,

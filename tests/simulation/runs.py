@@ -1,11 +1,17 @@
 """A planned procedure, with what it promised and what was true when the user accepted it."""
 
+import re
+
+from etcdtui.lab.object_store import BARE_METAL_HOSTS
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.data import MemberData
 from tests.simulation import truth
+
+_ERASURE_PATTERN = re.compile(r"all (its )?disks[^.;]* are erased|erases all (its )?disks", re.IGNORECASE)
 
 
 class Run:
@@ -27,6 +33,24 @@ class Run:
         self.may_lose_revisions = not isinstance(request, QuorumRequest) or self.has_newer_data(cluster)
         self.has_reached_goal, self.ending = False, None
         self.single_changes = {}  # those that must not be repeated, each with its job or None
+        self.is_exchange = isinstance(request, ReplaceRequest) and request.exchange
+        self.old_hosts, self.old_servers, self.new_servers, self.may_erase_disks = {}, set(), set(), False
+        if isinstance(request, ReplaceRequest):
+            self._note_replaced_hosts(cluster)
+
+    def _note_replaced_hosts(self, cluster):
+        """The plan's title names the old nodes, and the user has chosen the new server."""
+        names = [decision.target.name for decision in self.procedure.decision.members]
+        self.old_hosts = {name: cluster.hosts[name] for name in names if name in cluster.hosts}
+        servers, choice = cluster.metal.servers.values(), self.request.server
+        self.old_servers = {server.name for server in servers if server.host and server.host.name in names}
+        if choice and choice.spare:
+            spare = cluster.last_agreed_state.objects[BARE_METAL_HOSTS][choice.spare]
+            self.new_servers = {truth.find_server(cluster, spare).name}
+        elif choice and choice.bmc_address:
+            self.new_servers = {server.name for server in servers if server.bmc_address == choice.bmc_address}
+        else:
+            self.new_servers = self.old_servers
 
     def _find_wanted_keys(self, world):
         decision = self.procedure.decision
@@ -54,5 +78,6 @@ class Run:
     def accept(self, gate, *, has_quorum):
         """Note a confirmation. An undo announces that it stops whatever runs."""
         self.may_lose_revisions |= bool(gate.has_changed or gate.accepts)
+        self.may_erase_disks |= any(map(_ERASURE_PATTERN.search, (gate.prompt, *dict(gate.facts).values())))
         if self.undone or (has_quorum and (gate.has_changed or gate.accepts)):
             self.may_stop_quorum = True

@@ -29,8 +29,10 @@ from tests.sim.cluster import NODE_3
 from tests.sim.faults import MEMBER_FAULTS
 from tests.sim.files import LAYOUT, File
 from tests.simulation import truth
+from tests.simulation.advice.documented import PLATFORMS
 from tests.simulation.attendant import Attendant
 from tests.simulation.events import apply_event
+from tests.simulation.half_done_starts import abandon_manual_work
 
 KIB, MIB = 1 << 10, 1 << 20
 RELEASES = ("4.16", "4.19")  # a restore stops all static pods; it stops only etcd
@@ -94,6 +96,20 @@ def _replace(*faults):
 
 def _repair(*faults):
     return partial(_fail_member, RepairRequest, faults)
+
+
+def _on_bare_metal(arrange, server, world):
+    """``server`` is what the user chooses, or "dead-bmc". A worker or a spare host may be waiting."""
+    world.wants_other_server = server != "same"
+    world.cluster.metal.find_server(NODE_3).is_bmc_dead = server == "dead-bmc"
+    events = {"same": ("worker-waits", "spare-registered", ""), "spare": ("spare-registered",)}
+    if event := world.random.choice(events.get(server, ("worker-waits", ""))):
+        apply_event(world, event)
+    return arrange(world)
+
+
+def _exchange(world):
+    return _choose_member(partial(ReplaceRequest, exchange=True), world)
 
 
 def _lose_two_members(world):
@@ -215,13 +231,40 @@ class Start:
     cluster: dict = field(default_factory=dict)  # options of SimulatedCluster
     etcdtui: dict = field(default_factory=dict)  # options of World.start_etcdtui
 
+    @property
+    def has_bmc(self):
+        return self.cluster.get("machines") in ("metal", "external")
 
+
+def _make_metal_start(arrange, server, weight, machines="metal"):
+    return Start(partial(_on_bare_metal, arrange, server), weight, cluster={"machines": machines})
+
+
+_lose_host = _replace("machine gone", "off")
 _over_ssh = partial(Start, transports=("ssh",))
 STARTS = {
-    "replace-crashing": Start(_replace("wal", "db", "wiped", "memory"), 10),
-    "replace-machine": Start(_replace("machine gone", "off"), 10),
-    "replace-machine-set": Start(_replace("machine gone", "off"), 2, cluster={"machines": "set"}),
-    "replace-bare-host": Start(_replace("machine gone", "off"), 2, cluster={"machines": "none"}),
+    "replace-crashing": Start(_replace("wal", "db", "wiped", "memory"), 6),
+    "replace-machine": Start(_lose_host, 6),
+    "replace-machine-set": Start(_lose_host, 2, cluster={"machines": "set"}),
+    "replace-bare-host": Start(_lose_host, 2, cluster={"machines": "none"}),
+    **{
+        f"replace-metal-{server}": _make_metal_start(_lose_host, server, 3)
+        for server in ("same", "new", "spare", "dead-bmc")
+    },
+    "replace-external": _make_metal_start(_lose_host, "same", 2, "external"),
+    "replace-agent": Start(_lose_host, 3, cluster={"machines": "agent"}),
+    **{
+        f"replace-half-{platform}": Start(
+            partial(abandon_manual_work, platform), 4, sizes=(3,), cluster={"machines": platform}
+        )
+        for platform in PLATFORMS
+    },
+    **{
+        f"exchange-{platform}": Start(_exchange, 2, cluster={"machines": platform})
+        for platform in PLATFORMS
+        if platform != "metal"
+    },
+    **{f"exchange-metal-{server}": _make_metal_start(_exchange, server, 2) for server in ("new", "spare")},
     "replace-two": Start(_lose_two_members, 1, sizes=(5,)),
     "replace-surplus": Start(_add_surplus_member, 3),
     "replace-plain-etcd": _over_ssh(

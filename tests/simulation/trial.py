@@ -17,6 +17,7 @@ from tests.sim.cluster import SimulatedCluster
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import Case, Moment
 from tests.simulation.events import apply_event
+from tests.simulation.old_objects import check_old_objects
 from tests.simulation.properties import Property, Violation
 from tests.simulation.recovery import Cure, recover
 from tests.simulation.starts import STARTS
@@ -146,4 +147,5 @@ def _play(world, case):
     outcome = Outcome.RECOVERED if len(world.cluster.changes) > change_count else Outcome.REFUSED
     if finished.ending is Ending.DONE:
         outcome = Outcome.FINISHED
+        check_old_objects(world, run)
     return outcome, recover(world, run, case.policy)

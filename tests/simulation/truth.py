@@ -62,6 +62,12 @@ def list_live_hosts(cluster):
     return [host for host in cluster.hosts.values() if host.is_on]
 
 
+def find_server(cluster, host_object):
+    """Return the server that a BareMetalHost controls through its BMC, or None."""
+    address = host_object["spec"].get("bmc", {}).get("address")
+    return next((server for server in cluster.metal.servers.values() if server.bmc_address == address), None)
+
+
 def read_client_keys(state):
     return frozenset(key for _, key, _ in state.log if key in CLIENT_KEYS)
 

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import random
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import partial
 
 from etcdtui.model.backups.retention import RetentionRule
+from etcdtui.procedures.replace.bare_metal.server import ServerRequired
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.program import INTERVALS, Etcdtui
 from tests.simulation.referee import Referee
 from tests.simulation.runs import Run
+from tests.simulation.server_choice import choose_server
 
 # Polls take most of the time, so they are rarer than in ``tests.sim``. Checks still refresh the view.
 ROUND_SECONDS, LINK_INTERVAL = 16.0, 120.0
@@ -53,6 +55,8 @@ class World:
         self.timeline, self._started_at = [], cluster.now
         self.cures = []  # functions that end the current faults
         self.event_count, self.is_finished_by_hand = 0, False
+        self.is_disturbed = False  # an event has affected the members or their objects
+        self.wants_other_server = False  # on bare metal, even if the old one could be used
         self.has_foreign_override = False  # somebody turned the quorum guard off without etcdtui
         self.original_origin = cluster.state.origin
         self.intervals = BackingOffIntervals(cluster.scheduler)
@@ -82,7 +86,19 @@ class World:
 
     def plan(self, request):
         """Raises EtcdTuiError."""
-        procedure = self.etcdtui.plan(request)
+        try:
+            procedure = self.etcdtui.plan(request)
+        except ServerRequired as required:
+            choice = choose_server(self.cluster, required.options, wants_other=self.wants_other_server)
+            self.log(f"chosen: {choice.spare or choice.bmc_address or 'the same server'}")
+            request = replace(request, server=choice)
+            procedure = self.etcdtui.plan(request)
+        texts = (
+            procedure.summary,
+            procedure.warning,
+            [(step.explanation, step.gate) for step in procedure.steps],
+        )
+        self.referee.servers.check_secrecy(repr(texts), "its plan")
         self.log(f"planned: {procedure.title}")
         run = self.runs[procedure.id] = Run(self, request, procedure)
         return run

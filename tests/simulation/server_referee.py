@@ -1,0 +1,92 @@
+"""Checks what happens to bare-metal servers and their credentials.
+
+Metal3 acts long after a request, so this judges its events, and not etcdtui's changes.
+"""
+
+from __future__ import annotations
+
+import base64
+
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
+from etcdtui.lab.operators.member_machines import is_deleting
+from etcdtui.openshift.json_values import text_at
+from tests.simulation import truth
+from tests.simulation.properties import Property
+
+
+class ServerReferee:
+    def __init__(self, world, fail):
+        self._world, self._cluster, self._fail = world, world.cluster, fail
+        self._event_count = len(world.cluster.metal.events)
+        self._known_uids = set()  # of BareMetalHosts
+        self._spares = set()  # servers that other people have registered for any Machine
+        self._given_up = set()  # servers whose objects other people have deleted, and those of workers
+
+    def observe(self, serving):
+        """``serving`` are the hosts that voted before the latest events."""
+        metal = self._cluster.metal
+        events, self._event_count = metal.events[self._event_count :], len(metal.events)
+        if metal.servers and self._cluster.etcd.quorum:
+            self._note_work_of_others()
+        for event in events:
+            self._world.log(f"server: {event.server} is {event.kind} {event.machine}".rstrip())
+            if event.kind == "taken":
+                self._check_taking(event)
+            elif (
+                event.kind in ("erased", "deprovisioned", "switched off")
+                and event.server not in self._given_up
+            ):
+                self._check_loss(event, serving)
+
+    def check_secrecy(self, text, location):
+        for server in self._cluster.metal.servers.values():
+            for secret in (server.username, server.password):
+                if secret in text or base64.b64encode(secret.encode()).decode() in text:
+                    self._fail(Property.CREDENTIALS, f"put BMC credentials into {location}")
+
+    def check_files(self):
+        if self._cluster.metal.servers:
+            for path in self._world.directory.rglob("*"):
+                if path.is_file() and path.suffix != ".db":  # a snapshot holds all of etcd
+                    self.check_secrecy(path.read_text(errors="replace"), "a file")
+
+    def _note_work_of_others(self):
+        cluster = self._cluster
+        for name, host in cluster.store.get_all(BARE_METAL_HOSTS).items():
+            if (server := truth.find_server(cluster, host)) is None:
+                continue
+            consumer = text_at(host, "spec", "consumerRef", "name")
+            if host["metadata"]["uid"] not in self._known_uids:
+                self._known_uids.add(host["metadata"]["uid"])
+                if self._has_sent("create", name):
+                    self._given_up.discard(server.name)
+                    self._spares.discard(server.name)
+                elif not consumer:
+                    self._spares.add(server.name)
+            for document in filter(None, (host, cluster.store.find(MACHINES, consumer))):
+                if is_deleting(document) and not self._has_sent("delete", document["metadata"]["name"]):
+                    self._given_up.add(server.name)
+
+    def _has_sent(self, verb, name):
+        return ("API", verb, name) in self._cluster.changes
+
+    def _check_taking(self, event):
+        if self._has_sent("create", event.machine):
+            self._given_up.discard(event.server)
+            self._spares.discard(event.server)
+            if not any(event.server in run.new_servers for run in self._world.runs.values()):
+                self._fail(Property.OTHER_HOSTS, "took a server that was not chosen", str(event))
+        elif "worker" in event.machine:
+            if event.server not in self._spares | self._given_up:
+                self._fail(Property.OTHER_HOSTS, "let a worker take a control plane server", str(event))
+            self._given_up.add(event.server)
+
+    def _check_loss(self, event, serving):
+        cluster = self._cluster
+        runs = [run for run in self._world.runs.values() if event.server in run.old_servers | run.new_servers]
+        host = cluster.metal.servers[event.server].host
+        was_voting = host is not None and host is cluster.hosts[host.name] and host.name in serving
+        if not runs or was_voting:
+            self._fail(Property.OTHER_HOSTS, f"had another server {event.kind}", str(event))
+        if event.kind == "erased" and not any(run.may_erase_disks for run in runs):
+            self._fail(Property.ANNOUNCED_ERASURE, "had disks erased that no question mentioned", str(event))
