@@ -204,7 +204,7 @@ def _power_on_if_listed(world, host):
 
 
 def _install_host(world, old_host):
-    """Reinstall the old host, or install another. A host that is already installed gets its kubelet restarted."""
+    """Reinstall the old host or install another, or restart the kubelet of one that is installed."""
     cluster = world.cluster
     unused_hosts = list_hosts_without_member(cluster)
     if new_hosts := [host for host in unused_hosts if host.is_on and host.etcd is None]:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from etcdtui.lab.object_changes import is_being_deleted
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, HOST_SECRETS, MACHINES, SECRETS
-from etcdtui.lab.operators.member_machines import is_deleting, list_master_machines
+from etcdtui.lab.operators.member_machines import list_master_machines
 from etcdtui.openshift.json_values import text_at
 from tests.sim.nodes import find_not_ready_time
 from tests.simulation import truth
@@ -27,7 +28,7 @@ def list_object_faults(cluster):
         "a Node is missing or left over": set(nodes) != {host.name for host in hosts},
         "a Node is not Ready": any(map(find_not_ready_time, nodes.values())),
         "a Machine is missing": machines and not all(map(cluster.machines.find_machine, hosts)),
-        "a Machine is left over": len(machines) > len(hosts) or any(map(is_deleting, machines)),
+        "a Machine is left over": len(machines) > len(hosts) or any(map(is_being_deleted, machines)),
     }
     return [fault for fault, is_present in checks.items() if is_present]
 
@@ -41,7 +42,7 @@ def _list_unused_objects(cluster, run):
 
     def is_unused(host):
         if consumer := text_at(host, "spec", "consumerRef", "name"):
-            return is_deleting(host) or not store.find(MACHINES, consumer)
+            return is_being_deleted(host) or not store.find(MACHINES, consumer)
         server = truth.find_server(cluster, host)
         return host["metadata"]["name"] in created or (server and server.name in run.old_servers)
 

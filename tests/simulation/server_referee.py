@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import base64
 
+from etcdtui.lab.object_changes import is_being_deleted
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
-from etcdtui.lab.operators.member_machines import is_deleting
 from etcdtui.openshift.json_values import text_at
 from tests.simulation import truth
 from tests.simulation.properties import Property
@@ -64,7 +64,7 @@ class ServerReferee:
                 elif not consumer:
                     self._spares.add(server.name)
             for document in filter(None, (host, cluster.store.find(MACHINES, consumer))):
-                if is_deleting(document) and not self._has_sent("delete", document["metadata"]["name"]):
+                if is_being_deleted(document) and not self._has_sent("delete", document["metadata"]["name"]):
                     self._given_up.add(server.name)
 
     def _has_sent(self, verb, name):

@@ -11,9 +11,10 @@ import secrets
 from collections.abc import Sequence
 
 from etcdtui.lab.metadata import Document
+from etcdtui.lab.object_changes import is_being_deleted
 from etcdtui.lab.object_store import MACHINE_SETS, NODES, LabObjectStore
 from etcdtui.lab.operators.conditions import ConditionReport, merge_reports
-from etcdtui.lab.operators.member_machines import is_deleting, list_master_machines
+from etcdtui.lab.operators.member_machines import list_master_machines
 
 MACHINE_SET_NAME = "cluster"
 _MASTER_NODE_LABEL = "node-role.kubernetes.io/master"
@@ -45,7 +46,7 @@ def plan_replacement_machine(store: LabObjectStore) -> tuple[str, Document] | No
         free_index = next(index for index in map(str, itertools.count()) if index not in by_index)
         return _copy_machine(machines[0], free_index)
     for index, group in by_index.items():
-        if all(map(is_deleting, group)):
+        if all(map(is_being_deleted, group)):
             return _copy_machine(group[0], index)
     return None
 
@@ -81,9 +82,11 @@ def _report_degraded(store: LabObjectStore, machines: Sequence[Document], replic
     if len(by_index) > replicas:
         message = f"Observed {len(by_index) - replicas} index(es) in excess"
         return ConditionReport("Degraded", True, "ExcessIndexes", message)
-    replaced = (machine for group in by_index.values() if any(map(is_deleting, group)) for machine in group)
+    replaced = (
+        machine for group in by_index.values() if any(map(is_being_deleted, group)) for machine in group
+    )
     if failed_count := sum(
-        not is_deleting(machine) and _get_phase(machine) == "Failed" for machine in replaced
+        not is_being_deleted(machine) and _get_phase(machine) == "Failed" for machine in replaced
     ):
         message = f"Observed {failed_count} replacement machine(s) in error state"
         return ConditionReport("Degraded", True, "FailedReplacement", message)

@@ -9,24 +9,17 @@ from urllib.parse import urlsplit
 
 from etcdtui.lab.members import LabMember
 from etcdtui.lab.metadata import Document
+from etcdtui.lab.object_changes import is_being_deleted
 from etcdtui.lab.object_store import MACHINES
 from etcdtui.lab.operators.environment import NodeState, ObjectStore
+from etcdtui.lab.operators.machines import is_master
 from etcdtui.lab.paths import LOOPBACK
 
 HOOK = {"name": "EtcdQuorumOperator", "owner": "clusteroperator/etcd"}
-_ROLE_LABEL = "machine.openshift.io/cluster-api-machine-role"
 
 
 def list_master_machines(objects: ObjectStore) -> list[Document]:
-    return [
-        machine
-        for machine in objects.list(MACHINES)
-        if machine["metadata"].get("labels", {}).get(_ROLE_LABEL) == "master"
-    ]
-
-
-def is_deleting(machine: Document) -> bool:
-    return "deletionTimestamp" in machine["metadata"]
+    return list(filter(is_master, objects.list(MACHINES)))
 
 
 def has_hook(machine: Document) -> bool:
@@ -65,20 +58,20 @@ class MemberMachines:
         """Return whether a member with this address may be added or promoted."""
         machines = self.list_by_address(peer_url)
         return not self.is_functional or any(
-            has_hook(machine) and not is_deleting(machine) for machine in machines
+            has_hook(machine) and not is_being_deleted(machine) for machine in machines
         )
 
     def is_leaving(self, member: LabMember) -> bool:
         """Return whether the member's Machine is deleted, and waits at the hook."""
         machines = self.list_by_address(member.peer_url, member.name)
-        return any(is_deleting(machine) and has_hook(machine) for machine in machines)
+        return any(is_being_deleted(machine) and has_hook(machine) for machine in machines)
 
 
 def reconcile_hooks(objects: ObjectStore, machines: MemberMachines, members: Sequence[LabMember]) -> None:
     """Put the hook on every Machine, and release a deleted one once no member has its address."""
     for machine in machines.machines:
         name = machine["metadata"]["name"]
-        if not is_deleting(machine):
+        if not is_being_deleted(machine):
             if not has_hook(machine):
                 objects.update(MACHINES, name, partial(_set_hook, is_held=True))
         elif has_hook(machine) and not any(
