@@ -95,4 +95,4 @@ def parse_root_device(text: str) -> dict[str, Any]:
 def format_root_device(hints: Mapping[str, Any]) -> str:
     if hints.keys() <= {"deviceName"}:
         return str(hints.get("deviceName") or DEFAULT_ROOT_DEVICE)
-    return ", ".join(f"{key}={value}" for key, value in hints.items())
+    return ", ".join(f"{key}={value}" for key, value in sorted(hints.items()))

@@ -11,6 +11,7 @@ from typing import Any
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.replace.bare_metal.decision import BareMetalDecision
 
 MANIFEST = "etcd-pod.yaml"
 NO_MEMBER_ID = 0  # of the target of a plan for a node without a member
@@ -79,6 +80,7 @@ class PlatformDecision:
     needs_power_off: bool = False  # the old host is running, and the user has to switch it off
     done: tuple[str, ...] = ()  # for people: what was done before this plan
     note: str = ""  # for people: why the plan is unusual
+    bare_metal: BareMetalDecision | None = None
     warning: str = ""  # a reason not to run it
 
 

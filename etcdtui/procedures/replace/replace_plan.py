@@ -34,6 +34,7 @@ from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.replace import (
     node_steps,
 )
+from etcdtui.procedures.replace.bare_metal.secret_steps import supply_secrets
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice
 from etcdtui.procedures.replace.conditions import make_conditions
 from etcdtui.procedures.replace.decision import (
@@ -107,7 +108,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         _describe_other_unready_nodes(view, decisions),
     )
     return replace(
-        procedure,
+        supply_secrets(procedure, request.server),
         warning=" ".join(filter(None, warnings)),
         alternative_command=judgement.better_command,
         summary=build_summary(view, decisions, bool(backup_decision)),

@@ -35,6 +35,7 @@ from etcdtui.openshift.operators import build_secret_path, list_node_secret_name
 from etcdtui.openshift.releases import get_release_features
 from etcdtui.procedures.engine.procedure import KubernetesApi
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice
+from etcdtui.procedures.replace.bare_metal.survey import survey_bare_metal
 from etcdtui.procedures.replace.decision import (
     MANIFEST,
     MachineReplacement,
@@ -92,22 +93,6 @@ def determine_case(view: ClusterView, target: Member) -> ReplacementCase:
         f"reached by SSH{reason}",
         f"Make {target.name} reachable by SSH, then start again.",
         code=Refusal.NO_HOST,
-    )
-
-
-def make_bare_metal_refusal(target: Member, machine: str) -> NotAllowed:
-    """Return the refusal for bare metal, where a new Machine gets no host until one is registered.
-
-    It is raised before anything is deleted.
-    """
-    return NotAllowed(
-        f"Cannot replace {target.label}: it runs on bare metal, and a new Machine gets no host until you "
-        "register one. Nothing was changed.",
-        "If the hardware can be repaired, repair it and start it. Otherwise follow OpenShift's "
-        "documentation, “Replacing an unhealthy bare metal etcd member whose machine is not running or whose "
-        f"node is not ready”: it removes the member ({target.hex_id}), deletes the Machine {machine} and its "
-        "BareMetalHost, registers the new host with its BMC secret, and only then creates the new Machine.",
-        code=Refusal.NO_REPAIR,
     )
 
 
@@ -291,7 +276,7 @@ def _decide_host(
     if template is None or not (inventory.control_plane.has_machine_api or inventory.old.machine):
         return replace(base, rebuild=MachineReplacement.BY_HAND)
     if is_bare_metal(template.document):
-        raise make_bare_metal_refusal(Member(0, inventory.name), template.name)
+        return survey_bare_metal(api, inventory, base, server)
     return decide_machine(api, inventory, template, base)
 
 

@@ -1,0 +1,110 @@
+"""What must hold before a host or its Machine is changed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.openshift.api_objects import parse_nodes
+from etcdtui.openshift.bare_metal.hosts import Fleet, parse_host
+from etcdtui.openshift.json_values import text_at
+from etcdtui.procedures.engine.deferred import precheck
+from etcdtui.procedures.engine.procedure import StepContext
+from etcdtui.procedures.replace import checks
+from etcdtui.procedures.replace.bare_metal.decision import BareMetalDecision, NewHost, OldHost
+from etcdtui.procedures.replace.bare_metal.new_server import describe_duplicate
+from etcdtui.procedures.replace.bare_metal.reading import fetch_fleet
+from etcdtui.procedures.replace.decision import ReplaceDecision
+
+
+def get_hosts(decision: ReplaceDecision) -> BareMetalDecision:
+    assert decision.platform.bare_metal is not None
+    return decision.platform.bare_metal
+
+
+def advise_planning_again() -> str:
+    return f"Stop, abandon this run ({format_key(WriteKey.ABANDON)}) and plan again."
+
+
+def _refuse(reason: str) -> CheckResult:
+    return CheckResult(False, f"{reason} {advise_planning_again()}")
+
+
+@precheck(Refusal.OTHER_HOST)
+def check_old_host_unused(context: StepContext, decision: ReplaceDecision, old: OldHost) -> CheckResult:
+    """Check that neither a running member nor another Node or Machine is on the host."""
+    fleet = fetch_fleet(context.get_api_client())
+    host = fleet.find_host(old.name, old.uid)
+    if host is None or host.deleting:
+        return CheckResult(True, f"The host {old.name} is deleted.")
+    if user := fleet.describe_user(host, _list_old_uids(fleet, decision)):
+        return _refuse(f"The host {old.name} is now used by {user}, so it is left alone.")
+    if old.is_attempt or fleet.find_host_of_node(decision.target.name) not in (host, None):
+        return CheckResult(True, f"No member runs on the host {old.name}.")
+    if checks.check_member_removed(decision)(context).allowed:
+        return checks.check_not_rejoined(decision, context.view())
+    return checks.check_member_down(decision)(context)
+
+
+def _list_old_uids(fleet: Fleet, decision: ReplaceDecision) -> tuple[str, ...]:
+    """Include a Node that the old host has registered again, unless it is Ready."""
+    node = fleet.nodes.get(decision.target.name, {})
+    is_ready = any(facts.ready for facts in parse_nodes([node]))
+    return (*get_hosts(decision).old_uids, *([] if is_ready else [text_at(node, "metadata", "uid")]))
+
+
+@precheck(Refusal.OTHER_HOST)
+def check_machines_own_nothing(
+    context: StepContext, decision: ReplaceDecision, uids: Mapping[str, str]
+) -> CheckResult:
+    """Check that deleting the Machines deprovisions no host, and deletes no other member's Node."""
+    fleet = fetch_fleet(context.get_api_client())
+    member_names = {member.name for member in decision.remaining_members if member.name}
+    for machine in fleet.machines:
+        if uids.get(machine.name) != machine.uid or machine.deleting:
+            continue
+        host = fleet.find_host_of_machine(machine)
+        if host and host.consumer == machine.name and not host.deleting:
+            return _refuse(f"Deleting the machine {machine.name} would deprovision the host {host.name}.")
+        if machine.node in member_names - {decision.target.name}:
+            return _refuse(f"Deleting the machine {machine.name} would delete the node {machine.node}.")
+    return CheckResult(True, "The old machines have no host.")
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_new_host_free(context: StepContext, decision: ReplaceDecision, new: NewHost) -> CheckResult:
+    """Check that nobody else has taken or registered the chosen server, or provided another Machine."""
+    fleet, planned = fetch_fleet(context.get_api_client()), get_hosts(decision)
+    host = fleet.find_host(new.name, new.uid)
+    for machine in fleet.machines:
+        is_known = machine.name in planned.kept_machines or machine.uid in planned.old_uids
+        is_planned = machine.name == new.machine and host and fleet.find_host_of_machine(machine) == host
+        if machine.control_plane and not (is_known or is_planned or machine.deleting):
+            return _refuse(f"Somebody else has created the machine {machine.name}.")
+    if host is None and new.uid:
+        return _refuse(f"The host {new.name} was deleted.")
+    if host and host.consumer != new.machine:
+        consumer = fleet.find_machine(host.consumer)
+        if not new.uid or (consumer and consumer.uid not in planned.old_uids):
+            return _refuse(f"The host {new.name} now belongs to {host.consumer or 'somebody else'}.")
+    if host is None and (duplicate := describe_duplicate(fleet, parse_host(new.manifest), fleet.hosts)):
+        return _refuse(f"The new server cannot be registered. {duplicate}")
+    return CheckResult(True, f"The host {new.name} is free for {new.machine}.")
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_exchanged_host(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that deleting the healthy member's Machine does to its host what the gate says."""
+    fleet = fetch_fleet(context.get_api_client())
+    may_erase = {old.uid: old.is_erased_on_release for old in get_hosts(decision).old_hosts}
+    for host in fleet.hosts:
+        if (
+            host.consumer == decision.platform.machine
+            and host.is_erased_on_release
+            and not may_erase.get(host.uid)
+        ):
+            return _refuse(f"Deleting the machine would now erase the disks of {host.name}.")
+    return CheckResult(True, "No other disks are erased than planned.")

@@ -1,0 +1,294 @@
+"""Registers the new host, creates its Machine, and links that to the Node."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.openshift.api_objects import parse_nodes
+from etcdtui.openshift.bare_metal import fields, manifests
+from etcdtui.openshift.bare_metal.hosts import (
+    DETACHED_ANNOTATION,
+    HOSTS_PATH,
+    PAUSED_ANNOTATION,
+    BareMetalHost,
+    Fleet,
+)
+from etcdtui.openshift.json_values import dicts_at, text_at
+from etcdtui.openshift.machine_api import MACHINES_PATH, NAMESPACE, parse_machine
+from etcdtui.openshift.oc_command import build_oc_command
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.procedure import (
+    OBSTACLES_FACT,
+    Gate,
+    Goal,
+    KubernetesApi,
+    ManualCommand,
+    ManualTask,
+    Step,
+    StepContext,
+)
+from etcdtui.procedures.replace import join_steps
+from etcdtui.procedures.replace.bare_metal.checks import advise_planning_again, get_hosts
+from etcdtui.procedures.replace.bare_metal.decision import NewHost
+from etcdtui.procedures.replace.bare_metal.new_server import read_choice
+from etcdtui.procedures.replace.bare_metal.reading import describe_host, fetch_fleet, fetch_host, fetch_object
+from etcdtui.procedures.replace.bare_metal.writes import Write, make_wait_step, make_write_step, plan_patch
+from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.manual_provider import ManualProvider
+from etcdtui.procedures.replace.operator_steps import confirm_unless_done
+from etcdtui.procedures.states import GateKind
+
+INSPECTION_TIMEOUT = 1800.0
+INSTALLATION_TIMEOUT = 3600.0
+LINK_TIMEOUT = 300.0
+CHANGING_KEYS = ("reserve", "register", "new machine", "link")
+
+
+@dataclass(frozen=True, slots=True)
+class HostProvision:
+    """The steps for the new host. Without a BMC, its objects are created once the Node is there."""
+
+    decision: ReplaceDecision
+    new: NewHost
+
+    def _fetch(self, api: KubernetesApi) -> BareMetalHost | None:
+        return fetch_host(api, self.new.name, self.new.uid)
+
+    # -- the host
+
+    def make_reserve_step(self) -> Step:
+        new = self.new
+        patch = manifests.build_reservation(new.machine, self.decision.target.name)
+        if new.bmc_address:
+            patch["metadata"]["annotations"] |= {PAUSED_ANNOTATION: None, DETACHED_ANNOTATION: None}
+
+        def find_write(api: KubernetesApi) -> Write | None:
+            host = self._fetch(api)
+            consumer = parse_machine(fetch_object(api, MACHINES_PATH, host.consumer)) if host else None
+            is_taken = (
+                consumer
+                and consumer.name != new.machine
+                and consumer.uid not in get_hosts(self.decision).old_uids
+            )
+            if host is None or is_taken:
+                raise NotAllowed(
+                    f"The host {new.name} is no longer free.",
+                    advise_planning_again(),
+                    code=Refusal.STATE_CHANGED,
+                )
+            return plan_patch(host, patch)
+
+        return make_write_step(
+            "reserve",
+            f"Reserve the host {new.name}",
+            "Otherwise a waiting worker could take it. Disk cleaning is turned off.",
+            find_write,
+            Write("patch", f"{HOSTS_PATH}/{new.name}", patch),
+            StepChange(
+                f"the host {new.name} is reserved for {new.machine}",
+                shlex.join(
+                    build_oc_command("patch", f"{HOSTS_PATH}/{new.name}", {"spec": {"consumerRef": None}})
+                ),
+            ),
+        )
+
+    def make_creation_steps(self) -> Iterator[Step]:
+        if not self.decision.platform.successor:
+            return
+        if self.new.manifest:
+            yield self._add_gate(self._make_register_step())
+        advice = "Repair the server or its secret. To change other values, abandon this run and plan again."
+        yield make_wait_step(
+            "available",
+            f"Wait until {self.new.name} is {'available' if self.new.bmc_address else 'registered'}",
+            "A machine that is created any earlier fails.",
+            Goal(self._check_ready_for_machine, INSPECTION_TIMEOUT, alternatives=advice),
+        )
+        step = self._make_machine_step()
+        yield step if self.new.manifest else self._add_gate(step)
+
+    def _add_gate(self, step: Step) -> Step:
+        """Ask once, before the first step that acts on the server."""
+        new = self.new
+        if not new.bmc_address:
+            return step
+        facts = [
+            ("BMC", new.bmc_address),
+            ("Boot MAC", text_at(new.manifest, "spec", "bootMACAddress")),
+            ("Root disk", new.root_device),
+            ("Other disks", "not erased; a separate etcd disk keeps its old data"),
+        ]
+        if network := new.secrets.get(text_at(new.manifest, "spec", "preprovisioningNetworkDataName")):
+            facts.append(("Network", f"as in {network}"))
+        gate = Gate(
+            GateKind.PHRASE,
+            f"install {new.name}",
+            f"Install the server {new.name}? It is restarted, and its root disk is overwritten.",
+            facts=tuple(fact for fact in facts if fact[1]),
+            action="Install",
+        )
+        assert step.already_done is not None
+        return replace(step, gate=gate, make_gate=confirm_unless_done(step.already_done, gate))
+
+    def _make_register_step(self) -> Step:
+        new, write = self.new, Write("create", HOSTS_PATH, self.new.manifest)
+
+        def find_write(api: KubernetesApi) -> Write | None:
+            host = self._fetch(api)
+            return None if host and host.consumer == new.machine else write
+
+        return make_write_step(
+            "register",
+            f"Register the host {new.name}",
+            f"It is reserved for {new.machine}, so that no worker takes it. Disk cleaning is off.",
+            find_write,
+            write,
+            StepChange(f"the BareMetalHost {new.name} is created"),
+        )
+
+    def _check_ready_for_machine(self, context: StepContext) -> CheckResult:
+        api, new = context.get_api_client(), self.new
+        host = self._fetch(api)
+        if host is None or host.deleting or host.consumer != new.machine:
+            return _report_obstacle("host", f"The host {new.name} was deleted or is no longer reserved.")
+        if fetch_object(api, MACHINES_PATH, new.machine):
+            return CheckResult(True, f"The machine {new.machine} exists.")
+        if new.bmc_address and not self._is_as_confirmed(host):
+            return _report_obstacle(
+                "spec", f"The BMC, root device or cleaning mode of {new.name} was changed."
+            )
+        is_ready = host.is_available if new.bmc_address else host.is_installed
+        return CheckResult(True, describe_host(api, host)) if is_ready else _report_state(api, host)
+
+    def _is_as_confirmed(self, host: BareMetalHost) -> bool:
+        return (
+            fields.get_bmc_hostname(host.bmc_address) == fields.get_bmc_hostname(self.new.bmc_address)
+            and read_choice(host).root_device == self.new.root_device
+            and manifests.KEEP_DISKS.items() <= host.spec.items()
+        )
+
+    # -- the Machine
+
+    def _make_machine_step(self) -> Step:
+        platform, name = self.decision.platform, self.new.machine
+        write = Write("create", MACHINES_PATH, platform.successor)
+        step = make_write_step(
+            "new machine",
+            f"Create the machine {name}",
+            f"It is a copy of {platform.template} that can take only the host {self.new.name}.",
+            lambda api: None if fetch_object(api, MACHINES_PATH, name) else write,
+            write,
+            StepChange(f"the machine {name} is created"),
+        )
+        return replace(step, prechecks=(self._check_ready_for_machine,))
+
+    def make_manual_boot_step(self) -> Step:
+        (step,) = ManualProvider(self.decision).make_provide_steps()
+        if step.action != ManualTask():  # it is already installed
+            return step
+        command = f"oc extract -n {NAMESPACE} secret/master-user-data-managed --keys=userData"
+        explanation = (
+            f"{step.explanation} Installing overwrites its root disk. This command saves the config."
+        )
+        return replace(step, explanation=explanation, action=ManualTask((ManualCommand(command),)))
+
+    def make_installation_step(self) -> Step:
+        """Build the step that waits until the host asks to join."""
+        step = join_steps.make_new_host_step(self.decision)
+        assert step.goal is not None
+        check_joining = step.goal.check
+
+        def check_installed(context: StepContext) -> CheckResult:
+            api = context.get_api_client()
+            host, machine = (
+                self._fetch(api),
+                parse_machine(fetch_object(api, MACHINES_PATH, self.new.machine)),
+            )
+            if host is None or machine is None or not machine.is_usable:
+                return _report_obstacle("machine", "The new host or its machine has failed or was deleted.")
+            if not host.is_installed:
+                return _report_state(api, host)
+            joining = check_joining(context)
+            return replace(joining, reason=f"{describe_host(api, host)} {joining.reason}")
+
+        advice = f"To start over, abandon this run and run: oc delete bmh -n {NAMESPACE} {self.new.name}"
+        return replace(
+            step,
+            title="Wait for the installation",
+            goal=Goal(check_installed, INSTALLATION_TIMEOUT, alternatives=advice),
+        )
+
+    # -- the Node
+
+    def make_link_step(self) -> Step:
+        new = self.new
+        return make_write_step(
+            "link",
+            f"Link the node to {new.machine}",
+            "The etcd operator adds a member only if a machine has the node's address. If it is missing, it "
+            "is added to the host's hardware details.",
+            self._find_link_write,
+            Write(
+                "patch", f"{HOSTS_PATH}/{new.name}", manifests.build_hardware_patch({}, "NODE", ["ADDRESS"])
+            ),
+            StepChange(f"the host {new.name} has the node's address"),
+            Goal(self._check_linked, LINK_TIMEOUT, alternatives=advise_planning_again()),
+        )
+
+    def _find_node(self, fleet: Fleet) -> tuple[str, list[str]]:
+        """Return the name and the addresses of the new Node. Raises NotAllowed."""
+        decision = self.decision
+        others = {
+            *(member.name for member in decision.remaining_members if not member.learner),
+            *(m.node for m in fleet.machines if m.name != self.new.machine and m.is_usable),
+            *decision.platform.unrelated_nodes,
+            decision.target.name if decision.is_exchange else "",
+        }
+        names = [
+            node.name
+            for node in parse_nodes(list(fleet.nodes.values()))
+            if node.ready and node.name not in others
+        ]
+        machine = fleet.find_machine(self.new.machine)
+        if machine and machine.node in fleet.nodes:
+            names = [machine.node]
+        if len(names) != 1:
+            raise NotAllowed(
+                f"Expected one Ready control plane node without a machine, but found {len(names)}.",
+                "Start the new node, or delete the surplus one, then try again.",
+                code=Refusal.NODE_NOT_READY,
+            )
+        entries = dicts_at(fleet.nodes[names[0]], "status", "addresses")
+        return names[0], [text_at(entry, "address") for entry in entries if entry.get("type") == "InternalIP"]
+
+    def _find_link_write(self, api: KubernetesApi) -> Write | None:
+        fleet = fetch_fleet(api)
+        host, (node, addresses) = fleet.find_host(self.new.name), self._find_node(fleet)
+        if host is None or any(nic.get("ip") in addresses[:1] for nic in dicts_at(host.hardware, "nics")):
+            return None
+        return plan_patch(host, manifests.build_hardware_patch(host.hardware, node, addresses))
+
+    def _check_linked(self, context: StepContext) -> CheckResult:
+        fleet = fetch_fleet(context.get_api_client())
+        machine, (node, addresses) = fleet.find_machine(self.new.machine), self._find_node(fleet)
+        if machine is None or not machine.is_usable:
+            return _report_obstacle("machine", f"The machine {self.new.machine} has failed or was deleted.")
+        if addresses and addresses[0] in machine.addresses:
+            return CheckResult(True, f"The machine {machine.name} has the address of {node}.")
+        return CheckResult(False, f"The machine {machine.name} does not have the address of {node} yet.")
+
+
+def _report_state(api: KubernetesApi, host: BareMetalHost) -> CheckResult:
+    obstacles = [host.error_type] if host.error_type else []
+    return CheckResult(False, describe_host(api, host), {OBSTACLES_FACT: obstacles}, Refusal.NO_HOST)
+
+
+def _report_obstacle(name: str, reason: str) -> CheckResult:
+    return CheckResult(
+        False, f"{reason} {advise_planning_again()}", {OBSTACLES_FACT: [name]}, Refusal.STATE_CHANGED
+    )

@@ -1,0 +1,113 @@
+"""The bare-metal part of a replacement, as the planner sees it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from etcdtui.openshift.bare_metal.fields import get_bmc_hostname
+from etcdtui.procedures.engine.procedure import Condition, Step
+from etcdtui.procedures.replace.bare_metal import checks, secret_steps
+from etcdtui.procedures.replace.bare_metal.provide_steps import CHANGING_KEYS, HostProvision
+from etcdtui.procedures.replace.bare_metal.retire_steps import HostRetirement, make_machine_deletion_step
+from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.provider import HostProvider
+
+
+class BareMetalProvider(HostProvider):
+    def __init__(self, decision: ReplaceDecision) -> None:
+        super().__init__(decision)
+        platform = decision.platform
+        self._hosts = hosts = checks.get_hosts(decision)
+        self._retirements = [HostRetirement(decision, old) for old in hosts.old_hosts]
+        self._provision = HostProvision(decision, hosts.new_host) if hosts.new_host else None
+        self._old_machine = {platform.machine: platform.machine_uid} if platform.machine else {}
+        # An exchange provides first, and failed attempts may be in the way.
+        self._clears_attempts_first = decision.is_exchange and self._provision is not None
+
+    def summarize(self) -> str:
+        new, clauses = self._hosts.new_host, []
+        for retirement in self._retirements:
+            old = retirement.old
+            if retirement.is_exchanged and old.is_erased_on_release:
+                clauses.append(f"ALL DISKS of the old {old.name} are erased")
+            elif old.uid and not old.is_reused:
+                clauses.append(f"the old {old.name} is retired, its disks are kept")
+        if new and self._decision.platform.existing_host:
+            clauses.append(f"{self._decision.platform.existing_host} takes over")
+        elif new and new.bmc_address:
+            clauses.append(
+                f"{new.name} (BMC {get_bmc_hostname(new.bmc_address)}) is installed on {new.root_device}"
+            )
+        elif new:
+            clauses.append("you install the new server")
+        return "; ".join(clauses) or "its BareMetalHost is gone"
+
+    def make_prepare_steps(self) -> Iterable[Step]:
+        new, steps = self._hosts.new_host, []
+        if new and new.secrets:
+            steps.append(secret_steps.make_save_step(new, {}))
+        if self._provision and self._provision.new.uid and self._decision.platform.successor:
+            steps.append(self._provision.make_reserve_step())
+        steps += (step for retirement in self._retirements for step in retirement.make_prepare_steps())
+        return _set_phase("Prepare the hosts", steps)
+
+    def make_retire_steps(self) -> Iterator[Step]:
+        steps = [step for r in self._retirements if not r.old.is_attempt for step in r.make_steps()]
+        if self._old_machine:
+            steps.append(make_machine_deletion_step(self._decision, "machine gone", self._old_machine))
+        yield from _set_phase("Retire the old host", steps)
+        if not self._clears_attempts_first:
+            yield from self._make_attempt_steps()
+
+    def _make_attempt_steps(self) -> Iterable[Step]:
+        steps = [step for r in self._retirements if r.old.is_attempt for step in r.make_steps()]
+        if machines := self._decision.platform.failed_machines:
+            steps.append(make_machine_deletion_step(self._decision, "attempts gone", machines))
+        if self._hosts.unused_secrets:
+            steps.append(secret_steps.make_cleanup_step(self._hosts.unused_secrets))
+        return _set_phase("Delete the earlier attempt", steps)
+
+    def make_provide_steps(self) -> Iterator[Step]:
+        if self._clears_attempts_first:
+            yield from self._make_attempt_steps()
+        provision = self._provision
+        if provision and provision.new.bmc_address:
+            steps = [*provision.make_creation_steps(), provision.make_installation_step()]
+            yield from _set_phase("Install the new host", steps)
+        elif provision:
+            yield provision.make_manual_boot_step()
+
+    def make_link_steps(self) -> Iterator[Step]:
+        if provision := self._provision:
+            steps = () if provision.new.bmc_address else provision.make_creation_steps()
+            yield from _set_phase("Link the node to its machine", [*steps, provision.make_link_step()])
+
+    def make_conditions(self) -> Iterator[Condition]:
+        decision, new = self._decision, self._hosts.new_host
+        yield from (retirement.make_condition() for retirement in self._retirements)
+        yield Condition(
+            "host is as planned", checks.check_exchanged_host(decision), decision.select_steps("machine old")
+        )
+        for key, uids in (
+            ("machine gone", self._old_machine),
+            ("attempts gone", decision.platform.failed_machines),
+        ):
+            yield Condition(
+                "machine has no host",
+                checks.check_machines_own_nothing(decision, uids),
+                decision.select_steps(key),
+            )
+        if new:
+            yield Condition(
+                "new host is free",
+                checks.check_new_host_free(decision, new),
+                decision.select_steps(*CHANGING_KEYS),
+            )
+        if new and new.secrets:
+            keys = ("register",) if decision.is_exchange else ("delete host", "register")
+            yield Condition("secrets are saved", secret_steps.check_saved(new), decision.select_steps(*keys))
+
+
+def _set_phase(phase: str, steps: Iterable[Step]) -> list[Step]:
+    return [replace(step, phase=phase) for step in steps]

@@ -1,0 +1,359 @@
+"""Retires a host before its Machine. The other order would make the server available to workers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS
+from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.bare_metal import manifests
+from etcdtui.openshift.bare_metal.hosts import (
+    DETACHED_ANNOTATION,
+    HOSTS_PATH,
+    PAUSED_ANNOTATION,
+    BareMetalHost,
+    Document,
+)
+from etcdtui.openshift.json_values import dicts_at, text_at
+from etcdtui.openshift.machine_api import MACHINES_PATH, NAMESPACE, build_machine_path, parse_machine
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.procedure import (
+    Condition,
+    Gate,
+    Goal,
+    KubernetesApi,
+    LocalWork,
+    Step,
+    StepContext,
+    pass_with_warnings,
+)
+from etcdtui.procedures.replace.bare_metal.checks import check_old_host_unused, get_hosts
+from etcdtui.procedures.replace.bare_metal.decision import OldHost
+from etcdtui.procedures.replace.bare_metal.reading import (
+    describe_host,
+    fetch_bmc_secret,
+    fetch_host,
+    fetch_object,
+)
+from etcdtui.procedures.replace.bare_metal.writes import (
+    Write,
+    make_wait_step,
+    make_write_step,
+    plan_deletion,
+    plan_patch,
+)
+from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.states import GateKind
+from etcdtui.text import join_with_and
+
+BMC_TIMEOUT = 420.0  # Metal3 tries a soft power-off first
+DELETION_TIMEOUT = 1800.0
+_OFF_FACT = "is_off"
+_UNPAUSE = {"metadata": {"annotations": {PAUSED_ANNOTATION: None}}}
+_POWER_OFF = {**_UNPAUSE, "spec": {"online": False}}
+_DETACH = {"metadata": {"annotations": {PAUSED_ANNOTATION: None, DETACHED_ANNOTATION: ""}}}
+
+
+@dataclass(frozen=True, slots=True)
+class HostRetirement:
+    """The steps for one old host. Either its BMC or the user confirms that the server is off."""
+
+    decision: ReplaceDecision
+    old: OldHost
+
+    @property
+    def is_exchanged(self) -> bool:
+        """Whether its Machine is deleted first, so that the etcd operator removes the member."""
+        return self.decision.is_removed_by_operator and not self.old.is_attempt
+
+    @property
+    def _path(self) -> str:
+        return f"{HOSTS_PATH}/{self.old.name}"
+
+    def _key(self, name: str) -> str:
+        return f"{name} {self.old.name}" if self.old.is_attempt else name
+
+    def _fetch(self, api: KubernetesApi) -> BareMetalHost | None:
+        """Fetch the host, unless it is gone or a worker has taken it since its Machine released it."""
+        host = fetch_host(api, self.old.name, self.old.uid) if self.old.uid else None
+        consumer = parse_machine(fetch_object(api, MACHINES_PATH, host.consumer)) if host else None
+        return None if consumer and not consumer.control_plane else host
+
+    def make_condition(self) -> Condition:
+        keys = map(self._key, ("keep disks", "switch off", "detach", "delete host"))
+        check = check_old_host_unused(self.decision, self.old)
+        return Condition("old host is unused", check, self.decision.select_steps(*keys))
+
+    def make_prepare_steps(self) -> Iterator[Step]:
+        """Turn cleaning off early: removing the member lets the deletion of its Machine go ahead."""
+        is_healthy = self.decision.is_exchange and not self.old.is_attempt
+        if self.old.is_erased_on_release and not is_healthy:
+            patch = {"spec": manifests.KEEP_DISKS}
+            yield make_write_step(
+                self._key("keep disks"),
+                f"Turn off disk cleaning for {self.old.name}",
+                "Otherwise Metal3 erases all its disks when the host or its machine is deleted.",
+                lambda api: plan_patch(self._fetch(api), patch),
+                Write("patch", self._path, patch),
+                StepChange(f"disk cleaning is off for the host {self.old.name}"),
+            )
+
+    def make_steps(self) -> Iterator[Step]:
+        old = self.old
+        if old.uid and self.is_exchanged:
+            goal = Goal(self._check_drained, DELETION_TIMEOUT)
+            yield make_wait_step(
+                "drained", "Wait until the old node is drained", "Its pods move to other nodes.", goal
+            )
+        if old.bmc_address and old.may_run:
+            yield from (self._make_switch_off_step(), self._make_detach_step())
+        if old.uid:
+            yield self._make_delete_step()
+        if old.may_run and not old.is_reused and (old.bmc_address or not old.uid):
+            yield Step(
+                self._key("server off"),
+                "Confirm that the old server is off",
+                "Its BareMetalHost can vanish while it keeps running with the node's name and address.",
+                LocalWork(lambda context, report: CheckResult(True, "You confirmed that it is off.")),
+                gate=Gate() if old.uid else self._build_off_gate(),
+                make_gate=self._ask_if_off,
+                skip_if=self._check_known_off,
+                changes=(),
+                skippable=False,
+            )
+
+    def _check_drained(self, context: StepContext) -> CheckResult:
+        api, platform = context.get_api_client(), self.decision.platform
+        machine = parse_machine(fetch_object(api, MACHINES_PATH, platform.machine, platform.machine_uid))
+        host = self._fetch(api)
+        if machine and machine.deleting and host and (host.spec.get("online") or not host.bmc_address):
+            conditions = dicts_at(machine.document, "status", "conditions")
+            if not any(
+                entry.get("type") == "Drained" and entry.get("status") == "True" for entry in conditions
+            ):
+                return CheckResult(False, f"{machine.description} A disruption budget can delay the drain.")
+        return CheckResult(True, "The old node is drained.")
+
+    # -- questions
+
+    def _build_delete_gate(self) -> Gate:
+        old = self.old
+        return Gate(
+            GateKind.PHRASE,
+            old.name,
+            f"Switch off the server {old.name} and delete its BareMetalHost?",
+            facts=(("BMC", old.bmc_address), ("Disks", "not erased by this step")),
+            action="Delete",
+            accepts={f"delete {old.uid}": True},
+        )
+
+    def _build_off_gate(self, *facts: tuple[str, str]) -> Gate:
+        old = self.old
+        subject = old.name if old.uid else f"of {self.decision.name}"
+        if old.uid:
+            facts += (("Then", "Its BareMetalHost and machine are deleted."),)
+        return Gate(
+            GateKind.PHRASE,
+            f"{old.name} is off",
+            f"Make sure that the old server {subject} is switched off. etcdtui cannot verify that.",
+            facts=(*facts, ("Risk", "With its old disk, it would take the node's name and address.")),
+            action="Confirm",
+            accepts={f"delete {old.uid}": True, f"off {old.name}": True},
+        )
+
+    def _ask_to_delete(self, context: StepContext) -> Gate:
+        if not self.old.bmc_address:  # only the object goes
+            return self._ask_if_off(context) if self.old.may_run else Gate()
+        host = self._fetch(context.get_api_client())
+        if (
+            host is None
+            or host.deleting
+            or self.is_exchanged
+            or context.get_accepted(f"delete {self.old.uid}")
+        ):
+            return Gate()
+        return self._build_delete_gate()
+
+    def _ask_if_off(self, context: StepContext) -> Gate:
+        if self._check_known_off(context).allowed:
+            return Gate()
+        api, facts = context.get_api_client(), []
+        host = self._fetch(api)
+        if host and host.error_type:
+            facts.append(("BMC", describe_host(api, host)))
+        if not self._check_silent(context).allowed:
+            facts.append(("Warning", f"{self.decision.host} is still answering."))
+        gate = self._build_off_gate(*facts)
+        return gate if host else replace(gate, facts=(*facts, gate.facts[-1]))
+
+    def _check_known_off(self, context: StepContext) -> CheckResult:
+        old = self.old
+        if context.get_fact(self.decision.format_step_key(self._key("switch off")), _OFF_FACT):
+            return CheckResult(True, "its BMC reported that the server is off.")
+        is_confirmed = not old.is_attempt and context.get_step_history("power off").succeeded
+        if is_confirmed or context.get_accepted(f"off {old.name}"):
+            return CheckResult(True, "you confirmed that the server is off.")
+        api = context.get_api_client()
+        if old.uid and not self._fetch(api) and fetch_host(api, old.name, old.uid):
+            return CheckResult(True, "a worker has taken the server.")
+        return CheckResult(False, "The server may be running.")
+
+    def _check_silent(self, context: StepContext) -> CheckResult:
+        view, decision = context.view(), self.decision
+        may_be_successor = bool(decision.platform.existing_host) and not decision.is_exchange
+        links = [host.link for host in view.hosts if host.name == decision.host and not host.link.problem]
+        answers = any(link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None for link in links)
+        if answers and not may_be_successor and not self.old.is_attempt:
+            return CheckResult(False, f"{decision.host} is still answering. Switch it off.")
+        return CheckResult(True, f"The host {self.old.name} is detached.")
+
+    # -- switching off
+
+    def _make_switch_off_step(self) -> Step:
+        step = make_write_step(
+            self._key("switch off"),
+            f"Switch off the server {self.old.name}",
+            "Metal3 asks its BMC to do that.",
+            lambda api: plan_patch(self._fetch(api), _POWER_OFF),
+            Write("patch", self._path, {"spec": _POWER_OFF["spec"]}),
+            StepChange(f"the host {self.old.name} is set to offline"),
+            Goal(
+                self._check_switched_off,
+                BMC_TIMEOUT,
+                alternatives="Skip this step to switch it off yourself.",
+            ),
+        )
+        gate = Gate() if self.is_exchanged else self._build_delete_gate()
+        return replace(
+            step, gate=gate, make_gate=self._ask_to_delete, skip_if=self._check_unswitchable, skippable=True
+        )
+
+    def _check_unswitchable(self, context: StepContext) -> CheckResult:
+        host = self._fetch(context.get_api_client())
+        if host is None:
+            return CheckResult(True, "the old host is gone.")
+        if host.error_type or not host.is_steady or host.spec.get("disablePowerOff"):
+            return CheckResult(True, f"Metal3 cannot switch it now ({host.error_type or host.state}).")
+        return CheckResult(False, "Its BMC works.")
+
+    def _check_switched_off(self, context: StepContext) -> CheckResult:
+        host = self._fetch(context.get_api_client())
+        if host and host.is_known_off:
+            return CheckResult(True, f"The BMC reports that {host.name} is off.", {_OFF_FACT: True})
+        if self._check_unswitchable(context).allowed:
+            return pass_with_warnings("", "The BMC did not confirm that the server is off.")
+        return CheckResult(False, f"{self.old.name} is still on.")
+
+    # -- detaching
+
+    def _make_detach_step(self) -> Step:
+        step = make_write_step(
+            self._key("detach"),
+            f"Detach {self.old.name} if its BMC fails",
+            "You switch the server off yourself. Metal3 then deletes the host without its BMC.",
+            lambda api: plan_patch(self._fetch(api), _DETACH),
+            Write("patch", self._path, {"metadata": {"annotations": {DETACHED_ANNOTATION: ""}}}),
+            StepChange(f"the host {self.old.name} is detached"),
+            Goal(
+                self._check_detached,
+                BMC_TIMEOUT,
+                alternatives="If you skip this step, the deletion is slower.",
+            ),
+        )
+        return replace(
+            step, make_gate=self._ask_if_off, skip_if=self._check_detaching_unneeded, skippable=True
+        )
+
+    def _check_detaching_unneeded(self, context: StepContext) -> CheckResult:
+        api = context.get_api_client()
+        host = self._fetch(api)
+        if host is None or not host.is_steady or not fetch_bmc_secret(api, host):
+            return CheckResult(True, "the host cannot be detached in its state.")
+        return CheckResult(host.is_known_off, "its BMC works." if host.is_known_off else "It may be running.")
+
+    def _check_detached(self, context: StepContext) -> CheckResult:
+        host = self._fetch(context.get_api_client())
+        if host and host.is_steady:  # the annotation alone has no effect on a deletion
+            return CheckResult(False, f"Metal3 has not detached {host.name} yet.")
+        return self._check_silent(context)
+
+    # -- deleting
+
+    def _make_delete_step(self) -> Step:
+        old = self.old
+        step = make_write_step(
+            self._key("delete host"),
+            f"Delete the BareMetalHost {old.name}",
+            "Its secrets are deleted with it.",
+            self._find_deletion_write,
+            Write("delete", self._path),
+            StepChange(f"the BareMetalHost {old.name} is deleted", "cannot be undone"),
+            Goal(
+                self._check_gone,
+                DELETION_TIMEOUT,
+                alternatives=f"Check that Metal3 is running: oc get pods -n {NAMESPACE}",
+            ),
+        )
+        gate = Gate() if old.bmc_address or not old.may_run else self._build_off_gate()
+        return replace(step, gate=gate, make_gate=self._ask_to_delete)
+
+    def _find_deletion_write(self, api: KubernetesApi) -> Write | None:
+        host = self._fetch(api)
+        if host is None:
+            return None
+        # A pause holds up the deletion, and so can an argument in the annotation for detaching.
+        patch: Document = _DETACH if DETACHED_ANNOTATION in host.annotations else _UNPAUSE
+        if host.is_erased_on_release and not (self.is_exchanged and host.state == "deprovisioning"):
+            patch = {**patch, "spec": manifests.KEEP_DISKS}
+        return plan_patch(host, patch) or plan_deletion(HOSTS_PATH, host.document)
+
+    def _check_gone(self, context: StepContext) -> CheckResult:
+        api, old = context.get_api_client(), self.old
+        if host := self._fetch(api):
+            note = " Metal3 deletes it anyway after its fourth error." if host.error_type else ""
+            return CheckResult(False, describe_host(api, host) + note)
+        if taken := fetch_host(api, old.name, old.uid):
+            return pass_with_warnings("", f"The host {old.name} is kept: {taken.consumer} has taken it.")
+        return CheckResult(True, f"The BareMetalHost {old.name} is gone.")
+
+
+def make_machine_deletion_step(decision: ReplaceDecision, key: str, uids: Mapping[str, str]) -> Step:
+    """Build the step that deletes Machines without a host, and waits until they are gone."""
+
+    def fetch_machines(api: KubernetesApi) -> Iterator[Document]:
+        return filter(None, (fetch_object(api, MACHINES_PATH, name, uid) for name, uid in uids.items()))
+
+    def find_write(api: KubernetesApi) -> Write | None:
+        writes = (
+            _plan_unlinking(api, decision, m) or plan_deletion(MACHINES_PATH, m) for m in fetch_machines(api)
+        )
+        return next(filter(None, writes), None)
+
+    def check_gone(context: StepContext) -> CheckResult:
+        machine = parse_machine(next(fetch_machines(context.get_api_client()), {}))
+        return CheckResult(not machine, machine.description if machine else f"Deleted {names}.")
+
+    names = join_with_and(list(uids))
+    advice = f"Read why: oc logs -n {NAMESPACE} deploy/machine-api-controllers -c machine-controller"
+    return make_write_step(
+        key,
+        f"Delete the machine {names}",
+        "Its host is gone. If it were deleted later, it would take a new node with the same name along.",
+        find_write,
+        Write("delete", build_machine_path(next(iter(uids)))),
+        StepChange(f"the machine {names} is deleted", "cannot be undone"),
+        Goal(check_gone, DELETION_TIMEOUT, alternatives=advice),
+    )
+
+
+def _plan_unlinking(api: KubernetesApi, decision: ReplaceDecision, machine: Document) -> Write | None:
+    """A Machine deletes its Node by name, so remove that reference if a successor has the name."""
+    node = fetch_object(api, NODES_PATH, text_at(machine, "status", "nodeRef", "name"))
+    if not node or text_at(node, "metadata", "uid") in get_hosts(decision).old_uids:
+        return None
+    if text_at(node, "spec", "providerID") == text_at(machine, "spec", "providerID"):
+        return None
+    path = build_machine_path(text_at(machine, "metadata", "name"))
+    return Write("patch", f"{path}/status", {"status": {"nodeRef": None}})

@@ -1,0 +1,319 @@
+"""Decides what happens to bare-metal hosts, from whatever state they were left in."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from etcdtui.errors import ConfigError, Forbidden, InvalidObject, NotAllowed, WebhookFailed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.openshift.bare_metal import fields, manifests
+from etcdtui.openshift.bare_metal.hosts import (
+    HOST_SECRETS_PATH,
+    HOSTS_PATH,
+    BareMetalHost,
+    Document,
+    parse_host,
+)
+from etcdtui.openshift.json_values import dict_at, dicts_at, text_at
+from etcdtui.openshift.machine_api import (
+    MACHINES_PATH,
+    NAMESPACE,
+    Machine,
+    MachinePhase,
+    build_replacement_manifest,
+)
+from etcdtui.openshift.oc_command import build_oc_command
+from etcdtui.procedures.engine.procedure import KubernetesApi
+from etcdtui.procedures.replace.bare_metal import new_server
+from etcdtui.procedures.replace.bare_metal.decision import BareMetalDecision, NewHost, OldHost
+from etcdtui.procedures.replace.bare_metal.host_inventory import is_meant_for, take_host_inventory
+from etcdtui.procedures.replace.bare_metal.reading import fetch_bmc_secret, fetch_fleet, fetch_object
+from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerOptions, ServerRequired
+from etcdtui.procedures.replace.decision import MachineReplacement, PlatformDecision
+from etcdtui.procedures.replace.inventory import NodeInventory
+from etcdtui.text import join_with_and
+
+_OPERATORS_PATH = "/apis/config.openshift.io/v1/clusteroperators"
+
+
+def survey_bare_metal(
+    api: KubernetesApi, node: NodeInventory, base: PlatformDecision, server: ServerChoice | None
+) -> PlatformDecision:
+    """Add the hosts to the decision. Raises ServerRequired, NotAllowed and the errors of the API."""
+    unavailable = NotAllowed(
+        "The bare-metal operator is not available, so no host can be deleted or registered.",
+        f"Repair it, then plan again: oc get pods -n {NAMESPACE}",
+        code=Refusal.OPERATOR_LAGGING,
+    )
+    conditions = dicts_at(fetch_object(api, _OPERATORS_PATH, "baremetal"), "status", "conditions")
+    if any(entry.get("type") == "Available" and entry.get("status") != "True" for entry in conditions):
+        raise unavailable
+    try:
+        return _Survey(api, node, server).decide(base)
+    except WebhookFailed as exc:
+        raise unavailable from exc
+    except ConfigError as exc:
+        raise NotAllowed(
+            exc.message, exc.hint or "Correct that, then plan again.", code=Refusal.BAD_REQUEST
+        ) from exc
+
+
+class _Survey:
+    def __init__(self, api: KubernetesApi, node: NodeInventory, server: ServerChoice | None) -> None:
+        self._api, self._node, self._server = api, node, server
+        self._fleet = fleet = fetch_fleet(api)
+        self._hosts = hosts = take_host_inventory(fleet, node)
+        self._siblings = [host for m in node.kept_machines if (host := fleet.find_host_of_machine(m))]
+        self._unused_secrets = self._fetch_unused_secrets()
+        saved = [parse_host(manifests.read_saved_host(secret)) for secret in self._unused_secrets]
+        candidates = (None if node.is_exchange else hosts.old, hosts.waiting, *hosts.attempts, *saved)
+        # The server that had the node's place, or was last meant to take it
+        self._previous = next((host for host in candidates if host and host.bmc_address), None)
+        # The host whose settings a new server starts from
+        self._model = self._previous or hosts.old or next(iter(self._siblings), None)
+
+    def _fetch_unused_secrets(self) -> list[Document]:
+        """Fetch the copies that an abandoned run made for this node, newest first."""
+        kept = [host for host in self._fleet.hosts if host not in self._list_attempts()]
+        used = {name for host in kept for name in manifests.list_secret_names(host.spec).values()}
+        secrets = [
+            secret
+            for secret in self._api.get_list(HOST_SECRETS_PATH, manifests.SAVED_SECRETS_QUERY)
+            if secret["metadata"]["name"] not in used
+            and not secret["metadata"].get("ownerReferences")
+            and is_meant_for(self._node, parse_host(manifests.read_saved_host(secret)))
+        ]
+        return sorted(
+            secrets, key=lambda secret: text_at(secret, "metadata", "creationTimestamp"), reverse=True
+        )
+
+    def decide(self, base: PlatformDecision) -> PlatformDecision:
+        node, hosts = self._node, self._hosts
+        new, successor = self._plan_successor() if node.needs_successor else (None, {})
+        machines = {machine.name: machine.uid for machine in hosts.old_machines}
+        decision = BareMetalDecision(
+            old_hosts=tuple(self._list_old_hosts(new, base.is_host_reinstalled)),
+            new_host=new,
+            old_uids=tuple(sorted(hosts.old_uids)),
+            kept_machines=tuple(sorted(node.machine_names - machines.keys())),
+            unused_secrets={s["metadata"]["name"]: s["metadata"]["uid"] for s in self._unused_secrets},
+        )
+        if base.machine not in machines:
+            base = replace(base, machine="", machine_uid="")
+        if node.is_exchange and node.old.machine and node.old.machine.phase is MachinePhase.FAILED:
+            base = replace(base, needs_power_off=True)  # it has no addresses, so the hook does not hold it
+        if base.needs_power_off and hosts.old and hosts.old.bmc_address:
+            command = shlex.join(build_oc_command("patch", hosts.old.path, {"spec": {"online": False}}))
+            base = replace(base, note=f"After the drain, keep Metal3 from switching it on again: {command}")
+        done = [f"host {new.name} registered"] if new and new.uid and not hosts.new_machine else []
+        return replace(
+            base,
+            rebuild=MachineReplacement.BY_HAND
+            if new and not new.bmc_address
+            else MachineReplacement.MACHINE_API,
+            bare_metal=decision,
+            successor=successor,
+            template=node.template.name if successor and node.template else "",
+            failed_machines={name: uid for name, uid in machines.items() if name != base.machine},
+            existing_host=base.existing_host if hosts.new_machine or node.new.node else "",
+            done=(*base.done, *done),
+            warning=" ".join(filter(None, (base.warning, *self._list_warnings(new)))),
+        )
+
+    # -- the old hosts
+
+    def _list_attempts(self) -> list[BareMetalHost]:
+        """List the hosts that are deleted unless they become the successor. A spare is never deleted."""
+        waiting = self._hosts.waiting
+        is_reserved = waiting and waiting.consumer and is_meant_for(self._node, waiting)
+        return [*self._hosts.attempts, *([waiting] if waiting and is_reserved else [])]
+
+    def _list_old_hosts(self, new: NewHost | None, is_reinstalled: bool) -> Iterator[OldHost]:
+        node, hosts = self._node, self._hosts
+        for host in (hosts.old, *self._list_attempts()):
+            if host is None or (new and new.uid == host.uid):
+                continue
+            self._dry_run_retirement(host)
+            yield OldHost(
+                host.name,
+                host.uid,
+                host.bmc_address,
+                is_attempt=host != hosts.old,
+                may_run=not host.is_blank if host.bmc_address else host == hosts.old and not is_reinstalled,
+                is_reused=new is not None and fields.is_same_bmc(new.bmc_address, host.bmc_address),
+                is_erased_on_release=host.is_erased_on_release,
+            )
+        if hosts.old is None and (
+            node.is_exchange or not (hosts.new_machine or node.new.node or is_reinstalled)
+        ):
+            yield OldHost(node.name or "server")
+
+    def _dry_run_retirement(self, host: BareMetalHost) -> None:
+        """The deletion of a host that no longer passes Metal3's validation would hang."""
+        try:
+            self._api.patch(host.path, {"spec": manifests.KEEP_DISKS}, dry_run=True)
+        except (Forbidden, InvalidObject) as exc:
+            if isinstance(exc, Forbidden) and exc.permission:
+                raise
+            hint = f"Correct the host, then plan again: oc edit bmh -n {NAMESPACE} {host.name}"
+            raise ConfigError(fields.remove_url_credentials(exc.message), hint) from exc
+        self._api.delete(host.path, dry_run=True)
+
+    # -- the new host
+
+    def _plan_successor(self) -> tuple[NewHost, Document]:
+        """Return the new host, and the manifest of its Machine unless that exists."""
+        hosts, template = self._hosts, self._node.template
+        if hosts.new and hosts.new_machine:
+            return _adopt(hosts.new, hosts.new_machine.name), {}
+        assert template is not None
+        reserved_names = {host.consumer for host in self._fleet.hosts if host != hosts.waiting}
+        machine = build_replacement_manifest(template.document, self._node.machine_names | reserved_names)
+        name = machine["metadata"]["name"]
+        has_bmc = self._model is not None and bool(self._model.bmc_address)
+        if self._node.new.node or (not has_bmc and self._server in (None, ServerChoice())):
+            new = self._plan_unmanaged_host(name)
+        else:
+            self._require_installable(template)
+            options = self._list_options()
+            try:
+                new = self._plan_installation(name, options)
+            except ConfigError as exc:
+                raise ServerRequired(exc.message, options) from exc
+        machine = manifests.bind_machine(machine, new.name)
+        new_server.dry_run_creation(self._api, MACHINES_PATH, machine)
+        return new, machine
+
+    def _require_installable(self, template: Machine) -> None:
+        """Check the ``providerSpec``, which a dry run does not."""
+        provider = dict_at(template.document, "spec", "providerSpec", "value")
+        if not text_at(provider, "customDeploy", "method") and not text_at(provider, "image", "url"):
+            problem = "it has neither customDeploy.method nor an image"
+        elif not fetch_object(self._api, HOST_SECRETS_PATH, text_at(provider, "userData", "name")):
+            problem = "its userData secret is missing"
+        else:
+            return
+        raise ConfigError(
+            f"A copy of the machine {template.name} cannot install a server: {problem}.",
+            f"Correct its providerSpec, then plan again: oc edit machine -n {NAMESPACE} {template.name}",
+        )
+
+    def _list_remaining_hosts(self) -> Sequence[BareMetalHost]:
+        """List the hosts that still exist when the new one is registered."""
+        deleted = (None if self._node.is_exchange else self._hosts.old, *self._list_attempts())
+        return [host for host in self._fleet.hosts if host not in deleted]
+
+    def _choose_name(self, machine: str) -> str:
+        taken = [host.name for host in self._list_remaining_hosts()]
+        return new_server.choose_host_name(self._model.name if self._model else machine, taken)
+
+    def _plan_unmanaged_host(self, machine: str) -> NewHost:
+        """Plan the host for a server that the user installs, or has installed."""
+        waiting = self._hosts.waiting
+        if existing := self._hosts.new or (waiting if waiting and not waiting.bmc_address else None):
+            return NewHost(existing.name, machine, existing.uid)
+        name, reservation = self._choose_name(machine), manifests.build_reservation(machine, self._node.name)
+        manifest = manifests.build_host(name, {"externallyProvisioned": True}, {}, reservation)
+        new_server.dry_run_creation(self._api, HOSTS_PATH, manifest)
+        return NewHost(name, machine, manifest=manifest)
+
+    def _list_options(self) -> ServerOptions:
+        previous, model = self._previous, self._model
+        defaults = new_server.read_choice(model) if model else ServerChoice()
+        own = previous or self._hosts.old
+        has_credentials = own is not None and bool(fetch_bmc_secret(self._api, own))
+        return ServerOptions(
+            self._node.name,
+            defaults if own else replace(defaults, bmc_address="", boot_mac=""),
+            _describe_server(previous) if previous and has_credentials else "",
+            has_credentials,
+            {host.name: _describe_server(host) for host in self._hosts.spares},
+            _warn_about_error(previous) if previous else "",
+        )
+
+    def _plan_installation(self, machine: str, options: ServerOptions) -> NewHost:
+        """Raises ConfigError if the choice is missing or cannot be used."""
+        choice, previous = self._server, self._previous
+        if choice is None or (choice == ServerChoice() and not options.same_server):
+            raise ConfigError(
+                f"A bare-metal server must take the place of {options.node or 'the missing node'}."
+            )
+        if choice == ServerChoice() and previous and previous == self._hosts.waiting:
+            choice = ServerChoice(spare=previous.name)
+        if choice.spare:
+            host = self._fleet.find_host(choice.spare)
+            if host is None or host not in self._hosts.spares:
+                raise ConfigError(f"{choice.spare} is not a spare host.")
+        else:
+            host = parse_host(self._draft_host(choice, options, machine))
+        others = [other for other in self._list_remaining_hosts() if other.name != choice.spare]
+        if duplicate := new_server.describe_duplicate(self._fleet, host, others):
+            raise ConfigError(duplicate)
+        if choice.spare:
+            self._api.patch(host.path, manifests.build_reservation(machine, options.node), dry_run=True)
+            return _adopt(host, machine)
+        return new_server.plan_registration(self._api, host, choice, machine, options.node)
+
+    def _draft_host(self, choice: ServerChoice, options: ServerOptions, machine: str) -> Document:
+        if choice.manifest:
+            return choice.manifest.host
+        spec = self._model.spec if self._model else {}
+        if not self._previous:  # these would give the server the address of a running node
+            spec = {key: value for key, value in spec.items() if key not in manifests.NODE_IDENTITY_FIELDS}
+        metadata = {
+            "name": self._choose_name(machine),
+            "labels": self._previous.labels if self._previous else {},
+        }
+        return {"metadata": metadata, "spec": new_server.apply_choice(spec, choice, options)}
+
+    # -- warnings
+
+    def _list_warnings(self, new: NewHost | None) -> Iterator[str]:
+        kept = [machine for machine in self._fleet.machines if machine not in self._hosts.old_machines]
+        for host in dict.fromkeys(self._siblings):
+            users = [machine.name for machine in kept if self._fleet.find_host_of_machine(machine) == host]
+            if len(users) > 1:
+                yield (
+                    f"The machines {join_with_and(users)} share the host {host.name}. Delete none of them: "
+                    "that would take down its node."
+                )
+        if self._server not in (None, ServerChoice()) and (self._hosts.new_machine or self._node.new.node):
+            yield "A successor exists, so the server that you chose is not used."
+        if new and new.bmc_address and new.manifest:
+            yield from self._list_server_warnings(parse_host(new.manifest))
+
+    def _list_server_warnings(self, host: BareMetalHost) -> Iterator[str]:
+        previous, model = self._previous, self._model
+        if previous and host.bmc_address == previous.bmc_address:
+            yield _warn_about_error(previous)
+        if model is None:
+            return
+        is_other_server = not host.mac_addresses <= model.mac_addresses
+        if not is_other_server and not fields.is_same_bmc(host.bmc_address, model.bmc_address):
+            yield "The BMC address is new, but the boot MAC is that of the old server."
+        hints = dict_at(host.spec, "rootDeviceHints")
+        names_one_disk = any(key.startswith(("wwn", "serial")) for key in hints)
+        if is_other_server and names_one_disk and hints == model.spec.get("rootDeviceHints"):
+            yield f"The root device is a disk of {model.name}."
+        if "network" in manifests.list_secret_names(model.spec).keys() - manifests.list_secret_names(
+            host.spec
+        ):
+            yield f"Unlike {model.name}, the new host needs DHCP. For a static address, use a manifest."
+
+
+def _adopt(host: BareMetalHost, machine: str) -> NewHost:
+    address = "" if host.spec.get("externallyProvisioned") else host.bmc_address
+    return NewHost(host.name, machine, host.uid, {}, address, new_server.read_choice(host).root_device)
+
+
+def _describe_server(host: BareMetalHost) -> str:
+    state = host.error_type or (host.state if host.is_blank else "")
+    return ", ".join(filter(None, (f"BMC {fields.get_bmc_hostname(host.bmc_address)}", state)))
+
+
+def _warn_about_error(host: BareMetalHost) -> str:
+    if not host.error_type:
+        return ""
+    return f"{host.name} reports “{host.error_type}”. It cannot be installed until that is repaired."

@@ -1,0 +1,61 @@
+"""Provides a host that the user installs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask, Step
+from etcdtui.procedures.replace import join_steps
+from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.provider import HostProvider
+
+
+class ManualProvider(HostProvider):
+    """The user installs the host."""
+
+    def summarize(self) -> str:
+        decision = self._decision
+        if not decision.needs_successor:
+            return "leaves the cluster"
+        if decision.platform.existing_host:
+            return f"{decision.platform.existing_host} takes its place"
+        if decision.platform.is_host_reinstalled:
+            return "already reinstalled, you restart its kubelet"
+        return "you install a new one, then power this one off" if decision.is_exchange else "rebuilt by you"
+
+    def make_provide_steps(self) -> Iterator[Step]:
+        decision = self._decision
+        step = join_steps.make_new_host_step(decision)
+        if decision.platform.existing_host:
+            yield step
+        elif decision.platform.is_host_reinstalled:
+            yield replace(
+                step,
+                title=f"Restart the kubelet on {decision.name}",
+                explanation="A kubelet creates its Node only when it starts.",
+                action=ManualTask((ManualCommand("sudo systemctl restart kubelet", decision.host),)),
+            )
+        else:
+            title = "Install a new host" if decision.is_exchange else "Rebuild the host"
+            yield replace(
+                step, title=title, explanation=_describe_manual_rebuild(decision), action=ManualTask()
+            )
+
+
+def _describe_manual_rebuild(decision: ReplaceDecision) -> str:
+    node = decision.name
+    if not decision.platform.operator:
+        return (
+            f"Install a new host in place of {node}, the same way as the old one. Give it the same name "
+            f"and address, and leave {decision.layout.resolve(decision.layout.data)} empty."
+        )
+    advice = "Power the old host off first: it must not start again with its old disk."
+    if decision.is_exchange:
+        advice = (
+            f"Give it a new name and address, add it to DNS and the load balancers, and leave {node} running."
+        )
+    return (
+        f"Boot a new host with empty disks and the control plane's Ignition config, the way {node} was built "
+        f"(BMC, PXE or ISO). {advice}"
+    )

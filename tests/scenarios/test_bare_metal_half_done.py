@@ -1,0 +1,155 @@
+"""A bare-metal replacement is finished from wherever a person or an abandoned run has left it."""
+
+import pytest
+
+from etcdtui.lab.object_store import MACHINES, NODES
+from etcdtui.procedures.replace.bare_metal.server import ServerChoice
+from etcdtui.procedures.states import StepState
+from tests.sim.cluster import NODE_3
+from tests.sim.faults import inject
+from tests.support.procedures import bare_metal
+from tests.support.procedures.bare_metal import (
+    NODE_4,
+    OLD_HOST,
+    abandon,
+    assert_restored,
+    describe_server,
+    get_host,
+    make_user,
+    plan_replacement,
+    start,
+)
+
+CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
+RETIRED = "remove_member delete_host delete_machine"
+
+
+def do_by_hand(cluster, steps):
+    for name in steps.split():
+        getattr(bare_metal, name)(cluster)
+        cluster.advance(20)
+    cluster.metal.events.clear()
+
+
+def in_tiers(ci, others):
+    return [
+        *(pytest.param(case, marks=CI) for case in ci),
+        *(pytest.param(case, marks=ALL) for case in others),
+    ]
+
+
+@pytest.mark.parametrize(
+    "steps",
+    in_tiers(
+        [
+            "remove_member delete_host",
+            f"{RETIRED} register_host",
+            "remove_member kill_bmc begin_machine_deletion",
+        ],
+        [
+            "remove_member",
+            "delete_host",
+            "force_machine_away",
+            "remove_member force_machine_away delete_node",
+            "remove_member kill_bmc begin_host_deletion begin_machine_deletion",
+            "remove_member pause_host begin_host_deletion",
+            "remove_member delete_host force_machine_away",
+            RETIRED,
+            f"{RETIRED} begin_registration",
+            f"{RETIRED} create_machine",
+            f"{RETIRED} create_machine_too_early",
+            f"{RETIRED} register_host create_machine",
+            "register_host create_machine",
+        ],
+    ),
+)
+def test_manual_procedure_is_finished_on_a_new_server(simulate, steps):
+    cluster, etcdtui = start(simulate)
+    choice = describe_server(cluster.metal.add_server("new", NODE_3))
+    do_by_hand(cluster, steps)
+    if (host := get_host(cluster, "new")) and not host["spec"].get("consumerRef"):
+        choice = ServerChoice(spare="new")
+    etcdtui.complete(plan_replacement(etcdtui, choice), make_user(cluster))
+    assert_restored(cluster, [OLD_HOST, "new"])
+
+
+@ALL
+@pytest.mark.parametrize("machines", ["metal", "external"])
+def test_host_that_its_deleted_machine_has_released_is_installed_again(simulate, machines):
+    cluster, etcdtui = start(simulate, machines)
+    do_by_hand(cluster, "remove_member delete_machine")
+    etcdtui.complete(plan_replacement(etcdtui), make_user(cluster))
+    assert_restored(cluster)
+
+
+def abandon_after(cluster, etcdtui, key):
+    plan = plan_replacement(etcdtui)
+    etcdtui.run(plan, make_user(cluster).leave_at(key, StepState.DONE))
+    abandon(etcdtui, plan)
+
+
+@pytest.mark.parametrize(
+    "key",
+    in_tiers(
+        ["machine gone"],
+        ["save secrets", "switch off", "delete host", "register", "available", "new machine", "host"],
+    ),
+)
+def test_abandoned_run_is_finished_on_the_same_server_without_typing_its_values(simulate, key):
+    cluster, etcdtui = start(simulate)
+    cluster.metal.add_waiting_worker()
+    abandon_after(cluster, etcdtui, key)
+    etcdtui.complete(plan_replacement(etcdtui), make_user(cluster))
+    assert_restored(cluster)
+
+
+@pytest.mark.parametrize(
+    "steps",
+    in_tiers(["register_unmanaged_host create_machine"], ["", "register_unmanaged_host", "create_machine"]),
+)
+def test_new_node_without_a_bmc_is_linked_from_any_state(simulate, steps):
+    cluster, etcdtui = start(simulate, "agent")
+    abandon_after(cluster, etcdtui, "node")
+    do_by_hand(cluster, steps)
+    host = cluster.hosts[NODE_3]
+    etcdtui.complete(plan_replacement(etcdtui, None), make_user(cluster))
+    assert_restored(cluster)
+    assert cluster.hosts[NODE_3] is host
+
+
+@CI
+def test_old_machine_is_deleted_without_the_new_node_that_has_its_name(simulate):
+    cluster, etcdtui = start(simulate)
+    cluster.metal.add_server("new", NODE_3)
+    do_by_hand(cluster, "remove_member delete_host delete_node register_host create_machine")
+    cluster.advance_until(lambda: NODE_3 in cluster.nodes.control_plane)
+    uid = cluster.store.get(NODES, NODE_3)["metadata"]["uid"]
+    etcdtui.complete(plan_replacement(etcdtui), make_user(cluster))
+    assert_restored(cluster, ["new"])
+    assert cluster.store.get(NODES, NODE_3)["metadata"]["uid"] == uid
+
+
+@CI
+def test_machine_that_has_taken_the_host_of_a_sibling_is_kept_with_a_warning(simulate):
+    cluster, etcdtui = start(simulate)
+    bare_metal.create_machine(cluster, "master-0")
+    cluster.advance(120)
+    sibling = get_host(cluster, "master-0")
+    plan = plan_replacement(etcdtui)
+    assert "prod-master-7" in plan.warning
+    etcdtui.complete(plan, make_user(cluster))
+    assert get_host(cluster, "master-0") == sibling and len(cluster.voting_hosts) == 3
+    assert {"prod-master-0", "prod-master-7"} <= set(bare_metal.list_names(cluster, MACHINES))
+
+
+@CI
+def test_fourth_member_that_is_down_is_retired_without_a_successor(simulate):
+    cluster, etcdtui = start(simulate, prepare=None)
+    cluster.metal.add_server("new", NODE_4)
+    do_by_hand(cluster, "register_host create_machine")
+    cluster.advance_until(lambda: len(cluster.voting_hosts) == 4)
+    cluster.advance(900)
+    inject(cluster, "off", NODE_3)
+    etcdtui.complete(plan_replacement(etcdtui, None), make_user(cluster))
+    assert_restored(cluster, [OLD_HOST, "new"])
+    assert not cluster.list_changes("API", "create")
