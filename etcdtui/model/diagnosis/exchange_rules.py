@@ -61,13 +61,18 @@ def diagnose_unfinished_exchange(
     host_count = len(voters) + sum(
         needs_machine(view, n) and n.changed_at > node.changed_at for n in successors
     )
-    if host_count % 2 or host_count + extra_count == len(voters) or facts.nodes_behind:
+    if host_count % 2 or host_count + extra_count == len(voters):
         return None
+    if extra_count and facts.nodes_behind and _is_in_service(node):
+        return None  # the new member's rollout comes first
     summary = f"is one of {host_count} nodes, which tolerate no more failures than {host_count - 1}"
     return Diagnosis(Cause.EXCHANGE_UNFINISHED, summary, step="Retire it, or name another node instead")
 
 
+def _is_in_service(node: ClusterNode) -> bool:
+    return node.is_usable and node.api_node is not None and not node.api_node.cordoned
+
+
 def _rank_for_retirement(node: ClusterNode) -> tuple[bool, bool, bool, float]:
     """Prefer the node that somebody has begun to retire, and then the oldest."""
-    is_in_service = node.is_usable and node.api_node is not None and not node.api_node.cordoned
-    return not node.is_being_deleted, is_in_service, node.machine is not None, node.changed_at
+    return not node.is_being_deleted, _is_in_service(node), node.machine is not None, node.changed_at

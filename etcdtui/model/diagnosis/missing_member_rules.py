@@ -23,6 +23,7 @@ from etcdtui.model.diagnosis.causes import (
     format_default_step,
 )
 from etcdtui.model.diagnosis.exchange_rules import (
+    MACHINE_API_SECONDS,
     count_extra_voters,
     diagnose_unfinished_exchange,
     is_recent,
@@ -121,6 +122,8 @@ def diagnose_missing_pod(view: ClusterView, health: ClusterHealth, node: Cluster
 
 def _diagnose_extra_node(view: ClusterView, facts: ApiFacts, node: ClusterNode) -> Diagnosis | None:
     """Diagnose a node beside a complete cluster, unless the control plane is growing to an odd size."""
+    if node.has_pending_csr and node.is_usable and view.now - node.changed_at > MACHINE_API_SECONDS:
+        return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending")
     if is_recent(view, node) and (node.is_usable or node.is_being_deleted):
         return Diagnosis(Cause.EXCHANGE, f"it is {'joining' if node.is_usable else 'leaving'} in an exchange")
     if not (node.api_node and node.api_node.ready and node.is_usable):
@@ -141,6 +144,8 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
         return _advise_plan(
             Cause.NODE_LOST, "it is being deleted" if node.is_being_deleted else "its Machine has failed"
         )
+    if _has_node_of_former_host(view, node):  # a kubelet registers only once, so this comes before its CSR
+        return _advise_plan(Cause.NODE_LOST, "its new host cannot use the old Node")
     if node.has_pending_csr or (not node.name and facts.csr_nodes):
         return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending")
     if node.machine and node.machine.provisioning:
@@ -157,11 +162,19 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
     if node.api_node is None and not (host_facts and "etcd-pod.yaml" in host_facts.manifests):
         step = f"Wait up to 30 minutes for a CSR from {name}, then restart its kubelet"
         return Diagnosis(Cause.NOT_ADDED_YET, "its new host has not registered yet", step=step)
-    if (
-        host_facts
-        and host_facts.has_host_access
-        and not (host_facts.manifests or host_facts.has_backup_script)
-    ):
-        return _advise_plan(Cause.NODE_LOST, "its host was rebuilt, and cannot use the old Node")
     summary, step = "its host is up, but is not a Ready node", f"Restart the kubelet on {name}"
     return Diagnosis(Cause.KUBELET_FAILING, summary, step=step, command="sudo systemctl restart kubelet")
+
+
+def _has_node_of_former_host(view: ClusterView, node: ClusterNode) -> bool:
+    created_at = (node.api_node.changed_at if node.api_node else None) or view.now
+    if node.machine and node.machine.provisioning:
+        return created_at < (node.machine.changed_at or 0.0)
+    host = node.host.facts.value if node.host else None
+    is_blank = host is not None and host.has_host_access and not (host.manifests or host.has_backup_script)
+    # A new Node has been NotReady since its creation.
+    return (
+        is_blank
+        and node.api_node is not None
+        and node.api_node.ready_changed_at - created_at > NODE_STARTUP_SECONDS
+    )

@@ -223,6 +223,8 @@ def _rate_urgency(problem: NodeProblem) -> _Urgency:
     if kind is NextStepKind.REPAIR and problem.cause in CERTIFICATE_CAUSES and row and not row.is_voting:
         return _Urgency.REPLACE  # it needs a rollout too
     if row is None or row.member.learner:
+        if problem.cause is Cause.CSR_PENDING and problem.node.api_node:
+            return _Urgency.REPLACE  # another node's rollout would wait for this one
         if problem.cause is Cause.NODE_LOST:
             return _Urgency.REPLACE_NODE
         return _Urgency.AWAIT_MEMBER if kind is NextStepKind.WAIT else _Urgency.ADD_MEMBER

@@ -157,15 +157,15 @@ def judge_exchange(view: ClusterView, node: ClusterNode) -> RemovalJudgement:
         return refusal
     assessment, facts = assess_cluster(view), view.api.value or ApiFacts()
     leaving = [other.name for other in assessment.nodes if other.row and other.is_being_deleted]
-    voters = assessment.health.quorum.voters
+    voters, size = assessment.health.quorum.voters, facts.replicas or USUAL_NODE_COUNT
     if leaving and node.name not in leaving:
         reason = f"the machine of {leaving[0]} is being deleted"
         hint = f"Finish that first: {_format_exchange_command(view, leaving[0])}"
     elif facts.topology == "SingleReplica":
         reason, hint = "a single-node cluster cannot get a second member", "Take a backup, and reinstall it."
-    elif voters < (facts.replicas or USUAL_NODE_COUNT):
+    elif voters < size:
         reason, hint = "another node has no member", "Replace that node first."
-    elif node.api_node is None or not node.api_node.ready:
+    elif not (node.api_node.ready if node.api_node else voters > size):
         reason = "it has no Ready node, and every rollout would wait for that"
         hint = f"Diagnose it ({view.hints.format_diagnosis_hint('its row')})."
     else:

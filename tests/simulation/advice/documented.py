@@ -27,8 +27,8 @@ def take_steps(steps, cluster):
     for step in earlier_steps:
         step(cluster)
         cluster.advance(SECONDS_PER_MANUAL_STEP)
-        # A rollout takes the API away for a while if there are fewer than three members.
-        if cluster.state is None and len(cluster.last_agreed_state.voters) < 3:
+        # A rollout takes the API away for a while if no member can be spared.
+        if cluster.state is None and len(cluster.last_agreed_state.voters) != 3:
             cluster.advance_until(lambda: cluster.api.is_up)
     last_step(cluster)
 
@@ -92,6 +92,7 @@ def list_successor_steps(platform, number):
             "host-available": partial(_wait_for_host, state="available"),
             "machine-created": _create_metal_machine,
             "host-provisioned": partial(_wait_for_host, state="provisioned"),
+            "approved": _approve_remaining_requests,
         },
         "agent": {
             **installation,
@@ -231,6 +232,12 @@ def _delete_secrets(cluster):
 def _approve_next_request(cluster):
     cluster.advance_until(lambda: cluster.api.is_up and by_hand.list_pending_requests(cluster))
     by_hand.approve_requests(cluster)
+
+
+def _approve_remaining_requests(cluster):
+    """The machine approver leaves those of a node whose name was in use before."""
+    host = cluster.metal.servers[NEW_HOST].host
+    cluster.advance_until(lambda: by_hand.approve_requests(cluster) or len(host.kubelet_certificates) == 2)
 
 
 def _wait_for_all_voters(cluster):

@@ -10,6 +10,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.openshift.csrs import AUTO_APPROVAL_SECONDS
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
@@ -22,7 +23,7 @@ from etcdtui.procedures.states import Ending
 from tests.sim.cluster import NODE_3
 from tests.sim.etcd import EtcdError
 from tests.sim.faults import SETTLE_SECONDS
-from tests.simulation import truth
+from tests.simulation import by_hand, truth
 from tests.simulation.advice import judge
 from tests.simulation.advice.judge import Failure
 from tests.simulation.advice.manual_steps import Impossible, take_manual_step
@@ -42,6 +43,7 @@ OLD_MEMBER_ID = 0xA3
 MAX_REFUSAL_SECONDS = 900.0  # a rollout restarts each member in turn
 PASSING_REFUSALS = (
     Refusal.BUSY,
+    Refusal.MEMBER_ALIVE,
     Refusal.OPERATOR_LAGGING,
     Refusal.MEMBER_UNHEALTHY,
     Refusal.NO_QUORUM,
@@ -176,6 +178,8 @@ class Follower:
 
     def _wait(self, violation):
         waited = self._cluster.now - self._advised_at
+        if self._advice is None and by_hand.list_pending_requests(self._cluster):
+            self._wait_seconds = AUTO_APPROVAL_SECONDS + NOTICE_SECONDS  # until then, it may be a worker's
         if waited > self._wait_seconds:
             raise violation
         if self._cluster.now - self._acted_at > MAX_IDLE_SECONDS:

@@ -46,7 +46,7 @@ def list_half_done_states(platform):
             "removed-with-failed-successor": [*removal, delete_old_machine, _create_failed_machine],
         }
     if platform == "metal":
-        namesake = list_successor_steps(platform, 3).values()
+        *namesake, _approval = list_successor_steps(platform, 3).values()
         states |= {
             "listed-host-deleted": [lose_host, delete_old_host],
             "dead-bmc-host-deleting": [_break_bmc, *removal, delete_old_host],

@@ -78,7 +78,9 @@ def check_maintenance(cluster, view):
 
 def check_replacement(cluster, step):
     member = (cluster.state or cluster.last_agreed_state).find_member(step.member_id)
-    if member is not None and can_vote_again(cluster, member):
+    host = cluster.hosts.get(step.node)
+    is_successor = host is not None and host.is_on and host.etcd is None and len(cluster.voting_hosts) >= 3
+    if can_vote_again(cluster, member) if member else is_successor:
         raise Violation(Failure.TOO_HARSH, f"replace for {step.problem}")
 
 
@@ -93,7 +95,7 @@ def can_vote_again(cluster, member):
     if host is None or host.power is PowerState.DESTROYED:
         return False
     if not member.started:
-        return cluster.state is not None
+        return cluster.state is not None and (host.is_on or len(cluster.voting_hosts) < 3)
     data = (host.unmounted_files or host.files).get(DATA)
     return data is not None and data.member_id == member.id and not (data.damage or data.is_diverged)
 
