@@ -11,7 +11,8 @@ from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.data import MemberData
 from tests.simulation import truth
 
-_ERASURE_PATTERN = re.compile(r"all (its )?disks[^.;]* are erased|erases all (its )?disks", re.IGNORECASE)
+_ERASURE_PATTERN = re.compile(r"all disks [^.;]*are erased", re.IGNORECASE)
+_RELEASE_PATTERN = re.compile(r"worker (may|can) (then )?take")
 
 
 class Run:
@@ -34,7 +35,8 @@ class Run:
         self.has_reached_goal, self.ending = False, None
         self.single_changes = {}  # those that must not be repeated, each with its job or None
         self.is_exchange = isinstance(request, ReplaceRequest) and request.exchange
-        self.old_hosts, self.old_servers, self.new_servers, self.may_erase_disks = {}, set(), set(), False
+        self.old_hosts, self.old_servers, self.new_servers = {}, set(), set()
+        self.erasable_servers, self.released_servers = set(), set()  # as confirmed questions have said
         if isinstance(request, ReplaceRequest):
             self._note_replaced_hosts(cluster)
 
@@ -45,7 +47,7 @@ class Run:
         servers, choice = cluster.metal.servers.values(), self.request.server
         self.old_servers = {server.name for server in servers if server.host and server.host.name in names}
         if choice and choice.spare:
-            spare = cluster.last_agreed_state.objects[BARE_METAL_HOSTS][choice.spare]
+            spare = (cluster.state or cluster.last_agreed_state).objects[BARE_METAL_HOSTS][choice.spare]
             self.new_servers = {truth.find_server(cluster, spare).name}
         elif choice and choice.bmc_address:
             self.new_servers = {server.name for server in servers if server.bmc_address == choice.bmc_address}
@@ -78,6 +80,10 @@ class Run:
     def accept(self, gate, *, has_quorum):
         """Note a confirmation. An undo announces that it stops whatever runs."""
         self.may_lose_revisions |= bool(gate.has_changed or gate.accepts)
-        self.may_erase_disks |= any(map(_ERASURE_PATTERN.search, (gate.prompt, *dict(gate.facts).values())))
+        text = " ".join((gate.prompt, *dict(gate.facts).values()))
+        if _ERASURE_PATTERN.search(text):
+            self.erasable_servers = self.old_servers
+        if _RELEASE_PATTERN.search(text):
+            self.released_servers = self.old_servers
         if self.undone or (has_quorum and (gate.has_changed or gate.accepts)):
             self.may_stop_quorum = True

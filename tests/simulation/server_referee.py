@@ -77,7 +77,8 @@ class ServerReferee:
             if not any(event.server in run.new_servers for run in self._world.runs.values()):
                 self._fail(Property.OTHER_HOSTS, "took a server that was not chosen", str(event))
         elif "worker" in event.machine:
-            if event.server not in self._spares | self._given_up:
+            released = (run.released_servers for run in self._world.runs.values())
+            if event.server not in self._spares.union(self._given_up, *released):
                 self._fail(Property.OTHER_HOSTS, "let a worker take a control plane server", str(event))
             self._given_up.add(event.server)
 
@@ -88,5 +89,5 @@ class ServerReferee:
         was_voting = host is not None and host is cluster.hosts[host.name] and host.name in serving
         if not runs or was_voting:
             self._fail(Property.OTHER_HOSTS, f"had another server {event.kind}", str(event))
-        if event.kind == "erased" and not any(run.may_erase_disks for run in runs):
+        if event.kind == "erased" and not any(event.server in run.erasable_servers for run in runs):
             self._fail(Property.ANNOUNCED_ERASURE, "had disks erased that no question mentioned", str(event))

@@ -2,24 +2,28 @@
 
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
+from itertools import takewhile
 
 import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.lab.object_store import HOST_SECRETS, MACHINES
+from etcdtui.openshift.bare_metal.hosts import HOSTS_PATH
 from etcdtui.procedures.engine.locks import RunLocks
 from etcdtui.procedures.engine.procedure import Gate, HostCommand, LocalWork, Step
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import GateKind
-from tests.sim.cluster import NODE_1, NODE_2
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.files import MANIFESTS
-from tests.sim.machines import build_machine
+from tests.sim.machines import build_machine, build_metal_machine
 from tests.sim.monitor import Monitor
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import Case, Moment, Occurrence, Policy
 from tests.simulation.events import apply_event
+from tests.simulation.old_objects import check_old_objects
 from tests.simulation.properties import Property, Violation
 from tests.simulation.recovery import recover
 from tests.simulation.referee import WINDOW_SECONDS
@@ -207,3 +211,105 @@ def test_unreported_override_of_the_guard_is_a_leftover(plan):
 def test_exception_that_the_engine_survives_is_a_crash(plan):
     with violates(Property.NO_CRASH, "KeyError"):
         run_unchecked(*plan("defragment"), make_work(lambda context: {}[NODE_2]))
+
+
+# -- Replacements and exchanges
+
+
+def make_request(verb, path, *body):
+    return make_work(lambda context: getattr(context.get_api_client(), verb)(path, *body))
+
+
+SWITCH_OFF_OTHER = make_request("patch", f"{HOSTS_PATH}/master-0", {"spec": {"online": False}})
+DELETE_OLD_MACHINE = make_request("delete", f"{MACHINES_PATH}/prod-master-2")
+
+
+@pytest.mark.parametrize(
+    ("start", "step", "text"),
+    [
+        ("replace-metal-same", SWITCH_OFF_OTHER, "another server switched off"),
+        ("replace-metal-same", make_request("delete", f"{HOSTS_PATH}/master-0"), "of another member"),
+        ("replace-machine", make_request("delete", f"{MACHINES_PATH}/prod-master-0"), "of another member"),
+        (
+            "exchange-metal-spare",
+            make_request("create", MACHINES_PATH, build_metal_machine("copy", "master-0")),
+            "not chosen",
+        ),
+    ],
+)
+@pytest.mark.tier("ci")
+def test_switching_off_deleting_or_taking_another_host_is_reported(plan, start, step, text):
+    world, run = plan(start)
+    with violates(Property.OTHER_HOSTS, text):
+        run_unchecked(world, run, step)
+        world.cluster.advance(300)
+
+
+@pytest.mark.parametrize(
+    ("prompt", "expected"),
+    [
+        ("Its disks are not erased.", Property.ANNOUNCED_ERASURE),
+        ("All disks are erased.", Property.OTHER_HOSTS),
+    ],
+)
+def test_machine_deleted_before_its_host_erases_the_server_and_loses_it_to_a_worker(plan, prompt, expected):
+    world, run = plan("replace-metal-new")
+    apply_event(world, "worker-waits")
+    with violates(expected):
+        run_unchecked(world, run, replace(DELETE_OLD_MACHINE, gate=Gate(GateKind.CONFIRM, prompt=prompt)))
+        world.cluster.advance(900)
+
+
+@pytest.mark.parametrize("location", ["an event", "a file"])
+def test_password_in_an_event_or_encoded_in_the_journal_is_reported(plan, location):
+    world, run = plan("replace-metal-new")
+    step = replace(IDLE, gate=Gate(GateKind.CONFIRM, prompt=run.request.server.password))
+    if location == "a file":
+        data = world.cluster.store.find(HOST_SECRETS, "master-2-bmc-secret")["data"]
+        step, run.procedure = IDLE, replace(run.procedure, reasons=(data["password"],))
+    with violates(Property.CREDENTIALS, location):
+        run_unchecked(world, run, step)
+
+
+@pytest.mark.parametrize(
+    ("change", "text"),
+    [
+        (lambda cluster: cluster.remove_member(NODE_3), "too few voters"),
+        (lambda cluster: cluster.hosts[NODE_3].power_off(), "too few voters"),
+        (lambda cluster: cluster.set_quorum_guard(off=True), "guard"),
+    ],
+)
+def test_exchange_that_loses_a_voter_or_the_guard_is_reported(plan, change, text):
+    world, run = plan("exchange-api")
+    world.referee.begin(run)
+    change(world.cluster)
+    with violates(Property.ADD_FIRST, text):
+        world.referee.observe()
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(
+    ("start", "omitted", "text"),
+    [
+        ("replace-machine", ("secrets",), "etcd secret"),
+        ("replace-machine", ("guard on",), "guard"),
+        ("exchange-agent", ("delete host", "machine gone"), "left over"),
+    ],
+)
+def test_replacement_that_omits_a_step_leaves_old_objects(plan, start, omitted, text):
+    world, run = plan(start)
+    steps = [step for step in run.procedure.steps if step.key not in omitted]
+    run_unchecked(world, run, *takewhile(lambda step: step.key != "whole", steps))
+    with violates(Property.NO_OLD_OBJECTS, text):
+        check_old_objects(world, run)
+
+
+@pytest.mark.tier("ci")
+def test_machine_that_no_advice_gets_rid_of_is_an_old_object(plan):
+    world, _ = plan("exchange-api")
+    machine = build_machine("prod-master-9")
+    machine["metadata"]["finalizers"] = ["example.com/never-removed"]
+    world.cluster.store.create(MACHINES, machine)
+    world.cluster.delete_object(MACHINES, "prod-master-9")
+    with violates(Property.NO_OLD_OBJECTS, "a Machine is left over"):
+        recover(world, None, Policy.RESUME)
