@@ -22,7 +22,8 @@ def check_old_objects(world, run):
 
 def list_object_faults(cluster):
     """Compare the Nodes and Machines with the members. Needs quorum."""
-    hosts, nodes = cluster.etcd.quorum.hosts, cluster.nodes.control_plane
+    member_names, nodes = {member.name for member in cluster.state.members}, cluster.nodes.control_plane
+    hosts = [host for host in cluster.hosts.values() if host.name in member_names]
     machines = list_master_machines(cluster.store)
     checks = {
         "a Node is missing or left over": set(nodes) != {host.name for host in hosts},

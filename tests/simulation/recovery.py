@@ -162,13 +162,15 @@ def _treat_cluster(world):
         view = world.etcdtui.monitor.refresh_view(10)
         if not assess_cluster_health(view).find_violation(Invariant.ONE_CLUSTER):
             raise Violation(Property.NEXT_STEP, "a second cluster is not reported")
-        world.log("by hand: stop the old cluster, as etcdtui advises")
+        world.log("by hand: stop the old cluster, and restart the API servers")
         world.is_finished_by_hand = True
         old = min(
             cluster.etcd.quorums, key=lambda q: (q.state.origin != world.original_origin, q.state.revision)
         )
         for host in old.hosts:
             host.power_off(PowerState.DESTROYED)
+        for host in cluster.hosts.values():
+            host.pods.pop("kube-apiserver", None)  # it may have cached the other cluster's data
         return True
     if not cluster.api.is_up:
         survey = world.etcdtui.operations.survey_for_restore

@@ -293,7 +293,7 @@ def test_exchange_that_loses_a_voter_or_the_guard_is_reported(plan, change, text
     [
         ("replace-machine", ("secrets",), "etcd secret"),
         ("replace-machine", ("guard on",), "guard"),
-        ("exchange-agent", ("delete host", "machine gone"), "left over"),
+        ("exchange-agent", ("delete host",), "old host is running"),
     ],
 )
 def test_replacement_that_omits_a_step_leaves_old_objects(plan, start, omitted, text):
