@@ -143,7 +143,7 @@ def check_new_node(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
         reason = f" ({sanitize(unready.reason, 80)})" if unready.reason else ""
         advice = _advise_on_unready_node(decision, unready.name)
         return CheckResult(False, f"The node {unready.name} is not Ready yet{reason}.{advice}")
-    if decision.platform.rebuild is MachineReplacement.BY_HAND:
+    if decision.platform.rebuild is MachineReplacement.BY_HAND or decision.platform.existing_host:
         return CheckResult(
             False,
             "There is no new node yet. If the new host was already running when the old node was deleted, "

@@ -94,8 +94,10 @@ def can_vote_again(cluster, member):
     host = find_host(cluster, member.peer_urls[0])
     if host is None or host.power is PowerState.DESTROYED:
         return False
+    if not host.is_on and len(cluster.voting_hosts) >= 3:
+        return False  # it was retired
     if not member.started:
-        return cluster.state is not None and (host.is_on or len(cluster.voting_hosts) < 3)
+        return cluster.state is not None
     data = (host.unmounted_files or host.files).get(DATA)
     return data is not None and data.member_id == member.id and not (data.damage or data.is_diverged)
 

@@ -349,11 +349,13 @@ def make_machine_deletion_step(decision: ReplaceDecision, key: str, uids: Mappin
 
 
 def _plan_unlinking(api: KubernetesApi, decision: ReplaceDecision, machine: Document) -> Write | None:
-    """A Machine deletes its Node by name, so remove that reference if a successor has the name."""
-    node = fetch_object(api, NODES_PATH, text_at(machine, "status", "nodeRef", "name"))
-    if not node or text_at(node, "metadata", "uid") in get_hosts(decision).old_uids:
-        return None
-    if text_at(node, "spec", "providerID") == text_at(machine, "spec", "providerID"):
+    """A Machine deletes its Node by name, so remove that reference if a successor has or may get the name."""
+    name = text_at(machine, "status", "nodeRef", "name")
+    if node := fetch_object(api, NODES_PATH, name):
+        is_old = text_at(node, "metadata", "uid") in get_hosts(decision).old_uids
+        if is_old or text_at(node, "spec", "providerID") == text_at(machine, "spec", "providerID"):
+            return None
+    elif not (name and decision.platform.existing_host):
         return None
     path = build_machine_path(text_at(machine, "metadata", "name"))
     return Write("patch", f"{path}/status", {"status": {"nodeRef": None}})
