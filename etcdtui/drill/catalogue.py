@@ -201,6 +201,28 @@ DRILLS: tuple[Drill, ...] = (
         expected_actions=frozenset({"build-node", "approve-csrs"}),
     ),
     Drill(
+        name="dark-server",
+        title="masternode3 and its BMC have been silent since 01:12",
+        story="01:30. This cluster provisions its own bare-metal servers. masternode3 is not responding, and "
+        "neither is its BMC. The technician has found a burnt mainboard and pulled the power cords. A spare "
+        "server is already registered as a BareMetalHost.",
+        goal=THREE_MEMBER_GOAL,
+        faults=(
+            DrillAction("bare-metal"),
+            DrillAction("spare-host", M4),
+            DrillAction("break-bmc", M3),
+            DrillAction("destroy-node", M3),
+        ),
+        causes={M3: (Cause.NODE_DOWN, Cause.MACHINE_GONE)},
+        solution="Press X to replace the member, and choose the spare host. A dead BMC cannot switch its "
+        "server off, so confirm that it is off. etcdtui then detaches and deletes the old host, and has the "
+        "spare one installed.",
+        mistakes=_REPLACEMENT_MISTAKES,
+        down_members=frozenset({M3}),
+        lost_members=frozenset({M3}),
+        expected_procedures=frozenset({"replace"}),
+    ),
+    Drill(
         name="ssh-is-back",
         title="SSH to masternode3 is back since 06:05, but etcd is not",
         story="06:20, the end of a long night. masternode3 died, and the technician has installed a new "
@@ -266,7 +288,11 @@ DRILLS: tuple[Drill, ...] = (
         story="03:33. A whole rack is gone for good, and masternode2 and masternode3 with it. Nothing can "
         "be written. There is a backup from last night, and no workload has changed since.",
         goal=THREE_MEMBER_GOAL,
-        faults=(DrillAction("destroy-node", M2), DrillAction("destroy-node", M3)),
+        faults=(
+            DrillAction("machine-api-off"),
+            DrillAction("destroy-node", M2),
+            DrillAction("destroy-node", M3),
+        ),
         causes={M1: (Cause.NO_QUORUM,), **dict.fromkeys((M2, M3), (Cause.NODE_DOWN, Cause.MACHINE_GONE))},
         solution="Two of three members were lost for good, so no member could be removed or added. "
         "Press R to "
