@@ -42,7 +42,7 @@ def choose_answer(plan: Procedure, event: StepChanged, tries: int) -> UserAnswer
     if event.step == "backup":
         return UserAnswer(UserChoice.SKIP, "only a test", event.step)
     if UserChoice.PROCEED in event.choices:
-        gate = plan.get_step(event.step).gate
+        gate = event.gate or plan.get_step(event.step).gate
         return UserAnswer(UserChoice.PROCEED, gate.phrase if gate.kind is GateKind.PHRASE else "", event.step)
     can_retry = UserChoice.RETRY in event.choices and tries < MAX_RETRIES
     can_wait = UserChoice.WAIT in event.choices and tries < MAX_RETRIES
@@ -68,6 +68,11 @@ class AutoAnsweredRun:
 
     def run(self) -> Finished:
         return self.engine.run()
+
+    def complete(self) -> Finished:
+        finished = self.run()
+        assert finished.ending is Ending.DONE, (finished.message, self.wait_reasons[-3:])
+        return finished
 
     def _emit(self, event: Event) -> None:
         self.events.append(event)

@@ -1,17 +1,27 @@
-"""Replacing a member of a running control plane, or only removing it if it belongs to no node."""
+"""Replacing, exchanging or only removing a member of a running control plane."""
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.service import Operations
+from etcdtui.procedures.states import StepState
+from tests.live.lab_client import MACHINES, LabClient
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
 from tests.live.replacement_runs import (
     FAILED_NODE,
+    AutoAnsweredRun,
+    assert_member_replaced,
     assert_no_old_data_left_behind,
+    assert_settled,
+    plan_on_fresh_data,
     read_key_revisions,
     read_member_inode,
     replace_member,
@@ -19,6 +29,7 @@ from tests.live.replacement_runs import (
 from tests.live.simulated_twin import SimulatedTwin
 from tests.sim.faults import inject
 from tests.support.procedures import replacements
+from tests.support.waiting import poll_until
 
 pytestmark = pytest.mark.live
 
@@ -56,3 +67,43 @@ def test_leftover_member_without_a_node_is_removed_and_not_replaced(
     run = replace_member(monitor, tmp_path, name="", guard=False)
     assert run.plan.title.startswith("Remove unstarted https://127.0.0.1:9")
     assert not {"guard off", "secrets", "host"} & {step.key for step in run.plan.steps}
+
+
+def test_replacement_that_was_left_after_a_manual_removal_is_finished_as_advised(monitor, tmp_path):
+    client, operations = LabClient(monitor.lab), Operations(monitor.cluster, tmp_path)
+    before = read_key_revisions(monitor)
+    target = monitor.observe().member(FAILED_NODE).member.id
+    monitor.lab.run_action("manifest-away", FAILED_NODE)
+    poll_until(lambda: not client.ssh(FAILED_NODE, "sudo crictl ps -q --name '^etcd$'"))
+    shutil.rmtree(client.root(FAILED_NODE) / "var/lib/etcd/member")
+    poll_until(lambda: client.try_etcdctl("masternode1", f"member remove {target:x}"))
+
+    commands = []
+
+    def is_replacement_advised():
+        commands[:] = [step.get("command") for step in monitor.run_status_command()[1]["next_steps"]]
+        return commands[:1] == [f":replace {FAILED_NODE}"]
+
+    poll_until(is_replacement_advised, lambda: commands)
+    plan = plan_on_fresh_data(monitor.cluster, operations, ReplaceRequest(node=FAILED_NODE))
+    assert not {"remove", "old node", "machine old"} & {step.key for step in plan.steps}
+    AutoAnsweredRun(monitor, plan, Journal(tmp_path / "journal")).complete()
+    assert_settled(monitor)
+    assert_member_replaced(monitor, operations, target)
+    assert before <= read_key_revisions(monitor)
+
+
+def test_exchange_adds_a_fourth_voter_before_the_operator_removes_the_old_one(monitor, tmp_path):
+    client, operations = LabClient(monitor.lab), Operations(monitor.cluster, tmp_path)
+    before = read_key_revisions(monitor)
+    target = monitor.observe().member("masternode3").member.id
+    plan = plan_on_fresh_data(monitor.cluster, operations, ReplaceRequest(target, exchange=True))
+    at_deletion = {}
+    hooks = {("machine old", StepState.RUNNING): lambda: at_deletion.update(client.read_status())}
+    run = AutoAnsweredRun(monitor, plan, Journal(tmp_path / "journal"), hooks)
+    run.complete()
+    assert [member["learner"] for member in at_deletion["members"]] == [False] * 4
+    assert at_deletion["guard"] == "on" and "Approved: csr-" in run.get_done_message("csr client")
+    assert_member_replaced(monitor, operations, target)
+    assert client.list_nodes() == ["masternode1", "masternode2", "masternode4"]
+    assert len(client.get(MACHINES)["items"]) == 3 and before <= read_key_revisions(monitor)

@@ -10,6 +10,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.procedures.replace.bare_metal.server import ServerChoice
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
@@ -78,6 +79,18 @@ def test_drill_is_cured_by_the_advised_replacement(simulate, name, faults):
     assert assess_cluster_health(etcdtui.wait(10)).level is HealthLevel.HEALTHY
 
 
+def test_server_with_a_dead_bmc_is_replaced_by_the_spare_host(simulate):
+    def prepare(cluster, etcdtui):
+        cluster.metal.add_spare_host("spare", NODE_4)
+        cluster.metal.find_server(NODE_3).is_bmc_dead = True
+
+    cluster, etcdtui, _ = start_drill(
+        simulate, "dark-server", {NODE_3: "off"}, machines="metal", prepare=prepare
+    )
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3, server=ServerChoice(spare="spare"))))
+    assert cluster.voting_hosts == [NODE_1, NODE_2, NODE_4] and "/kept" in cluster.state.keys
+
+
 def test_stopped_member_is_started_although_another_is_slow(simulate):
     cluster, etcdtui, advice = start_drill(simulate, "second-trouble", {NODE_3: "stopped", NODE_2: "slow"})
     assert advice[NODE_3] is NextStepKind.REPAIR
@@ -94,7 +107,7 @@ def test_stopped_member_is_started_although_another_is_slow(simulate):
         (
             "quorum-lost",
             dict.fromkeys((NODE_2, NODE_3), "machine gone"),
-            {},
+            {"machines": "none"},
             NextStepKind.MANUAL,
         ),  # no API tells that they are gone
     ],
