@@ -288,7 +288,7 @@ def test_without_copies_of_the_secrets_the_host_cannot_register(simulate, monkey
 def test_without_waiting_for_the_host_the_machine_fails(simulate):
     cluster, etcdtui = start(simulate)
     run_without(cluster, etcdtui, "available")
-    assert cluster.store.get(MACHINES, "prod-master-3")["status"]["phase"] == "Failed"
+    assert cluster.store.find(MACHINES, "prod-master-3")["status"]["phase"] == "Failed"
 
 
 @CI

@@ -21,13 +21,14 @@ from tests.support.procedures.bare_metal import (
 )
 
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
+RESTART_SECONDS = 600  # once the Node is gone, the other members restart, which interrupts the API
 RETIRED = "remove_member delete_host delete_machine"
 
 
 def do_by_hand(cluster, steps):
     for name in steps.split():
         getattr(bare_metal, name)(cluster)
-        cluster.advance(20)
+        cluster.advance(RESTART_SECONDS if name in ("delete_machine", "delete_node") else 20)
     cluster.metal.events.clear()
 
 
@@ -86,6 +87,8 @@ def abandon_after(cluster, etcdtui, key):
     plan = plan_replacement(etcdtui)
     etcdtui.run(plan, make_user(cluster).leave_at(key, StepState.DONE))
     abandon(etcdtui, plan)
+    if key not in ("register", "available", "new machine", "host"):
+        cluster.advance(RESTART_SECONDS)
 
 
 @pytest.mark.parametrize(
@@ -123,10 +126,10 @@ def test_old_machine_is_deleted_without_the_new_node_that_has_its_name(simulate)
     cluster.metal.add_server("new", NODE_3)
     do_by_hand(cluster, "remove_member delete_host delete_node register_host create_machine")
     cluster.advance_until(lambda: NODE_3 in cluster.nodes.control_plane)
-    uid = cluster.store.get(NODES, NODE_3)["metadata"]["uid"]
+    uid = cluster.store.find(NODES, NODE_3)["metadata"]["uid"]
     etcdtui.complete(plan_replacement(etcdtui), make_user(cluster))
     assert_restored(cluster, ["new"])
-    assert cluster.store.get(NODES, NODE_3)["metadata"]["uid"] == uid
+    assert cluster.store.find(NODES, NODE_3)["metadata"]["uid"] == uid
 
 
 @CI

@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from etcdtui.openshift.bare_metal.fields import remove_url_credentials
+from etcdtui.openshift.bare_metal.fields import format_root_device, remove_url_credentials
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at, value_at
 from etcdtui.openshift.machine_api import NAMESPACE, Machine
 from etcdtui.text import sanitize
@@ -57,6 +57,12 @@ class BareMetalHost:
     @property
     def hardware(self) -> Document:
         return dict_at(self.document, "status", "hardware")
+
+    @property
+    def root_device(self) -> str:
+        """Without hints, the hardware profile has chosen the disk."""
+        chosen = dict_at(self.document, "status", "provisioning", "rootDeviceHints")
+        return sanitize(format_root_device(dict_at(self.spec, "rootDeviceHints") or chosen))
 
     @property
     def mac_addresses(self) -> frozenset[str]:

@@ -40,7 +40,7 @@ def parse_manifest(content: bytes) -> HostManifest:
     if len(hosts) != 1:
         raise ConfigError(f"It must contain one BareMetalHost, but contains {len(hosts)}.")
     if len(hosts) + len(secrets) < len(documents):
-        raise ConfigError("It may contain only a BareMetalHost and Secrets. etcdtui creates the Machine.")
+        raise ConfigError("The only kinds that it may contain are BareMetalHost and Secret.")
     for document in documents:
         if not _NAME_PATTERN.fullmatch(text_at(document, "metadata", "name")):
             raise ConfigError(f"The {document['kind']} needs a metadata.name made of a-z, 0-9, - and dots.")
@@ -80,7 +80,9 @@ def _load(content: bytes) -> list[Any]:
     except (yaml.YAMLError, ValueError, TypeError, KeyError, RecursionError) as exc:
         mark = getattr(exc, "problem_mark", None)
         position = f" at line {mark.line + 1}, column {mark.column + 1}" if mark else ""
-        raise ConfigError(f"It is not valid YAML{position}.") from None
+        has_odd_spaces = b"\t" in content or "\N{NO-BREAK SPACE}".encode() in content
+        advice = " Replace its tabs and non-breaking spaces with spaces." if has_odd_spaces else ""
+        raise ConfigError(f"It is not valid YAML{position}.{advice}") from None
 
 
 def _parse_host(host: Mapping[str, Any]) -> dict[str, Any]:
@@ -99,7 +101,9 @@ def _parse_host(host: Mapping[str, Any]) -> dict[str, Any]:
     if hints := spec.get("rootDeviceHints"):
         text = fields.format_root_device(hints) if isinstance(hints, dict) else str(hints)
         spec["rootDeviceHints"] = fields.parse_root_device(text)
-    return {**host, "spec": spec}
+    elif spec.get("hardwareProfile") not in (None, "", "unknown"):
+        raise ConfigError("The BareMetalHost lacks spec.rootDeviceHints, so its root disk is unknown.")
+    return {"metadata": host["metadata"], "spec": spec}
 
 
 def _parse_secret(secret: Mapping[str, Any]) -> SecretData:

@@ -21,8 +21,16 @@ _CREATOR_LABEL = "app.kubernetes.io/created-by"
 SAVED_SECRETS_QUERY = (("labelSelector", f"{_CREATOR_LABEL}=etcdtui"),)
 
 KEEP_DISKS = {"automatedCleaningMode": "disabled"}  # the default erases all disks
-# In a copy, these install without a Machine, prevent the installation, or erase disks.
-DROPPED_FIELDS = ("consumerRef", "customDeploy", "externallyProvisioned", "image", "raid", "userData")
+# In a copy, these install without a Machine, skip the inspection or installation, or erase disks.
+_DROPPED_FIELDS = (
+    "consumerRef",
+    "customDeploy",
+    "externallyProvisioned",
+    "image",
+    "inspectionMode",
+    "raid",
+    "userData",
+)
 NODE_IDENTITY_FIELDS = ("preprovisioningNetworkDataName", "networkData", "metaData")
 _SECRET_REFERENCES = {
     "bmc": ("bmc", "credentialsName"),
@@ -39,7 +47,7 @@ def list_secret_names(spec: Document) -> dict[str, str]:
 
 def copy_spec(spec: Document, secret_names: Mapping[str, str]) -> dict[str, Any]:
     """Return the spec for installing a server, with other Secrets. ``secret_names`` is keyed by purpose."""
-    result = {key: copy.deepcopy(value) for key, value in spec.items() if key not in DROPPED_FIELDS}
+    result = {key: copy.deepcopy(value) for key, value in spec.items() if key not in _DROPPED_FIELDS}
     result["bmc"]["address"] = remove_url_credentials(result["bmc"]["address"])
     for purpose, name in secret_names.items():
         *parents, key = _SECRET_REFERENCES[purpose]

@@ -29,7 +29,7 @@ def read_choice(host: BareMetalHost) -> ServerChoice:
     return ServerChoice(
         bmc_address=host.bmc_address,
         boot_mac=text_at(host.spec, "bootMACAddress"),
-        root_device=fields.format_root_device(dict_at(host.spec, "rootDeviceHints")),
+        root_device=host.root_device,
         verifies_certificate=not dict_at(host.spec, "bmc").get("disableCertificateVerification"),
     )
 
@@ -102,7 +102,7 @@ def plan_registration(
         machine,
         manifest=manifest,
         bmc_address=draft.bmc_address,
-        root_device=read_choice(draft).root_device,
+        root_device=draft.root_device,
         secrets={names[purpose]: source for purpose, source in sources.items()},
     )
 

@@ -35,7 +35,6 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.replace import join_steps
 from etcdtui.procedures.replace.bare_metal.checks import advise_planning_again, get_hosts
 from etcdtui.procedures.replace.bare_metal.decision import NewHost
-from etcdtui.procedures.replace.bare_metal.new_server import read_choice
 from etcdtui.procedures.replace.bare_metal.reading import describe_host, fetch_fleet, fetch_host, fetch_object
 from etcdtui.procedures.replace.bare_metal.writes import Write, make_wait_step, make_write_step, plan_patch
 from etcdtui.procedures.replace.decision import ReplaceDecision
@@ -168,7 +167,7 @@ class HostProvision:
     def _is_as_confirmed(self, host: BareMetalHost) -> bool:
         return (
             fields.get_bmc_hostname(host.bmc_address) == fields.get_bmc_hostname(self.new.bmc_address)
-            and read_choice(host).root_device == self.new.root_device
+            and host.root_device == self.new.root_device
             and manifests.KEEP_DISKS.items() <= host.spec.items()
         )
 

@@ -32,7 +32,7 @@ class BareMetalProvider(HostProvider):
             if retirement.is_exchanged and old.is_erased_on_release:
                 clauses.append(f"ALL DISKS of the old {old.name} are erased")
             elif old.uid and not old.is_reused:
-                clauses.append(f"the old {old.name} is retired, its disks are kept")
+                clauses.append(f"the old {old.name} is retired")
         if new and self._decision.platform.existing_host:
             clauses.append(f"{self._decision.platform.existing_host} takes over")
         elif new and new.bmc_address:

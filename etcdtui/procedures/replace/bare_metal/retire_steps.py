@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS
 from etcdtui.openshift.api_objects import NODES_PATH
@@ -44,6 +46,7 @@ from etcdtui.procedures.replace.bare_metal.writes import (
     plan_deletion,
     plan_patch,
 )
+from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
@@ -116,12 +119,12 @@ class HostRetirement:
                 self._key("server off"),
                 "Confirm that the old server is off",
                 "Its BareMetalHost can vanish while it keeps running with the node's name and address.",
-                LocalWork(lambda context, report: CheckResult(True, "You confirmed that it is off.")),
+                LocalWork(do_nothing),
                 gate=Gate() if old.uid else self._build_off_gate(),
                 make_gate=self._ask_if_off,
                 skip_if=self._check_known_off,
+                goal=Goal(self._check_silent, BMC_TIMEOUT),
                 changes=(),
-                skippable=False,
             )
 
     def _check_drained(self, context: StepContext) -> CheckResult:
@@ -152,8 +155,6 @@ class HostRetirement:
     def _build_off_gate(self, *facts: tuple[str, str]) -> Gate:
         old = self.old
         subject = old.name if old.uid else f"of {self.decision.name}"
-        if old.uid:
-            facts += (("Then", "Its BareMetalHost and machine are deleted."),)
         return Gate(
             GateKind.PHRASE,
             f"{old.name} is off",
@@ -166,27 +167,26 @@ class HostRetirement:
     def _ask_to_delete(self, context: StepContext) -> Gate:
         if not self.old.bmc_address:  # only the object goes
             return self._ask_if_off(context) if self.old.may_run else Gate()
-        host = self._fetch(context.get_api_client())
-        if (
-            host is None
-            or host.deleting
-            or self.is_exchanged
-            or context.get_accepted(f"delete {self.old.uid}")
-        ):
+        if self.is_exchanged or context.get_accepted(f"delete {self.old.uid}"):
             return Gate()
+        with suppress(Unreachable):
+            host = self._fetch(context.get_api_client())
+            if host is None or host.deleting:
+                return Gate()
         return self._build_delete_gate()
 
     def _ask_if_off(self, context: StepContext) -> Gate:
-        if self._check_known_off(context).allowed:
-            return Gate()
-        api, facts = context.get_api_client(), []
-        host = self._fetch(api)
-        if host and host.error_type:
-            facts.append(("BMC", describe_host(api, host)))
+        facts = []
+        with suppress(Unreachable):  # the question does not depend on the API
+            if self._check_known_off(context).allowed:
+                return Gate()
+            api = context.get_api_client()
+            if host := self._fetch(api):
+                facts.append(("BMC", describe_host(api, host) if host.bmc_address else "none is registered"))
+                facts.append(("Then", "Its BareMetalHost and machine are deleted."))
         if not self._check_silent(context).allowed:
             facts.append(("Warning", f"{self.decision.host} is still answering."))
-        gate = self._build_off_gate(*facts)
-        return gate if host else replace(gate, facts=(*facts, gate.facts[-1]))
+        return self._build_off_gate(*facts)
 
     def _check_known_off(self, context: StepContext) -> CheckResult:
         old = self.old
@@ -207,7 +207,7 @@ class HostRetirement:
         answers = any(link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None for link in links)
         if answers and not may_be_successor and not self.old.is_attempt:
             return CheckResult(False, f"{decision.host} is still answering. Switch it off.")
-        return CheckResult(True, f"The host {self.old.name} is detached.")
+        return CheckResult(True, "You confirmed that the server is off.")
 
     # -- switching off
 

@@ -279,6 +279,8 @@ class _Survey:
                     f"The machines {join_with_and(users)} share the host {host.name}. Delete none of them: "
                     "that would take down its node."
                 )
+        if (old := self._hosts.old) and old.state == "deprovisioning" and old.is_erased_on_release:
+            yield f"Metal3 has already begun to erase the disks of {old.name}."
         if self._server not in (None, ServerChoice()) and (self._hosts.new_machine or self._node.new.node):
             yield "A successor exists, so the server that you chose is not used."
         if new and new.bmc_address and new.manifest:
@@ -290,6 +292,8 @@ class _Survey:
             yield _warn_about_error(previous)
         if model is None:
             return
+        if any(dict_at(model.spec, "raid").values()):
+            yield f"The RAID settings of {model.name} are not applied, because that would erase disks."
         is_other_server = not host.mac_addresses <= model.mac_addresses
         if not is_other_server and not fields.is_same_bmc(host.bmc_address, model.bmc_address):
             yield "The BMC address is new, but the boot MAC is that of the old server."
@@ -305,7 +309,7 @@ class _Survey:
 
 def _adopt(host: BareMetalHost, machine: str) -> NewHost:
     address = "" if host.spec.get("externallyProvisioned") else host.bmc_address
-    return NewHost(host.name, machine, host.uid, {}, address, new_server.read_choice(host).root_device)
+    return NewHost(host.name, machine, host.uid, {}, address, host.root_device)
 
 
 def _describe_server(host: BareMetalHost) -> str:
