@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdtui.lab.object_store import MACHINES, NODES
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES, NODES
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_3
@@ -118,6 +118,18 @@ def test_new_node_without_a_bmc_is_linked_from_any_state(simulate, steps):
     etcdtui.complete(plan_replacement(etcdtui, None), make_user(cluster))
     assert_restored(cluster)
     assert cluster.hosts[NODE_3] is host
+
+
+@ALL
+def test_installed_node_with_another_address_than_at_inspection_is_linked(simulate):
+    cluster, etcdtui = start(simulate)
+    abandon_after(cluster, etcdtui, "new machine")
+    hardware = {"nics": [{"ip": "192.0.2.200"}]}
+    cluster.store.patch(BARE_METAL_HOSTS, OLD_HOST, {"status": {"hardware": hardware}})
+    cluster.advance(1800)
+    assert NODE_3 in cluster.nodes.control_plane and NODE_3 not in cluster.voting_hosts
+    etcdtui.complete(plan_replacement(etcdtui, None), make_user(cluster))
+    assert_restored(cluster)
 
 
 @CI

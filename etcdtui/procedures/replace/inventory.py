@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.membership.members import Member
-from etcdtui.openshift.machine_api import Machine, MachinePhase
+from etcdtui.openshift.machine_api import Machine, MachinePhase, is_bare_metal
 
 NEW_OBJECT_SECONDS = 24 * 3600.0
 INSTALLATION_SECONDS = 3600.0  # an installer may create a Machine this long after its Node
@@ -75,7 +75,11 @@ class NodeInventory:
     @property
     def keeps_host(self) -> bool:
         """Whether the node is Ready and lacks only a member."""
-        has_machine = self.new.machine is not None or not self.control_plane.has_machine_api
+        machine, address = self.new.machine, self.new.node.address if self.new.node else ""
+        is_unlinked = machine is None or (
+            machine.is_starting and is_bare_metal(machine.document) and address not in machine.addresses
+        )
+        has_machine = not is_unlinked or not self.control_plane.has_machine_api
         is_ready = self.new.node is not None and self.new.node.ready
         has_leftovers = self.old.machine is not None or bool(self.failed_machines)
         return self.new.name == self.name and is_ready and has_machine and not has_leftovers
@@ -97,6 +101,8 @@ def take_inventory(
     nodes = [node for node in plane.nodes if node.name not in kept_nodes and node.name not in claimed]
     live, lost, failed = _sort_hosts(plane, nodes, machines, target.name if is_listed else "")
     vacancies = plane.size - count_node_members(others)
+    if vacancies == 1:
+        live = _pair_unlinked_objects(live, target.name if is_listed else "")
 
     old = next((host for host in lost if host.is_called(target.name)), None)
     new = next((host for host in live if host.is_called(old.name if old else target.name)), None)
@@ -189,6 +195,22 @@ def _sort_hosts(
             lost.append(HostObjects(name, None if is_up else node, next(iter(unusable), None)))
         failed += unusable[1:]
     return sorted(live, key=lambda host: host.machine is None), lost, failed
+
+
+def _pair_unlinked_objects(live: list[HostObjects], member_name: str) -> list[HostObjects]:
+    """Join a Node and a bare-metal Machine that only lacks its address."""
+    nodes = [host for host in live if not host.machine and host.name != member_name]
+    machines = [host for host in live if not host.node]
+    if len(nodes) != 1 or len(machines) != 1:
+        return live
+    node, machine = nodes[0].node, machines[0].machine
+    if node is None or machine is None or not is_bare_metal(machine.document):
+        return live
+    is_installing = machine.phase is not MachinePhase.PROVISIONED and machine.instance_state
+    has_other_server = machine.names and (node.changed_at or 0.0) < machine.created_at
+    if is_installing or has_other_server:
+        return live
+    return [HostObjects(node.name, node, machine), *(host for host in live if host not in nodes + machines)]
 
 
 def _is_joining(node: NodeFacts, now: float) -> bool:

@@ -18,6 +18,7 @@ class OldHost:
     may_run: bool = True  # it has an operating system
     is_reused: bool = False  # its server is installed again
     is_erased_on_release: bool = False
+    becomes_available: bool = False  # to workers, once its Machine is deleted
 
 
 @dataclass(frozen=True, slots=True)

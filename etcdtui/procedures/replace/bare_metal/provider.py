@@ -33,6 +33,8 @@ class BareMetalProvider(HostProvider):
                 clauses.append(f"ALL DISKS of the old {old.name} are erased")
             elif old.uid and not old.is_reused:
                 clauses.append(f"the old {old.name} is retired")
+            if retirement.is_exchanged and old.becomes_available:
+                clauses.append("a waiting worker may take it")
         if new and self._decision.platform.existing_host:
             clauses.append(f"{self._decision.platform.existing_host} takes over")
         elif new and new.bmc_address:
@@ -80,8 +82,9 @@ class BareMetalProvider(HostProvider):
 
     def make_link_steps(self) -> Iterator[Step]:
         if provision := self._provision:
+            phase = "Let the new host join" if provision.new.bmc_address else "Give the new node a machine"
             steps = () if provision.new.bmc_address else provision.make_creation_steps()
-            yield from _set_phase("Link the node to its machine", [*steps, provision.make_link_step()])
+            yield from _set_phase(phase, [*steps, provision.make_link_step()])
 
     def make_conditions(self) -> Iterator[Condition]:
         decision, new = self._decision, self._hosts.new_host

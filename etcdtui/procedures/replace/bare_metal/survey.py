@@ -107,6 +107,7 @@ class _Survey:
         if base.needs_power_off and hosts.old and hosts.old.bmc_address:
             command = shlex.join(build_oc_command("patch", hosts.old.path, {"spec": {"online": False}}))
             base = replace(base, note=f"After the drain, keep Metal3 from switching it on again: {command}")
+        new_node = node.new.name if node.new.node else ""
         done = [f"host {new.name} registered"] if new and new.uid and not hosts.new_machine else []
         return replace(
             base,
@@ -117,7 +118,7 @@ class _Survey:
             successor=successor,
             template=node.template.name if successor and node.template else "",
             failed_machines={name: uid for name, uid in machines.items() if name != base.machine},
-            existing_host=base.existing_host if hosts.new_machine or node.new.node else "",
+            existing_host=hosts.new_machine.name if hosts.new_machine else new_node,
             done=(*base.done, *done),
             warning=" ".join(filter(None, (base.warning, *self._list_warnings(new)))),
         )
@@ -144,6 +145,7 @@ class _Survey:
                 may_run=not host.is_blank if host.bmc_address else host == hosts.old and not is_reinstalled,
                 is_reused=new is not None and fields.is_same_bmc(new.bmc_address, host.bmc_address),
                 is_erased_on_release=host.is_erased_on_release,
+                becomes_available=host.state == "provisioned",
             )
         if hosts.old is None and (
             node.is_exchange or not (hosts.new_machine or node.new.node or is_reinstalled)

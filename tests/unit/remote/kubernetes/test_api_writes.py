@@ -110,6 +110,11 @@ def test_dry_run_delete_with_options_sets_dry_run_in_the_body(api, server):
     assert server.requests[0][3]["dryRun"] == ["All"]
 
 
+def test_strict_creation_asks_the_server_to_reject_unknown_fields(api, server):
+    api.create("/api/v1/namespaces/a/secrets", {"kind": "Secret"}, dry_run=True, strict=True)
+    assert urlsplit(server.requests[0][1]).query == "dryRun=All&fieldValidation=Strict"
+
+
 def test_dry_run_patch_is_marked_in_the_query_and_the_command_log(api, server, log):
     api.patch(ETCD_PATH, DISABLE_GUARD_PATCH, dry_run=True)
     assert urlsplit(server.requests[0][1]).query == "dryRun=All"
