@@ -20,6 +20,9 @@ from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts
 from etcdtui.ui.journal.navigation import JournalActions
 from etcdtui.ui.keys import KEY_NAMES
 from etcdtui.ui.member_actions import MemberActions
+from etcdtui.ui.members.node_ref import (
+    format_node_label,
+)
 from etcdtui.ui.messages import ExploreRequested
 from etcdtui.ui.procedure.guard_prompt import QuorumGuardPrompts
 from etcdtui.ui.read_only import make_read_only_error
@@ -197,7 +200,9 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
 
         if not isinstance(self.screen, CommandLineScreen):
             allowed = [command for command in COMMANDS if not self.is_action_disabled(command.action)]
-            self.push_screen(CommandLineScreen(allowed), run_typed_command)
+            nodes = self.state.assessment.nodes if self.state else ()
+            node_names = [format_node_label(node) for node in nodes if node.name]
+            self.push_screen(CommandLineScreen(allowed, node_names), run_typed_command)
 
     async def action_back(self) -> None:
         if len(self.screen_stack) > 1:

@@ -25,6 +25,9 @@ from etcdtui.ui.dashboard.header import is_connecting
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts, add_host_key_steps, find_host_key
 from etcdtui.ui.members.marks import MarkedMembers
+from etcdtui.ui.members.node_ref import (
+    get_step_target,
+)
 from etcdtui.ui.messages import (
     DetailsRequest,
     FindingChosen,
@@ -190,10 +193,10 @@ class EtcdTui(AppActions, TerminalApp):
         if self.controller.start_events:  # without a copy, the watchers can share the assessment
             view = replace(view, history=view.history.add_events(self.controller.start_events))
         health = assess_cluster(view).health
-        for name in self.marks.unmark_removed_members(view):
+        for notice in self.marks.drop_outdated_marks(view):
             if self.controller.is_running:
                 continue  # the procedure reports it itself, and may be asking a question
-            self.notify(f"{name} is no longer a member and has been unmarked.", timeout=8, markup=False)
+            self.notify(notice, timeout=8, markup=False)
         if is_connecting(view, health):
             return ScreenState(view, health, read_only=self.cluster.read_only, is_connecting=True)
         visible_findings = [
@@ -252,25 +255,27 @@ class EtcdTui(AppActions, TerminalApp):
         """Open the page for the chosen member or finding, or the prompt for a host key."""
         from etcdtui.ui.documents.document import DocumentScreen
         from etcdtui.ui.members.details import make_finding_document
-        from etcdtui.ui.members.screen import MemberScreen
+        from etcdtui.ui.members.node_page import NodeScreen
 
         if self.state is None or isinstance(self.screen, DocumentScreen):
             return
-        finding, member_id = None, None
-        if isinstance(event, FindingChosen):
-            finding = next(
-                (candidate for candidate in self.state.findings if candidate.key == event.key), None
-            )
-            member_id = finding.member_id if finding else None
-        else:
-            member_id = event.member_id
+        if isinstance(event, MemberChosen):
+            self.open_node_page(event.target)
+            return
+        finding = next((candidate for candidate in self.state.findings if candidate.key == event.key), None)
         host_key = find_host_key(finding, self.cluster.unknown_host_keys()) if finding else None
+        step_node = (
+            self.state.find_node(get_step_target(finding.action)) if finding and finding.action else None
+        )
+        build_document = partial(make_finding_document, key=event.key)
         if host_key is not None:
             self.host_key_prompts.prompt_for_key(host_key)
-        elif member_id is not None:
-            self.push_screen(MemberScreen(member_id, self.state))
-        elif isinstance(event, FindingChosen):
-            self.push_screen(DocumentScreen(partial(make_finding_document, key=event.key)))
+        elif finding is not None and finding.member_id is not None:
+            self.open_node_page(finding.member_id)
+        elif step_node is not None and step_node.row is None:
+            self.push_screen(NodeScreen(step_node.name, build_document))
+        else:
+            self.push_screen(DocumentScreen(build_document))
 
     @on(ProcedureUpdated)
     def _apply_procedure_events(self) -> None:

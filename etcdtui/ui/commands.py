@@ -6,6 +6,8 @@ import difflib
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+EXAMPLE_NODE = "masternode3"  # the example of every command that takes a node's name
+
 
 @dataclass(frozen=True, slots=True)
 class AppCommand:
@@ -31,31 +33,35 @@ class AppCommand:
 COMMANDS = (
     AppCommand(
         "diagnose", "diagnose", "Find out why this member fails and what to do", aliases=("describe",),
-        example_argument="masternode3",
+        example_argument=EXAMPLE_NODE,
     ),
     AppCommand(
         "fix", "fix", "Repair this member in place; shows the plan first", "F", changes_cluster=True,
-        example_argument="masternode3", acts_on_member=True,
+        example_argument=EXAMPLE_NODE, acts_on_member=True,
     ),
     AppCommand(
         "logs", "logs", "Show this member's log; :logs shows all members' logs", "l",
-        example_argument="masternode3", acts_on_member=True,
+        example_argument=EXAMPLE_NODE, acts_on_member=True,
     ),
     AppCommand(
-        "details", "details", "Show all details of this member", "d", example_argument="masternode3",
+        "details", "details", "Show all details of this member", "d", example_argument=EXAMPLE_NODE,
         acts_on_member=True,
     ),
     AppCommand(
         "mark", "mark", "Mark a member for replacement, or unmark it", "x,space", "Mark",
-        changes_cluster=True, example_argument="masternode3", acts_on_member=True,
+        changes_cluster=True, example_argument=EXAMPLE_NODE, acts_on_member=True,
     ),
     AppCommand(
-        "replace", "replace", "Replace this member or the marked one; shows the plan first", "X",
-        changes_cluster=True, acts_on_member=True,
+        "replace", "replace", "Replace a failed or missing member; shows the plan first", "X",
+        changes_cluster=True, example_argument=EXAMPLE_NODE, acts_on_member=True,
+    ),
+    AppCommand(
+        "exchange", "exchange", "Move a healthy member to a new host; shows the plan first",
+        changes_cluster=True, example_argument=EXAMPLE_NODE,
     ),
     AppCommand(
         "lead", "lead", "Make this member the leader; shows the plan first", "L", changes_cluster=True,
-        example_argument="masternode2", acts_on_member=True,
+        example_argument=EXAMPLE_NODE, acts_on_member=True,
     ),
     AppCommand("marks", "marks", "List the marked members and whether each can be removed"),
     AppCommand(

@@ -107,10 +107,11 @@ LISTS = [
 BACK = Binding("escape,q", "app.back", "Back", show=True, key_display="esc", tooltip="Go back")
 COPY = Binding("y", "copy", "Copy", show=True, tooltip="Copy what is shown")
 
+REPLACE = Binding("X", "replace", "Replace…", show=True, tooltip="Replace it; shows the plan first")
 MEMBER = [
     Binding("r", "reload", "Refresh", show=False, tooltip="Check this member again from every host"),
     Binding("F", "fix", "Repair…", show=True, tooltip="Repair it in place; shows the plan first"),
-    Binding("X", "replace", "Replace…", show=True, tooltip="Replace it; shows the plan first"),
+    REPLACE,
     Binding("l", "app.logs", "Logs", show=True, tooltip="Show its log, at the lines the diagnosis relies on"),
     Binding("d", "show('details')", "Details", show=True, tooltip="Show all details of this member"),
     Binding("a", "audit", "Accounts", show=False, tooltip="Show the busiest accounts in the audit logs"),

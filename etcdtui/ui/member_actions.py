@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -10,7 +9,9 @@ from typing import TYPE_CHECKING
 from textual import on
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.text import join_with_and, sanitize
 from etcdtui.ui import requests
 from etcdtui.ui.background import run_in_background
@@ -23,8 +24,16 @@ from etcdtui.ui.members.marks import (
     describe_waiting_members,
     make_marks_document,
 )
+from etcdtui.ui.members.node_ref import (
+    NodeRef,
+    format_node_label,
+    get_node_ref,
+    get_step_target,
+    list_member_ids,
+)
 from etcdtui.ui.messages import ReplaceRequested
 from etcdtui.ui.procedure.controller import ProcedureController
+from etcdtui.ui.screen_state import ScreenState
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
@@ -78,7 +87,8 @@ class MemberActions(BaseApp):
             self.controller.plan(partial(requests.make_maintenance_request, row.member.id))
 
     def action_diagnose(self, member_name: str = "") -> None:
-        self._open_member(member_name, "diagnosis")
+        if node := self._resolve_node(member_name):
+            self.open_node_page(get_node_ref(node))
 
     def action_logs(self, member_name: str | None = None) -> None:
         """Open the log view. The key passes None for the current member, and :logs passes "" for all."""
@@ -105,27 +115,29 @@ class MemberActions(BaseApp):
             self.push_screen(ClusterLogScreen(self, host_name, cited_lines))
 
     def action_details(self, member_name: str = "") -> None:
-        self._open_member(member_name, "details")
+        if node := self._resolve_node(member_name):
+            self.open_node_page(get_node_ref(node), "details")
 
-    def _open_member(self, member_name: str, tab: str) -> None:
+    def open_node_page(self, target: NodeRef, tab: str = "diagnosis") -> None:
+        from etcdtui.ui.members.node_page import NodeScreen
         from etcdtui.ui.members.screen import MemberScreen, MemberTab
 
-        row = self._resolve_member(member_name)
-        current_screen = self.screen
-        if row is None or self.state is None:
-            return
-        if isinstance(current_screen, MemberScreen) and current_screen.member_id == row.member.id:
-            current_screen.switch_to_tab(MemberTab(tab))
-        else:
-            self.push_screen(MemberScreen(row.member.id, self.state, MemberTab(tab)))
+        screen = self.screen
+        if isinstance(target, str):
+            if not (isinstance(screen, NodeScreen) and screen.target == target):
+                self.push_screen(NodeScreen(target))
+        elif isinstance(screen, MemberScreen) and screen.target == target:
+            screen.switch_to_tab(MemberTab(tab))
+        elif self.state is not None:
+            self.push_screen(MemberScreen(target, self.state, MemberTab(tab)))
 
     @on(ReplaceRequested)
     def _plan_requested_replacement(self, event: ReplaceRequested) -> None:
-        self._plan_replacement(event.member_id)
+        self._plan_replacement(event.target)
 
-    def action_mark(self, member_name: str = "") -> None:
-        if row := self._resolve_listed_member(member_name):
-            self.marks.toggle(row.member.id, row.member.label)
+    def action_mark(self, node_name: str = "") -> None:
+        if node := self._resolve_listed_node(node_name):
+            self.marks.toggle(get_node_ref(node), format_node_label(node))
             self.update_state()
 
     def diagnose_marked_members(self) -> None:
@@ -159,18 +171,30 @@ class MemberActions(BaseApp):
 
         self.push_screen(DocumentScreen(make_marks_document))
 
-    def action_replace(self) -> None:
-        """Open the plan for the first marked member that can be replaced, or else for the current member."""
+    def action_exchange(self, node_name: str = "") -> None:
+        if node := self._resolve_listed_node(node_name):
+            self.controller.plan(partial(requests.make_replace_request, get_node_ref(node), exchange=True))
+
+    def action_replace(self, node_name: str | None = None) -> None:
+        """Open the plan for the named node, or else for the first marked one, or else for the current one.
+
+        The key passes None. :replace without a name passes "", which is how a next step refers to a node of
+        which nothing is left.
+        """
         state = self.state
-        if state is None or not state.marks:
-            if row := self._resolve_listed_member(""):
-                self._plan_replacement(row.member.id)
-            return
-        selected = self._find_default_member(state.health.members)
+        if state is not None and state.marks and not node_name:
+            self._replace_first_marked(state)
+        elif state is not None and node_name == "" and _is_unnamed_node_next(state):
+            self._plan_replacement("")
+        elif node := self._resolve_listed_node(node_name or ""):
+            self._plan_replacement(get_node_ref(node))
+
+    def _replace_first_marked(self, state: ScreenState) -> None:
+        selected = self._find_default_node(state)
         if selected is None or not conflicts_with_marks(selected, state.marks):
-            self._plan_replacement(state.marks[0].member_id)  # marks are in the order of removal
+            self._plan_replacement(state.marks[0].target)  # marks are in the order of removal
             return
-        name = sanitize(selected.member.label, MAX_NAME_LENGTH)
+        name = sanitize(format_node_label(selected), MAX_NAME_LENGTH)
         marked_names = join_with_and([mark.name for mark in state.marks])
         verb = "is" if len(state.marks) == 1 else "are"
         self.show_error(
@@ -182,66 +206,83 @@ class MemberActions(BaseApp):
             )
         )
 
-    def _plan_replacement(self, member_id: int) -> None:
-        """Plan the replacement of this member, and of the marked ones after it.
+    def _plan_replacement(self, target: NodeRef) -> None:
+        """Plan the replacement of this node, and of the marked ones after it.
 
         It does not get a mark, or the next X would act on it instead of the row under the cursor.
         """
         state = self.state
         if state is None:
             return
-        marks = sorted(state.marks, key=lambda mark: mark.member_id != member_id)  # this member first
-        if not self.marks.is_marked(member_id):
-            row = state.health.find_member(member_id)
-            if row is None:
-                return  # the member has left the cluster
-            marks.insert(0, self.marks.judge_unmarked(state.view, member_id, row.member.label))
+        marks = sorted(state.marks, key=lambda mark: mark.target != target)  # this node first
+        if not self.marks.is_marked(target):
+            node = state.find_node(target)
+            if node is None:
+                return  # it has lost or gained its member meanwhile
+            marks.insert(0, self.marks.judge_unmarked(state.view, target, format_node_label(node)))
 
         def add_waiting_note(procedure: Procedure) -> Procedure:
             planned_ids = {decision.target.id for decision in procedure.decision.members}
             first_mark, *other_marks = marks
-            waiting_marks = [mark for mark in other_marks if mark.member_id not in planned_ids]
+            waiting_marks = [mark for mark in other_marks if mark.target not in planned_ids]
             hint = describe_waiting_members((first_mark, *waiting_marks))
             return replace(procedure, reasons=(*procedure.reasons, hint)) if hint else procedure
 
-        marked_ids = tuple(mark.member_id for mark in marks)
-        self.controller.plan(
-            lambda: requests.make_replace_request(member_id, marked_ids), adjust_plan=add_waiting_note
-        )
+        marked_ids = list_member_ids(mark.target for mark in marks)
+        self.controller.plan(partial(requests.make_replace_request, target, marked_ids), add_waiting_note)
 
-    def _resolve_listed_member(self, member_name: str) -> MemberHealth | None:
-        """Resolve a member for a removal, which needs its ID from the member list."""
-        row = self._resolve_member(member_name)
-        if row is not None and not row.member.listed:
+    def _resolve_listed_node(self, name: str) -> ClusterNode | None:
+        """Resolve a node for a replacement, which needs its member's ID from the member list."""
+        node = self._resolve_node(name)
+        if node is not None and node.row is not None and not node.row.member.listed:
             self.show_error(NotAllowed("The member list is still unknown.", "Try again in a few seconds."))
             return None
-        return row
+        return node
 
-    def _resolve_member(self, member_name: str) -> MemberHealth | None:
-        """Return the member with this name or ID, or the default member. Show an error if there is none."""
-        member_name = member_name.strip()
-        rows = self.state.health.members if self.state is not None else ()
-        if not member_name:
-            default_member = self._find_default_member(rows)
-            if default_member is None and rows:
+    def _resolve_member(self, name: str) -> MemberHealth | None:
+        """Resolve a node for an action that needs a member. Without one, show the node's next step."""
+        node = self._resolve_node(name)
+        if node is None or self.state is None:
+            return None
+        if node.row is None:
+            problem = self.state.find_node_problem(node)
+            summary = problem.summary if problem else f"{format_node_label(node)} has no member"
+            self.show_error(NotAllowed(f"{summary}.", next_step=problem.step if problem else None))
+        return node.row
+
+    def _resolve_node(self, name: str) -> ClusterNode | None:
+        """Return the node with this name or member ID, or the default one. Show an error if there is none."""
+        name, state = name.strip(), self.state
+        if state is None or not state.assessment.nodes:
+            self.show_error(NotAllowed("No member is known yet.", "Wait until the members are shown."))
+            return None
+        if not name:
+            default_node = self._find_default_node(state)
+            if default_node is None:
                 hint = "Press 1 on the dashboard and select a member, then try again."
                 self.show_error(NotAllowed("No member is selected.", hint))
-            elif default_member is None:
-                self.show_error(NotAllowed("No member is known yet.", "Wait until the members are shown."))
-            return default_member
-        matches = [
-            row for row in rows if member_name in {row.member.label, row.member.name, row.member.hex_id}
-        ]
+            return default_node
+        nodes = [node for node in state.assessment.nodes if node.name]
+        matches = [node for node in nodes if name in _list_accepted_names(node)]
         if len(matches) == 1:
             return matches[0]
-        names = ", ".join(sanitize(row.member.label, 60) for row in rows)
-        subject = "The only member is" if len(rows) == 1 else "The members are"
-        hint = f"{subject} {names}." if names else ""
-        self.show_error(NotAllowed(f"No member is called {member_name[:100]!r}.", hint))
+        names = ", ".join(sanitize(format_node_label(node), MAX_NAME_LENGTH) for node in nodes)
+        self.show_error(NotAllowed(f"No node or member is called {name[:100]!r}.", f"Known names: {names}."))
         return None
 
-    def _find_default_member(self, rows: Sequence[MemberHealth]) -> MemberHealth | None:
-        """Return the member whose page is open, or else the one under the dashboard's cursor."""
-        page_member_id = getattr(self.screen, "member_id", None)  # only a member's page has one
-        row = next((row for row in rows if row.member.id == page_member_id), None)
-        return row or self.dashboard.claim_selected_member()
+    def _find_default_node(self, state: ScreenState) -> ClusterNode | None:
+        """Return the node whose page is open, or else the one under the dashboard's cursor."""
+        page_target = getattr(self.screen, "target", None)  # only a node's page has one
+        return state.find_node(page_target) or self.dashboard.claim_selected_node()
+
+
+def _list_accepted_names(node: ClusterNode) -> tuple[str, ...]:
+    if node.row is None:
+        return (node.name,)
+    member = node.row.member
+    return node.name, member.label, member.name, member.hex_id
+
+
+def _is_unnamed_node_next(state: ScreenState) -> bool:
+    replacements = (step for step in state.assessment.next_steps if step.kind is NextStepKind.REPLACE)
+    return next(map(get_step_target, replacements), None) == ""

@@ -7,6 +7,10 @@ from typing import TYPE_CHECKING
 
 from textual.message import Message
 
+from etcdtui.ui.members.node_ref import (
+    NodeRef,
+)
+
 if TYPE_CHECKING:
     from etcdtui.model.backups.locations import Backup
     from etcdtui.model.sources.problems import Problem
@@ -28,9 +32,9 @@ class ProcedureUpdated(Message):
 
 @dataclass
 class MemberChosen(Message):
-    """Show the details of this member."""
+    """Show the details of this member, or of this node without a member."""
 
-    member_id: int
+    target: NodeRef
 
 
 @dataclass
@@ -101,9 +105,9 @@ DetailsRequest = MemberChosen | FindingChosen
 
 @dataclass
 class ReplaceRequested(Message):
-    """Open this member's replacement plan, even if other members are marked."""
+    """Open this node's replacement plan, even if others are marked."""
 
-    member_id: int
+    target: NodeRef
 
 
 @dataclass

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_reminder import GuardReminder
     from etcdtui.procedures.restore.survey import Survey
+    from etcdtui.ui.members.node_ref import NodeRef
 
 
 def make_backup_request() -> PlanRequest:
@@ -61,10 +62,14 @@ def make_maintenance_request(member_id: int) -> PlanRequest:
     return MaintenanceRequest(member_id)
 
 
-def make_replace_request(member_id: int, marked: tuple[int, ...]) -> PlanRequest:
+def make_replace_request(
+    target: NodeRef, marked: tuple[int, ...] = (), *, exchange: bool = False
+) -> PlanRequest:
     from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 
-    return ReplaceRequest(member_id, marked)
+    if isinstance(target, str):
+        return ReplaceRequest(node=target, exchange=exchange)
+    return ReplaceRequest(target, marked, exchange=exchange)
 
 
 def make_quorum_guard_request(reminder: GuardReminder) -> PlanRequest:

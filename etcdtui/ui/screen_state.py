@@ -7,21 +7,27 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.procedures.replace.judgement import RemovalJudgement
 from etcdtui.text import format_duration
+from etcdtui.ui.members.node_ref import (
+    NodeRef,
+    get_node_ref,
+)
 from etcdtui.ui.rendering.styled_text import Line, Role
 
 if TYPE_CHECKING:
+    from etcdtui.model.problems.problem import NodeProblem
     from etcdtui.procedures.reports.incident_chart import FindingEvent
 
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """A marked member with the current verdict on its removal."""
+    """A marked node with the current verdict on its replacement."""
 
-    member_id: int
+    target: NodeRef
     name: str
     judgement: RemovalJudgement
 
@@ -58,6 +64,15 @@ class ScreenState:
         if self.paused_seconds is None:
             return ()
         return (" ", Role.PLAIN), (f" PAUSED {format_duration(self.paused_seconds)} ", Role.NOTICE)
+
+    def find_node(self, ref: NodeRef | None) -> ClusterNode | None:
+        return next((node for node in self.assessment.nodes if get_node_ref(node) == ref), None)
+
+    def find_node_problem(self, node: ClusterNode) -> NodeProblem | None:
+        ref = get_node_ref(node)
+        return next(
+            (problem for problem in self.assessment.problems if get_node_ref(problem.node) == ref), None
+        )
 
 
 @runtime_checkable

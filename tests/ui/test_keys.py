@@ -437,14 +437,14 @@ def test_only_close_misspellings_get_a_suggestion() -> None:
 async def test_cursor_jumps_to_a_failed_member_until_the_user_moves_it() -> None:
     async with drive_app() as driver:
         members = driver.app.dashboard.members
-        assert members.current is not None and members.current.member.name == "masternode1"
+        assert members.current is not None and members.current.name == "masternode1"
         await driver.show_view(fakes.make_member_down_view())
-        assert members.current.member.name == "masternode3"
+        assert members.current.name == "masternode3"
         await driver.show_view(fakes.make_healthy_view())
         assert "▸ masternode3" in driver.text, "it stays when the member recovers"
         await driver.press("k")
         await driver.show_view(fakes.make_member_down_view())
-        assert members.current.member.name == "masternode2"
+        assert members.current.name == "masternode2"
 
 
 async def test_header_shows_connecting_until_the_members_have_responded() -> None:

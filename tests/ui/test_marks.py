@@ -233,7 +233,7 @@ async def test_replacement_is_not_offered_when_another_etcd_has_the_members_addr
 async def test_mark_command_takes_only_a_known_name_and_replace_plans_that_member() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await driver.run_command("mark [/red]")
-        assert "No member is called '[/red]'" in driver.text
+        assert "No node or member is called '[/red]'" in driver.text
         assert "masternode1, masternode2, masternode3" in driver.words
         await driver.press("escape")
         await driver.run_command("mark masternode3")
@@ -246,7 +246,7 @@ async def test_mark_command_takes_only_a_known_name_and_replace_plans_that_membe
 async def test_read_only_mode_hides_write_commands_from_the_palette() -> None:
     cluster = fakes.FakeCluster(make_reported_down_view(), read_only=True)
     async with drive_app(cluster=cluster) as driver:
-        for text in ("mark a member", "replace the marked", "make this member"):
+        for text in ("mark a member", "replace a failed", "make this member"):
             await driver.press("ctrl+p")
             driver.app.post_message(events.Paste(text))
             await driver.wait_until(lambda: text in driver.text)  # noqa: B023
@@ -302,7 +302,7 @@ def test_removable_member_is_listed_first() -> None:
     view = make_reported_down_view()
 
     def order(*ids: int) -> list[int]:
-        return [mark.member_id for mark in mark_members(view, *ids).judge_all(view, view.now)]
+        return [mark.target for mark in mark_members(view, *ids).judge_all(view, view.now)]
 
     assert order(0xA1, 0xA3, 0xA2) == [0xA3, 0xA1, 0xA2]
     assert order(0xA1, 0xA2) == [0xA1, 0xA2], "if none is removable, the order of marking stays"

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.invariants.checks import InvariantState
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import EndpointTransport
 from etcdtui.model.findings.finding import Finding
 from etcdtui.text import sanitize
@@ -18,7 +18,15 @@ from etcdtui.ui.dashboard.events import list_recent_events, render_event
 from etcdtui.ui.dashboard.layout import LATENCY
 from etcdtui.ui.dashboard.selection import Selection
 from etcdtui.ui.finding_text import render_full_finding
-from etcdtui.ui.members.summary import render_member_layers, render_member_verdict
+from etcdtui.ui.members.node_ref import (
+    format_node_label,
+)
+from etcdtui.ui.members.summary import (
+    render_member_layers,
+    render_member_verdict,
+    render_node_parts,
+    render_node_verdict,
+)
 from etcdtui.ui.rendering.document_rows import render_error
 from etcdtui.ui.rendering.latency_bars import ETCDCTL_LATENCY_NOTE
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, truncate_lines, wrap_line
@@ -59,9 +67,8 @@ class Detail:
 def describe_selection(state: ScreenState, selection: Selection) -> Detail:
     """Return the detail of the selected row. Without a row, return the checks of the whole cluster."""
     row = selection.row
-    if isinstance(row, MemberHealth):
-        verdict = render_member_verdict(state, row)
-        return Detail(sanitize(row.member.label, 200), verdict, *render_member_layers(state, row))
+    if isinstance(row, ClusterNode):
+        return _describe_node(state, row)
     if isinstance(row, Backup):
         return Detail(f"Backup {format_backup_time(row)}", render_summary(state.view, row))
     if isinstance(row, UnavailableLocation):
@@ -107,6 +114,14 @@ def _fit_checks(detail: Detail, width: int, max_lines: int) -> list[Line]:
 
 def _wrap(paragraphs: Iterable[Paragraph], width: int) -> list[Line]:
     return [line for paragraph in paragraphs for line in wrap_line(paragraph.line, width, paragraph.indent)]
+
+
+def _describe_node(state: ScreenState, node: ClusterNode) -> Detail:
+    title = format_node_label(node)
+    if node.row is not None:
+        return Detail(title, render_member_verdict(state, node.row), *render_member_layers(state, node.row))
+    parts = render_node_parts(state, node)
+    return Detail(title, render_node_verdict(state, node), parts, parts)
 
 
 def _describe_finding(state: ScreenState, finding: Finding) -> Detail:

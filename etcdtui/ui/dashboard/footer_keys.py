@@ -7,17 +7,23 @@ from dataclasses import replace
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.health import HealthLevel, MemberHealth
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
 from etcdtui.procedures.replace.judgement import RemovalStatus
-from etcdtui.text import sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.dashboard.layout import BACKUPS, GRAPHS, LATENCY, MEMBERS
 from etcdtui.ui.dashboard.selection import Selection
 from etcdtui.ui.members.marks import conflicts_with_marks
+from etcdtui.ui.members.node_ref import (
+    NodeRef,
+    format_node_label,
+    get_node_ref,
+    get_step_target,
+    shorten_node_labels,
+)
 from etcdtui.ui.read_only import is_write_action
 from etcdtui.ui.rendering.long_names import shorten_names
-from etcdtui.ui.rendering.symbols import shorten_host_names
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.footer import KeyHint
 
@@ -78,12 +84,15 @@ def list_footer_keys(
 def choose_recommended_key(state: ScreenState, selection: Selection) -> str:
     """Return the key that takes the next step for the selected row, or "" if there is nothing to do."""
     row = selection.row
-    if isinstance(row, MemberHealth):
-        return _choose_key_for_member(state, row)
+    if isinstance(row, ClusterNode):
+        if row.row is not None:
+            return _choose_key_for_member(state, row.row)
+        problem = state.find_node_problem(row)
+        return _choose_key_for_step(state, problem.step if problem else None, row.name)
     if not isinstance(row, Finding):
         return ""
     if row.action is not None or row.member_id is not None:
-        return _choose_key_for_step(state, row.action, selection.member_id)
+        return _choose_key_for_step(state, row.action, selection.target)
     if row.code in _CODES_SOLVED_BY_BACKUP and state.health.level is HealthLevel.HEALTHY:
         return "b"
     return "u" if row.code is FindingCode.UPLOAD_MISSING else ""
@@ -92,7 +101,7 @@ def choose_recommended_key(state: ScreenState, selection: Selection) -> str:
 def _choose_key_for_member(state: ScreenState, row: MemberHealth) -> str:
     member_id = row.member.id
     next_mark = state.marks[0] if state.marks else None
-    if next_mark and next_mark.member_id == member_id and next_mark.judgement.status is RemovalStatus.ALLOWED:
+    if next_mark and next_mark.target == member_id and next_mark.judgement.status is RemovalStatus.ALLOWED:
         return "enter" if _is_replacement_conditional(state, member_id) else "X"
     if member_id in state.view.probes and not row.is_healthy:
         return _choose_key_for_step(state, state.assessment.get_step(row.member.id), member_id)
@@ -102,17 +111,19 @@ def _choose_key_for_member(state: ScreenState, row: MemberHealth) -> str:
     return _choose_key_for_step(state, finding.action, member_id) if finding is not None else ""
 
 
-def _choose_key_for_step(state: ScreenState, step: NextStep | None, member_id: int | None) -> str:
+def _choose_key_for_step(state: ScreenState, step: NextStep | None, target: NodeRef | None) -> str:
     """Return the key that plans the step. Enter leads to the diagnosis, which explains any other step."""
+    if step is not None and step.kind is NextStepKind.EXCHANGE and not state.read_only:
+        return "colon"  # an exchange has no key, so that it is always chosen by name
     if step is None or step.kind not in _KEYS_BY_STEP or state.read_only:
         return "enter"
     if step.kind is NextStepKind.RESTORE:
         return _KEYS_BY_STEP[step.kind]
-    if member_id is None or step.member_id != member_id:
-        return "enter"  # the key would act on another member than the step
+    if target is None or get_step_target(step) != target:
+        return "enter"  # the key would act on another node than the step
     if step.kind is NextStepKind.REPLACE:
-        is_other_marked = bool(state.marks) and state.marks[0].member_id != member_id
-        if is_other_marked or _is_replacement_conditional(state, member_id):
+        is_other_marked = bool(state.marks) and state.marks[0].target != target
+        if is_other_marked or (isinstance(target, int) and _is_replacement_conditional(state, target)):
             return "enter"
     return _KEYS_BY_STEP[step.kind]
 
@@ -136,10 +147,8 @@ def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_
             KeyHint("enter", "⏎", "Details", "Show all latencies of the selected member"),
             _make_hint("f", "Graphs"),
         ]
-    member_id = selection.member_id
-    member = state.health.find_member(member_id) if state is not None and member_id is not None else None
-    if state is not None and member is not None:
-        enter_key, *other_keys = _list_member_keys(state, member, recommended_key)
+    if state is not None and (node := state.find_node(selection.target)):
+        enter_key, *other_keys = _list_node_keys(state, node, recommended_key)
         opens_finding = isinstance(selection.row, Finding) and selection.row.member_id is None
         return [_DETAILS_KEY if opens_finding else enter_key, *other_keys]
     if selection.row is None:
@@ -156,20 +165,18 @@ def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_
     return [*hints, _make_hint("y", "Copy", 6)]
 
 
-def _list_member_keys(state: ScreenState, row: MemberHealth, recommended_key: str) -> list[KeyHint]:
-    marked_ids = [mark.member_id for mark in state.marks]
+def _list_node_keys(state: ScreenState, node: ClusterNode, recommended_key: str) -> list[KeyHint]:
+    row = node.row
+    if row is None:
+        diagnose_key = KeyHint("enter", "⏎", "Diagnose", "Find out why this node has no member")
+        return [diagnose_key, *_list_replacement_keys(state, node)]
     tooltip = "Find out why this member fails and what to do"
     hints = [
         KeyHint("enter", "⏎", "Diagnose", "Check this member from every host" if row.is_healthy else tooltip)
     ]
     if recommended_key == "F" or _may_need_repair(state, row):
         hints.append(_make_hint("F", "Repair", 2))
-    hints.append(_make_hint("x", "Unmark" if row.member.id in marked_ids else "Mark"))
-    if marked_ids and marked_ids[0] != row.member.id:
-        if not conflicts_with_marks(row, state.marks):  # otherwise X is refused
-            hints.append(_make_hint("X", f"Replace {_shorten_first_marked_name(state)}"))
-    elif marked_ids or _may_need_replacement(state, row):
-        hints.append(_make_hint("X", "Replace", 0 if marked_ids else 1))
+    hints += _list_replacement_keys(state, node)
     hints += [_make_hint("l", "Logs", 1), _make_hint("d", "Details", 6)]
     if row.is_healthy:
         hints.append(_make_hint("m", "Maintenance", 4))
@@ -178,15 +185,28 @@ def _list_member_keys(state: ScreenState, row: MemberHealth, recommended_key: st
     return hints
 
 
+def _list_replacement_keys(state: ScreenState, node: ClusterNode) -> list[KeyHint]:
+    target, marked = get_node_ref(node), [mark.target for mark in state.marks]
+    hints = [_make_hint("x", "Unmark" if target in marked else "Mark")]
+    if marked and marked[0] != target:
+        if not conflicts_with_marks(node, state.marks):  # otherwise X is refused
+            hints.append(_make_hint("X", f"Replace {_shorten_first_marked_name(state)}"))
+    elif marked or _may_need_replacement(state, node.row):
+        hints.append(_make_hint("X", "Replace", 0 if marked else 1))
+    return hints
+
+
 def _shorten_first_marked_name(state: ScreenState) -> str:
-    names = {row.member.id: sanitize(row.member.label, 200) for row in state.health.members}
-    short_names = shorten_host_names(list(names.values()))
-    labels = shorten_names(tuple(short_names[name] for name in names.values()), MAX_NAME_WIDTH)
-    return dict(zip(names, labels, strict=True)).get(state.marks[0].member_id, state.marks[0].name)
+    mark, short_names = state.marks[0], shorten_node_labels(state.assessment.nodes)
+    labels = dict(zip(short_names, shorten_names(tuple(short_names.values()), MAX_NAME_WIDTH), strict=True))
+    node = state.find_node(mark.target)
+    return labels.get(format_node_label(node), mark.name) if node else mark.name
 
 
-def _may_need_replacement(state: ScreenState, row: MemberHealth) -> bool:
-    return not (row.is_healthy or state.health.level is HealthLevel.NO_QUORUM or row.has_only_nospace_alarm)
+def _may_need_replacement(state: ScreenState, row: MemberHealth | None) -> bool:
+    if state.health.level is HealthLevel.NO_QUORUM:
+        return False
+    return row is None or not (row.is_healthy or row.has_only_nospace_alarm)
 
 
 def _may_need_repair(state: ScreenState, row: MemberHealth) -> bool:

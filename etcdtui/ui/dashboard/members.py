@@ -2,18 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import ClassVar
+from typing import ClassVar, cast
 
 from textual import on
 from textual.binding import Binding, BindingType
 
-from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
+from etcdtui.model.cluster.health import MemberHealth, MemberState
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.text import format_duration, format_number, format_size, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.members.marks import MARK_SYMBOL, render_mark_verdicts
+from etcdtui.ui.members.node_ref import (
+    NodeRef,
+    format_node_label,
+    get_node_ref,
+    shorten_node_labels,
+)
 from etcdtui.ui.members.quota_meter import format_quota_meter, render_quota_meter
 from etcdtui.ui.messages import MemberChosen
 from etcdtui.ui.rendering.long_names import shorten_names
@@ -22,7 +30,6 @@ from etcdtui.ui.rendering.symbols import (
     MEMBER_STATE_SYMBOLS,
     describe_member_state,
     format_age_if_stale,
-    shorten_host_names,
 )
 from etcdtui.ui.screen_state import Mark
 from etcdtui.ui.widgets.table import CURSOR_WIDTH, Column, SortableTable
@@ -31,8 +38,8 @@ PREFERRED_NAME_WIDTH = 18  # cells
 MAX_NAME_WIDTH = 80
 
 
-class MembersPane(SortableTable[MemberHealth]):
-    """Members and their states."""
+class MembersPane(SortableTable[ClusterNode]):
+    """Members and their states, followed by the nodes that have no member."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "choose", "Diagnose", show=True),
@@ -46,16 +53,16 @@ class MembersPane(SortableTable[MemberHealth]):
         self._unready_nodes: set[str] = set()
         self._short_names: dict[str, str] = {}
         self._cursor_pinned = False  # the user has chosen a row
-        columns: list[Column[MemberHealth]] = [
-            Column(
-                "NAME",
-                self._format_name_cell,
-                lambda row: row.member.label,
-                min_width=8,
-                max_width=MAX_NAME_WIDTH,
-                preferred_width=PREFERRED_NAME_WIDTH,
-                render_cell=self._render_name_cell,
-            ),
+        name_column: Column[ClusterNode] = Column(
+            "NAME",
+            self._format_name_cell,
+            format_node_label,
+            min_width=8,
+            max_width=MAX_NAME_WIDTH,
+            preferred_width=PREFERRED_NAME_WIDTH,
+            render_cell=self._render_name_cell,
+        )
+        member_columns: list[Column[MemberHealth]] = [
             Column("ID", _format_id_cell, lambda row: row.member.id, drop_rank=5),
             Column("ENDPOINT", _format_endpoint_cell, _format_endpoint_cell, max_width=48, drop_rank=6),
             Column(
@@ -101,22 +108,25 @@ class MembersPane(SortableTable[MemberHealth]):
             Column("DISK FREE", self._format_disk_cell, align_right=True, drop_rank=9),
             Column("CERTIFICATES", self._format_certificates_cell, drop_rank=10),
         ]
+        columns = [name_column, *map(_adapt_column_to_nodes, member_columns)]
         super().__init__(columns, id="members", classes="pane", empty="No member list yet.")
 
-    def show_members(self, view: ClusterView, health: ClusterHealth, marks: tuple[Mark, ...] = ()) -> None:
+    def show_nodes(
+        self, view: ClusterView, nodes: Sequence[ClusterNode], marks: tuple[Mark, ...] = ()
+    ) -> None:
         """Update the table. Until the user chooses a row, the cursor follows the most urgent member."""
         self._now = view.now
         self._api_age = format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
-        nodes = view.api.value.nodes if view.api.value else ()
-        self._unready_nodes = {node.name for node in nodes if not node.ready}
-        names = [sanitize(row.member.label, 200) for row in health.members]
-        self._short_names = shorten_host_names(names)
+        api_nodes = view.api.value.nodes if view.api.value else ()
+        self._unready_nodes = {node.name for node in api_nodes if not node.ready}
+        nodes = list({self.row_key(node): node for node in nodes}.values())  # unnamed nodes share a row
+        self._short_names = shorten_node_labels(nodes)
         # Widen the name column for addresses that distinguish members of the same name.
         # Other columns are dropped before such an address is shortened.
         disambiguated_widths = [
-            len(self._short_names[name])
-            for name, row in zip(names, health.members, strict=True)
-            if row.member.apart
+            len(self._short_names[format_node_label(node)])
+            for node in nodes
+            if node.row and node.row.member.apart
         ]
         name_column, *other_columns = self._columns
         self._columns = (
@@ -125,15 +135,15 @@ class MembersPane(SortableTable[MemberHealth]):
         )
         problem = view.members.problem
         self.empty_text = sanitize(problem.message) if problem else "No member list yet."
-        marks_changed = [mark.member_id for mark in marks] != [mark.member_id for mark in self._marks]
+        marks_changed = [mark.target for mark in marks] != [mark.target for mark in self._marks]
         self._marks = marks
-        if health.members and not self._cursor_pinned and not marks:
+        if nodes and not self._cursor_pinned and not marks:
             # On a tie the cursor stays where it is, so that a key acts on the member the user just saw.
             worst = min(
-                health.members, key=lambda row: (_rank_by_urgency(row), self.row_key(row) != self.cursor_key)
+                nodes, key=lambda node: (_rank_by_urgency(node.row), self.row_key(node) != self.cursor_key)
             )
             self.move_cursor_to(self.row_key(worst))
-        self.set_rows(health.members)
+        self.set_rows(nodes)
         if marks_changed:
             self.reformat()
         self.set_footer(self._render_mark_verdicts)
@@ -142,10 +152,10 @@ class MembersPane(SortableTable[MemberHealth]):
         """Stop moving the cursor automatically, so that the next key acts on the same member."""
         self._cursor_pinned = True
 
-    def select_member(self, member_id: int) -> None:
-        """Move the cursor to a member and keep it there, unless a filter hides that member."""
+    def select_node(self, target: NodeRef) -> None:
+        """Move the cursor to a node and keep it there, unless a filter hides that node."""
         self.pin_cursor()
-        key = f"{member_id:016x}"
+        key = _format_row_key(target)
         if key in self.keys:
             self.move_cursor_to(key)
             self.scroll_to_cursor()
@@ -156,8 +166,8 @@ class MembersPane(SortableTable[MemberHealth]):
         verdict_lines = self._render_mark_verdicts(width, max_lines=99)  # in effect unlimited
         return max(total_rows, 1) + len(verdict_lines)
 
-    def get_row_symbol(self, row: MemberHealth) -> Span:
-        marked = any(mark.member_id == row.member.id for mark in self._marks)
+    def get_row_symbol(self, row: ClusterNode) -> Span:
+        marked = any(mark.target == get_node_ref(row) for mark in self._marks)
         return (MARK_SYMBOL, Role.WARN) if marked else (" ", Role.PLAIN)
 
     @property
@@ -167,8 +177,8 @@ class MembersPane(SortableTable[MemberHealth]):
     def _render_mark_verdicts(self, width: int, max_lines: int) -> list[Line]:
         return render_mark_verdicts(self._marks, width, max_lines) if self._marks else []
 
-    def row_key(self, row: MemberHealth) -> str:
-        return f"{row.member.id:016x}"
+    def row_key(self, row: ClusterNode) -> str:
+        return _format_row_key(get_node_ref(row))
 
     @on(SortableTable.Moved)
     def _handle_cursor_moved(self) -> None:
@@ -178,11 +188,14 @@ class MembersPane(SortableTable[MemberHealth]):
     def _open_selected_member(self, event: SortableTable.Chosen) -> None:
         event.stop()
         self._cursor_pinned = True
-        self.post_message(MemberChosen(int(event.key, 16)))
+        for node in self._all_rows:
+            if self.row_key(node) == event.key:
+                self.post_message(MemberChosen(get_node_ref(node)))
 
-    def _format_name_cell(self, row: MemberHealth) -> Span:
-        name = sanitize(row.member.label, 200)
-        return self._short_names.get(name, name), Role.STRONG if row.role == "leader" else Role.PLAIN
+    def _format_name_cell(self, node: ClusterNode) -> Span:
+        name = format_node_label(node)
+        is_leader = node.row is not None and node.row.role == "leader"
+        return self._short_names.get(name, name), Role.STRONG if is_leader else Role.PLAIN
 
     def _render_name_cell(self, cell: Span, width: int) -> Line:
         name, role = cell
@@ -228,14 +241,31 @@ class MembersPane(SortableTable[MemberHealth]):
         return not row.is_current and (is_host_unreachable or row.member.name in self._unready_nodes)
 
 
-def _rank_by_urgency(row: MemberHealth) -> int:
+def _format_row_key(target: NodeRef) -> str:
+    return f"{target:016x}" if isinstance(target, int) else f"node/{target}"
+
+
+def _adapt_column_to_nodes(column: Column[MemberHealth]) -> Column[ClusterNode]:
+    """Return a column that shows each node's member. Nodes without one are sorted last."""
+    placeholder = ("▲ no member", Role.WARN) if column.title == "STATE" else ("–", Role.MUTED)
+    sort_key = column.sort_key
+    return replace(
+        cast("Column[ClusterNode]", column),
+        format_cell=lambda node: column.format_cell(node.row) if node.row else placeholder,
+        sort_key=(lambda node: (0, sort_key(node.row)) if node.row else (1,)) if sort_key else None,
+    )
+
+
+def _rank_by_urgency(row: MemberHealth | None) -> int:
     """Rank a member for the initial cursor position; the lowest rank wins.
 
     The order is: stopped members on reachable hosts, unresponsive members on reachable hosts, members on
-    unreachable hosts, other failures, slow members, and the rest.
+    unreachable hosts, other failures, nodes without a member, slow members, and the rest.
     """
+    if row is None:
+        return 4
     if row.is_healthy or row.state in (MemberState.UNKNOWN, MemberState.LEARNER):
-        return 4 if row.state is MemberState.SLOW else 5
+        return 5 if row.state is MemberState.SLOW else 6
     if row.is_current:
         return 3
     host_responds = row.host is not None and row.host.link.problem is None

@@ -15,8 +15,8 @@ from textual.widget import Widget
 from textual.widgets import Input
 
 from etcdtui.model.cluster.backup_inventory import find_all_pending_uploads
-from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.measurements.history import READ_STEP_SECONDS
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.text import format_count
 from etcdtui.ui import keys
 from etcdtui.ui.base import BaseScreen
@@ -135,7 +135,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
         self._upload_pending = bool(find_all_pending_uploads(state.view))
         self.header.show_header(state)
         self.banner.show_banner(state)
-        self.members.show_members(state.view, state.health, state.marks)
+        self.members.show_nodes(state.view, state.assessment.nodes, state.marks)
         self.backups.show_view(state.view)
         # While keys act on the selected finding, a worse one must not take the cursor from it.
         self.findings.stick_to_top = self._get_focused_pane_number() != FINDINGS
@@ -200,7 +200,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
 
     @on(LatencyPane.MemberClicked)
     def _select_member(self, event: LatencyPane.MemberClicked) -> None:
-        self.members.select_member(event.member_id)
+        self.members.select_node(event.member_id)
         self._follow_selection()
 
     @property
@@ -214,20 +214,20 @@ class DashboardScreen(BaseScreen, CachedWidget):
         }
         return Selection(pane, rows.get(pane))
 
-    def claim_selected_member(self) -> MemberHealth | None:
-        """Return the member that a key acts on: that of the selected finding, or the one under the cursor.
+    def claim_selected_node(self) -> ClusterNode | None:
+        """Return the node that a key acts on: that of the selected finding, or the one under the cursor.
 
-        The cursor then stays on that member, so that the next key acts on the same one. Return None if the
-        findings are active and the selected one has no member.
+        The cursor then stays on that node, so that the next key acts on the same one. Return None if the
+        findings are active and the selected one has no node.
         """
-        member_id = self.selection.member_id
-        if member_id is None and self.selection.pane == FINDINGS:
+        target = self.selection.target
+        if target is None and self.selection.pane == FINDINGS:
             return None
         self.members.pin_cursor()
-        if member_id is None or self._state is None:
+        if target is None or self._state is None:
             return self.members.current
-        self.members.select_member(member_id)
-        return self._state.health.find_member(member_id)
+        self.members.select_node(target)
+        return self._state.find_node(target)
 
     @on(CursorView.Moved)
     def _follow_selection(self) -> None:

@@ -5,9 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.findings.finding import Finding
 from etcdtui.ui.dashboard.backups import UnavailableLocation
+from etcdtui.ui.members.node_ref import (
+    NodeRef,
+    get_node_ref,
+    get_step_target,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -15,15 +20,15 @@ class Selection:
     """The number of the active pane, and its selected row. ``row`` is None if the pane has no rows."""
 
     pane: int
-    row: MemberHealth | Backup | UnavailableLocation | Finding | None = None
+    row: ClusterNode | Backup | UnavailableLocation | Finding | None = None
 
     @property
-    def member_id(self) -> int | None:
-        """The selected member, or the member that the selected finding is about or asks to act on."""
-        if isinstance(self.row, MemberHealth):
-            return self.row.member.id
+    def target(self) -> NodeRef | None:
+        """The selected node, or the node that the selected finding is about or asks to act on."""
+        if isinstance(self.row, ClusterNode):
+            return get_node_ref(self.row)
         if not isinstance(self.row, Finding):
             return None
         if self.row.member_id is None and self.row.action is not None:
-            return self.row.action.member_id
+            return get_step_target(self.row.action)
         return self.row.member_id

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from os.path import commonprefix
 from typing import ClassVar
 
 from textual import on
@@ -14,6 +15,7 @@ from textual.widgets import Input, Label
 
 from etcdtui.ui.commands import (
     COMMANDS,
+    EXAMPLE_NODE,
     AppCommand,
     describe_unknown_command,
     find_command_by_name,
@@ -27,8 +29,9 @@ from etcdtui.ui.widgets.dialog import DialogScreen
 class CommandLineScreen(DialogScreen[tuple[AppCommand, str] | None]):
     """Reads a command and returns it with its argument.
 
-    The right arrow accepts the suggestion, and Tab completes the name. An unknown command shows an error and
-    leaves the line open. Only ``commands`` are suggested, because read-only mode disables the others.
+    The right arrow accepts the suggestion, and Tab completes the name of a command or node. An unknown
+    command shows an error and leaves the line open. Only ``commands`` are suggested, because read-only mode
+    disables the others.
     """
 
     CSS_PATH = "../styles/command_line.tcss"
@@ -38,9 +41,9 @@ class CommandLineScreen(DialogScreen[tuple[AppCommand, str] | None]):
         Binding("tab", "complete", "Complete", priority=True),
     ]
 
-    def __init__(self, commands: Sequence[AppCommand] = COMMANDS) -> None:
+    def __init__(self, commands: Sequence[AppCommand] = COMMANDS, node_names: Sequence[str] = ()) -> None:
         super().__init__()
-        self._commands = commands
+        self._commands, self._node_names = commands, node_names
         suggester = SuggestFromList([command.name for command in commands], case_sensitive=False)
         # Created here, so that keys typed before the screen appears have a target.
         self.field = Input(compact=True, suggester=suggester, placeholder="members, health, backups, q …")
@@ -56,10 +59,15 @@ class CommandLineScreen(DialogScreen[tuple[AppCommand, str] | None]):
         self.query_one("#message").display = False
 
     def action_complete(self) -> None:
-        command = find_command_by_name(self.field.value)
-        if command is not None:
-            self.field.value = f"{command.name} " if command.example_argument else command.name
-            self.field.cursor_position = len(self.field.value)
+        name, space, argument = self.field.value.lstrip().partition(" ")
+        command = find_command_by_name(name)
+        if command is None:
+            return
+        if space and command.example_argument == EXAMPLE_NODE:
+            matches = [node for node in self._node_names if node.startswith(argument.strip())]
+            argument = commonprefix(matches) or argument
+        self.field.value = f"{command.name} {argument}" if command.example_argument else command.name
+        self.field.cursor_position = len(self.field.value)
 
     @on(Input.Changed)
     def _clear_error(self) -> None:

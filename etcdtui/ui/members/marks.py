@@ -5,10 +5,16 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING
 
-from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
 from etcdtui.text import join_with_and, sanitize
+from etcdtui.ui.members.node_ref import (
+    NodeRef,
+    get_node_ref,
+    list_member_ids,
+)
 from etcdtui.ui.read_only import READ_ONLY_HINT
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, wrap_line
 from etcdtui.ui.screen_state import Mark, ScreenState
@@ -24,35 +30,37 @@ PROBE_INTERVAL = 20.0  # seconds between probes of a marked member
 
 
 class MarkedMembers:
-    """The marked members, in the order of marking."""
+    """The marked members and nodes without a member, in the order of marking."""
 
     def __init__(self) -> None:
-        self._names: dict[int, str] = {}
-        self._probes: dict[int, MemberProbeResult] = {}  # the latest probe of each member
-        self._probe_started_at: dict[int, float] = {}  # by the monotonic clock
+        self._names: dict[NodeRef, str] = {}
+        self._probes: dict[NodeRef, MemberProbeResult] = {}  # the latest probe of each member
+        self._probe_started_at: dict[NodeRef, float] = {}  # by the monotonic clock
         # Not probed again meanwhile, as a second probe could finish first
         self._being_probed: set[int] = set()
 
-    def toggle(self, member_id: int, name: str) -> None:
-        """Mark or unmark a member."""
-        if member_id in self._names:
-            del self._names[member_id]
+    def toggle(self, target: NodeRef, name: str) -> None:
+        """Mark or unmark a node."""
+        if target in self._names:
+            del self._names[target]
         else:
-            self._names[member_id] = sanitize(name, MAX_NAME_LENGTH)
-        self._probes.pop(member_id, None)
-        self._probe_started_at.pop(member_id, None)
+            self._names[target] = sanitize(name, MAX_NAME_LENGTH)
+        self._probes.pop(target, None)
+        self._probe_started_at.pop(target, None)
 
-    def is_marked(self, member_id: int) -> bool:
-        return member_id in self._names
+    def is_marked(self, target: NodeRef) -> bool:
+        return target in self._names
 
-    def unmark_removed_members(self, view: ClusterView) -> Sequence[str]:
-        """Unmark the members that have left the member list, and return their names."""
-        member_list = view.members.value
-        if member_list is None:
+    def drop_outdated_marks(self, view: ClusterView) -> Sequence[str]:
+        """Unmark the nodes that have lost or gained a member, or are gone. Return a notice for each."""
+        if view.members.value is None or not self._names:
             return ()
-        current_ids = {member.id for member in member_list.members}
-        removed_ids = [member_id for member_id in self._names if member_id not in current_ids]
-        return [self._names.pop(member_id) for member_id in removed_ids]
+        current = {get_node_ref(node) for node in assess_cluster(view).nodes}
+        notices = []
+        for target in [target for target in self._names if target not in current]:
+            change = "is no longer a member" if isinstance(target, int) else "has changed"
+            notices.append(f"{self._names.pop(target)} {change} and has been unmarked.")
+        return notices
 
     def judge_all(self, view: ClusterView, now: float) -> tuple[Mark, ...]:
         """Return the marks with their verdicts, in the order of removal.
@@ -60,67 +68,67 @@ class MarkedMembers:
         ``now`` is in seconds since the epoch.
         """
         removal_order = self._order_for_removal(view, now)
-        first_may_be_removed = bool(removal_order) and self._may_be_removed(view, removal_order[0], now)
+        member_ids = list_member_ids(removal_order)
+        first_may_be_removed = bool(member_ids) and self._may_be_removed(view, member_ids[0], now)
         marks: list[Mark] = []
-        for member_id in removal_order:
+        for target in removal_order:
             # If no member may be removed first, each is judged alone, and so is refused for its own reason.
-            marked_ids = removal_order if first_may_be_removed else (member_id,)
-            judgement = self._judge_removal(view, member_id, marked_ids, now)
-            marks.append(Mark(member_id, self._names[member_id], judgement))
+            marked = removal_order if first_may_be_removed else (target,)
+            marks.append(Mark(target, self._names[target], self._judge(view, target, marked, now)))
         return tuple(marks)
 
-    def judge_unmarked(self, view: ClusterView, member_id: int, name: str) -> Mark:
-        """Return the verdict that this member would get if it were marked too."""
-        judgement = self._judge_removal(view, member_id, (member_id, *self._names), view.now)
-        return Mark(member_id, sanitize(name, MAX_NAME_LENGTH), judgement)
+    def judge_unmarked(self, view: ClusterView, target: NodeRef, name: str) -> Mark:
+        """Return the verdict that this node would get if it were marked too."""
+        judgement = self._judge(view, target, (target, *self._names), view.now)
+        return Mark(target, sanitize(name, MAX_NAME_LENGTH), judgement)
 
     def claim_due_probes(self, marks: Sequence[Mark], monotonic_now: float) -> Sequence[int]:
         """Return the IDs of the members that are due for a probe, and record those probes as started."""
-        due_ids = [mark.member_id for mark in marks if self._is_probe_due(mark, monotonic_now)]
-        self._probe_started_at |= dict.fromkeys(due_ids, monotonic_now)
+        due_ids = list_member_ids(mark.target for mark in marks if self._is_probe_due(mark, monotonic_now))
+        self._probe_started_at.update((member_id, monotonic_now) for member_id in due_ids)
         self._being_probed |= set(due_ids)
-        return due_ids
+        return list(due_ids)
 
     def _is_probe_due(self, mark: Mark, monotonic_now: float) -> bool:
         """Return whether the member's verdict needs a first probe, or its last probe is too old."""
-        member_id = mark.member_id
-        if member_id in self._being_probed:
+        if mark.target in self._being_probed:
             return False
-        if mark.judgement.status is RemovalStatus.DIAGNOSING and member_id not in self._probe_started_at:
+        if mark.judgement.status is RemovalStatus.DIAGNOSING and mark.target not in self._probe_started_at:
             return True
-        if member_id not in self._probes:
+        if mark.target not in self._probes:
             return False
-        return monotonic_now - self._probe_started_at.get(member_id, 0.0) >= PROBE_INTERVAL
+        return monotonic_now - self._probe_started_at.get(mark.target, 0.0) >= PROBE_INTERVAL
 
     def record_probe(self, member_id: int, probe: MemberProbeResult) -> None:
         self._being_probed.discard(member_id)
         if member_id in self._names:
             self._probes[member_id] = probe
 
-    def _order_for_removal(self, view: ClusterView, now: float) -> tuple[int, ...]:
-        """Return the marked IDs in marking order, but with the first removable member at the front."""
-        removable_ids = [member_id for member_id in self._names if self._may_be_removed(view, member_id, now)]
-        if not removable_ids:
-            return tuple(self._names)
-        first_id = removable_ids[0]
-        other_ids = [member_id for member_id in self._names if member_id != first_id]
-        return (first_id, *other_ids)
+    def _order_for_removal(self, view: ClusterView, now: float) -> tuple[NodeRef, ...]:
+        """Return the marks in marking order, but with the first removable one at the front."""
+        first = next((target for target in self._names if self._may_be_removed(view, target, now)), None)
+        return tuple(sorted(self._names, key=lambda target: target != first))
 
-    def _may_be_removed(self, view: ClusterView, member_id: int, now: float) -> bool:
-        judgement = self._judge_removal(view, member_id, (member_id,), now)
+    def _may_be_removed(self, view: ClusterView, target: NodeRef, now: float) -> bool:
+        judgement = self._judge(view, target, (target,), now)
         return judgement.allowed or judgement.status is RemovalStatus.DIAGNOSING
 
-    def _judge_removal(
-        self, view: ClusterView, member_id: int, marked: Collection[int], now: float
+    def _judge(
+        self, view: ClusterView, target: NodeRef, marked: Collection[NodeRef], now: float
     ) -> RemovalJudgement:
-        from etcdtui.procedures.replace.verdict import judge_removal
+        from etcdtui.procedures.replace import verdict
 
-        return judge_removal(view, member_id, marked, now=now, probe=self._probes.get(member_id))
+        if isinstance(target, str):
+            return verdict.judge_node(view, target)
+        return verdict.judge_removal(
+            view, target, list_member_ids(marked), now=now, probe=self._probes.get(target)
+        )
 
 
-def conflicts_with_marks(row: MemberHealth, marks: Sequence[Mark]) -> bool:
-    """Return whether a replacement could mean either this selected member or the marked ones."""
-    return bool(marks) and not row.is_healthy and all(mark.member_id != row.member.id for mark in marks)
+def conflicts_with_marks(node: ClusterNode, marks: Sequence[Mark]) -> bool:
+    """Return whether a replacement could mean either this selected node or the marked ones."""
+    is_healthy = node.row is not None and node.row.is_healthy
+    return bool(marks) and not is_healthy and all(mark.target != get_node_ref(node) for mark in marks)
 
 
 def describe_waiting_members(marks: Sequence[Mark]) -> str:

@@ -109,6 +109,11 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             self._start_probe()
 
     @property
+    def target(self) -> int:
+        """What the keys and commands for members act on while this page is open."""
+        return self.member_id
+
+    @property
     def is_probing(self) -> bool:
         return self._probe_finished_at is None
 

@@ -1,14 +1,19 @@
-"""A member's diagnosis for the dashboard. It uses only the view, which has probes of unhealthy members."""
+"""A node's diagnosis for the dashboard. It uses only the view, which has probes of unhealthy members."""
 
 from __future__ import annotations
 
+from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.cluster.health import MemberHealth, MemberState
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.diagnosis.report import LayerStatus
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.text import sanitize
 from etcdtui.ui.finding_text import make_finding_entry
 from etcdtui.ui.members.diagnosis_text import apply_next_step, render_conclusion, render_layers
-from etcdtui.ui.rendering.styled_text import Paragraph, Role
+from etcdtui.ui.members.node_ref import (
+    format_node_label,
+)
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line
 from etcdtui.ui.rendering.symbols import MEMBER_STATE_SYMBOLS, describe_member_state
 from etcdtui.ui.screen_state import ScreenState
 
@@ -53,3 +58,40 @@ def render_member_layers(state: ScreenState, row: MemberHealth) -> tuple[list[Pa
     if passed:
         condensed.append(Paragraph((("✓ ", Role.GOOD), (", ".join(passed), Role.MUTED)), 2))
     return render_layers(layers), condensed
+
+
+def render_node_verdict(state: ScreenState, node: ClusterNode) -> list[Paragraph]:
+    """Render why a node has no member, and the next step."""
+    problem = state.find_node_problem(node)
+    if problem is None:
+        return [Paragraph(((f"{format_node_label(node)} has no member", Role.STRONG),))]
+    symbol = ("… ", Role.WARN) if problem.step.kind is NextStepKind.WAIT else ("✗ ", Role.BAD)
+    reasons = problem.diagnosis.reasons if problem.diagnosis else ()
+    return [
+        Paragraph((symbol, (sanitize(problem.summary, 1000), Role.STRONG)), 2),
+        Paragraph((("  → ", Role.KEY), (sanitize(problem.step.message, 1000), Role.PLAIN)), 4),
+        *(Paragraph(muted_line(f"  {sanitize(reason, 1000)}"), 2) for reason in reasons),
+    ]
+
+
+def render_node_parts(state: ScreenState, node: ClusterNode) -> list[Paragraph]:
+    """Render what exists of a node that has no member."""
+    facts = state.view.current_api_facts
+    parts = {"Node": "unknown"}
+    if facts is not None and facts.nodes:
+        parts["Node"] = "none"
+        if node.api_node is not None:
+            readiness = "Ready" if node.api_node.ready else "NotReady"
+            parts["Node"] = "being deleted" if node.api_node.deleting else readiness
+    if facts is not None and facts.machines:
+        parts["Machine"] = "none"
+        if node.machine is not None:
+            parts["Machine"] = node.machine.name + (", being deleted" if node.machine.deleting else "")
+    if node.host is not None and node.host.link.problem is not None:
+        parts["Host"] = node.host.link.problem.message
+    elif node.host is not None and node.host.link.read_at:
+        parts["Host"] = "reachable"
+    return [
+        Paragraph(((f"  {name:<10}", Role.MUTED), (sanitize(value), Role.PLAIN)), 12)
+        for name, value in parts.items()
+    ]
