@@ -11,21 +11,26 @@ from typing import TYPE_CHECKING, Any
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_stamp
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
+from etcdtui.cli.runs.dry_run import (
+    EXIT_PLAN_READY,
+    EXIT_REFUSED,
+    EXIT_RISK_TO_ACCEPT,
+    add_dry_run_options,
+    print_dry_run,
+    print_lines,
+    refusal_to_json,
+    steps_to_json,
+)
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.terminal_output import ColouredText, Tone, apply_colours, print_wrapped, wrap_for_terminal
+from etcdtui.terminal_output import print_wrapped
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.model.advice.restore_advice import RestoreAdvice
     from etcdtui.procedures.engine.procedure import Procedure
-    from etcdtui.procedures.restore.text import TextLine
-
-EXIT_PLAN_READY, EXIT_RISK_TO_ACCEPT, EXIT_REFUSED = 0, 1, 2
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -42,10 +47,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
             2: "no restore is possible",
         },
     )
-    command.add_argument(
-        "--dry-run", action="store_true", help="show the plan without changing the cluster (required)"
-    )
-    command.add_argument("--steps", action="store_true", help="also show every step and its command")
+    add_dry_run_options(command)
     command.add_argument(
         "--backup",
         metavar="STAMP|PATH",
@@ -137,57 +139,26 @@ def show_restore_plan(
         if as_json:
             print(json.dumps(_plan_to_json(advice, procedure), indent=2))
         else:
-            _print_plan(advice, procedure, steps=steps)
+            _print_advice(advice, details=steps)
+            print_dry_run(procedure, steps=steps)
         return EXIT_RISK_TO_ACCEPT if procedure.decision.accept else EXIT_PLAN_READY
 
 
-def _print_plan(advice: RestoreAdvice, procedure: Procedure, *, steps: bool) -> None:
-    from etcdtui.procedures.restore.text import (
-        TextLine,
-        format_advice_lines,
-        format_full_plan_lines,
-        format_plan_lines,
-    )
+def _print_advice(advice: RestoreAdvice, *, details: bool = False) -> None:
+    from etcdtui.procedures.restore.text import format_advice_lines
 
-    if steps:
-        lines = list(format_full_plan_lines(procedure, advice))
-    else:
-        lines = [*format_advice_lines(advice), TextLine(), *format_plan_lines(procedure)]
-    _print_lines(lines)
-    if not steps:
-        print("\nAdd --steps to see every step and its command.")
+    print_lines(format_advice_lines(advice, details=details))
+    print()
 
 
 def _print_restore_refusal(advice: RestoreAdvice, refusal: NotAllowed, as_json: bool) -> None:
-    from etcdtui.procedures.restore.text import TextLine, format_advice_lines, format_refusal_lines
+    from etcdtui.procedures.plan_lines import format_refusal_lines
 
     if as_json:
-        report = {
-            "plan": None,
-            "refused": refusal.message,
-            "hint": refusal.hint,
-            "code": refusal.code,
-            **_advice_to_json(advice),
-        }
-        print(json.dumps(report, indent=2))
-        return
-    _print_lines((*format_advice_lines(advice), TextLine(), *format_refusal_lines(refusal)))
-
-
-def _print_lines(lines: Iterable[TextLine]) -> None:
-    from etcdtui.procedures.restore.text import LineKind
-
-    tones = {
-        LineKind.WARNING: Tone.WARN,
-        LineKind.HEADING: Tone.STRONG,
-        LineKind.COMMAND: Tone.ACTION,
-        LineKind.GATE: Tone.WARN,
-        LineKind.REFUSED: Tone.BAD,
-    }
-    for line in lines:
-        text = ColouredText((line.printable, tones.get(line.kind, Tone.PLAIN)))
-        # A command is not wrapped, so that it can be copied.
-        print(apply_colours(text) if line.kind is LineKind.COMMAND else wrap_for_terminal(text))
+        print(json.dumps(refusal_to_json(refusal) | _advice_to_json(advice), indent=2))
+    else:
+        _print_advice(advice)
+        print_lines(format_refusal_lines(refusal))
 
 
 def _advice_to_json(advice: RestoreAdvice) -> dict[str, Any]:
@@ -228,20 +199,6 @@ def _plan_to_json(advice: RestoreAdvice, procedure: Procedure) -> dict[str, Any]
     from etcdtui.procedures.restore.decision import RestoreDecision
 
     decision = procedure.decision
-    steps = [
-        {
-            "key": step.key,
-            "title": step.title,
-            "why": step.explanation,
-            "action": step.action.kind if step.action else "check",
-            "host": step.host,
-            "argv": list(step.argv),
-            "gate": step.gate.kind.value,
-            "phrase": step.gate.phrase,
-            "seconds": step.duration,
-        }
-        for step in procedure.steps
-    ]
     plan = {
         "title": procedure.title,
         "backup": decision.backup.stamp if isinstance(decision, RestoreDecision) else None,
@@ -251,6 +208,6 @@ def _plan_to_json(advice: RestoreAdvice, procedure: Procedure) -> dict[str, Any]
             {"key": risk.key, "sentence": risk.sentence, "phrase": risk.phrase} for risk in decision.accept
         ],
         "lost": decision.lost,
-        "steps": steps,
+        "steps": steps_to_json(procedure),
     }
     return {"plan": plan, "refused": None, **_advice_to_json(advice)}

@@ -26,7 +26,7 @@ async def test_pods_are_dimmed_and_show_their_age_when_the_api_is_down() -> None
         assert "4/4 " in driver.text and "ago" not in driver.text
         await driver.show_view(fakes.make_stale_view())
         assert driver.text.count("4/4 4 min ago") == 3
-        row = driver.app.dashboard.members.current
+        row = driver.app.dashboard.members.current.row
         assert row is not None
         assert driver.app.dashboard.members._format_pods_cell(row)[1] is Role.MUTED
         await driver.show_view(fakes.make_healthy_view())

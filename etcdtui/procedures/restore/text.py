@@ -2,46 +2,18 @@
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
-from enum import StrEnum
+from collections.abc import Iterator
 
-from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore_advice import RestoreAdvice
-from etcdtui.procedures.engine.phases import group_into_phases
-from etcdtui.procedures.engine.procedure import Procedure, Step
-from etcdtui.procedures.states import GateKind
-from etcdtui.text import format_count, format_duration, sanitize
+from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.plan_lines import (
+    LineKind,
+    TextLine,
+    format_plan_lines,
+    format_step_lines,
+)
 
-MAX_LINE_LENGTH = 4000  # characters
 MAX_LISTED_BACKUPS = 5  # the newest ones; the detailed view lists all
-
-
-class LineKind(StrEnum):
-    """The kind of a line, for its colour."""
-
-    WARNING = "warning"
-    HEADING = "heading"
-    PLAIN = "sentence"
-    STEP = "step"
-    COMMAND = "command"
-    GATE = "gate"
-    REFUSED = "refused"
-
-
-@dataclass(frozen=True, slots=True)
-class TextLine:
-    """One line with its indentation. Untrusted text in it has not been cleaned yet."""
-
-    text: str = ""
-    kind: LineKind = LineKind.PLAIN
-    indent: int = 0
-
-    @property
-    def printable(self) -> str:
-        """The indented line, with untrusted text cleaned."""
-        return " " * self.indent + sanitize(self.text, MAX_LINE_LENGTH)
 
 
 def format_advice_lines(advice: RestoreAdvice, *, details: bool = False) -> Iterator[TextLine]:
@@ -72,74 +44,9 @@ def format_advice_lines(advice: RestoreAdvice, *, details: bool = False) -> Iter
         yield TextLine(f"{hidden_count} older", indent=2)
 
 
-def format_plan_lines(procedure: Procedure) -> Iterator[TextLine]:
-    """Yield the plan, phase by phase."""
-    yield TextLine(f"{procedure.title} (plan: nothing has run)", LineKind.HEADING)
-    duration_text = (
-        f"about {format_duration(estimate_total_seconds(procedure))} in "
-        f"{format_count(len(procedure.steps), 'step')}"
-    )
-    for label, fact in (*procedure.summary, ("Time", duration_text)):
-        yield TextLine(f"{label:<9} {fact}", indent=2)
-    yield TextLine()
-    for number, phase in enumerate(group_into_phases(procedure.steps), 1):
-        yield TextLine(f"{number:>3}  {phase.title}", LineKind.STEP)
-        for step in list_steps_with_phrase(phase.steps):
-            yield TextLine(f"you type: {step.gate.phrase}", LineKind.GATE, indent=5)
-
-
-def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
-    """Yield the plan's reasons, then every step with its reason and exact command."""
-    yield from (TextLine(reason, indent=2) for reason in procedure.reasons)
-    for number, step in enumerate(procedure.steps, 1):
-        yield TextLine()
-        host_text = f" on {step.host}" if step.host and step.host not in step.title else ""
-        yield TextLine(
-            f"{number:>3}. {step.title}{host_text}   about {format_duration(step.duration)}", LineKind.STEP
-        )
-        yield TextLine(step.explanation, indent=5)
-        if step.argv:
-            yield TextLine(format_step_command(step), LineKind.COMMAND, indent=5)
-        if step.gate.prompt:
-            yield TextLine(f"asks: {step.gate.prompt}", LineKind.GATE, indent=5)
-        if step.gate.phrase:
-            yield TextLine(f"you type: {step.gate.phrase}", LineKind.GATE, indent=5)
-
-
-def format_refusal_lines(refusal: NotAllowed) -> Iterator[TextLine]:
-    yield TextLine(f"refused   {refusal}", LineKind.REFUSED)
-
-
 def format_full_plan_lines(procedure: Procedure, advice: RestoreAdvice) -> Iterator[TextLine]:
     """Yield the advice, the plan and every step."""
     yield from format_advice_lines(advice, details=True)
     yield TextLine()
     yield from format_plan_lines(procedure)
-    yield TextLine()
-    yield TextLine("Steps", LineKind.HEADING)
     yield from format_step_lines(procedure)
-
-
-def estimate_total_seconds(procedure: Procedure) -> float:
-    """Return the usual duration in seconds, not counting time spent waiting for the user."""
-    return sum(step.duration for step in procedure.steps)
-
-
-def list_steps_with_phrase(steps: Sequence[Step]) -> Sequence[Step]:
-    """Return the steps in which the user must type a phrase, in order."""
-    return [step for step in steps if step.gate.kind is GateKind.PHRASE]
-
-
-def format_step_command(step: Step) -> str:
-    """Return the command as a user would type it.
-
-    etcdtui's own scripts are not installed on the hosts, so they are shown by name and arguments.
-    """
-    argv = list(step.argv)
-    if "-c" in argv:  # sh -c SCRIPT NAME ARGUMENTS…
-        script_index = argv.index("-c") + 1
-        is_own_script = "\n" in argv[script_index]
-        if is_own_script:
-            name, *arguments = argv[script_index + 1 :]
-            return f"script {name.removeprefix('etcdtui-')}: {shlex.join(arguments)}"
-    return f"$ {shlex.join(argv)}"

@@ -65,7 +65,7 @@ class CommandLineScreen(DialogScreen[tuple[AppCommand, str] | None]):
             return
         if space and command.example_argument == EXAMPLE_NODE:
             matches = [node for node in self._node_names if node.startswith(argument.strip())]
-            argument = commonprefix(matches) or argument
+            argument = commonprefix(matches) or argument  # noqa: RUF071 - these are not paths
         self.field.value = f"{command.name} {argument}" if command.example_argument else command.name
         self.field.cursor_position = len(self.field.value)
 

@@ -8,9 +8,9 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind, RestoreNeed
 from etcdtui.model.backups.revision_bump import includes_revision_bump
 from etcdtui.model.cluster.surviving_data import Survivor
+from etcdtui.procedures.plan_lines import TextLine
 from etcdtui.procedures.restore.options import BackupOption, HostOption, RestoreOptions
 from etcdtui.procedures.restore.survey_data import SurveyProgress, is_host_reachable
-from etcdtui.procedures.restore.text import TextLine
 from etcdtui.text import (
     format_count,
     format_duration,

@@ -1,0 +1,70 @@
+"""What the commands share that only show a plan, because it runs in the dashboard."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any
+
+from etcdtui.errors import NotAllowed
+from etcdtui.terminal_output import ColouredText, Tone, apply_colours, wrap_for_terminal
+
+if TYPE_CHECKING:
+    from etcdtui.procedures.engine.procedure import Procedure
+    from etcdtui.procedures.plan_lines import TextLine
+
+EXIT_PLAN_READY, EXIT_RISK_TO_ACCEPT, EXIT_REFUSED = 0, 1, 2
+
+
+def add_dry_run_options(command: argparse.ArgumentParser) -> None:
+    command.add_argument(
+        "--dry-run", action="store_true", help="show the plan without changing the cluster (required)"
+    )
+    command.add_argument("--steps", action="store_true", help="also show every step and its command")
+
+
+def print_dry_run(procedure: Procedure, *, steps: bool) -> None:
+    from etcdtui.procedures.plan_lines import format_plan_lines, format_step_lines
+
+    print_lines(format_plan_lines(procedure))
+    if steps:
+        print_lines(format_step_lines(procedure))
+    else:
+        print("\nAdd --steps to see every step and its command.")
+
+
+def print_lines(lines: Iterable[TextLine]) -> None:
+    from etcdtui.procedures.plan_lines import LineKind
+
+    tones = {
+        LineKind.WARNING: Tone.WARN,
+        LineKind.HEADING: Tone.STRONG,
+        LineKind.COMMAND: Tone.ACTION,
+        LineKind.GATE: Tone.WARN,
+        LineKind.REFUSED: Tone.BAD,
+    }
+    for line in lines:
+        text = ColouredText((line.printable, tones.get(line.kind, Tone.PLAIN)))
+        # A command is not wrapped, so that it can be copied.
+        print(apply_colours(text) if line.kind is LineKind.COMMAND else wrap_for_terminal(text))
+
+
+def refusal_to_json(refusal: NotAllowed) -> dict[str, Any]:
+    return {"plan": None, "refused": refusal.message, "hint": refusal.hint, "code": refusal.code}
+
+
+def steps_to_json(procedure: Procedure) -> list[dict[str, Any]]:
+    return [
+        {
+            "key": step.key,
+            "title": step.title,
+            "why": step.explanation,
+            "action": step.action.kind if step.action else "check",
+            "host": step.host,
+            "argv": list(step.argv),
+            "gate": step.gate.kind.value,
+            "phrase": step.gate.phrase,
+            "seconds": step.duration,
+        }
+        for step in procedure.steps
+    ]
