@@ -54,6 +54,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {
     "rehearse": ("backup.rehearse", "test a backup by restoring it into a temporary etcd"),
     "defrag": ("procedure", "defragment the members one at a time"),
     "fix": ("procedure", "repair a member in place"),
+    "replace": ("replace", "show the plan to replace a node or its member"),
     "recover": ("recover", "recover a deleted namespace or object from a backup"),
     "restore": ("restore", "show whether a restore is needed, and its plan"),
     "resume": ("resume", "continue an interrupted procedure"),

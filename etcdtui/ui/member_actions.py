@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -38,6 +39,8 @@ from etcdtui.ui.screen_state import ScreenState
 if TYPE_CHECKING:
     from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
     from etcdtui.procedures.engine.procedure import Procedure
+    from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+    from etcdtui.ui.members.server_form import ServerReader
 
 
 class MemberActions(BaseApp):
@@ -173,7 +176,7 @@ class MemberActions(BaseApp):
 
     def action_exchange(self, node_name: str = "") -> None:
         if node := self._resolve_listed_node(node_name):
-            self.controller.plan(partial(requests.make_replace_request, get_node_ref(node), exchange=True))
+            self._plan_with_server(partial(requests.make_replace_request, get_node_ref(node), exchange=True))
 
     def action_replace(self, node_name: str | None = None) -> None:
         """Open the plan for the named node, or else for the first marked one, or else for the current one.
@@ -229,7 +232,30 @@ class MemberActions(BaseApp):
             return replace(procedure, reasons=(*procedure.reasons, hint)) if hint else procedure
 
         marked_ids = list_member_ids(mark.target for mark in marks)
-        self.controller.plan(partial(requests.make_replace_request, target, marked_ids), add_waiting_note)
+        self._plan_with_server(partial(requests.make_replace_request, target, marked_ids), add_waiting_note)
+
+    def _plan_with_server(
+        self,
+        make_request: Callable[[], ReplaceRequest],
+        adjust_plan: Callable[[Procedure], Procedure] = lambda procedure: procedure,
+    ) -> None:
+        """Plan a replacement or an exchange. If it needs a bare-metal server, ask for one and plan again."""
+
+        def open_form(error: EtcdTuiError) -> bool:
+            from etcdtui.procedures.replace.bare_metal.server import ServerRequired
+            from etcdtui.ui.members.server_form import ServerScreen
+
+            if not isinstance(error, ServerRequired):
+                return False
+            self.push_screen(ServerScreen(error, plan_again))
+            return True
+
+        def plan_again(read_server: ServerReader, handle_error: Callable[[EtcdTuiError], bool]) -> None:
+            self.controller.plan(
+                lambda: replace(make_request(), server=read_server()), adjust_plan, handle_error
+            )
+
+        self.controller.plan(make_request, adjust_plan, open_form)
 
     def _resolve_listed_node(self, name: str) -> ClusterNode | None:
         """Resolve a node for a replacement, which needs its member's ID from the member list."""

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_reminder import GuardReminder
+    from etcdtui.procedures.replace.replace_plan import ReplaceRequest
     from etcdtui.procedures.restore.survey import Survey
     from etcdtui.ui.members.node_ref import NodeRef
 
@@ -64,7 +65,7 @@ def make_maintenance_request(member_id: int) -> PlanRequest:
 
 def make_replace_request(
     target: NodeRef, marked: tuple[int, ...] = (), *, exchange: bool = False
-) -> PlanRequest:
+) -> ReplaceRequest:
     from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 
     if isinstance(target, str):

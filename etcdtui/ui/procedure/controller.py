@@ -94,12 +94,16 @@ class ProcedureController:
         self,
         make_request: Callable[[], PlanRequest],
         adjust_plan: Callable[[Procedure], Procedure] = lambda procedure: procedure,
+        handle_error: Callable[[EtcdTuiError], bool] | None = None,
     ) -> None:
         """Plan a procedure and show it. If one is already running, show that instead.
 
-        ``make_request`` and ``adjust_plan`` are called in another thread.
+        ``make_request`` and ``adjust_plan`` are called in another thread. ``handle_error`` returns True if
+        it has shown why there is no plan.
         """
-        self._start_planning(lambda: adjust_plan(self.procedures.plan(make_request())), "plan")
+        self._start_planning(
+            lambda: adjust_plan(self.procedures.plan(make_request())), "plan", handle_error=handle_error
+        )
 
     def _start_planning(
         self,
@@ -107,6 +111,7 @@ class ProcedureController:
         name: str,
         *,
         completed_steps: Sequence[StepChanged] | None = None,
+        handle_error: Callable[[EtcdTuiError], bool] | None = None,
     ) -> None:
         """Start planning in a thread, unless planning is in progress. If a procedure is running, show it.
 
@@ -120,8 +125,16 @@ class ProcedureController:
             if self.app.screen is not self.dashboard:
                 self.app.set_timer(PLANNING_NOTICE_DELAY_SECONDS, self._show_planning_notice)
             show_plan = partial(self._show_plan, completed_steps=completed_steps)
-            plan_again = partial(self._start_planning, make_plan, name, completed_steps=completed_steps)
-            show_error = partial(self._handle_planning_error, plan_again=plan_again)
+            plan_again = partial(
+                self._start_planning,
+                make_plan,
+                name,
+                completed_steps=completed_steps,
+                handle_error=handle_error,
+            )
+            show_error = partial(
+                self._handle_planning_error, plan_again=plan_again, handle_error=handle_error
+            )
             run_in_background(self.app, make_plan, show_plan, show_error, name=name)
 
     def _show_planning_notice(self) -> None:
@@ -295,12 +308,19 @@ class ProcedureController:
                 self.run.apply_event(event)
         self.show_screen()
 
-    def _handle_planning_error(self, error: EtcdTuiError, plan_again: Callable[[], None]) -> None:
+    def _handle_planning_error(
+        self,
+        error: EtcdTuiError,
+        plan_again: Callable[[], None],
+        handle_error: Callable[[EtcdTuiError], bool] | None,
+    ) -> None:
         """Show why there is no plan. If waiting is all that it takes, offer to plan again."""
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 
         self._finish_planning()
         self._update_screens()
+        if handle_error is not None and handle_error(error):
+            return
         if not (isinstance(error, NotAllowed) and error.code is Refusal.OPERATOR_LAGGING):
             self.app.show_error(error)
             return

@@ -1,0 +1,133 @@
+"""The replace command, which shows the plan of a replacement or an exchange, but runs nothing."""
+
+from __future__ import annotations
+
+import argparse
+import json
+from typing import TYPE_CHECKING, Any
+
+from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
+from etcdtui.cli.runs.dry_run import (
+    EXIT_PLAN_READY,
+    EXIT_REFUSED,
+    EXIT_RISK_TO_ACCEPT,
+    add_dry_run_options,
+    print_dry_run,
+    refusal_to_json,
+    steps_to_json,
+)
+from etcdtui.cli.session import find_node, list_members, open_cluster, print_refusal
+from etcdtui.errors import ConfigError, NotAllowed
+from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.terminal_output import wrap_for_terminal
+from etcdtui.text import join_with_and, sanitize
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.nodes import ClusterNode
+    from etcdtui.model.cluster.view import ClusterView
+    from etcdtui.procedures.engine.procedure import Procedure
+
+
+def register(commands: Commands, shared: SharedOptions) -> None:
+    """Add the ``replace`` command."""
+    command = commands.add_parser(
+        "replace",
+        parents=[shared.cluster, shared.json],
+        description="Show the plan to replace a failed member, or to finish a replacement that is half done. "
+        "To run it, use :replace or :exchange in the dashboard.",
+        examples=(
+            "etcdtui replace masternode3 --dry-run --steps",
+            "etcdtui replace masternode3 --dry-run --exchange --manifest host.yaml",
+        ),
+        codes={0: "the plan is ready", 1: "the plan has a warning", 2: "there is no plan"},
+    )
+    command.add_argument(
+        "node", metavar="NODE", nargs="?", default="", help="the node; omit it if nothing is left of the node"
+    )
+    add_dry_run_options(command)
+    command.add_argument(
+        "--exchange", action="store_true", help="move a healthy member to a new host, which is added first"
+    )
+    server = command.add_mutually_exclusive_group()
+    server.add_argument(
+        "--manifest",
+        metavar="FILE",
+        type=parse_local_path,
+        help="on bare metal, install the BareMetalHost in this file (default: the same server)",
+    )
+    server.add_argument(
+        "--spare", metavar="HOST", default="", help="on bare metal, install this registered BareMetalHost"
+    )
+    command.set_defaults(run=_run_replace_command)
+
+
+def _run_replace_command(options: argparse.Namespace) -> int:
+    from etcdtui.procedures.replace.bare_metal.server import ServerChoice, read_manifest
+    from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+
+    if not options.dry_run:
+        raise ConfigError(
+            "A replacement needs your decisions, so it only runs in the dashboard.",
+            f"{_advise_running(options.node, options.exchange)} To see the plan here, add --dry-run.",
+        )
+    server = read_manifest(options.manifest) if options.manifest else ServerChoice(spare=options.spare)
+    with open_cluster(load_cluster_config(options)) as (cluster, operations):
+        try:
+            view = cluster.view()
+            node = find_node(view, options.node) if options.node else _find_unnamed_node(view)
+            request = ReplaceRequest(node.member_id, node=node.name, exchange=options.exchange, server=server)
+            procedure = operations.plan(request)
+        except NotAllowed as refusal:
+            _print_replace_refusal(refusal, options.json)
+            return EXIT_REFUSED
+    if options.json:
+        print(json.dumps({"plan": _plan_to_json(procedure, node), "refused": None}, indent=2))
+    else:
+        print_dry_run(procedure, steps=options.steps)
+        print(f"\n{wrap_for_terminal(_advise_running(node.name, options.exchange))}")
+    return EXIT_RISK_TO_ACCEPT if procedure.warning else EXIT_PLAN_READY
+
+
+def _find_unnamed_node(view: ClusterView) -> ClusterNode:
+    """Return the node of which nothing is left. Raises ConfigError or NotAllowed."""
+    from etcdtui.model.assessment.assessment import assess_cluster
+
+    list_members(view)
+    nodes = {node.name: node for node in assess_cluster(view).nodes}
+    if "" not in nodes:
+        raise ConfigError("Name the node to replace.", f"Known names: {join_with_and(sorted(nodes))}.")
+    return nodes[""]
+
+
+def _advise_running(node: str, is_exchange: bool) -> str:
+    key = WriteKey.EXCHANGE if is_exchange else WriteKey.REPLACE
+    command = f"{key.command} {sanitize(node)}".strip()
+    return f"To run it, start {format_cli_command()} and type {command} there."
+
+
+def _print_replace_refusal(refusal: NotAllowed, as_json: bool) -> None:
+    from etcdtui.procedures.replace.bare_metal.server import ServerRequired
+
+    if isinstance(refusal, ServerRequired):
+        choices = ["--manifest FILE", *(f"--spare {name}" for name in refusal.options.spares)]
+        hint = f"Choose a server with {' or '.join(choices)}, or enter one in the dashboard."
+        refusal = NotAllowed(refusal.message, hint, code=refusal.code)
+    if as_json:
+        print(json.dumps(refusal_to_json(refusal), indent=2))
+    else:
+        print_refusal(refusal, as_json=False)
+
+
+def _plan_to_json(procedure: Procedure, node: ClusterNode) -> dict[str, Any]:
+    return {
+        "title": procedure.title,
+        "node": node.name or None,
+        "member_id": node.row.member.hex_id if node.row else None,
+        "warning": procedure.warning or None,
+        "done": list(procedure.decision.members[0].platform.done),
+        "summary": [f"{label}: {fact}" for label, fact in procedure.summary],
+        "reasons": list(procedure.reasons),
+        "steps": steps_to_json(procedure),
+    }
