@@ -47,11 +47,11 @@ def format_plan_lines(procedure: Procedure) -> Iterator[TextLine]:
     yield TextLine(f"{procedure.title} (plan: nothing has run)", LineKind.HEADING)
     if procedure.warning:
         yield TextLine(f"▲ {procedure.warning}", LineKind.WARNING, indent=2)
-    duration_text = (
-        f"about {format_duration(estimate_total_seconds(procedure))} in "
-        f"{format_count(len(procedure.steps), 'step')}"
-    )
-    for label, fact in (*procedure.summary, ("Time", duration_text)):
+    step_count = format_count(len(procedure.steps), "step")
+    length = ("Length", step_count)
+    if has_time_estimates(procedure):
+        length = ("Time", f"about {format_duration(estimate_total_seconds(procedure))} in {step_count}")
+    for label, fact in (*procedure.summary, length):
         yield TextLine(f"{label:<9} {fact}", indent=2)
     yield TextLine()
     for number, phase in enumerate(group_into_phases(procedure.steps), 1):
@@ -67,10 +67,9 @@ def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
     yield from (TextLine(reason, indent=2) for reason in procedure.reasons)
     for number, step in enumerate(procedure.steps, 1):
         yield TextLine()
+        time_text = f"   about {format_duration(step.duration)}" if has_time_estimates(procedure) else ""
         host_text = f" on {step.host}" if step.host and step.host not in step.title else ""
-        yield TextLine(
-            f"{number:>3}. {step.title}{host_text}   about {format_duration(step.duration)}", LineKind.STEP
-        )
+        yield TextLine(f"{number:>3}. {step.title}{host_text}{time_text}", LineKind.STEP)
         yield TextLine(step.explanation, indent=5)
         if step.argv:
             yield TextLine(format_step_command(step), LineKind.COMMAND, indent=5)
@@ -86,6 +85,11 @@ def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
 
 def format_refusal_lines(refusal: NotAllowed) -> Iterator[TextLine]:
     yield TextLine(f"refused   {refusal}", LineKind.REFUSED)
+
+
+def has_time_estimates(procedure: Procedure) -> bool:
+    """A replacement has none, because it depends on how long the platform takes to provide a host."""
+    return any(step.estimate for step in procedure.steps)
 
 
 def estimate_total_seconds(procedure: Procedure) -> float:

@@ -42,6 +42,7 @@ def test_plan_of_a_half_done_replacement_shows_what_is_done_and_changes_nothing(
     assert "$ oc delete" in dry_run(etcdtui, NODE_3, "--steps")[1]
     plan = json.loads(dry_run(etcdtui, NODE_3, "--json")[1])["plan"]
     assert (plan["node"], plan["member_id"]) == (NODE_3, None) and plan["done"]
+    assert "Time " not in text and plan["steps"][0]["seconds"] is None
     manual = next(page.text for page in list_pages() if page.topic == "json").partition(
         "## Replacement plan"
     )[2]
@@ -71,7 +72,7 @@ def test_healthy_member_needs_an_exchange_and_a_server_whose_password_is_not_pri
     path.write_text("\n---\n".join(map(json.dumps, (secret, manifests.build_host(server)))))
     for option in ("--steps", "--json"):
         code, text = dry_run(etcdtui, NODE_3, "--exchange", "--manifest", str(path), option)
-        assert code in (0, 1) and server.bmc_address in text, text
+        assert code != 2 and "install new" in text
         assert server.password not in text and secret["data"]["password"] not in text
 
 

@@ -54,6 +54,8 @@ def refusal_to_json(refusal: NotAllowed) -> dict[str, Any]:
 
 
 def steps_to_json(procedure: Procedure) -> list[dict[str, Any]]:
+    from etcdtui.procedures.plan_lines import has_time_estimates
+
     return [
         {
             "key": step.key,
@@ -64,7 +66,7 @@ def steps_to_json(procedure: Procedure) -> list[dict[str, Any]]:
             "argv": list(step.argv),
             "gate": step.gate.kind.value,
             "phrase": step.gate.phrase,
-            "seconds": step.duration,
+            "seconds": step.duration if has_time_estimates(procedure) else None,
         }
         for step in procedure.steps
     ]

@@ -68,7 +68,7 @@ def run_cli(*args: str) -> int:
         (("demo", "--drill", "two-failed", "--nodes", "3"), "The drill two-failed has 5 nodes."),
         (("demo", "--drill", "two-failed"), "A drill needs a terminal."),
         (("nonsense",), "There is no command 'nonsense'.\nTo see all commands, run: etcdtui --help"),
-        (("replace", "masternode3"), "The dashboard has this command. Run etcdtui, and then type :replace"),
+        (("exchange", "masternode3"), "The dashboard has this command. Run etcdtui, and then type :exchange"),
         (("lab", "do", "/does/not/exist", "stop", "masternode1"), "/does/not/exist"),
     ],
 )
