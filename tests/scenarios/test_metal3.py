@@ -350,6 +350,17 @@ def test_machine_with_a_dead_bmc_stays_until_its_host_is_deleted(cluster):
     assert not cluster.store.find(MACHINES, OLD_MACHINE)
 
 
+@pytest.mark.parametrize(("mode", "keeps_data"), [("metadata", False), ("disabled", True)])
+def test_separate_etcd_disk_survives_an_installation_only_without_cleaning(cluster, mode, keeps_data):
+    cluster.hosts[NODE_3].data_is_mount_point = True
+    cluster.patch_object(BARE_METAL_HOSTS, OLD_HOST, {"spec": {"automatedCleaningMode": mode}})
+    cluster.remove_member(NODE_3)
+    delete_and_wait(cluster, MACHINES, OLD_MACHINE)
+    cluster.create_object(MACHINES, build_metal_machine(NEW_MACHINE, OLD_HOST))
+    wait_for_phase(cluster, "Provisioned")
+    assert cluster.hosts[NODE_3].is_on and (cluster.hosts[NODE_3].data is not None) == keeps_data
+
+
 def reinstall_under_old_name(cluster):
     keep_approving(cluster)
     cluster.remove_member(NODE_3)

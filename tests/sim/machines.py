@@ -10,6 +10,7 @@ from etcdtui.lab.operators.machine_api import SimulatedMachineApi
 from etcdtui.lab.operators.metal3 import manifests
 from etcdtui.lab.operators.metal3.platform import Installation
 from etcdtui.lab.timing import LabDelays
+from tests.sim.files import LAYOUT
 from tests.sim.hosts import make_address
 from tests.sim.nodes import find_not_ready_time
 
@@ -69,6 +70,11 @@ class Hardware:
 
     def build_host(self, name):
         return self._cluster.build_host(int(name.removeprefix("masternode")))
+
+    def keep_etcd_disk(self, former, host):
+        if former.data_is_mount_point:
+            host.data_is_mount_point = True
+            host.files.update({path: former.files[path] for path in former.files.list_tree(LAYOUT.data)})
 
     def set_power(self, name, power):
         if power is PowerState.ON:

@@ -28,6 +28,9 @@ class Hardware(Protocol):
     def build_host(self, name: str) -> InstalledHost:
         """Boot a new installation. A former host of that name must be destroyed."""
 
+    def keep_etcd_disk(self, former: InstalledHost, host: InstalledHost) -> None:
+        """Give a reinstalled host the data of the former one, if that was on a disk of its own."""
+
     def set_power(self, name: str, power: PowerState) -> None: ...
     def is_node_ready(self, name: str) -> bool: ...
 

@@ -20,6 +20,7 @@ from etcdtui.lab.object_store import (
     LabObjectStore,
 )
 from etcdtui.lab.operators import machine_set
+from etcdtui.lab.operators.hardware import InstalledHost
 from etcdtui.lab.operators.machine_api import SimulatedMachineApi
 from etcdtui.lab.operators.machines import build_machine
 from etcdtui.lab.operators.metal3.platform import Installation
@@ -102,6 +103,9 @@ class LabHardware:
     def set_next_address(self, name: str) -> None:
         """Give the next new host the address of ``name``, or a new address if no host has that name."""
         self._next_address_source = name
+
+    def keep_etcd_disk(self, former: InstalledHost, host: InstalledHost) -> None:
+        """The hosts of a lab have only their root disk."""
 
     def set_power(self, name: str, power: PowerState) -> None:
         if power is PowerState.ON:

@@ -22,7 +22,8 @@ class Server:
     password: str
     mac: str
     disks: tuple[str, ...] = ("/dev/sda", "/dev/sdb", "/dev/disk/by-path/pci-0000:01:00.0-scsi-0:0:0:0")
-    host: InstalledHost | None = None  # None also for a worker
+    host: InstalledHost | None = None  # its latest installation as a control plane node
+    is_erased: bool = False  # since that installation
     needs_network_data: bool = False  # there is no DHCP for it
     # Faults
     is_bmc_dead: bool = False
@@ -87,6 +88,7 @@ class ServerRoom:
 
     def erase_disks(self, server: Server) -> None:
         self._overwrite(server, "erased")
+        server.is_erased = True
 
     def install(self, server: Server, node_name: str) -> None:
         """Install a control plane node, or a worker if ``node_name`` is empty."""
@@ -101,11 +103,17 @@ class ServerRoom:
         for name, node_name in list(self._booting.items()):
             if not self._is_running(node_name):
                 change_power(self._hardware, find_host(self._hardware, node_name), PowerState.DESTROYED)
-                self.servers[name].host = self._hardware.build_host(node_name)
+                self._boot(self.servers[name], node_name)
                 del self._booting[name]
         for host in self._hardware.list_hosts():
             if host.power is PowerState.ON and (server := self.find_by_node(host.node.name)):
                 server.host = host
+
+    def _boot(self, server: Server, node_name: str) -> None:
+        former, server.host = server.host, self._hardware.build_host(node_name)
+        if former is not None and not server.is_erased:
+            self._hardware.keep_etcd_disk(former, server.host)
+        server.is_erased = False
 
     def _overwrite(self, server: Server, kind: EventKind) -> None:
         self.switch_off(server)
