@@ -4,9 +4,11 @@ import pytest
 
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES, NODES
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_3
 from tests.sim.faults import inject
+from tests.sim.user import User
 from tests.support.procedures import bare_metal
 from tests.support.procedures.bare_metal import (
     NODE_4,
@@ -168,3 +170,31 @@ def test_fourth_member_that_is_down_is_retired_without_a_successor(simulate):
     etcdtui.complete(plan_replacement(etcdtui, None), make_user(cluster))
     assert_restored(cluster, [OLD_HOST, "new"])
     assert not cluster.list_changes("API", "create")
+
+
+@ALL
+@pytest.mark.parametrize(
+    ("machines", "steps"),
+    [("metal", "force_machine_away"), ("agent", "force_machine_away"), ("agent", "delete_host")],
+)
+def test_crashing_member_whose_host_objects_were_deleted_is_replaced(simulate, machines, steps):
+    cluster, etcdtui = start(simulate, machines, None)
+    inject(cluster, "wal", NODE_3)
+    do_by_hand(cluster, steps)
+    host, user = cluster.hosts[NODE_3], User(takes_backup=False)
+    if steps == "delete_host":
+        user.at("host", StepState.WAITING, host.restart_kubelet)
+    etcdtui.complete(plan_replacement(etcdtui), user)
+    assert_restored(cluster)
+
+
+@ALL
+@pytest.mark.parametrize("steps", ["begin_machine_deletion", "kill_bmc"])
+def test_exchange_is_finished_with_a_deleted_machine_or_a_dead_bmc(simulate, steps):
+    cluster, etcdtui = start(simulate, prepare=None)
+    server = describe_server(cluster.metal.add_server("new", NODE_4))
+    do_by_hand(cluster, steps)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3, exchange=True, server=server)), make_user(cluster))
+    assert_restored(cluster, [OLD_HOST, "new"], [] if steps == "kill_bmc" else [OLD_HOST])
+    assert any("ALL DISKS" in repr(question.gate) for question in etcdtui.user.questions)
+    assert not cluster.metal.servers[OLD_HOST].is_on

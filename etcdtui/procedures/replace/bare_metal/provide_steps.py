@@ -124,6 +124,11 @@ class HostProvision:
         ]
         if network := new.secrets.get(text_at(new.manifest, "spec", "preprovisioningNetworkDataName")):
             facts.append(("Network", f"as in {network}"))
+        for old in get_hosts(self.decision).old_hosts:
+            # If its Machine is already deleted, this is the last question.
+            if self.decision.is_removed_by_operator and old.becomes_available and not old.is_attempt:
+                erasure = "ALL DISKS are erased, and " if old.is_erased_on_release else ""
+                facts.append(("Old host", f"when {old.name} leaves, {erasure}a worker may take it"))
         gate = Gate(
             GateKind.PHRASE,
             f"install {new.name}",

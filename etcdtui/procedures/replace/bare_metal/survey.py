@@ -108,6 +108,12 @@ class _Survey:
             command = shlex.join(build_oc_command("patch", hosts.old.path, {"spec": {"online": False}}))
             base = replace(base, note=f"After the drain, keep Metal3 from switching it on again: {command}")
         new_node = node.new.name if node.new.node else ""
+        provider_id = text_at(self._fleet.nodes, new_node, "spec", "providerID")
+        if provider_id and any(
+            text_at(m.document, "spec", "providerID") == provider_id for m in hosts.old_machines
+        ):
+            # The running server's Node goes with the old Machine, and has to register again.
+            base, new_node = replace(base, is_host_reinstalled=True), ""
         done = [f"host {new.name} registered"] if new and new.uid and not hosts.new_machine else []
         return replace(
             base,
@@ -281,8 +287,11 @@ class _Survey:
                     f"The machines {join_with_and(users)} share the host {host.name}. Delete none of them: "
                     "that would take down its node."
                 )
-        if (old := self._hosts.old) and old.state == "deprovisioning" and old.is_erased_on_release:
+        old, machine = self._hosts.old, self._node.old.machine
+        if old and old.state == "deprovisioning" and old.is_erased_on_release:
             yield f"Metal3 has already begun to erase the disks of {old.name}."
+        elif old and old.is_erased_on_release and self._node.is_exchange and machine and machine.deleting:
+            yield f"Its machine is deleted, so ALL DISKS of {old.name} are erased once the member has left."
         if self._server not in (None, ServerChoice()) and (self._hosts.new_machine or self._node.new.node):
             yield "A successor exists, so the server that you chose is not used."
         if new and new.bmc_address and new.manifest:
