@@ -183,7 +183,7 @@ def test_crashing_member_whose_host_objects_were_deleted_is_replaced(simulate, m
     do_by_hand(cluster, steps)
     host, user = cluster.hosts[NODE_3], User(takes_backup=False)
     if steps == "delete_host":
-        user.at("host", StepState.WAITING, host.restart_kubelet)
+        user.at("host", StepState.WAITING, host.start_kubelet)
     etcdtui.complete(plan_replacement(etcdtui), user)
     assert_restored(cluster)
 

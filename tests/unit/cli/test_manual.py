@@ -82,7 +82,7 @@ def test_index_lists_every_page_file_once():
 def test_readme_is_short_and_lists_the_pages_like_the_index():
     text = README.read_text(encoding="utf-8")
     assert len(text.splitlines()) <= 150
-    rows = re.findall(r"^\| *([^|]*?) *\| \[\w+\]\(etcdtui/manual/(\w+)\.md\)", text, re.MULTILINE)
+    rows = re.findall(r"^\| *([^|]*?) *\| \[[\w-]+\]\(etcdtui/manual/([\w-]+)\.md\)", text, re.MULTILINE)
     assert rows == [
         (heading if topic == topics[0] else "", topic)
         for heading, topics in TOPIC_GROUPS.items()
