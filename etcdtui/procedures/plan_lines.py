@@ -10,6 +10,7 @@ from enum import StrEnum
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, format_duration, sanitize
 
@@ -89,7 +90,7 @@ def format_refusal_lines(refusal: NotAllowed) -> Iterator[TextLine]:
 
 def has_time_estimates(procedure: Procedure) -> bool:
     """A replacement has none, because it depends on how long the platform takes to provide a host."""
-    return any(step.estimate for step in procedure.steps)
+    return procedure.kind in RESTORE_KINDS
 
 
 def estimate_total_seconds(procedure: Procedure) -> float:

@@ -352,7 +352,8 @@ def assert_refused_as_read_only(driver: AppDriver, reason: str) -> None:
 async def test_read_only_mode_refuses_write_commands() -> None:
     reasons = dict.fromkeys([*PLANNING_COMMANDS, "backup", "restore", "putback"], "") | {
         "mark masternode3": "mark a member for replacement",
-        "replace": "replace the marked member",
+        "replace": "replace a failed or missing member",
+        "exchange": "move a healthy member",
         "lead masternode2": "make this member the leader",
         "requests": "review and approve the nodes' certificate requests",
         "resume": "resume or abandon an interrupted run",
@@ -373,7 +374,7 @@ async def test_read_only_mode_hides_and_refuses_write_keys_but_allows_the_mainte
         for key, reason in (
             ("x", "mark a member for replacement"),
             ("space", "mark a member for replacement"),
-            ("X", "replace the marked member"),
+            ("X", "replace a failed or missing member"),
             ("L", "make this member the leader"),
             ("b", "back up the cluster"),
             ("R", "check whether a restore is needed"),
