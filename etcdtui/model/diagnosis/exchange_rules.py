@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode, join_nodes
+from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, USUAL_NODE_COUNT, ClusterNode, join_nodes
+from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause, Diagnosis
 
@@ -12,7 +14,10 @@ MACHINE_API_SECONDS = 120.0  # for a machine set to create a successor, or a Mac
 
 def count_extra_voters(view: ClusterView, health: ClusterHealth) -> int:
     """The result is negative while voters are missing."""
-    return health.quorum.voters - ((view.api.value.replicas if view.api.value else 0) or USUAL_NODE_COUNT)
+    facts = view.api.value or ApiFacts()
+    odd_node_count = len(facts.nodes) - 1 + len(facts.nodes) % 2
+    bootstrap_count = sum(row.member.name == BOOTSTRAP_MEMBER_NAME for row in health.members)
+    return health.quorum.voters - bootstrap_count - (facts.replicas or max(USUAL_NODE_COUNT, odd_node_count))
 
 
 def is_exchange_running(view: ClusterView, health: ClusterHealth) -> bool:
@@ -44,7 +49,11 @@ def diagnose_unfinished_exchange(
 ) -> Diagnosis | None:
     """Return a diagnosis if this is the voter to retire, and no controller is going to do that."""
     facts, extra_count = view.current_api_facts, count_extra_voters(view, health)
-    if not (facts and facts.has_etcd_operator and facts.nodes) or extra_count < 0:
+    if (
+        not (facts and facts.has_etcd_operator and facts.nodes)
+        or extra_count < 0
+        or find_external_manager(view)
+    ):
         return None
     voters = [other for other in join_nodes(view) if other.row and other.row.is_voting]
     if len(voters) < len(health.members) or node is not min(voters, key=_rank_for_retirement):
@@ -61,7 +70,7 @@ def diagnose_unfinished_exchange(
     host_count = len(voters) + sum(
         needs_machine(view, n) and n.changed_at > node.changed_at for n in successors
     )
-    if host_count % 2 or host_count + extra_count == len(voters):
+    if host_count % 2 or host_count + extra_count == len(voters) or len(facts.nodes) > host_count:
         return None
     if extra_count and facts.nodes_behind and _is_in_service(node):
         return None  # the new member's rollout comes first

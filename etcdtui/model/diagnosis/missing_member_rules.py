@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.open_items import (
     GUARD_OFF_COMMAND,
     format_redeployment_command,
@@ -124,7 +124,8 @@ def _diagnose_extra_node(view: ClusterView, facts: ApiFacts, node: ClusterNode) 
     """Diagnose a node beside a complete cluster, unless the control plane is growing to an odd size."""
     if node.has_pending_csr and node.is_usable and view.now - node.changed_at > MACHINE_API_SECONDS:
         return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending")
-    if is_recent(view, node) and (node.is_usable or node.is_being_deleted):
+    is_leaving = node.is_being_deleted and any(is_recent(view, other) for other in join_nodes(view))
+    if is_leaving or (node.is_usable and is_recent(view, node)):
         return Diagnosis(Cause.EXCHANGE, f"it is {'joining' if node.is_usable else 'leaving'} in an exchange")
     if not (node.api_node and node.api_node.ready and node.is_usable):
         return _advise_plan(Cause.NODE_LOST, "it is left over", "Delete what is left of it")

@@ -119,6 +119,19 @@ def test_cordoned_voter_is_offered_for_retirement_only_at_an_unintended_even_siz
     assert list_plan_commands(view) == [":exchange masternode2"] * is_offered
 
 
+@pytest.mark.parametrize(("fourth_name", "node_count"), [("etcd-bootstrap", 3), ("masternode4", 5)])
+def test_four_voters_are_no_exchange_during_an_installation_or_beside_a_fifth_node(fourth_name, node_count):
+    members = (*map(make_member, (1, 2, 3)), replace(make_member(4), name=fourth_name))
+    nodes = tuple(NodeFacts(f"masternode{n}", make_member(n).host_address, True) for n in range(1, 6))
+    view = make_healthy_view(
+        members=Reading(MemberList(0xC1, members, 0xA1), NOW),
+        endpoints=tuple(map(make_endpoint, (1, 2, 3, 4))),
+        api=make_api_reading(nodes=nodes[:node_count], replicas=3),
+    )
+    assert assess_cluster(view).health.quorum.healthy == 4
+    assert Cause.EXCHANGE_UNFINISHED not in [problem.cause for problem in assess_cluster(view).problems]
+
+
 def test_unreadable_nodes_do_not_count_as_deleted():
     assessment = assess_cluster(make_two_member_view(nodes=(), replicas=3))
     (problem,) = assessment.problems
