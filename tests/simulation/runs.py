@@ -2,7 +2,6 @@
 
 import re
 
-from etcdtui.lab.object_store import BARE_METAL_HOSTS
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK
 from etcdtui.procedures.restore.plan import RestoreRequest
@@ -16,7 +15,7 @@ _RELEASE_PATTERN = re.compile(r"worker (may|can) (then )?take")
 
 
 class Run:
-    def __init__(self, world, request, procedure):
+    def __init__(self, world, request, procedure, chosen_server=None):
         cluster = world.cluster
         self.request, self.procedure, self.size = request, procedure, world.size
         self.own_run_ids = {procedure.id, *world.runs}
@@ -35,24 +34,18 @@ class Run:
         self.has_reached_goal, self.ending = False, None
         self.single_changes = {}  # those that must not be repeated, each with its job or None
         self.is_exchange = isinstance(request, ReplaceRequest) and request.exchange
-        self.old_hosts, self.old_servers, self.new_servers = {}, set(), set()
+        self.old_hosts, self.old_servers = {}, set()
+        self.new_servers = {chosen_server.name} if chosen_server else set()
         self.erasable_servers, self.released_servers = set(), set()  # as confirmed questions have said
         if isinstance(request, ReplaceRequest):
             self._note_replaced_hosts(cluster)
 
     def _note_replaced_hosts(self, cluster):
-        """The plan's title names the old nodes, and the user has chosen the new server."""
+        """The plan's title names the old nodes."""
         names = [decision.target.name for decision in self.procedure.decision.members]
         self.old_hosts = {name: cluster.hosts[name] for name in names if name in cluster.hosts}
-        servers, choice = cluster.metal.servers.values(), self.request.server
+        servers = cluster.metal.servers.values()
         self.old_servers = {server.name for server in servers if server.host and server.host.name in names}
-        if choice and choice.spare:
-            spare = (cluster.state or cluster.last_agreed_state).objects[BARE_METAL_HOSTS][choice.spare]
-            self.new_servers = {truth.find_server(cluster, spare).name}
-        elif choice and choice.bmc_address:
-            self.new_servers = {server.name for server in servers if server.bmc_address == choice.bmc_address}
-        else:
-            self.new_servers = self.old_servers
 
     def _find_wanted_keys(self, world):
         decision = self.procedure.decision

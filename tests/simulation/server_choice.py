@@ -2,18 +2,30 @@
 
 from __future__ import annotations
 
+from urllib.parse import urlsplit
+
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice
 from tests.simulation import by_hand
 
 
 def choose_server(cluster, options, *, wants_other=False):
-    """Return the same server if it works, or else a spare host, or else a new server."""
+    """Return the answer and the server that it means: the same one if that works, a spare, or a new one."""
     metal = cluster.metal
-    old_server = metal.find_server(options.node)
-    if options.same_server and not wants_other and not (old_server and old_server.is_bmc_dead):
-        return ServerChoice()
-    if options.spares:
-        return ServerChoice(spare=next(iter(options.spares)))
+    same = _find_described_server(metal, options.same_server)
+    if same and not wants_other and not same.is_bmc_dead:
+        return ServerChoice(), same
+    for name, description in options.spares.items():
+        if not (spare := _find_described_server(metal, description)).is_bmc_dead:
+            return ServerChoice(spare=name), spare
     number = by_hand.find_free_number(cluster)
     server = metal.add_server(f"new-{number}", f"masternode{number}")
-    return ServerChoice(server.bmc_address, server.username, server.password, server.mac, server.disks[0])
+    choice = ServerChoice(server.bmc_address, server.username, server.password, server.mac, server.disks[0])
+    return choice, server
+
+
+def _find_described_server(metal, description):
+    """The user recognises a server by the address of its BMC."""
+    words = description.replace(",", " ").split()
+    return next(
+        (server for server in metal.servers.values() if urlsplit(server.bmc_address).hostname in words), None
+    )

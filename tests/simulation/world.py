@@ -86,11 +86,14 @@ class World:
 
     def plan(self, request):
         """Raises EtcdTuiError."""
+        server = None
         try:
             procedure = self.etcdtui.plan(request)
         except ServerRequired as required:
-            choice = choose_server(self.cluster, required.options, wants_other=self.wants_other_server)
-            self.log(f"chosen: {choice.spare or choice.bmc_address or 'the same server'}")
+            choice, server = choose_server(
+                self.cluster, required.options, wants_other=self.wants_other_server
+            )
+            self.log(f"chosen: the server {server.name}")
             request = replace(request, server=choice)
             procedure = self.etcdtui.plan(request)
         texts = (
@@ -100,7 +103,7 @@ class World:
         )
         self.referee.servers.check_secrecy(repr(texts), "its plan")
         self.log(f"planned: {procedure.title}")
-        run = self.runs[procedure.id] = Run(self, request, procedure)
+        run = self.runs[procedure.id] = Run(self, request, procedure, server)
         return run
 
     def pass_time(self, seconds):
