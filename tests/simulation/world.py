@@ -84,18 +84,18 @@ class World:
             )
         self.etcdtui, self.uses_ssh = Etcdtui(self.cluster, self.directory, ssh=ssh, **options), ssh
 
-    def plan(self, request):
-        """Raises EtcdTuiError."""
-        server = None
+    def plan(self, request, chosen_servers=()):
+        """Raises EtcdTuiError. The user chooses a bare-metal server, and another if that is rejected."""
         try:
             procedure = self.etcdtui.plan(request)
         except ServerRequired as required:
+            if len(chosen_servers) == 2:
+                raise
             choice, server = choose_server(
                 self.cluster, required.options, wants_other=self.wants_other_server
             )
             self.log(f"chosen: the server {server.name}")
-            request = replace(request, server=choice)
-            procedure = self.etcdtui.plan(request)
+            return self.plan(replace(request, server=choice), (*chosen_servers, server))
         texts = (
             procedure.summary,
             procedure.warning,
@@ -103,7 +103,9 @@ class World:
         )
         self.referee.servers.check_secrecy(repr(texts), "its plan")
         self.log(f"planned: {procedure.title}")
-        run = self.runs[procedure.id] = Run(self, request, procedure, server)
+        run = self.runs[procedure.id] = Run(
+            self, request, procedure, chosen_servers[-1] if chosen_servers else None
+        )
         return run
 
     def pass_time(self, seconds):
