@@ -3,7 +3,7 @@
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.lab.object_store import MACHINES, SECRETS
+from etcdtui.lab.object_store import MACHINES, NODES, SECRETS
 from etcdtui.openshift.machine_api import SKIP_DRAIN_ANNOTATION
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState
@@ -77,3 +77,15 @@ def test_request_to_power_off_is_withdrawn_when_another_member_fails(simulate):
     user.at("power off", StepState.WAITING, cluster.hosts[NODE_2].power_off)
     assert etcdtui.run(etcdtui.plan(REQUEST), user).ending is Ending.STOPPED
     assert f"Keep {NODE_3} running" in user.questions[-1].message
+
+
+@CI
+def test_removal_of_a_fourth_voter_whose_node_is_gone_deletes_its_secrets(simulate):
+    cluster, etcdtui = simulate(machines="none")
+    cluster.build_host(4).kubelet_certificates = set(cluster.hosts[NODE_2].kubelet_certificates)
+    cluster.advance_until(lambda: len(cluster.voting_hosts) == 4 and cluster.stays_stable(60))
+    inject(cluster, OFF, NODE_3)
+    cluster.delete_object(NODES, NODE_3)
+    etcdtui.wait(120)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)), make_user())
+    assert cluster.store.find(SECRETS, f"etcd-peer-{NODE_3}") is None

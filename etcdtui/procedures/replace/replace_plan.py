@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
@@ -52,7 +53,7 @@ from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
 from etcdtui.procedures.replace.reasons import build_summary, explain_joint_replacement, list_reasons
 from etcdtui.procedures.replace.step_order import list_steps
 from etcdtui.procedures.replace.stop_etcd import find_alias
-from etcdtui.procedures.replace.survey import determine_case, survey_platform
+from etcdtui.procedures.replace.survey import determine_case, fetch_secret_uids, survey_platform
 from etcdtui.procedures.replace.verdict import judge_exchange, judge_node, judge_removal
 from etcdtui.text import join_with_and, sanitize
 
@@ -254,6 +255,9 @@ def _build_decision(
     if case in (ReplacementCase.SURPLUS, ReplacementCase.SUPERSEDED, ReplacementCase.UNSTARTED):
         facts = view.api.value
         platform = PlatformDecision(operator=facts is not None and facts.has_etcd_operator)
+        if platform.operator and case is ReplacementCase.SURPLUS and not target.apart:
+            with suppress(EtcdTuiError):  # the removal matters more than the secrets of its former node
+                platform = replace(platform, secrets=fetch_secret_uids(cluster.get_api_client(), target.name))
     else:
         platform, inventory = survey_platform(
             _connect_to_api(cluster), view, target, case, claimed, request.server

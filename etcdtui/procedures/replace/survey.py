@@ -305,8 +305,12 @@ def _fetch_old_secret_uids(api: KubernetesApi, inventory: NodeInventory) -> dict
     renewed_after = math.inf
     if node and node.name == inventory.name and not inventory.has_member:
         renewed_after = max(node.changed_at or 0.0, inventory.control_plane.now - NEW_OBJECT_SECONDS)
+    return fetch_secret_uids(api, inventory.name, renewed_after)
+
+
+def fetch_secret_uids(api: KubernetesApi, node: str, renewed_after: float = math.inf) -> dict[str, str]:
     uids = {}
-    for name in list_node_secret_names(inventory.name) if inventory.name else ():
+    for name in list_node_secret_names(node) if node else ():
         secret = _get_if_exists(api, build_secret_path(name))
         if secret is not None and (parse_creation_time(secret) or 0.0) < renewed_after:
             uids[name] = text_at(secret, "metadata", "uid")
