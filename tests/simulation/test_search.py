@@ -12,6 +12,10 @@ from tests.simulation.starts import STARTS
 from tests.simulation.trial import Outcome
 
 SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 120), "all": range(120, 440)}
+INTERRUPTED_EXCHANGES = {
+    "old host had a debug pod": "exchange-api,4.16,3,api,resume,0,nothing:0:900:before:killed:0",
+    "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
+}
 FOUND_BUGS = {
     "loss of the only restored host": "restore-quorum,4.19,3,ssh,undo,7001016,"
     "command-reply-lost:3:60:command:left:20,nothing:0:643:question:killed:0,"
@@ -50,6 +54,13 @@ def test_procedure_with_seeded_events_has_every_property(trials, seed):
 def test_case_that_found_a_bug_has_every_property(trials, bug):
     result = trials.run(parse_case(FOUND_BUGS[bug]))
     assert not result.signature, format_failure(result)
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("situation", INTERRUPTED_EXCHANGES)
+def test_exchange_that_is_resumed_after_the_old_host_has_left_finishes(trials, situation):
+    result = trials.run(parse_case(INTERRUPTED_EXCHANGES[situation]))
+    assert result.outcome is Outcome.FINISHED, format_failure(result)
 
 
 @pytest.mark.tier("ci")

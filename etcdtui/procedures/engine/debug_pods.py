@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
+from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.view import ClusterView, HostView
@@ -55,12 +56,18 @@ def list_reachable_hosts(view: ClusterView) -> frozenset[str]:
 
 def prepend_debug_pod_steps(procedure: Procedure, nodes: Mapping[str, str]) -> Procedure:
     """Return ``procedure`` with a debug pod step for each host in front. ``nodes`` maps hosts to nodes."""
-    pod_steps = [make_debug_pod_step(host, node) for host, node in nodes.items()]
+    pod_steps = [
+        make_debug_pod_step(host, node, tuple(step.key for step in procedure.steps if step.host == host))
+        for host, node in nodes.items()
+    ]
     return replace(procedure, steps=(*pod_steps, *procedure.steps), debug_pods=nodes)
 
 
-def make_debug_pod_step(host: str, node: str) -> Step:
-    """Make the step that opens a debug pod on ``host``, whose node is called ``node``."""
+def make_debug_pod_step(host: str, node: str, needed_by: Sequence[str] | None = None) -> Step:
+    """Make the step that opens a debug pod on ``host``, whose node is called ``node``.
+
+    Once the steps in ``needed_by`` are over, a run can be resumed although that node has gone down.
+    """
     return Step(
         key=f"open {host}",
         title=f"Start a debug pod on {host}",
@@ -68,7 +75,9 @@ def make_debug_pod_step(host: str, node: str) -> Step:
         "like the one this command creates, "
         "gives access to the host's files. It uses the image of the etcd pod there. It is removed at the "
         "end, and exits by itself if etcdtui dies.",
-        action=LocalWork(_open_debug_pod(host), argv=build_oc_debug_command(node), transient=True),
+        action=LocalWork(
+            _open_debug_pod(host, node, needed_by), argv=build_oc_debug_command(node), transient=True
+        ),
         host=host,
         cancel_note="Nothing else runs, and the pod is removed.",
         skippable=False,
@@ -77,9 +86,19 @@ def make_debug_pod_step(host: str, node: str) -> Step:
 
 
 @deferred_work
-def _open_debug_pod(context: StepContext, report: Reporter, host: str) -> CheckResult:
+def _open_debug_pod(
+    context: StepContext, report: Reporter, host: str, node: str, needed_by: Sequence[str] | None
+) -> CheckResult:
     """Open access to the host, and wait briefly until its state has been read that way."""
-    access_method = context.open_host(host)
+    try:
+        access_method = context.open_host(host)
+    except EtcdTuiError:
+        is_needed = needed_by is None or not all(
+            context.get_step_history(key).is_settled for key in needed_by
+        )
+        if is_needed or not _is_node_down(context.refresh_view(HOST_FACTS_TIMEOUT), node):
+            raise
+        return CheckResult(True, f"No pod was started: {host} is down, and no remaining step runs there.")
     deadline = context.runtime.monotonic() + HOST_FACTS_TIMEOUT
     while not _has_complete_facts(context.view().hosts, host) and context.runtime.monotonic() < deadline:
         context.refresh_view(POLL_TIMEOUT)
@@ -87,6 +106,11 @@ def _open_debug_pod(context: StepContext, report: Reporter, host: str) -> CheckR
     return CheckResult(
         True, f"Commands run on {host} through {transport}.", {REACH_FACT: access_method.value}
     )
+
+
+def _is_node_down(view: ClusterView, name: str) -> bool:
+    facts = view.current_api_facts
+    return facts is not None and not any(node.name == name and node.ready for node in facts.nodes)
 
 
 def _has_complete_facts(hosts: Sequence[HostView], name: str) -> bool:

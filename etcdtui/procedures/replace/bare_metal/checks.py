@@ -40,6 +40,9 @@ def check_old_host_unused(context: StepContext, decision: ReplaceDecision, old: 
     host = fleet.find_host(old.name, old.uid)
     if host is None or host.deleting:
         return CheckResult(True, f"The host {old.name} is deleted.")
+    consumer = fleet.find_machine(host.consumer)
+    if consumer and not consumer.control_plane:  # the steps then change nothing
+        return CheckResult(True, f"The host {old.name} now belongs to a worker.")
     if user := fleet.describe_user(host, _list_old_uids(fleet, decision)):
         return _refuse(f"The host {old.name} is now used by {user}, so it is left alone.")
     if old.is_attempt or fleet.find_host_of_node(decision.target.name) not in (host, None):
