@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.open_items import (
@@ -91,7 +93,7 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
     if needs_machine(view, node):
         return Diagnosis(Cause.MACHINE_MISSING, "the operator ignores a node without a Machine")
     if obstacle := diagnose_missing_pod(view, health, node):
-        return _advise_plan(obstacle.cause, obstacle.summary, "Give it a new member")
+        return replace(obstacle, advice=RecommendedAction.REPLACE, step="Give it a new member", command="")
     last_change = max((condition.changed_at or view.now for condition in facts.conditions), default=view.now)
     if view.now - last_change > WAIT_SECONDS[Cause.NOT_ADDED_YET] and not facts.may_operators_lag(view.now):
         return _advise_plan(Cause.NO_MEMBER, "the operator is not adding one", "Give it a new member")
@@ -106,9 +108,8 @@ def diagnose_missing_pod(view: ClusterView, health: ClusterHealth, node: Cluster
     if not (facts and facts.has_etcd_operator and node.api_node and node.api_node.ready):
         return None
     if is_guard_blocking(facts, health):
-        return Diagnosis(
-            Cause.GUARD_BLOCKS, "the quorum guard is blocking the operator", command=GUARD_OFF_COMMAND
-        )
+        summary = "the quorum guard is blocking the operator"
+        return Diagnosis(Cause.GUARD_BLOCKS, summary, (), Confidence.CERTAIN, command=GUARD_OFF_COMMAND)
     is_rollout_due = bool(facts.nodes_behind) or is_revision_pending(view, facts.revision_voters)
     host_facts = node.host.facts.value if node.host else None
     has_pod = facts.find_pod_on_node(node.name) is not None
