@@ -23,7 +23,7 @@ from tests.support.procedures.released_records import RELEASED_HEADERS, read_run
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
 from tests.support.restore.fake_watch import EXPIRED_EVENT, FakeWatchApi
 
-OWN_WORK = {"create", "deliver", "thin", "measure"}  # no shell command is equivalent to these
+OWN_WORK = {"create", "deliver", "thin", "measure", "server"}  # no shell command is equivalent to these
 WIDTH, HEIGHT = 78, 12  # what is left for the facts at 80x24 below a long question
 
 

@@ -10,6 +10,7 @@ from etcdtui.procedures.engine.procedure import Condition, Step
 from etcdtui.procedures.replace.bare_metal import checks, secret_steps
 from etcdtui.procedures.replace.bare_metal.provide_steps import CHANGING_KEYS, HostProvision
 from etcdtui.procedures.replace.bare_metal.retire_steps import HostRetirement, make_machine_deletion_step
+from etcdtui.procedures.replace.checks import check_same_cluster
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.provider import HostProvider
 
@@ -88,6 +89,8 @@ class BareMetalProvider(HostProvider):
 
     def make_conditions(self) -> Iterator[Condition]:
         decision, new = self._decision, self._hosts.new_host
+        secret_keys = decision.select_steps(secret_steps.SAVE_KEY, "unused secrets")
+        yield Condition("same cluster", check_same_cluster(decision), secret_keys)
         yield from (retirement.make_condition() for retirement in self._retirements)
         yield Condition(
             "host is as planned", checks.check_exchanged_host(decision), decision.select_steps("machine old")
