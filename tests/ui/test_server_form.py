@@ -29,7 +29,6 @@ OPTIONS = ServerOptions(
     "BMC 192.0.2.13",
     True,
     {"spare-0": "BMC 192.0.2.20, available"},
-    "master-2 reports “power management error”. It cannot be installed until that is repaired.",
 )
 NEW_SERVER = ServerChoice(
     "ipmi://192.0.2.14", "jkadmin", " q?:  hunter2", "52:54:00:00:00:04", "/dev/vdb", True
@@ -62,6 +61,13 @@ async def test_same_server_is_the_default_and_the_form_closes_once_the_plan_is_s
         assert await submit(driver, "enter") == ReplaceRequest(0xA3, (0xA3,), server=ServerChoice())
         await driver.press("enter", "escape")
         await driver.wait_for_screen("DashboardScreen")
+
+
+async def test_spare_host_is_the_default_if_the_same_server_is_broken():
+    warning = "master-2 reports “power management error”. It cannot be installed until that is repaired."
+    async with open_form(options=replace(OPTIONS, warning=warning)) as driver:
+        assert warning in driver.words
+        assert (await submit(driver, "enter")).server == ServerChoice(spare="spare-0")
 
 
 async def test_exchange_offers_a_spare_host_but_not_the_same_server():

@@ -137,6 +137,8 @@ class ServerScreen(BasePage):
     def on_mount(self) -> None:
         self.title_bar.set_line((("Choose a server", Role.STRONG), ("  nothing has run yet", Role.MUTED)))
         _show_wrapped(self.query_one("#question", Bar), plain_line(sanitize(self._question, 1000)))
+        if self._options.warning:  # the same server is broken, so Enter should not choose it
+            self._servers.move_cursor_to(next((SPARE_PREFIX + name for name in self._options.spares), NEW))
         self._show_options()
 
     def on_screen_resume(self) -> None:
@@ -194,6 +196,7 @@ class ServerScreen(BasePage):
         self._servers.set_items(_list_servers(self._options, self._selected_key))
         for row in self.query(".field"):
             row.display = row.children[-1] in self._focus_order
+            row.set_class(row.children[-1] is self.focused, "-current")
         if self._error and self._current_input == self._refused_input:
             _show_wrapped(self._note, (("✗ ", Role.BAD), (sanitize(self._error, 2000), Role.PLAIN)), indent=2)
             self.call_after_refresh(self._note.scroll_visible, animate=False)
