@@ -45,6 +45,7 @@ def perform_action(lab: LabSupervisor, name: str, node: str | None) -> str:
     message = _call_with_target(lab, action, node)
     if not action.read_only:
         lab.action_log.append(LoggedAction(name, node, time.time()))
+        lab.machines.step()  # so that the Machines show its effect by the time it returns
     return message
 
 

@@ -66,10 +66,13 @@ class LabMachines:
 
     def run(self, stopping: threading.Event) -> None:
         while not stopping.wait(_RECONCILE_INTERVAL):
-            # If an object or host disappears meanwhile, the next round handles it.
-            for step in (self._api.step, self._step_machine_set, self._node_joiner.step):
-                with self.lock, contextlib.suppress(LabApiError, EtcdTuiError, OSError):
-                    step()
+            self.step()
+
+    def step(self) -> None:
+        # If an object or host disappears meanwhile, the next round handles it.
+        for step in (self._api.step, self._step_machine_set, self._node_joiner.step):
+            with self.lock, contextlib.suppress(LabApiError, EtcdTuiError, OSError):
+                step()
 
     def _step_machine_set(self) -> None:
         if replacement := machine_set.plan_replacement_machine(self._store):
