@@ -203,10 +203,9 @@ DRILLS: tuple[Drill, ...] = (
     Drill(
         name="dark-server",
         title="masternode3 and its BMC have been silent since 01:28",
-        story="01:30. This cluster provisions its own bare-metal servers. masternode3 is not responding, and "
-        "neither is its BMC. The technician has found a burnt mainboard and pulled the power cords. A spare "
-        "server is already registered as a BareMetalHost. etcdtui cannot see the damage, so for the first "
-        "five minutes it warns that the host may only be rebooting.",
+        story="01:30. Neither masternode3 nor its BMC responds. The technician has found a burnt mainboard "
+        "and pulled the power cords. A spare server is registered as a BareMetalHost. etcdtui cannot see "
+        "the damage, so for five minutes it warns that the host may only be rebooting.",
         goal=THREE_MEMBER_GOAL,
         faults=(
             DrillAction("bare-metal"),
