@@ -188,20 +188,6 @@ def has_active_machine_set(machine_sets: Iterable[Mapping[str, Any]]) -> bool:
     return any(machine_set is not None and machine_set.active for machine_set in parsed_sets)
 
 
-def find_machine_of_node(machines: Iterable[Mapping[str, Any]], node: str) -> Mapping[str, Any] | None:
-    """Find the Machine of a node by its node reference, or by its host names if the node is deleted.
-
-    Returns None if there is none, or if several match.
-    """
-    candidates = [(document, parsed) for document in machines if (parsed := parse_machine(document))]
-    by_reference = [document for document, parsed in candidates if node and parsed.node == node]
-    by_name = [
-        document for document, parsed in candidates if node and not parsed.node and node in parsed.names
-    ]
-    matching = by_reference or by_name
-    return matching[0] if len(matching) == 1 else None
-
-
 def is_bare_metal(machine: Mapping[str, Any]) -> bool:
     """Return whether a host must be registered by hand before a new Machine of this kind can use it."""
     value = dict_at(machine, "spec", "providerSpec", "value")

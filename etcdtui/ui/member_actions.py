@@ -240,22 +240,38 @@ class MemberActions(BaseApp):
         adjust_plan: Callable[[Procedure], Procedure] = lambda procedure: procedure,
     ) -> None:
         """Plan a replacement or an exchange. If it needs a bare-metal server, ask for one and plan again."""
-
-        def open_form(error: EtcdTuiError) -> bool:
-            from etcdtui.procedures.replace.bare_metal.server import ServerRequired
-            from etcdtui.ui.members.server_form import ServerScreen
-
-            if not isinstance(error, ServerRequired):
-                return False
-            self.push_screen(ServerScreen(error, plan_again))
-            return True
-
-        def plan_again(read_server: ServerReader, handle_error: Callable[[EtcdTuiError], bool]) -> None:
-            self.controller.plan(
-                lambda: replace(make_request(), server=read_server()), adjust_plan, handle_error
-            )
-
+        open_form = partial(self._open_server_form, make_request, adjust_plan)
         self.controller.plan(make_request, adjust_plan, open_form)
+
+    def _open_server_form(
+        self,
+        make_request: Callable[[], ReplaceRequest],
+        adjust_plan: Callable[[Procedure], Procedure],
+        error: EtcdTuiError,
+    ) -> bool:
+        """Return whether the error asks for a server. Each of several marked members gets its own form."""
+        from etcdtui.procedures.replace.bare_metal.server import ServerRequired
+        from etcdtui.ui.members.server_form import ServerScreen
+
+        if not isinstance(error, ServerRequired):
+            return False
+
+        def plan_again(read_server: ServerReader, show_error: Callable[[EtcdTuiError], bool]) -> None:
+            def add_server() -> ReplaceRequest:
+                return make_request().with_server(error, read_server())
+
+            def handle_error(next_error: EtcdTuiError) -> bool:
+                if isinstance(next_error, ServerRequired) and next_error.options.node != error.options.node:
+                    if self.screen is form:
+                        self.pop_screen()
+                    return self._open_server_form(add_server, adjust_plan, next_error)
+                return show_error(next_error)
+
+            self.controller.plan(add_server, adjust_plan, handle_error)
+
+        form = ServerScreen(error, plan_again)
+        self.push_screen(form)
+        return True
 
     def _resolve_listed_node(self, name: str) -> ClusterNode | None:
         """Resolve a node for a replacement, which needs its member's ID from the member list."""

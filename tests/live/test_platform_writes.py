@@ -69,7 +69,7 @@ def test_api_object_is_not_deleted_on_a_uid_mismatch_or_in_a_dry_run(monitor: La
 def test_api_accepts_the_replacement_machine_and_rejects_invalid_variants(monitor: LabMonitor) -> None:
     api = monitor.cluster.get_api_client()
     machines = api.get_list(machine_api.MACHINES_PATH)
-    old = machine_api.find_machine_of_node(machines, NODE)
+    old = next(machine for machine in machines if machine_api.parse_machine(machine).node == NODE)
     assert old is not None
     new = machine_api.build_replacement_manifest(old, [str(m["metadata"]["name"]) for m in machines])
     created = api.create(machine_api.MACHINES_PATH, new, dry_run=True)

@@ -5,11 +5,13 @@ from itertools import groupby
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.lab.object_store import BARE_METAL_HOSTS
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.etcd import Quorum
 from tests.sim.faults import inject
+from tests.support.procedures import bare_metal
 from tests.support.procedures.replacements import (
     CRASHING,
     assert_replaced,
@@ -99,3 +101,21 @@ def test_first_member_is_replaced_alone_if_etcd_can_add_a_member_while_another_i
     assert "checked masternode1, masternode2 and masternode3" in user.messages["remove"]
     assert "1 other member had already failed" in user.messages["whole"]
     assert "All 4 members hold identical keys" in user.messages["hash"]
+
+
+@pytest.mark.tier("ci")
+def test_each_of_two_lost_bare_metal_hosts_gets_its_own_server(simulate):
+    cluster, etcdtui = bare_metal.start(simulate, size=5)
+    inject(cluster, "off", "masternode4")
+    for host in ("master-2", "master-3"):
+        cluster.delete_object(BARE_METAL_HOSTS, host)
+    etcdtui.wait(400)
+    first, second = (
+        bare_metal.describe_server(cluster.metal.add_server(f"new-{n}", f"masternode{n}")) for n in (3, 4)
+    )
+    request = ReplaceRequest(0xA3, (0xA3, 0xA4), server=first)
+    question = get_refusal(etcdtui, request)
+    assert question.options.node == "masternode4"
+    assert get_refusal(etcdtui, request.with_server(question, first)).code is Refusal.BAD_REQUEST
+    etcdtui.complete(etcdtui.plan(request.with_server(question, second)), make_user())
+    assert len(cluster.voting_hosts) == 5 and cluster.metal.list_servers("installed") == ["new-3", "new-4"]

@@ -15,7 +15,7 @@ _RELEASE_PATTERN = re.compile(r"worker (may|can) (then )?take")
 
 
 class Run:
-    def __init__(self, world, request, procedure, chosen_server=None):
+    def __init__(self, world, request, procedure, chosen_servers=()):
         cluster = world.cluster
         self.request, self.procedure, self.size = request, procedure, world.size
         self.own_run_ids = {procedure.id, *world.runs}
@@ -35,7 +35,7 @@ class Run:
         self.single_changes = {}  # those that must not be repeated, each with its job or None
         self.is_exchange = isinstance(request, ReplaceRequest) and request.exchange
         self.old_hosts, self.old_servers = {}, set()
-        self.new_servers = {chosen_server.name} if chosen_server else set()
+        self.new_servers = {server.name for server in chosen_servers}
         self.erasable_servers, self.released_servers = set(), set()  # as confirmed questions have said
         if isinstance(request, ReplaceRequest):
             self._note_replaced_hosts(cluster)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from functools import partial
 
 from etcdtui.model.backups.retention import RetentionRule
@@ -89,13 +89,14 @@ class World:
         try:
             procedure = self.etcdtui.plan(request)
         except ServerRequired as required:
-            if len(chosen_servers) == 2:
+            node = required.options.node
+            if [name for name, _ in chosen_servers].count(node) == 2:
                 raise
             choice, server = choose_server(
                 self.cluster, required.options, wants_other=self.wants_other_server
             )
             self.log(f"chosen: the server {server.name}")
-            return self.plan(replace(request, server=choice), (*chosen_servers, server))
+            return self.plan(request.with_server(required, choice), (*chosen_servers, (node, server)))
         texts = (
             procedure.summary,
             procedure.warning,
@@ -103,9 +104,7 @@ class World:
         )
         self.referee.servers.check_secrecy(repr(texts), "its plan")
         self.log(f"planned: {procedure.title}")
-        run = self.runs[procedure.id] = Run(
-            self, request, procedure, chosen_servers[-1] if chosen_servers else None
-        )
+        run = self.runs[procedure.id] = Run(self, request, procedure, dict(chosen_servers).values())
         return run
 
     def pass_time(self, seconds):

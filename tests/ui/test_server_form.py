@@ -63,6 +63,18 @@ async def test_same_server_is_the_default_and_the_form_closes_once_the_plan_is_s
         await driver.wait_for_screen("DashboardScreen")
 
 
+async def test_second_marked_member_gets_its_own_form():
+    async with open_form() as driver:
+        question = ServerRequired("A server for the second.", replace(OPTIONS, node="masternode2"))
+        question.is_for_further_node, driver.procedures.refusal = True, question
+        await driver.press("enter")
+        await driver.wait_for_text("A server for the second.")
+        driver.procedures.refusal = None
+        request = await submit(driver, "down", "down", "down", "enter")
+        assert request.server == ServerChoice()
+        assert request.further_servers == {"masternode2": ServerChoice(spare="spare-0")}
+
+
 async def test_spare_host_is_the_default_if_the_same_server_is_broken():
     warning = "master-2 reports “power management error”. It cannot be installed until that is repaired."
     async with open_form(options=replace(OPTIONS, warning=warning)) as driver:

@@ -28,7 +28,7 @@ class ReplacementCase(StrEnum):
     SUPERSEDED = "its host has another member now"
     REMOVED = "it has no member"
     UNNEEDED = "the control plane is complete without it"
-    EXCHANGE = "it is healthy, and is exchanged"
+    EXCHANGE = "it is healthy, and will be exchanged"
 
 
 class MachineReplacement(StrEnum):
@@ -70,7 +70,7 @@ class PlatformDecision:
     successor: Mapping[str, Any] = field(default_factory=dict)
     node_uid: str | None = None
     size: int = 0  # the intended number of voters; older records have none
-    enables_guard: bool | None = None  # older records turn it on only if they turn it off
+    enables_guard: bool = False  # it is already off, and has to be turned on
     template: str = ""  # the Machine that ``successor`` is a copy of
     failed_machines: Mapping[str, str] = field(default_factory=dict)  # UIDs by name; to be deleted
     unrelated_nodes: tuple[str, ...] = ()  # have no member either, but are not the successor

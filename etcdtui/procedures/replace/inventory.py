@@ -63,6 +63,7 @@ class NodeInventory:
     failed_machines: tuple[Machine, ...]  # earlier attempts at a successor, also to be deleted
     unrelated: tuple[HostObjects, ...]  # other hosts without a member, which need a plan of their own
     machine_names: frozenset[str]  # in use, or planned for another member
+    claimed: frozenset[str]  # the names of all objects that this plan has assigned to other members
 
     @property
     def template(self) -> Machine | None:
@@ -81,8 +82,7 @@ class NodeInventory:
         )
         has_machine = not is_unlinked or not self.control_plane.has_machine_api
         is_ready = self.new.node is not None and self.new.node.ready
-        has_leftovers = self.old.machine is not None or bool(self.failed_machines)
-        return self.new.name == self.name and is_ready and has_machine and not has_leftovers
+        return self.new.name == self.name and is_ready and has_machine and self.old.machine is None
 
 
 def take_inventory(
@@ -129,6 +129,7 @@ def take_inventory(
         kept_machines=kept_machines,
         failed_machines=tuple(m for m in failed if not m.node or m.node == name),
         unrelated=tuple(host for host in (*live, *lost) if host not in (old, new)),
+        claimed=frozenset(claimed),
         machine_names=frozenset((*claimed, *(machine.name for machine in plane.machines))),
     )
 
@@ -185,7 +186,13 @@ def _sort_hosts(
     for name, own_machines in machines_by_name.items():
         node = nodes_by_name.get(name)
         is_up = node is not None and (node.ready or (name != member_name and _is_joining(node, plane.now)))
-        usable = [m for m in own_machines if m.is_starting or (m.is_usable and is_up)]
+        # The Machine of a node that has failed may never have been linked, and then still seems to start.
+        oldest_start = plane.now - NEW_OBJECT_SECONDS if node or name == member_name else 0.0
+        usable = [
+            m
+            for m in own_machines
+            if (m.is_starting and m.created_at >= oldest_start) or (m.is_usable and is_up)
+        ]
         unusable = [machine for machine in own_machines if machine not in usable[-1:]]
         if not usable and any(machine.deleting for machine in unusable):
             is_up = False  # the Node goes with its Machine

@@ -6,9 +6,9 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
@@ -21,6 +21,7 @@ from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.membership.members import Member
+from etcdtui.openshift.bare_metal.fields import is_same_bmc
 from etcdtui.openshift.json_values import text_at
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -36,7 +37,7 @@ from etcdtui.procedures.replace import (
     node_steps,
 )
 from etcdtui.procedures.replace.bare_metal.secret_steps import supply_secrets
-from etcdtui.procedures.replace.bare_metal.server import ServerChoice
+from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
 from etcdtui.procedures.replace.conditions import make_conditions
 from etcdtui.procedures.replace.decision import (
     MANIFEST,
@@ -73,7 +74,13 @@ class ReplaceRequest:
     node: str = ""
     exchange: bool = False
     server: ServerChoice | None = None  # for bare metal
+    further_servers: Mapping[str, ServerChoice] = field(default_factory=dict, hash=False)  # by marked node
     kind: ClassVar[str] = KIND
+
+    def with_server(self, question: ServerRequired, server: ServerChoice) -> ReplaceRequest:
+        if not question.is_for_further_node:
+            return replace(self, server=server)
+        return replace(self, further_servers={**self.further_servers, question.options.node: server})
 
     def plan(self, context: PlanContext) -> Procedure:
         """Plan the replacement. Raises NotAllowed while another one is running or unfinished."""
@@ -103,13 +110,16 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         *backup_obstacles,
     )
     procedure = build(procedure_id, view.name, Replacement(decisions, backup_decision), reasons)
+    for decision in decisions:
+        server = request.further_servers.get(decision.target.name, request.server)
+        procedure = supply_secrets(procedure, decision, server)
     warnings = (
         _combine_warnings([decision.name for decision in decisions], [judgement, *other_judgements]),
         *(decision.platform.warning for decision in decisions),
         _describe_other_unready_nodes(view, decisions),
     )
     return replace(
-        supply_secrets(procedure, request.server),
+        procedure,
         warning=" ".join(filter(None, warnings)),
         alternative_command=judgement.better_command,
         summary=build_summary(view, decisions, bool(backup_decision)),
@@ -213,15 +223,11 @@ def _include_other_failed_members(
     judgements: list[RemovalJudgement] = []
     for number, member_id in enumerate(order, 1):
         removed_ids = ids[:number]
-        # A server was chosen for the first member only.
-        next_request = ReplaceRequest(member_id, (member_id,), server=ServerChoice())
+        server = request.further_servers.get(members[member_id].name)
+        next_request = ReplaceRequest(member_id, (member_id,), server=server)
         node, judgement = _require_replaceable_node(next_request, context)
         judgements.append(judgement)
-        claimed = [
-            planned.platform.existing_host or text_at(planned.platform.successor, "metadata", "name")
-            for planned in decisions
-        ]
-        decision = _build_decision(next_request, context, node, judgement, claimed)
+        decision = _build_further_decision(next_request, context, node, judgement, decisions)
         decisions.append(
             replace(
                 decision,
@@ -237,6 +243,37 @@ def _include_other_failed_members(
         for index, planned in enumerate(decisions)
     ]
     return tuple(decisions), judgements
+
+
+def _build_further_decision(
+    request: ReplaceRequest,
+    context: PlanContext,
+    node: ClusterNode,
+    judgement: RemovalJudgement,
+    earlier: Sequence[ReplaceDecision],
+) -> ReplaceDecision:
+    """Decide like ``_build_decision``, but without the Machines and servers of the ``earlier`` members."""
+    platforms = [decision.platform for decision in earlier]
+    hosts = [p.bare_metal.new_host for p in platforms if p.bare_metal and p.bare_metal.new_host]
+    claimed = [p.existing_host or text_at(p.successor, "metadata", "name") for p in platforms]
+    try:
+        decision = _build_decision(
+            request, context, node, judgement, [*claimed, *(host.name for host in hosts)]
+        )
+    except ServerRequired as question:
+        question.is_for_further_node = True
+        raise
+    new = decision.platform.bare_metal.new_host if decision.platform.bare_metal else None
+    if new and any(
+        new.name == host.name or (new.bmc_address and is_same_bmc(new.bmc_address, host.bmc_address))
+        for host in hosts
+    ):
+        raise NotAllowed(
+            "That server already takes the place of another member.",
+            f"Choose another one for {decision.name}.",
+            code=Refusal.BAD_REQUEST,
+        )
+    return decision
 
 
 def _build_decision(

@@ -29,7 +29,10 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
         context.refresh_view(REFRESH_TIMEOUT)  # after a resume the view may still be empty
         for line in _format_report_lines(decisions, context):
             report.log(line)
-        old_labels = [decision.label for decision in decisions]
+        old_labels = [
+            decision.label if decision.target.name or decision.has_member else "The missing node"
+            for decision in decisions
+        ]
         if not decisions[0].needs_successor:
             return CheckResult(
                 True,

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
 from etcdtui.procedures.cluster_checks import distinguish_unknown_members
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.replace import (
     backup_steps,
     checks,
@@ -85,12 +87,14 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
             *_make_addition_steps(decision),
         )
         yield from _label_steps_for_member(decision, rejoining, ADDITION_PHASE)
-    if first.platform.enables_guard is None:
-        enables_guard = first.platform.guard
-    else:  # while members are missing, it would block the rollout
-        enables_guard = first.platform.enables_guard and decisions[-1].final_voter_count >= USUAL_NODE_COUNT
-    if enables_guard:
-        yield operator_steps.make_enable_guard_step(first.platform.overrides)
+    if first.platform.guard or first.platform.enables_guard:
+        step = operator_steps.make_enable_guard_step(first.platform.overrides)
+        yield replace(step, skip_if=_check_too_few_voters) if decisions[-1].missing_voter_count else step
+
+
+def _check_too_few_voters(context: StepContext) -> CheckResult:
+    voters = assess_cluster(context.view()).health.quorum.voters
+    return CheckResult(0 < voters < USUAL_NODE_COUNT, "it would block the rollout while a member is missing.")
 
 
 def _make_exchange_steps(decision: ReplaceDecision) -> Iterator[Step]:

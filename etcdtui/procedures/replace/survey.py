@@ -183,7 +183,7 @@ def _decide_with_operator(
         operator=True,
         version=release,
         guard=needs_guard_off and not is_guard_off,
-        enables_guard=needs_guard_off or is_guard_off,
+        enables_guard=is_guard_off,
         overrides=quorum_guard.get_overrides(etcd),
         secrets=secrets,
         csrs=features.csr_path or V1_PATH,

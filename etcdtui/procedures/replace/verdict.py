@@ -207,6 +207,9 @@ def _refuse_unless_operator_can_add(view: ClusterView, name: str) -> RemovalJudg
             return refuse(f"{row.member.label} is still joining", hint, Refusal.BUSY)
         if not row.is_voting:
             reason = f"no member can be added while {row.member.label} {describe_member_state(row.state)}"
+            if facts and facts.installing_node == row.member.name:
+                hint = f"A rollout is restarting it. Wait a few minutes, or diagnose it ({diagnose})."
+                return refuse(reason, hint, Refusal.ROLLOUT_RUNNING)
             return refuse(reason, f"Repair or replace it first ({diagnose}).", Refusal.MEMBER_UNHEALTHY)
     if facts is None:
         hint = "Wait until it answers." if view.api_configured else "Open the cluster with a kubeconfig."

@@ -91,27 +91,6 @@ def test_displayed_yaml_matches_the_replacement_manifest():
     assert text.splitlines()[:2] == ["apiVersion: machine.openshift.io/v1beta1", "kind: Machine"]
 
 
-def test_machine_is_found_by_its_node_reference():
-    others = [make_machine("a", nodeRef={"name": "masternode1"}), make_machine("b")]
-    assert machine_api.find_machine_of_node([*others, OLD_MACHINE], "masternode3") is OLD_MACHINE
-    assert machine_api.find_machine_of_node(others, "masternode3") is None
-    assert machine_api.find_machine_of_node([OLD_MACHINE], "") is None
-
-
-def test_machine_without_a_node_reference_is_found_by_its_dns_name():
-    lost = make_machine("m2", addresses=[{"type": "InternalDNS", "address": "masternode3"}])
-    assert machine_api.find_machine_of_node([make_machine("b"), lost], "masternode3") is lost
-
-
-def test_machine_is_not_matched_by_a_reassigned_or_ambiguous_hostname():
-    moved = make_machine(
-        "m2", nodeRef={"name": "other"}, addresses=[{"type": "Hostname", "address": "masternode3"}]
-    )
-    assert machine_api.find_machine_of_node([moved], "masternode3") is None
-    lost = make_machine("m3", addresses=[{"type": "Hostname", "address": "masternode3"}])
-    assert machine_api.find_machine_of_node([lost, copy.deepcopy(lost)], "masternode3") is None
-
-
 @pytest.mark.parametrize(
     ("state", "active"), [("Active", True), ("Inactive", False), (None, False), ("active", False)]
 )
@@ -181,7 +160,6 @@ def test_master_and_arbiter_roles_count_as_control_plane(role, is_control_plane)
 @pytest.mark.parametrize("malformed", [{}, {"metadata": None}, {"metadata": {"name": 7}}])
 def test_object_without_a_name_is_not_parsed_as_a_machine(malformed):
     assert machine_api.parse_machine(malformed) is None
-    assert machine_api.find_machine_of_node([malformed], "masternode3") is None
 
 
 @pytest.mark.parametrize("malformed", [None, [], "x", 7])

@@ -22,6 +22,7 @@ from etcdtui.procedures.replace.bare_metal.new_server import list_supplied_secre
 from etcdtui.procedures.replace.bare_metal.reading import fetch_object
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice
 from etcdtui.procedures.replace.bare_metal.writes import Write, make_write_step, plan_deletion
+from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.text import join_with_and
 
 SAVE_KEY = "save secrets"
@@ -55,15 +56,15 @@ def make_save_step(new: NewHost, supplied: Mapping[str, SecretData]) -> Step:
     )
 
 
-def supply_secrets(procedure: Procedure, choice: ServerChoice | None) -> Procedure:
+def supply_secrets(procedure: Procedure, decision: ReplaceDecision, choice: ServerChoice | None) -> Procedure:
     """Hand the user's Secrets to the step that saves them, bypassing the decision."""
-    hosts = procedure.decision.members[0].platform.bare_metal
+    hosts = decision.platform.bare_metal
     if not (choice and hosts and hosts.new_host and hosts.new_host.secrets):
         return procedure
     saving = make_save_step(hosts.new_host, list_supplied_secrets(choice))
     steps = (
         replace(step, action=saving.action, already_done=saving.already_done)
-        if step.key == SAVE_KEY
+        if step.key == decision.format_step_key(SAVE_KEY)
         else step
         for step in procedure.steps
     )

@@ -53,6 +53,7 @@ class ServerRequired(NotAllowed):
         hint = f"Choose {', '.join((*choices, 'a new server'))} or a BareMetalHost manifest."
         super().__init__(message, hint, code=Refusal.SERVER_REQUIRED)
         self.options = options
+        self.is_for_further_node = False  # of several that are replaced together
 
 
 def find_field_errors(choice: ServerChoice, options: ServerOptions) -> dict[str, str]:

@@ -214,7 +214,7 @@ class _Survey:
         return [host for host in self._fleet.hosts if host not in deleted]
 
     def _choose_name(self, machine: str) -> str:
-        taken = [host.name for host in self._list_remaining_hosts()]
+        taken = self._node.claimed | {host.name for host in self._list_remaining_hosts()}
         return new_server.choose_host_name(self._model.name if self._model else machine, taken)
 
     def _plan_unmanaged_host(self, machine: str) -> NewHost:

@@ -82,3 +82,17 @@ def test_objects_of_other_members_and_the_successor_are_never_deleted():
         assert inventory.new.machine is None or (
             inventory.new.machine.is_usable and inventory.new.machine not in deleted
         )
+
+
+@pytest.mark.parametrize(("age", "is_old"), [(1e7, True), (60, False)])
+def test_unlinked_machine_with_the_name_of_a_dead_node_is_its_successor_only_if_it_is_new(age, is_old):
+    machine = make_machine("m-c", phase=MachinePhase.PROVISIONED, age=age, names=("c",))
+    inventory = take_inventory(
+        make_plane([make_node("c", "unreachable")], [machine]), Member(NO_MEMBER_ID, "c")
+    )
+    assert (inventory.old if is_old else inventory.new).machine == machine
+
+
+def test_ready_host_is_kept_despite_an_unrelated_failed_machine():
+    machines = [make_machine("m-c", "c"), make_machine("other", phase=MachinePhase.FAILED, age=60)]
+    assert take_inventory(make_plane([make_node("c")], machines), Member(NO_MEMBER_ID, "c")).keeps_host
