@@ -191,7 +191,12 @@ def has_active_machine_set(machine_sets: Iterable[Mapping[str, Any]]) -> bool:
 def is_bare_metal(machine: Mapping[str, Any]) -> bool:
     """Return whether a host must be registered by hand before a new Machine of this kind can use it."""
     value = dict_at(machine, "spec", "providerSpec", "value")
-    return text_at(value, "kind") == "BareMetalMachineProviderSpec"
+    return (
+        text_at(value, "kind") == "BareMetalMachineProviderSpec"  # older installers omit it
+        or "hostSelector" in value
+        or "metal3.io/BareMetalHost" in dict_at(machine, "metadata", "annotations")
+        or text_at(machine, "spec", "providerID").startswith("baremetalhost://")
+    )
 
 
 def build_machine_path(name: str) -> str:

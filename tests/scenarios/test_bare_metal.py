@@ -77,6 +77,7 @@ def test_running_server_with_a_dead_bmc_is_detached_and_no_output_has_credential
     etcdtui.complete(plan, make_user(cluster))
     assert_restored(cluster, ["new"])
     assert list_phrases(etcdtui.user) == [NODE_3, f"{OLD_HOST} is off", f"install {OLD_HOST}"]
+    assert [step.gate.phrase for step in plan.steps if step.gate.phrase] == list_phrases(etcdtui.user)
     files = [path.read_bytes() for path in etcdtui.directory.rglob("*") if path.is_file()]
     outputs = repr((plan, describe_server(new), etcdtui.user.events, files, caplog.text))
     assert new.bmc_address in repr(files)

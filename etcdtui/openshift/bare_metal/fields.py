@@ -36,7 +36,7 @@ def parse_bmc_address(text: str) -> str:
 
 
 def remove_url_credentials(text: str) -> str:
-    return re.sub(r"(\w+://)?[^\s/]+@", r"\1", text)
+    return re.sub(r"(?<!\S)(\S*?://)?\S+@", r"\1", text)
 
 
 def get_bmc_hostname(address: str) -> str:

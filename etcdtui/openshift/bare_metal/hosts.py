@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from etcdtui.model.membership.members import Member
 from etcdtui.openshift.bare_metal.fields import format_root_device, remove_url_credentials
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at, value_at
 from etcdtui.openshift.machine_api import NAMESPACE, Machine
@@ -70,6 +71,23 @@ class BareMetalHost:
         return frozenset(mac.lower() for mac in (text_at(self.spec, "bootMACAddress"), *inspected) if mac)
 
     @property
+    def ip_addresses(self) -> frozenset[str]:
+        return frozenset(text_at(nic, "ip") for nic in dicts_at(self.hardware, "nics")) - {""}
+
+    @property
+    def is_suspended(self) -> bool:
+        """Whether somebody has told Metal3 to leave it alone. Its status is then outdated."""
+        return self.is_detached or bool({PAUSED_ANNOTATION, DETACHED_ANNOTATION} & self.annotations.keys())
+
+    @property
+    def is_switchable(self) -> bool:
+        return self.is_steady and not self.error_type and not self.spec.get("disablePowerOff")
+
+    @property
+    def is_reported_on(self) -> bool:
+        return bool(value_at(self.document, "status", "poweredOn"))
+
+    @property
     def is_available(self) -> bool:
         return self.is_blank and self.state in _AVAILABLE_STATES and not self.error_type
 
@@ -98,9 +116,9 @@ class BareMetalHost:
         )
 
     @property
-    def is_known_off(self) -> bool:
+    def is_reported_off(self) -> bool:
         """Whether a working BMC reports that. Without one, ``poweredOn`` means nothing."""
-        is_on = self.spec.get("online") or value_at(self.document, "status", "poweredOn")
+        is_on = self.spec.get("online") or self.is_reported_on
         return self.is_steady and not self.error_type and not is_on
 
     @property
@@ -116,17 +134,21 @@ class BareMetalHost:
         return name == node or name.startswith(f"{node}.") or node.startswith(f"{name}.")
 
     def describe(self, password: str = "") -> str:
-        """Describe the state and the error, which may quote the request that was sent to the BMC."""
+        """Describe the state and any error."""
         text = f"The host {self.name} is {sanitize(self.state) or 'waiting for Metal3'}"
         if PAUSED_ANNOTATION in self.annotations or self.is_detached:
             text += " and detached" if self.is_detached else " and paused"
         if not self.error_type:
             return f"{text}."
+        return f"{text} ({self.error_type}): {self.describe_error(password)}."
+
+    def describe_error(self, password: str) -> str:
+        """Metal3's message may quote the request that was sent to the BMC."""
         error = text_at(self.document, "status", "errorMessage")
         if password:
             error = error.replace(password, "…")
         error = re.sub(r"( -[UP] )\S+", r"\1…", remove_url_credentials(error))
-        return f"{text} ({self.error_type}): {sanitize(error, 240).rstrip('.')}."
+        return sanitize(error, 240).rstrip(".")
 
 
 def parse_host(document: Document) -> BareMetalHost:
@@ -149,6 +171,7 @@ class Fleet:
     hosts: Sequence[BareMetalHost]
     machines: Sequence[Machine]
     nodes: Mapping[str, Document]
+    members: Sequence[Member] = ()  # those that stay; one can run without a Node or Machine
 
     def find_host(self, name: str, uid: str = "") -> BareMetalHost | None:
         return next((host for host in self.hosts if host.name == name and uid in ("", host.uid)), None)
@@ -159,22 +182,31 @@ class Fleet:
     def find_host_of_machine(self, machine: Machine) -> BareMetalHost | None:
         """Find the host as the Machine's controller does: by provider ID, annotation or reservation."""
         if text_at(machine.document, "spec", "providerID"):
-            return self._find_by_provider_id(machine.document)
+            return self.find_by_provider_id(machine.document)
         annotation = text_at(machine.document, "metadata", "annotations", HOST_ANNOTATION)
         reserved = next((host for host in self.hosts if host.consumer == machine.name), None)
         return self.find_host(annotation.rpartition("/")[2]) or reserved
 
     def find_host_of_node(self, name: str) -> BareMetalHost | None:
         """Find the host by the Node's provider ID, or else take the newest installed one with its name."""
-        if host := self._find_by_provider_id(self.nodes.get(name, {})):
+        if host := self.find_by_provider_id(self.nodes.get(name, {})):
             return host
         named = [host for host in self.hosts if host.is_installed and host.is_named_after(name)]
         return max(
             named, key=lambda host: text_at(host.document, "metadata", "creationTimestamp"), default=None
         )
 
+    def list_hosts_of_member(self, member: Member) -> list[BareMetalHost]:
+        """List the hosts that the member may be running on, by the strongest evidence there is."""
+        if host := self.find_by_provider_id(self.nodes.get(member.name, {})):
+            return [host]
+        linked = [self.find_host_of_machine(m) for m in self.machines if m.node == member.name]
+        used = [host for host in self.hosts if not host.is_blank]
+        named = [host for host in used if host in linked or host.is_named_after(member.name)]
+        return named or [host for host in used if member.host_address in host.ip_addresses]
+
     def describe_user(self, host: BareMetalHost, ignored_uids: Collection[str] = ()) -> str:
-        """Name a Node or Machine that uses the host, or return ""."""
+        """Name a Node, Machine or member that uses the host, or return ""."""
         for name, node in self.nodes.items():
             if text_at(node, "metadata", "uid") not in ignored_uids and self.find_host_of_node(name) == host:
                 return f"the node {name}"
@@ -182,8 +214,11 @@ class Fleet:
             is_user = host.consumer == machine.name or self.find_host_of_machine(machine) == host
             if is_user and machine.uid not in ignored_uids:
                 return f"the machine {machine.name}"
+        for member in self.members:
+            if host in self.list_hosts_of_member(member):
+                return f"the member {member.label}"
         return ""
 
-    def _find_by_provider_id(self, document: Document) -> BareMetalHost | None:
+    def find_by_provider_id(self, document: Document) -> BareMetalHost | None:
         match = re.fullmatch(r"baremetalhost:///[^/]+/([^/]+)/?(.*)", text_at(document, "spec", "providerID"))
         return self.find_host(match[1], match[2]) if match else None

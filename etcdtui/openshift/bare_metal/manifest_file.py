@@ -92,6 +92,8 @@ def _parse_host(host: Mapping[str, Any]) -> dict[str, Any]:
             raise ConfigError(f"The BareMetalHost lacks spec.{path}.")
     if host.keys() - {"apiVersion", "kind", "metadata", "spec", "status"}:
         raise ConfigError("The BareMetalHost has an unknown field beside spec. Check its indentation.")
+    if spec["bmc"].keys() - {"address", "credentialsName", "disableCertificateVerification"}:
+        raise ConfigError("spec.bmc has an unknown field. Credentials belong in a Secret.")
     if any(dict_at(spec, "raid").values()):
         raise ConfigError(
             "spec.raid would erase disks. Remove it, or register the host yourself and choose it as a spare."

@@ -49,6 +49,11 @@ def turn_cleaning_on(situation):
     change_host(situation, automatedCleaningMode="metadata")
 
 
+def delete_machine_with_cleaning_on(situation):
+    turn_cleaning_on(situation)
+    situation.cluster.delete_object(MACHINES, OLD_MACHINE)
+
+
 def change_root_device(situation):
     name = max(list_names(situation.cluster, BARE_METAL_HOSTS))
     change_host(situation, name, rootDeviceHints={"deviceName": "/dev/sdb"})
@@ -67,6 +72,8 @@ def exchange_server(cluster, etcdtui):
 
 REINSTALLATION = REMOVAL | {
     "keep disks": (answer_probe, give_host_to_sibling),
+    "remove": (*REMOVAL["remove"], delete_machine_with_cleaning_on),
+    "old node": (delete_machine_with_cleaning_on,),
     "switch off": (give_host_to_sibling,),
     "delete host": (give_host_to_sibling, delete_saved_secret),
     "machine gone": (give_sibling_host_to_old_machine,),

@@ -49,7 +49,9 @@ def make_user(cluster, new_number=3):
         return is_waiting and not get_host(cluster, "master-0")["spec"]["bmc"]["address"]
 
     user = User(takes_backup=False)
-    user.when(is_asked_to_switch_off, lambda: cluster.hosts[NODE_3].power_off(), required=False)
+    user.when(
+        is_asked_to_switch_off, lambda: cluster.metal.servers[OLD_HOST].host.power_off(), required=False
+    )
     return user.when(is_asked_to_install, lambda: cluster.build_host(new_number), required=False)
 
 

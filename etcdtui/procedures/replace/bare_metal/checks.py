@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
 
 from etcdtui.guidance.check_result import CheckResult
@@ -10,7 +11,9 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.openshift.api_objects import parse_nodes
 from etcdtui.openshift.bare_metal.hosts import Fleet, parse_host
+from etcdtui.openshift.bare_metal.manifests import KEEP_DISKS
 from etcdtui.openshift.json_values import text_at
+from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.replace import checks
@@ -36,7 +39,9 @@ def _refuse(reason: str) -> CheckResult:
 @precheck(Refusal.OTHER_HOST)
 def check_old_host_unused(context: StepContext, decision: ReplaceDecision, old: OldHost) -> CheckResult:
     """Check that neither a running member nor another Node or Machine is on the host."""
-    fleet = fetch_fleet(context.get_api_client())
+    listed = context.view().members.value
+    members = (*decision.remaining_members, *(listed.members if listed else ()))
+    fleet = fetch_fleet(context.get_api_client(), members, decision.target.name)
     host = fleet.find_host(old.name, old.uid)
     if host is None or host.deleting:
         return CheckResult(True, f"The host {old.name} is deleted.")
@@ -99,15 +104,18 @@ def check_new_host_free(context: StepContext, decision: ReplaceDecision, new: Ne
 
 
 @precheck(Refusal.STATE_CHANGED)
-def check_exchanged_host(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    """Check that deleting the healthy member's Machine does to its host what the gate says."""
+def check_no_unplanned_erasure(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that the deletion of the old Machine, once it goes ahead, erases only as announced."""
+    is_announced = decision.is_removed_by_operator
+    may_erase = {
+        old.uid for old in get_hosts(decision).old_hosts if is_announced and old.is_erased_on_release
+    }
     fleet = fetch_fleet(context.get_api_client())
-    may_erase = {old.uid: old.is_erased_on_release for old in get_hosts(decision).old_hosts}
-    for host in fleet.hosts:
-        if (
-            host.consumer == decision.platform.machine
-            and host.is_erased_on_release
-            and not may_erase.get(host.uid)
-        ):
-            return _refuse(f"Deleting the machine would now erase the disks of {host.name}.")
+    machine = fleet.find_machine(decision.platform.machine)
+    host = fleet.find_host_of_machine(machine) if machine and (is_announced or machine.deleting) else None
+    if host and host.is_erased_on_release and host.uid not in may_erase:
+        command = shlex.join(build_oc_command("patch", host.path, {"spec": KEEP_DISKS}))
+        return CheckResult(
+            False, f"This would erase all disks of {host.name}. Turn cleaning off, then try again: {command}"
+        )
     return CheckResult(True, "No other disks are erased than planned.")

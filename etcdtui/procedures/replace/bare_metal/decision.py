@@ -16,6 +16,8 @@ class OldHost:
     bmc_address: str = ""
     is_attempt: bool = False  # it was meant to become the successor
     may_run: bool = True  # it has an operating system
+    is_switchable: bool = False  # through its BMC
+    was_on: bool = False  # according to its BMC, so that a later "off" is not an outdated value
     is_reused: bool = False  # its server is installed again
     is_erased_on_release: bool = False
     becomes_available: bool = False  # to workers, once its Machine is deleted

@@ -44,7 +44,11 @@ def take_host_inventory(fleet: Fleet, node: NodeInventory) -> HostInventory:
     old = _find_old_host(fleet, node, free)
     machine_names = {machine.name for machine in machines}
     attempts = tuple(host for host in free if host != old and host.consumer in machine_names)
-    unused = [host for host in free if host != old and host not in attempts and not host.deleting]
+    unused = [
+        host
+        for host in free
+        if host != old and host not in attempts and not (host.deleting or host.is_suspended)
+    ]
     waiting = _find_waiting_host(node, unused)
     # A reservation that somebody else has made is respected.
     spares = tuple(
@@ -77,7 +81,12 @@ def _find_new_host(
         (fleet.find_host_of_machine(machine) if machine else None, machine),
         (fleet.find_host_of_node(node.new.name) if node.new.node else None, None),
     )
+    # A copy of the old Machine that has kept its annotation takes the old host, but installs nothing.
+    old_objects = (node.old.machine.document if node.old.machine else {}, fleet.nodes.get(node.old.name, {}))
+    old_hosts = [] if node.new.node else [fleet.find_by_provider_id(document) for document in old_objects]
     for host, its_machine in candidates:
+        if host in old_hosts:
+            continue
         if host and not host.deleting and not fleet.describe_user(host, own_uids):
             return host, its_machine
     return None, None
@@ -90,7 +99,8 @@ def _find_old_host(fleet: Fleet, node: NodeInventory, free: Sequence[BareMetalHo
     used = [host for host in free if not host.is_blank and (host.bmc_address or host.hardware)]
     linked = fleet.find_host_of_node(node.name)
     matching = [host for host in used if host == linked or host.is_named_after(node.name)]
-    if not matching and not node.old.name and not node.unrelated:
+    are_members_located = all(map(fleet.list_hosts_of_member, fleet.members))
+    if not matching and are_members_located and not node.old.name and not node.unrelated:
         matching = [
             host for host in used if _is_for_control_plane(node, host) or _has_sibling_name(fleet, host)
         ]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from itertools import count
 from typing import Any
@@ -138,3 +138,27 @@ def describe_duplicate(fleet: Fleet, host: BareMetalHost, others: Iterable[BareM
         state = f"which {user} uses" if user else "which is already registered"
         return f"That {subject} belongs to the host {other.name}, {state}."
     return ""
+
+
+def require_own_network_data(
+    api: KubernetesApi, host: BareMetalHost, choice: ServerChoice, others: Iterable[BareMetalHost]
+) -> None:
+    """Raise ConfigError for another host's network data. Data that several hosts share has no address."""
+    data = _fetch_network_data(api, host, list_supplied_secrets(choice))
+    owners = [other.name for other in others if data and data & _fetch_network_data(api, other, {})]
+    if len(owners) == 1:
+        raise ConfigError(
+            f"The new host would get the network data of {owners[0]}, including its address. Give it its "
+            "own in a manifest."
+        )
+
+
+def _fetch_network_data(
+    api: KubernetesApi, host: BareMetalHost, supplied: Mapping[str, SecretData]
+) -> set[str]:
+    names = manifests.list_secret_names(host.spec)
+    secrets = (
+        supplied.get(purpose) or dict_at(fetch_object(api, HOST_SECRETS_PATH, names.get(purpose, "")), "data")
+        for purpose in ("network", "network-data")
+    )
+    return {value for data in secrets for value in data.values()}

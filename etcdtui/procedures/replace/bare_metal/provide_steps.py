@@ -12,9 +12,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift.api_objects import parse_nodes
 from etcdtui.openshift.bare_metal import fields, manifests
 from etcdtui.openshift.bare_metal.hosts import (
-    DETACHED_ANNOTATION,
     HOSTS_PATH,
-    PAUSED_ANNOTATION,
     BareMetalHost,
     Fleet,
 )
@@ -63,8 +61,6 @@ class HostProvision:
     def make_reserve_step(self) -> Step:
         new = self.new
         patch = manifests.build_reservation(new.machine, self.decision.target.name)
-        if new.bmc_address:
-            patch["metadata"]["annotations"] |= {PAUSED_ANNOTATION: None, DETACHED_ANNOTATION: None}
 
         def find_write(api: KubernetesApi) -> Write | None:
             host = self._fetch(api)
@@ -171,7 +167,7 @@ class HostProvision:
 
     def _is_as_confirmed(self, host: BareMetalHost) -> bool:
         return (
-            fields.get_bmc_hostname(host.bmc_address) == fields.get_bmc_hostname(self.new.bmc_address)
+            fields.is_same_bmc(host.bmc_address, self.new.bmc_address)
             and host.root_device == self.new.root_device
             and manifests.KEEP_DISKS.items() <= host.spec.items()
         )
@@ -220,7 +216,9 @@ class HostProvision:
             joining = check_joining(context)
             return replace(joining, reason=f"{describe_host(api, host)} {joining.reason}")
 
-        advice = f"To start over, abandon this run and run: oc delete bmh -n {NAMESPACE} {self.new.name}"
+        advice = "Check the server's console."
+        if self.new.manifest:
+            advice = f"To start over, abandon this run, then: oc delete bmh -n {NAMESPACE} {self.new.name}"
         return replace(
             step,
             title="Wait for the installation",

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from etcdtui.openshift.bare_metal.fields import get_bmc_hostname
+from etcdtui.openshift.bare_metal.manifests import list_secret_names
 from etcdtui.procedures.engine.procedure import Condition, Step
 from etcdtui.procedures.replace.bare_metal import checks, secret_steps
 from etcdtui.procedures.replace.bare_metal.provide_steps import CHANGING_KEYS, HostProvision
@@ -32,6 +33,8 @@ class BareMetalProvider(HostProvider):
             old = retirement.old
             if retirement.is_exchanged and old.is_erased_on_release:
                 clauses.append(f"ALL DISKS of the old {old.name} are erased")
+            elif old.may_run and not old.is_switchable and not old.is_reused:
+                clauses.append("you switch the old server off")
             elif old.uid and not old.is_reused:
                 clauses.append(f"the old {old.name} is retired")
             if retirement.is_exchanged and old.becomes_available:
@@ -42,6 +45,8 @@ class BareMetalProvider(HostProvider):
             clauses.append(
                 f"{new.name} (BMC {get_bmc_hostname(new.bmc_address)}) is installed on {new.root_device}"
             )
+            if new.manifest and "network" not in list_secret_names(new.manifest["spec"]):
+                clauses.append("it needs DHCP")
         elif new:
             clauses.append("you install the new server")
         return "; ".join(clauses) or "its BareMetalHost is gone"
@@ -93,7 +98,9 @@ class BareMetalProvider(HostProvider):
         yield Condition("same cluster", check_same_cluster(decision), secret_keys)
         yield from (retirement.make_condition() for retirement in self._retirements)
         yield Condition(
-            "host is as planned", checks.check_exchanged_host(decision), decision.select_steps("machine old")
+            "no unplanned erasure",
+            checks.check_no_unplanned_erasure(decision),
+            decision.select_steps("machine old", "remove", "old node"),
         )
         for key, uids in (
             ("machine gone", self._old_machine),

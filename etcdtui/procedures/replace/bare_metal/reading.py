@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import base64
+from collections.abc import Iterable
 
 from etcdtui.errors import NotFound
+from etcdtui.model.membership.members import Member
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.bare_metal.hosts import (
     HOST_SECRETS_PATH,
@@ -33,11 +35,12 @@ def fetch_host(api: KubernetesApi, name: str, uid: str = "") -> BareMetalHost | 
     return parse_host(document) if document else None
 
 
-def fetch_fleet(api: KubernetesApi) -> Fleet:
+def fetch_fleet(api: KubernetesApi, members: Iterable[Member] = (), leaving: str = "") -> Fleet:
     return Fleet(
         [parse_host(document) for document in api.get_list(HOSTS_PATH)],
         [machine for machine in map(parse_machine, api.get_list(MACHINES_PATH)) if machine],
         {text_at(node, "metadata", "name"): node for node in api.get_list(NODES_PATH)},
+        [member for member in members if member.name not in ("", leaving)],
     )
 
 
@@ -46,6 +49,14 @@ def fetch_bmc_secret(api: KubernetesApi, host: BareMetalHost) -> Document:
 
 
 def describe_host(api: KubernetesApi, host: BareMetalHost) -> str:
-    """Describe the host's state. Its password is read only to keep it out of the error."""
-    encoded = text_at(fetch_bmc_secret(api, host), "data", "password") if host.error_type else ""
-    return host.describe(base64.b64decode(encoded).decode(errors="replace").strip())
+    return host.describe(_fetch_password(api, host) if host.error_type else "")
+
+
+def describe_error(api: KubernetesApi, host: BareMetalHost) -> str:
+    return host.describe_error(_fetch_password(api, host))
+
+
+def _fetch_password(api: KubernetesApi, host: BareMetalHost) -> str:
+    """It is read only to keep it out of messages."""
+    encoded = text_at(fetch_bmc_secret(api, host), "data", "password")
+    return base64.b64decode(encoded).decode(errors="replace").strip()

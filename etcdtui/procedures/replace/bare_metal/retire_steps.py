@@ -34,6 +34,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.replace.bare_metal.checks import check_old_host_unused, get_hosts
 from etcdtui.procedures.replace.bare_metal.decision import OldHost
 from etcdtui.procedures.replace.bare_metal.reading import (
+    describe_error,
     describe_host,
     fetch_bmc_secret,
     fetch_host,
@@ -120,7 +121,7 @@ class HostRetirement:
                 "Confirm that the old server is off",
                 "Its BareMetalHost can vanish while it keeps running with the node's name and address.",
                 LocalWork(do_nothing),
-                gate=Gate() if old.uid else self._build_off_gate(),
+                gate=Gate() if old.uid and (old.was_on or not old.is_switchable) else self._build_off_gate(),
                 make_gate=self._ask_if_off,
                 skip_if=self._check_known_off,
                 goal=Goal(self._check_silent, BMC_TIMEOUT),
@@ -154,6 +155,8 @@ class HostRetirement:
 
     def _build_off_gate(self, *facts: tuple[str, str]) -> Gate:
         old = self.old
+        if old.bmc_address:  # a successor may already be running under the same name
+            facts = (("Server", old.bmc_address), *facts)
         subject = old.name if old.uid else f"of {self.decision.name}"
         return Gate(
             GateKind.PHRASE,
@@ -182,7 +185,8 @@ class HostRetirement:
                 return Gate()
             api = context.get_api_client()
             if host := self._fetch(api):
-                facts.append(("BMC", describe_host(api, host) if host.bmc_address else "none is registered"))
+                if host.error_type:
+                    facts.append(("BMC", describe_error(api, host)))
                 facts.append(("Then", "Its BareMetalHost and machine are deleted."))
         if not self._check_silent(context).allowed:
             facts.append(("Warning", f"{self.decision.host} is still answering."))
@@ -225,7 +229,7 @@ class HostRetirement:
                 alternatives="Skip this step to switch it off yourself.",
             ),
         )
-        gate = Gate() if self.is_exchanged else self._build_delete_gate()
+        gate = Gate() if self.is_exchanged or not self.old.is_switchable else self._build_delete_gate()
         return replace(
             step, gate=gate, make_gate=self._ask_to_delete, skip_if=self._check_unswitchable, skippable=True
         )
@@ -234,14 +238,19 @@ class HostRetirement:
         host = self._fetch(context.get_api_client())
         if host is None:
             return CheckResult(True, "the old host is gone.")
-        if host.error_type or not host.is_steady or host.spec.get("disablePowerOff"):
+        if not host.is_switchable:
             return CheckResult(True, f"Metal3 cannot switch it now ({host.error_type or host.state}).")
         return CheckResult(False, "Its BMC works.")
 
+    def _appears_off(self, context: StepContext, host: BareMetalHost) -> bool:
+        return host.is_reported_off and self._check_silent(context).allowed
+
     def _check_switched_off(self, context: StepContext) -> CheckResult:
         host = self._fetch(context.get_api_client())
-        if host and host.is_known_off:
-            return CheckResult(True, f"The BMC reports that {host.name} is off.", {_OFF_FACT: True})
+        if host and self._appears_off(context, host):
+            return CheckResult(
+                True, f"The BMC reports that {host.name} is off.", {_OFF_FACT: self.old.was_on}
+            )
         if self._check_unswitchable(context).allowed:
             return pass_with_warnings("", "The BMC did not confirm that the server is off.")
         return CheckResult(False, f"{self.old.name} is still on.")
@@ -263,7 +272,11 @@ class HostRetirement:
             ),
         )
         return replace(
-            step, make_gate=self._ask_if_off, skip_if=self._check_detaching_unneeded, skippable=True
+            step,
+            gate=Gate() if self.old.is_switchable else self._build_off_gate(),
+            make_gate=self._ask_if_off,
+            skip_if=self._check_detaching_unneeded,
+            skippable=True,
         )
 
     def _check_detaching_unneeded(self, context: StepContext) -> CheckResult:
@@ -271,7 +284,8 @@ class HostRetirement:
         host = self._fetch(api)
         if host is None or not host.is_steady or not fetch_bmc_secret(api, host):
             return CheckResult(True, "the host cannot be detached in its state.")
-        return CheckResult(host.is_known_off, "its BMC works." if host.is_known_off else "It may be running.")
+        is_off = self._appears_off(context, host)
+        return CheckResult(is_off, "its BMC reports no error." if is_off else "It may be running.")
 
     def _check_detached(self, context: StepContext) -> CheckResult:
         host = self._fetch(context.get_api_client())
@@ -340,7 +354,7 @@ def make_machine_deletion_step(decision: ReplaceDecision, key: str, uids: Mappin
     return make_write_step(
         key,
         f"Delete the machine {names}",
-        "Its host is gone. If it were deleted later, it would take a new node with the same name along.",
+        "Its host is gone. If it were deleted later, it would also delete a new node with the same name.",
         find_write,
         Write("delete", build_machine_path(next(iter(uids)))),
         StepChange(f"the machine {names} is deleted", "cannot be undone"),

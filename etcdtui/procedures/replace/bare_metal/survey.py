@@ -8,12 +8,14 @@ from dataclasses import replace
 
 from etcdtui.errors import ConfigError, Forbidden, InvalidObject, NotAllowed, WebhookFailed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.membership.members import Member
 from etcdtui.openshift.bare_metal import fields, manifests
 from etcdtui.openshift.bare_metal.hosts import (
     HOST_SECRETS_PATH,
     HOSTS_PATH,
     BareMetalHost,
     Document,
+    Fleet,
     parse_host,
 )
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at
@@ -60,15 +62,32 @@ def survey_bare_metal(
         ) from exc
 
 
+def _require_single_machine(fleet: Fleet, node: NodeInventory) -> None:
+    """A copy of the member's Machine that has kept its annotation looks like a successor."""
+    for host in fleet.list_hosts_of_member(Member(0, node.name)):
+        names = [machine.name for machine in fleet.machines if fleet.find_host_of_machine(machine) == host]
+        if len(names) > 1:
+            raise NotAllowed(
+                f"Cannot exchange {node.name}: the machines {join_with_and(names)} share its host. Deleting "
+                "one of them would take the node down.",
+                "Drain the node and switch its server off, then replace it as a failed member.",
+                code=Refusal.OTHER_HOST,
+            )
+
+
 class _Survey:
     def __init__(self, api: KubernetesApi, node: NodeInventory, server: ServerChoice | None) -> None:
         self._api, self._node, self._server = api, node, server
-        self._fleet = fleet = fetch_fleet(api)
+        self._fleet = fleet = fetch_fleet(api, node.control_plane.members, node.name)
+        if node.is_exchange:
+            _require_single_machine(fleet, node)
         self._hosts = hosts = take_host_inventory(fleet, node)
         self._siblings = [host for m in node.kept_machines if (host := fleet.find_host_of_machine(m))]
         self._unused_secrets = self._fetch_unused_secrets()
         saved = [parse_host(manifests.read_saved_host(secret)) for secret in self._unused_secrets]
-        candidates = (None if node.is_exchange else hosts.old, hosts.waiting, *hosts.attempts, *saved)
+        candidates = [hosts.waiting, *hosts.attempts]
+        if not node.is_exchange:
+            candidates = [hosts.old, *candidates, *saved]
         # The server that had the node's place, or was last meant to take it
         self._previous = next((host for host in candidates if host and host.bmc_address), None)
         # The host whose settings a new server starts from
@@ -114,7 +133,11 @@ class _Survey:
         ):
             # The running server's Node goes with the old Machine, and has to register again.
             base, new_node = replace(base, is_host_reinstalled=True), ""
-        done = [f"host {new.name} registered"] if new and new.uid and not hosts.new_machine else []
+        done = (
+            [f"host {new.name} registered"] if new and hosts.waiting and new.uid == hosts.waiting.uid else []
+        )
+        if hosts.old and hosts.old.state == "deprovisioning" and hosts.old.is_erased_on_release:
+            done.append("disk erasure begun")
         return replace(
             base,
             rebuild=MachineReplacement.BY_HAND
@@ -149,6 +172,8 @@ class _Survey:
                 host.bmc_address,
                 is_attempt=host != hosts.old,
                 may_run=not host.is_blank if host.bmc_address else host == hosts.old and not is_reinstalled,
+                is_switchable=host.is_switchable,
+                was_on=host.is_reported_on and not host.is_suspended,
                 is_reused=new is not None and fields.is_same_bmc(new.bmc_address, host.bmc_address),
                 is_erased_on_release=host.is_erased_on_release,
                 becomes_available=host.state == "provisioned",
@@ -259,6 +284,7 @@ class _Survey:
         others = [other for other in self._list_remaining_hosts() if other.name != choice.spare]
         if duplicate := new_server.describe_duplicate(self._fleet, host, others):
             raise ConfigError(duplicate)
+        new_server.require_own_network_data(self._api, host, choice, others)
         if choice.spare:
             self._api.patch(host.path, manifests.build_reservation(machine, options.node), dry_run=True)
             return _adopt(host, machine)
@@ -287,11 +313,6 @@ class _Survey:
                     f"The machines {join_with_and(users)} share the host {host.name}. Delete none of them: "
                     "that would take down its node."
                 )
-        old, machine = self._hosts.old, self._node.old.machine
-        if old and old.state == "deprovisioning" and old.is_erased_on_release:
-            yield f"Metal3 has already begun to erase the disks of {old.name}."
-        elif old and old.is_erased_on_release and self._node.is_exchange and machine and machine.deleting:
-            yield f"Its machine is deleted, so ALL DISKS of {old.name} are erased once the member has left."
         if self._server not in (None, ServerChoice()) and (self._hosts.new_machine or self._node.new.node):
             yield "A successor exists, so the server that you chose is not used."
         if new and new.bmc_address and new.manifest:
@@ -312,10 +333,6 @@ class _Survey:
         names_one_disk = any(key.startswith(("wwn", "serial")) for key in hints)
         if is_other_server and names_one_disk and hints == model.spec.get("rootDeviceHints"):
             yield f"The root device is a disk of {model.name}."
-        if "network" in manifests.list_secret_names(model.spec).keys() - manifests.list_secret_names(
-            host.spec
-        ):
-            yield f"Unlike {model.name}, the new host needs DHCP. For a static address, use a manifest."
 
 
 def _adopt(host: BareMetalHost, machine: str) -> NewHost:

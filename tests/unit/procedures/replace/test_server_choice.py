@@ -45,6 +45,7 @@ def test_manifest_keeps_values_that_yaml_would_read_as_numbers(tmp_path, encodin
         ("  rootDeviceHints", "rootDeviceHints", "indentation"),
         ("online: true", "raid: {softwareRAIDVolumes: [{level: '1'}]}", "erase"),
         ("openshift-machine-api", "default", "namespace"),
+        ("  bmc:", f"  bmc:\n    password: {PASSWORD}", "unknown field"),
         ("kind: Secret", "kind: Machine", "only"),
     ],
 )
@@ -85,7 +86,7 @@ def test_root_device_without_hints_is_the_one_that_was_installed():
 def test_error_of_a_host_is_described_without_credentials():
     status = {
         "errorType": "registration error",
-        "errorMessage": "ipmitool -U root: https://a:b@bmc denied pw",
+        "errorMessage": "ipmitool -U root: https://a:b/@c@bmc denied pw",
     }
     assert parse_host({"status": status}).describe("pw").endswith("ipmitool -U … https://bmc denied ….")
 
