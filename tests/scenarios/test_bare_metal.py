@@ -128,7 +128,8 @@ def test_server_without_a_bmc_is_installed_by_the_user_and_linked(simulate, numb
 def test_two_of_five_servers_are_reinstalled_in_one_run(simulate):
     cluster, etcdtui = start(simulate, size=5)
     inject(cluster, "off", NODE_4)
-    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3, (0xA3, 0xA4), server=SAME_SERVER)), make_user(cluster))
+    request = ReplaceRequest(0xA3, (0xA3, 0xA4), server=SAME_SERVER, further_servers={NODE_4: SAME_SERVER})
+    etcdtui.complete(etcdtui.plan(request), make_user(cluster))
     assert len(cluster.voting_hosts) == 5 and not cluster.metal.list_servers("erased")
     assert cluster.metal.list_servers("installed") == [OLD_HOST, "master-3"]
 
