@@ -178,6 +178,7 @@ def _parse_machines(documents: Iterable[Any], nodes: Sequence[NodeFacts]) -> Ite
             machine.deleting,
             _parse_lifecycle_time(machine.document),
             failed=machine.phase is machine_api.MachinePhase.FAILED,
+            is_bare_metal=machine_api.is_bare_metal(machine.document),
         )
 
 

@@ -17,6 +17,8 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "host whose Machine a restore forgot": "replace-machine,4.16,3,api,resume,20000214,"
+    "member-damaged:1:627:command:killed:20,leader-changes:3:85:planning:running:0",
     "loss of the only restored host": "restore-quorum,4.19,3,ssh,undo,7001016,"
     "command-reply-lost:3:60:command:left:20,nothing:0:643:question:killed:0,"
     "old-data-deleted:3:158:command:running:200,host-off:3:644:question:running:200",

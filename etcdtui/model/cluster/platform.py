@@ -222,6 +222,7 @@ class MachineFacts:
     deleting: bool = False
     changed_at: float | None = None  # as for a node
     failed: bool = False
+    is_bare_metal: bool = False
 
     @property
     def is_usable(self) -> bool:

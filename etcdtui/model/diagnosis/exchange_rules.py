@@ -44,6 +44,12 @@ def needs_machine(view: ClusterView, node: ClusterNode) -> bool:
     return is_required and view.now - node.changed_at > MACHINE_API_SECONDS
 
 
+def is_stray_node(view: ClusterView, node: ClusterNode) -> bool:
+    """Return whether the node can never get a member. Only bare-metal Machines adopt running hosts."""
+    machines = (view.current_api_facts or ApiFacts()).machines
+    return needs_machine(view, node) and not any(m.is_bare_metal or m.provisioning for m in machines)
+
+
 def diagnose_unfinished_exchange(
     view: ClusterView, health: ClusterHealth, node: ClusterNode
 ) -> Diagnosis | None:
@@ -59,6 +65,8 @@ def diagnose_unfinished_exchange(
     if len(voters) < len(health.members) or node is not min(voters, key=_rank_for_retirement):
         return None
     successors = [n for n in join_nodes(view) if not n.row and n.is_usable]
+    if any(is_stray_node(view, other) for other in successors):
+        return None  # it blocks every rollout, so it has to go first
     if node.is_being_deleted:
         is_joining = any(is_recent(view, other) and not needs_machine(view, other) for other in successors)
         is_leaving = extra_count > 0 and any(is_recent(view, other) for other in voters)

@@ -29,6 +29,7 @@ from etcdtui.model.diagnosis.exchange_rules import (
     count_extra_voters,
     diagnose_unfinished_exchange,
     is_recent,
+    is_stray_node,
     needs_machine,
 )
 from etcdtui.model.diagnosis.report import DiagnosisReport
@@ -125,6 +126,10 @@ def _diagnose_extra_node(view: ClusterView, facts: ApiFacts, node: ClusterNode) 
     """Diagnose a node beside a complete cluster, unless the control plane is growing to an odd size."""
     if node.has_pending_csr and node.is_usable and view.now - node.changed_at > MACHINE_API_SECONDS:
         return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending")
+    if node.is_usable and is_stray_node(view, node):
+        return _advise_plan(
+            Cause.MACHINE_MISSING, "the operator ignores a node without a Machine", "Retire it"
+        )
     is_leaving = node.is_being_deleted and any(is_recent(view, other) for other in join_nodes(view))
     if is_leaving or (node.is_usable and is_recent(view, node)):
         return Diagnosis(Cause.EXCHANGE, f"it is {'joining' if node.is_usable else 'leaving'} in an exchange")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.lab.object_store import NODES
+from etcdtui.lab.object_store import MACHINES, NODES
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.files import DATA
@@ -82,7 +82,19 @@ def restart_member_with_wrong_peer_url(cluster):
     cluster.hosts[NODE_3].end_etcd(0)
 
 
+def join_host_without_machine(cluster):
+    """A restore forgets the Machine of a host that was created after the backup."""
+    cluster.build_host(4).kubelet_certificates = set(cluster.hosts[NODE_2].kubelet_certificates)
+
+
+def join_host_without_machine_as_successor(cluster):
+    join_host_without_machine(cluster)
+    cluster.delete_object(MACHINES, "prod-master-2")
+
+
 INCIDENTS = {
+    "fourth-node-without-machine": join_host_without_machine,
+    "successor-without-machine": join_host_without_machine_as_successor,
     "full-disk-still-running": fill_disk_of_running_member,
     "full-disk-damaged": fill_disk_of_damaged_member,
     "added-with-client-url": add_member_with_client_url,

@@ -6,14 +6,13 @@ from enum import StrEnum
 
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
-from etcdtui.lab.operators.member_machines import list_master_machines
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.openshift.json_values import text_at
 from tests.sim.files import DATA
-from tests.sim.nodes import find_not_ready_time
 from tests.sim.observations import find_host
 from tests.simulation import truth
 from tests.simulation.advice.documented import OLD_HOST
+from tests.simulation.old_objects import list_object_faults
 from tests.simulation.properties import Violation
 
 
@@ -36,13 +35,9 @@ def list_remaining_faults(cluster, size):
     for host in truth.list_live_hosts(cluster):
         faults += truth.list_host_faults(cluster, host)
     if cluster.state is not None:
-        nodes, hosts = cluster.nodes.control_plane, cluster.etcd.quorum.hosts
-        has_machines = bool(cluster.store.list(MACHINES))
+        hosts = cluster.etcd.quorum.hosts
+        faults += list_object_faults(cluster)
         checks = {
-            "a Node is missing or left over": len(nodes) != size,
-            "a Node is not Ready": any(map(find_not_ready_time, nodes.values())),
-            "a Machine is missing": has_machines and not all(map(cluster.machines.find_machine, hosts)),
-            "a Machine is left over": len(list_master_machines(cluster.store)) > size,
             "a BareMetalHost is left over": any(
                 _is_left_over(cluster, host) for host in cluster.store.list(BARE_METAL_HOSTS)
             ),
@@ -80,6 +75,8 @@ def check_replacement(cluster, step):
     member = (cluster.state or cluster.last_agreed_state).find_member(step.member_id)
     host = cluster.hosts.get(step.node)
     is_successor = host is not None and host.is_on and host.etcd is None and len(cluster.voting_hosts) >= 3
+    if is_successor and cluster.live_machines and not cluster.metal.servers:
+        is_successor = bool(cluster.machines.find_machine(host))  # a cloud cannot give it one later
     if can_vote_again(cluster, member) if member else is_successor:
         raise Violation(Failure.TOO_HARSH, f"replace for {step.problem}")
 
