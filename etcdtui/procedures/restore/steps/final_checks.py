@@ -14,10 +14,8 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.key_hashes import HashVerdict
 from etcdtui.model.cluster.open_items import (
-    GUARD_ON_COMMAND,
     describe_restore_pod,
     find_restore_pods,
-    format_node_deletion_command,
     list_open_items,
 )
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
@@ -326,7 +324,7 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
 
     The list is empty if no host was off, or if all are back by now.
     """
-    health, facts = assess_cluster(view).health, view.api.value
+    health = assess_cluster(view).health
     healthy_members = {
         member_health.member.name for member_health in health.members if member_health.is_healthy
     }
@@ -340,29 +338,14 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
     if all_back or not missing_hosts:
         return []
     steps = [describe_restore_pod(node, kind).next_step for node, kind in find_restore_pods(view).items()]
-    for missing_node in missing_hosts:
-        node = facts.find_node(missing_node.node) if facts else None
-        may_have_stale_node = facts is None or (node is not None and not node.ready)
-        if may_have_stale_node:
-            command = format_node_deletion_command(facts, missing_node.node)
-            steps.append(
-                f"Delete {missing_node.host} before rebuilding it, or the operator will wait for it: "
-                f"{command}"
-            )
-    hosts = join_with_and([missing_node.host for missing_node in missing_hosts])
-    pronoun, order_text = ("it", "") if len(missing_hosts) == 1 else ("them", ", one at a time")
-    approve_hint = (
-        format_key(WriteKey.CERTIFICATE_REQUESTS)
-        if decision.api
-        else WriteKey.CERTIFICATE_REQUESTS.manual_command
-    )
+    hosts = join_with_and([node.host for node in missing_hosts])
+    steps.append(f"Keep {hosts} off: the old data must not start again.")
+    if not decision.api:
+        steps.append("Open the cluster with a kubeconfig, which a replacement requires.")
     steps += [
-        f"Rebuild {hosts} with empty disks{order_text}. Keep {pronoun} off until then.",
-        f"Approve the certificate requests, twice for each node: {approve_hint}",
+        view.hints.advise_node_command(WriteKey.REPLACE, node.node, "replace it", read_only=False)
+        for node in missing_hosts
     ]
-    if decision.turns_guard_off:
-        guard_hint = format_key(WriteKey.QUORUM_GUARD) if decision.api else GUARD_ON_COMMAND
-        steps.append(f"When all members vote, turn the quorum guard on: {guard_hint}")
     return [*steps, f"Take a backup: {format_key(WriteKey.BACKUP)}"]
 
 

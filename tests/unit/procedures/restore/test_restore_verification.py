@@ -130,7 +130,7 @@ def test_remaining_manual_tasks_are_listed() -> None:
         decision.get_moved_data_path(m) in tasks for m in decision.others
     )
     unreachable = tuple(replace(m, reached=False) for m in decision.others)
-    assert "with empty disks, one at a time. Keep them off" in " ".join(
+    assert "Keep masternode2 and masternode3 off" in " ".join(
         final_checks.list_remaining_tasks(
             replace(decision, others=unreachable), cast(StepContext, FakeContext(make_view_without_quorum()))
         )

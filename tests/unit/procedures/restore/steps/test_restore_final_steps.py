@@ -349,12 +349,9 @@ def test_no_backup_is_offered_while_a_host_is_off() -> None:
         endpoints=(make_endpoint(1), make_down_endpoint(2), make_endpoint(3)), api=Reading()
     )
     steps = final_checks.report_remaining_tasks(decision, context.view())["next"]
-    assert steps[:5] == [
-        "Delete masternode2 before rebuilding it, or the operator will wait for it: "
-        "oc delete node masternode2",
-        "Rebuild masternode2 with empty disks. Keep it off until then.",
-        "Approve the certificate requests, twice for each node: :csr",
-        "When all members vote, turn the quorum guard on: :guard",
+    assert steps[:3] == [
+        "Keep masternode2 off: the old data must not start again.",
+        "Run :replace masternode2 to replace it.",
         "Take a backup: b",
     ]
-    assert final_checks.list_remaining_tasks(decision, context)[:5] == steps[:5]
+    assert final_checks.list_remaining_tasks(decision, context)[:3] == steps[:3]
