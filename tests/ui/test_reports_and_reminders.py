@@ -403,3 +403,12 @@ async def test_interrupted_procedure_in_read_only_mode_can_only_be_abandoned_and
         assert "start etcdtui without --read-only" in driver.words
         assert "Resume" not in driver.text and "Undo…" not in driver.text
         assert ("Abandon…" in driver.text) is not locked
+
+
+@pytest.mark.tier("ci")
+async def test_quorum_guard_prompt_after_an_abandoned_replacement_says_that_a_member_is_missing() -> None:
+    view = replace(fakes.make_healthy_view(("masternode1", "masternode2")), api=fakes.make_healthy_view().api)
+    procedures = fakes.FakeProcedures(guard_reminders=[replace(GUARD_REMINDER, since=fakes.NOW)])
+    async with drive_app(view, procedures=procedures) as driver:
+        await driver.show_view(view)
+        await driver.wait_for_text("Members are still missing. Only 2 of 3")

@@ -97,7 +97,7 @@ class QuorumGuardPrompts:
         messages = ["Until it is back on, a rollout can break quorum."]
         if reminder.awaited_voters and self._postponed_reminder is None:
             messages.insert(0, "All members are voting now.")
-        elif reminder.awaited_voters and (warning := describe_missing_members(reminder, view)):
+        elif warning := describe_missing_members(reminder, view):
             messages = [f"Members are still missing. {warning}"]
         options = [AnswerOption("later", "l", "Later")]
         if self.app.cluster.read_only:
