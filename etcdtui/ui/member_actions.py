@@ -314,7 +314,7 @@ class MemberActions(BaseApp):
 
     def _find_default_node(self, state: ScreenState) -> ClusterNode | None:
         """Return the node whose page is open, or else the one under the dashboard's cursor."""
-        page_target = getattr(self.screen, "target", None)  # only a node's page has one
+        page_target = getattr(self.screen, "target", None)  # of a node's page, or a member's log
         return state.find_node(page_target) or self.dashboard.claim_selected_node()
 
 

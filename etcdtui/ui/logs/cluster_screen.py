@@ -41,7 +41,7 @@ class ClusterLogScreen(LogScreen):
         )
 
     @property
-    def member_id(self) -> int | None:
+    def target(self) -> int | None:
         """The member whose log is shown alone. Commands without a member's name apply to it."""
         view = self.app.cluster.view()
         for member in view.members.value.members if view.members.value else ():
@@ -59,13 +59,13 @@ class ClusterLogScreen(LogScreen):
         return [*keys.MEMBER_IN_LOGS, *keys.NEXT_STEP_KEYS]
 
     async def action_fix(self) -> None:
-        if self.member_id is not None:
+        if self.target is not None:
             await self.app.run_action("fix")
 
     async def action_details(self) -> None:
-        if self.member_id is not None:
+        if self.target is not None:
             await self.app.run_action("details")
 
     def action_replace(self) -> None:
-        if (member_id := self.member_id) is not None:
+        if (member_id := self.target) is not None:
             self.app.post_message(ReplaceRequested(member_id))

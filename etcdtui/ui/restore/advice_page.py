@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import ClassVar
 
 from textual.binding import ActiveBinding, BindingType
@@ -16,7 +15,7 @@ from etcdtui.procedures.restore.text import format_advice_lines
 from etcdtui.ui import keys, requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.backups.reading_page import PROGRESS_INTERVAL
-from etcdtui.ui.messages import MemberChosen
+from etcdtui.ui.messages import MemberChosen, ReplaceRequested
 from etcdtui.ui.procedure.restore_stages import RestoreStage
 from etcdtui.ui.rendering.styled_text import Paragraph, wrap_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
@@ -144,9 +143,7 @@ class RestoreAdviceScreen(RestorePage):
     def action_replace(self) -> None:
         alternative = self._find_alternative(AlternativeKind.REPLACE)
         if alternative is not None and alternative.member_id is not None:
-            self.app.controller.plan(
-                partial(requests.make_replace_request, alternative.member_id, (alternative.member_id,))
-            )
+            self.app.post_message(ReplaceRequested(alternative.member_id))
 
     def action_start(self) -> None:
         """Open the member's diagnosis, which says why it is stopped, and what to do."""
