@@ -72,7 +72,7 @@ async def test_plan_fits_80x24_without_scrolling(simulate, name):
         last = driver.app.screen.run.phases[-1]  # type: ignore[attr-defined]
         assert last.title in driver.text
         titles = [step.title.partition(" (")[0] for step in procedure.steps]  # without the member it is for
-        assert all(len(title.split()) <= 6 for title in titles), "a verb and few words"
+        assert not [title for title in titles if len(title.split()) > 6], "a verb and few words"
 
 
 @pytest.mark.parametrize(("size", "wrapped_count"), [((60, 24), 1), ((80, 24), 0)])
