@@ -214,7 +214,7 @@ DRILLS: tuple[Drill, ...] = (
             DrillAction("destroy-node", M3),
         ),
         causes={M3: (Cause.NODE_DOWN, Cause.MACHINE_GONE)},
-        solution="Press X to replace the member, and choose the spare host. A dead BMC cannot switch its "
+        solution="Press X to replace the member, and choose the spare host. A failed BMC cannot switch its "
         "server off, so confirm that it is off. etcdtui then detaches and deletes the old host, and has the "
         "spare one installed.",
         mistakes=_REPLACEMENT_MISTAKES,
