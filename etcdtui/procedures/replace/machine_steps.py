@@ -97,7 +97,7 @@ def make_delete_failed_machine_steps(decision: ReplaceDecision) -> tuple[Step, .
 def make_machine_gone_step(decision: ReplaceDecision) -> Step:
     return Step(
         key="machine gone",
-        title="Wait until the old machine is gone",
+        title="Wait for the old machine's deletion",
         explanation="The Machine API drains its node, and then deletes the host and the Node.",
         action=LocalWork(do_nothing),
         goal=Goal(
