@@ -296,8 +296,8 @@ DRILLS: tuple[Drill, ...] = (
         causes={M1: (Cause.NO_QUORUM,), **dict.fromkeys((M2, M3), (Cause.NODE_DOWN, Cause.MACHINE_GONE))},
         solution="Two of three members were lost for good, so no member could be removed or added. "
         "Press R to "
-        "restore the cluster on masternode1. Then delete both old Nodes and rebuild the hosts (lab actions: "
-        "delete-node, build-node). When all members vote, turn the quorum guard on with :guard.",
+        "restore the cluster on masternode1. Then press X on each lost node, and rebuild its host when "
+        "the plan asks for that (lab action: build-node).",
         mistakes={
             Mistake.DATA_LOST: "a restore rolls the cluster back to the backup, so choose the newest one",
             Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,

@@ -63,7 +63,7 @@ def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node
         finished = run.run()
         assert finished.ending is Ending.DONE, (finished.message, run.failures)
         assert {"masternode2 is off", "masternode3 is off"} <= set(run.typed_phrases)
-        assert any(step.startswith("Rebuild masternode2 and masternode3") for step in finished.next_steps)
+        assert any(step.startswith("Keep masternode2 and masternode3") for step in finished.next_steps)
         assert was_prompted(run, "watchers"), "this etcd cannot raise the revision"
         assert read_wanted_keys(monitor) == {"/wanted/before"}
         assert len(monitor.observe().health.members) == 1

@@ -4,6 +4,7 @@ import pytest
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import MACHINES, NODES, SECRETS
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.openshift.machine_api import SKIP_DRAIN_ANNOTATION
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState
@@ -34,7 +35,9 @@ def test_exchange_keeps_three_voters_and_the_quorum_guard(simulate, machines):
     cluster, etcdtui = simulate(machines=machines)
     states = set()
     cluster.observers.append(lambda: states.add((len(cluster.state.voters), cluster.is_guard_off)))
-    etcdtui.complete(etcdtui.plan(REQUEST), make_exchanging_user(cluster))
+    finished = etcdtui.complete(etcdtui.plan(REQUEST), make_exchanging_user(cluster))
+    assert "lock" not in finished.message
+    assert not [finding for finding in assess_cluster(etcdtui.wait(1)).findings if "lock" in finding.code]
     assert_complete(cluster)
     assert states == {(3, False), (4, False)} and NODE_3 not in cluster.voting_hosts
     assert cluster.store.find(SECRETS, f"etcd-peer-{NODE_3}") is None

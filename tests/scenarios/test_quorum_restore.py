@@ -144,7 +144,7 @@ def test_cluster_settles_once_the_two_hosts_lost_before_a_restore_are_rebuilt(si
     )
     assert finished.incomplete and cluster.voting_hosts == [NODE_1]
     for name in LOST_NODES:
-        assert any(step.endswith(f"oc delete node {name}") for step in finished.next_steps)
+        assert any(f":replace {name}" in step for step in finished.next_steps)
     view = etcdtui.wait(10)
     codes = {finding.code for finding in collect_findings(view, assess_cluster_health(view))}
     assert {FindingCode.MEMBERS_MISSING, FindingCode.QUORUM_GUARD_OFF} <= codes

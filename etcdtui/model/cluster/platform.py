@@ -208,6 +208,14 @@ class NodeFacts:
     changed_at: float | None = None  # when its deletion began, or else when it was created
     ready_changed_at: float = field(default=0.0, compare=False)
 
+    @property
+    def is_kubelet_silent(self) -> bool:
+        return not self.ready and self.reason in (
+            "NodeStatusUnknown",
+            "NodeStatusNeverUpdated",
+            "unreachable",
+        )
+
     def count_unready_seconds(self, now: float) -> float:
         return now - self.ready_changed_at if self.ready_changed_at and not self.ready else 0.0
 

@@ -159,7 +159,7 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
         if is_recent(view, node):
             return Diagnosis(Cause.EXCHANGE, "it is being created", step=wait)
         return _advise_plan(Cause.NO_MEMBER, "its Machine has not become a node")
-    if node.api_node and is_new:
+    if node.api_node and is_new and not node.api_node.is_kubelet_silent:
         return Diagnosis(Cause.NOT_ADDED_YET, "its new Node is not Ready yet", command=_OPERATOR_LOG_COMMAND)
     if node.host is None or not node.host.link.read_at or node.host.link.problem:
         if node.api_node or node.machine:

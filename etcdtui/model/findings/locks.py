@@ -10,6 +10,7 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_STALE_SECONDS, Lock
+from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
@@ -24,6 +25,8 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             continue
         name = text.sanitize(host.name)
         if host.link.problem is not None:
+            if health.all_voters_healthy and all(host is not node.host for node in join_nodes(view)):
+                continue  # it has left the control plane
             ago = text.format_duration(host.facts.age(view.now))
             yield Finding(
                 FindingCode.LOCK_UNCONFIRMED,

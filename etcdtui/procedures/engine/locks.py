@@ -170,7 +170,10 @@ class RunLocks:
                 return finished
             lock_note = "Its lock stays on the hosts until it is resumed or abandoned."
             return replace(finished, message=f"{finished.message} {lock_note}")
-        failures = self._release_hosts(hosts)
+        retired_hosts = self._procedure.retired_hosts if finished.ending is Ending.DONE else ()
+        failures = {
+            host: error for host, error in self._release_hosts(hosts).items() if host not in retired_hosts
+        }
         runtime, timeout = self._session.runtime, self._session.intervals.lock_release_timeout
         retry_interval = min(1.0, timeout / 4)
         deadline = runtime.monotonic() + timeout

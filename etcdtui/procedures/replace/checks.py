@@ -125,9 +125,10 @@ def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> Che
     unhealthy = [
         row.member.label for row in voters if not row.is_voting and row.state is not MemberState.UNKNOWN
     ]
+    subject = f"{join_with_and(unhealthy)} {'is' if len(unhealthy) == 1 else 'are'}"
     if unhealthy and _is_rolling_out_after_removal(context.view(), decision):
         return refuse_during_rollout(
-            f"{join_with_and(unhealthy)} is unhealthy "
+            f"{subject} unhealthy "
             "while the etcd operator restarts the members one by one. "
             "That takes a few minutes. If it does not come back, "
             f"diagnose it ({format_diagnosis_hint('its row')})."
@@ -135,7 +136,7 @@ def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> Che
     if unhealthy:
         return CheckResult(
             False,
-            f"{join_with_and(unhealthy)} is unhealthy too, "
+            f"{subject} unhealthy too, "
             f"so the replacement of {decision.name} cannot continue. "
             f"Bring it back ({format_diagnosis_hint('its row')} shows how), then try again. "
             f"To repair or replace it with etcdtui, first abandon this run ({format_key(WriteKey.ABANDON)}).",

@@ -28,7 +28,6 @@ from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace import checks, machine_checks, machine_steps
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
-from etcdtui.procedures.replace.inventory import is_kubelet_silent
 from etcdtui.procedures.replace.operator_steps import NEW_MEMBER_PHASE, confirm_unless_done, list_if_supported
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
@@ -112,7 +111,7 @@ def _check_powered_off(context: StepContext, decision: ReplaceDecision) -> Check
     if facts is None:
         return CheckResult(False, "The API does not answer; waiting for it.")
     node = facts.find_node(decision.target.name)
-    if node and not is_kubelet_silent(node):
+    if node and not node.is_kubelet_silent:
         return CheckResult(False, f"The kubelet of {decision.name} is still reporting.")
     evidence = collect_view_evidence(view, decision.target)
     if sign_of_life := next((item.description for item in evidence if not item.is_down), ""):

@@ -12,7 +12,6 @@ from etcdtui.openshift.machine_api import Machine, MachinePhase, is_bare_metal
 
 NEW_OBJECT_SECONDS = 24 * 3600.0
 INSTALLATION_SECONDS = 3600.0  # an installer may create a Machine this long after its Node
-_SILENT_KUBELET_REASONS = ("NodeStatusUnknown", "NodeStatusNeverUpdated", "unreachable")
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,10 +138,6 @@ def count_node_members(members: Iterable[Member]) -> int:
     return len({member.name for member in members if not member.learner} - {"", BOOTSTRAP_MEMBER_NAME})
 
 
-def is_kubelet_silent(node: NodeFacts) -> bool:
-    return not node.ready and node.reason in _SILENT_KUBELET_REASONS
-
-
 def _list_member_nodes(plane: ControlPlane, members: Sequence[Member]) -> frozenset[str]:
     """Return the names of the members' nodes. A member that is named after none is found by its address."""
     node_names = {node.name for node in plane.nodes}
@@ -221,4 +216,4 @@ def _pair_unlinked_objects(live: list[HostObjects], member_name: str) -> list[Ho
 
 
 def _is_joining(node: NodeFacts, now: float) -> bool:
-    return not is_kubelet_silent(node) and now - (node.changed_at or 0.0) < NEW_OBJECT_SECONDS
+    return not node.is_kubelet_silent and now - (node.changed_at or 0.0) < NEW_OBJECT_SECONDS

@@ -444,6 +444,9 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         tuple(steps),
         reasons,
         conditions=make_conditions(decisions, steps),
+        retired_hosts=tuple(
+            member.host for member in decisions if member.platform.rebuild is not MachineReplacement.NONE
+        ),
         action=verb,
         noun=noun,
     )

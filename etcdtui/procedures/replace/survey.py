@@ -47,7 +47,6 @@ from etcdtui.procedures.replace.inventory import (
     NEW_OBJECT_SECONDS,
     ControlPlane,
     NodeInventory,
-    is_kubelet_silent,
     take_inventory,
 )
 from etcdtui.procedures.replace.machine_provider import decide_machine
@@ -190,7 +189,7 @@ def _decide_with_operator(
         size=inventory.control_plane.size,
         unrelated_nodes=tuple(host.name for host in inventory.unrelated),
         blocking_nodes={
-            node.name: _fetch_node_uid(api, node) for node in unrelated_nodes if is_kubelet_silent(node)
+            node.name: _fetch_node_uid(api, node) for node in unrelated_nodes if node.is_kubelet_silent
         },
         done=_list_done_work(inventory, is_guard_off and needs_guard_off),
     )
