@@ -15,6 +15,7 @@ from etcdtui.model.cluster.platform import (
 from etcdtui.procedures.engine.procedure import WARNING_FACT
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.nodes import find_not_ready_time
@@ -252,3 +253,16 @@ def test_csr_is_not_approved_if_it_changed_during_the_prompt_or_another_approval
         user.when(lambda _: user.questions, lambda: changes.pop()(cluster))
     etcdtui.run(plan, user)
     assert not changes and list_written(cluster, "put") == earlier
+
+
+@pytest.mark.tier("ci")
+def test_unstarted_member_of_a_dead_node_is_not_added_again_after_its_removal(simulate):
+    cluster, etcdtui = simulate()
+    cluster.remove_member(NODE_3)
+    cluster.advance_until(lambda: ("add", NODE_3) in cluster.operators.events)
+    cluster.hosts[NODE_3].power_off()
+    cluster.set_quorum_guard(off=True)
+    etcdtui.wait(900)
+    (learner,) = (member for member in cluster.state.members if member.learner)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(learner.id)), make_user())
+    assert len(cluster.state.members) == 2 and cluster.operators.events.count(("add", NODE_3)) == 1

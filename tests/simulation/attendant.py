@@ -124,7 +124,9 @@ class Attendant:
             by_hand.do_manual_task(world, self._run, question.step)
             world.referee.observe()
             return
-        if choice in (UserChoice.WAIT, UserChoice.RETRY) and self._on_delay():
+        if choice in (UserChoice.WAIT, UserChoice.RETRY) and (
+            by_hand.follow_registration_hint(world, question.message) or self._on_delay()
+        ):
             self._progress_at = world.cluster.now
         if question.gate and choice is UserChoice.PROCEED:
             self._run.accept(question.gate, has_quorum=had_quorum)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import re
 from dataclasses import replace
 from functools import partial
 
@@ -18,6 +19,7 @@ from tests.sim.operators import DAY, FIRST_REVISION
 from tests.simulation import truth
 
 BOOTSTRAP_HOST, STRANGE_HOST = 0, 90  # numbers of hosts that have a member, but do not exist
+LOGIN_SECONDS = 30.0  # more than a round, so that the operators see that a Node was deleted
 OPERATOR_BY_POD = {"etcd": ETCDS} | {
     name.removesuffix("-pod"): qualify_operator_resource(plural)
     for plural, name in OTHER_OPERATOR_PODS.items()
@@ -181,6 +183,22 @@ def do_manual_task(world, run, step_key):
         start_added_members(cluster)
 
 
+def follow_registration_hint(world, message):
+    """Register a new host in the way that an overdue step describes. Return whether there was one."""
+    cluster = world.cluster
+    if not cluster.api.is_up or not re.search(r"restart (its|the host's) kubelet", message):
+        return False
+    for host in truth.list_live_hosts(cluster):
+        if host.etcd is None and host.kubelet_certificates and not cluster.nodes.is_registered(host):
+            world.log(f"by hand: let {host.name} register, as the step advises")
+            world.is_finished_by_hand = True
+            if f"oc delete node {host.name}" in message:
+                cluster.delete_object(NODES, host.name)
+            world.call_later(LOGIN_SECONDS, host.start_kubelet)
+            return True
+    return False
+
+
 def unplug_old_hosts(world, run):
     for host in run.old_hosts.values():
         world.log(f"by the user: {host.name} is off for good")
@@ -209,7 +227,7 @@ def _install_host(world, old_host):
     unused_hosts = list_hosts_without_member(cluster)
     if new_hosts := [host for host in unused_hosts if host.is_on and host.etcd is None]:
         for host in new_hosts:
-            host.start_kubelet()
+            world.call_later(LOGIN_SECONDS, host.start_kubelet)
         return
     host = cluster.build_host(old_host.number if old_host in unused_hosts else find_free_number(cluster))
     world.log(f"by the user: install {host.name}")

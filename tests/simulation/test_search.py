@@ -17,6 +17,11 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "old server that registers its Node again": "replace-external,4.16,3,api,resume,20001346,"
+    "members-return:0:561:wait:paused:0",
+    "Node of a former host with a running Machine": "replace-metal-same,4.16,3,api,resume,20001368,"
+    "ssh-refused:3:391:planning:running:0,spare-registered:0:391:planning:killed:0,"
+    "members-return:0:654:wait:left:200",
     "host whose Machine a restore forgot": "replace-machine,4.16,3,api,resume,20000214,"
     "member-damaged:1:627:command:killed:20,leader-changes:3:85:planning:running:0",
     "loss of the only restored host": "restore-quorum,4.19,3,ssh,undo,7001016,"

@@ -170,6 +170,8 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
         step = f"Wait up to 30 minutes for a CSR from {name}, then restart its kubelet"
         return Diagnosis(Cause.NOT_ADDED_YET, "its new host has not registered yet", step=step)
     summary, step = "its host is up, but is not a Ready node", f"Restart the kubelet on {name}"
+    if node.api_node:
+        step = f"If {name} was reinstalled, delete its old Node first. Restart its kubelet"
     return Diagnosis(Cause.KUBELET_FAILING, summary, step=step, command="sudo systemctl restart kubelet")
 
 

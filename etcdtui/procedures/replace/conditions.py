@@ -124,6 +124,14 @@ def _make_rejoin_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
         keys = decision.select_steps("power off", "remove", "old node", *retire_keys)
         yield Condition("complete without it", checks.check_complete_without_node(decision), keys)
     elif decision.is_removal_only:
+        node_keys = frozenset(f"old node {name}" for name in decision.platform.blocking_nodes)
+        check_quorum = distinguish_unknown_members(checks.check_removal_allowed(decision))
+        yield Condition(
+            "quorum is kept", _check_until_removed(decision, check_quorum), node_keys, may_recover=True
+        )
+        yield Condition(
+            "member is removed", checks.check_member_still_removed(decision), decision.select_steps("secrets")
+        )
         return
     blocking_keys = []
     for other in decision.list_blocking_nodes():

@@ -143,7 +143,7 @@ def check_new_node(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
         reason = f" ({sanitize(unready.reason, 80)})" if unready.reason else ""
         advice = _advise_on_unready_node(decision, unready.name)
         return CheckResult(False, f"The node {unready.name} is not Ready yet{reason}.{advice}")
-    if decision.platform.rebuild is MachineReplacement.BY_HAND or decision.platform.existing_host:
+    if _may_reuse_name(decision) or decision.platform.existing_host:
         return CheckResult(
             False,
             "There is no new node yet. If the new host was already running when the old node was deleted, "
@@ -152,8 +152,12 @@ def check_new_node(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
     return CheckResult(False, "There is no new node yet.")
 
 
+def _may_reuse_name(decision: ReplaceDecision) -> bool:
+    return decision.platform.rebuild is MachineReplacement.BY_HAND or decision.platform.bare_metal is not None
+
+
 def _advise_on_unready_node(decision: ReplaceDecision, name: str) -> str:
-    if decision.platform.rebuild is not MachineReplacement.BY_HAND or name != decision.target.name:
+    if not _may_reuse_name(decision) or name != decision.target.name:
         return ""
     return (
         " A node object that is older than its rebuilt host never becomes Ready. In that case delete it, "

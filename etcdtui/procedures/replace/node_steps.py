@@ -64,7 +64,7 @@ def make_blocking_node_steps(decision: ReplaceDecision) -> Iterator[Step]:
     """Build the steps that delete the Nodes of other lost hosts. Their Machines are left alone."""
     for other in decision.list_blocking_nodes():
         explanation = (
-            f"{other.name} is down and has no member, and every rollout waits for it. If its host starts "
+            f"{other.name} is down and has no voter, and every rollout waits for it. If its host starts "
             "again, it registers a new Node."
         )
         yield replace(_make_node_deletion_step(other, explanation), key=f"old node {other.name}")

@@ -21,6 +21,7 @@ from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.membership.members import Member
+from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.bare_metal.fields import is_same_bmc
 from etcdtui.openshift.json_values import text_at
 from etcdtui.procedures.backup import backup_plan
@@ -49,8 +50,9 @@ from etcdtui.procedures.replace.decision import (
     Replacement,
     ReplacementCase,
 )
-from etcdtui.procedures.replace.inventory import NodeInventory
+from etcdtui.procedures.replace.inventory import NodeInventory, is_kubelet_silent
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
+from etcdtui.procedures.replace.operator_steps import fetch_uid
 from etcdtui.procedures.replace.reasons import build_summary, explain_joint_replacement, list_reasons
 from etcdtui.procedures.replace.step_order import list_steps
 from etcdtui.procedures.replace.stop_etcd import find_alias
@@ -292,6 +294,15 @@ def _build_decision(
     if case in (ReplacementCase.SURPLUS, ReplacementCase.SUPERSEDED, ReplacementCase.UNSTARTED):
         facts = view.api.value
         platform = PlatformDecision(operator=facts is not None and facts.has_etcd_operator)
+        if (
+            platform.operator
+            and case is ReplacementCase.UNSTARTED
+            and node.api_node
+            and is_kubelet_silent(node.api_node)
+        ):
+            # The operator goes by the last status of that node's pod, and would add the member again.
+            uid = fetch_uid(cluster.get_api_client(), f"{NODES_PATH}/{node.name}")
+            platform = replace(platform, blocking_nodes={node.name: uid})
         if platform.operator and case is ReplacementCase.SURPLUS and not target.apart:
             with suppress(EtcdTuiError):  # the removal matters more than the secrets of its former node
                 platform = replace(platform, secrets=fetch_secret_uids(cluster.get_api_client(), target.name))

@@ -71,6 +71,8 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
 def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[Step]:
     """Remove all members, delete their nodes, and then add the new members."""
     first = decisions[0]
+    if first.case is ReplacementCase.UNSTARTED:  # before the operator can add it again
+        yield from node_steps.make_blocking_node_steps(first)
     for decision in decisions:
         steps = _make_removal_steps(decision, disables_guard=decision is first and first.platform.guard)
         yield from _label_steps_for_member(decision, steps, REMOVAL_PHASE)
@@ -79,7 +81,8 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
         yield from _label_steps_for_member(
             decision, node_steps.make_early_node_deletion_steps(decision), NODE_DELETION_PHASE
         )
-    yield from node_steps.make_blocking_node_steps(first)
+    if first.case is not ReplacementCase.UNSTARTED:
+        yield from node_steps.make_blocking_node_steps(first)
     for decision in decisions:
         rejoining = (
             *_make_secret_steps(decision),
