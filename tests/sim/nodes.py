@@ -39,6 +39,7 @@ class Nodes:
         self._requests = {}  # by host: the name of its pending certificate request
         self._owners = {}  # by the UID of a Node: the host that registered it
         self._ovn_versions = None
+        self._previous_names = ()  # of the Nodes in the last round
 
     @property
     def control_plane(self):
@@ -70,6 +71,7 @@ class Nodes:
             ):
                 self._set_ready(name, "Unknown")
         self._run_ovn_pods()
+        self._previous_names = self._store.list_names(NODES)
 
     def _run_kubelet(self, host):
         if len(host.kubelet_certificates) < len(SIGNERS):
@@ -77,6 +79,8 @@ class Nodes:
         if not host.kubelet_certificates:
             return
         node = self._store.find(NODES, host.name)
+        if node is None and host.name in self._previous_names:
+            return  # real operators see every deletion, and these look only once in a round
         if node is None and host.must_register:
             status = {"addresses": [{"type": "InternalIP", "address": host.address}]}
             document = self._store.create(NODES, {**build_node_object(host.name, {}), "status": status})

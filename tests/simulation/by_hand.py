@@ -19,7 +19,6 @@ from tests.sim.operators import DAY, FIRST_REVISION
 from tests.simulation import truth
 
 BOOTSTRAP_HOST, STRANGE_HOST = 0, 90  # numbers of hosts that have a member, but do not exist
-LOGIN_SECONDS = 30.0  # more than a round, so that the operators see that a Node was deleted
 OPERATOR_BY_POD = {"etcd": ETCDS} | {
     name.removesuffix("-pod"): qualify_operator_resource(plural)
     for plural, name in OTHER_OPERATOR_PODS.items()
@@ -194,7 +193,7 @@ def follow_registration_hint(world, message):
             world.is_finished_by_hand = True
             if f"oc delete node {host.name}" in message:
                 cluster.delete_object(NODES, host.name)
-            world.call_later(LOGIN_SECONDS, host.start_kubelet)
+            host.start_kubelet()
             return True
     return False
 
@@ -227,7 +226,7 @@ def _install_host(world, old_host):
     unused_hosts = list_hosts_without_member(cluster)
     if new_hosts := [host for host in unused_hosts if host.is_on and host.etcd is None]:
         for host in new_hosts:
-            world.call_later(LOGIN_SECONDS, host.start_kubelet)
+            host.start_kubelet()
         return
     host = cluster.build_host(old_host.number if old_host in unused_hosts else find_free_number(cluster))
     world.log(f"by the user: install {host.name}")

@@ -67,7 +67,6 @@ def _free_disk(cluster, host, step):
 def _restart_kubelet(cluster, host, step):
     if "delete its old Node" in step.message and not cluster.nodes.is_registered(host):
         cluster.delete_object(NODES, host.name)
-        cluster.advance(by_hand.LOGIN_SECONDS)
     is_unregistered = bool(host.kubelet_certificates) and cluster.store.find(NODES, host.name) is None
     if is_needed := host.kubelet != "active" or is_unregistered:
         host.start_kubelet()
