@@ -1,7 +1,7 @@
 """The lab's etcd operator follows the rules of the real one, and etcdtui's steps wait for it correctly."""
 
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 
 import pytest
 
@@ -280,8 +280,7 @@ def test_following_the_final_advice_repairs_a_cluster_restored_with_two_hosts_of
     cluster.operators.other_conditions.clear()
     steps = final_checks.report_remaining_tasks(decision, etcdtui.wait(0))[NEXT_STEPS_FACT]
     assert steps[0].startswith(f"Do not restart {NODE_1}") and "drops all other members" in steps[0]
-    assert steps[1].endswith(f"oc delete node {NODE_2}") and steps[2].endswith(f"oc delete node {NODE_3}")
-    assert steps[3].startswith("Rebuild") and "quorum guard on" in steps[5]
+    assert f":replace {NODE_2}" in steps[2] and f":replace {NODE_3}" in steps[3]
 
     findings = list_findings(etcdtui)
     assert {FindingCode.RESTORE_POD, FindingCode.QUORUM_GUARD_OFF} <= findings.keys()
@@ -294,14 +293,10 @@ def test_following_the_final_advice_repairs_a_cluster_restored_with_two_hosts_of
     assert findings[FindingCode.MEMBERS_MISSING].cause is Cause.NODE_MISSING
     assert findings[FindingCode.QUORUM_GUARD_OFF].next_step.startswith("When all 3 members are voting")
 
-    etcdtui.kill()
-    for name in (NODE_2, NODE_3):
-        rebuild(cluster, name)
-        cluster.advance_until(lambda name=name: name in cluster.voting_hosts)
-    cluster.advance(600)
-    cluster.set_quorum_guard(off=False)
+    for number in (2, 3):
+        user = User(takes_backup=False).at("host", StepState.WAITING, partial(cluster.build_host, number))
+        etcdtui.complete(etcdtui.plan(ReplaceRequest(node=f"masternode{number}")), user)
     assert cluster.stays_stable()
-    etcdtui.start()
     assert list_open_items(etcdtui.wait(0)) == ()
 
 
