@@ -209,7 +209,7 @@ class NodeFacts:
     ready_changed_at: float = field(default=0.0, compare=False)
 
     @property
-    def is_kubelet_silent(self) -> bool:
+    def self.is_kubelet_silent -> bool:
         return not self.ready and self.reason in (
             "NodeStatusUnknown",
             "NodeStatusNeverUpdated",

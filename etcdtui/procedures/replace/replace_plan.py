@@ -50,7 +50,7 @@ from etcdtui.procedures.replace.decision import (
     Replacement,
     ReplacementCase,
 )
-from etcdtui.procedures.replace.inventory import NodeInventory, is_kubelet_silent
+from etcdtui.procedures.replace.inventory import NodeInventory
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
 from etcdtui.procedures.replace.operator_steps import fetch_uid
 from etcdtui.procedures.replace.reasons import build_summary, explain_joint_replacement, list_reasons
@@ -298,7 +298,7 @@ def _build_decision(
             platform.operator
             and case is ReplacementCase.UNSTARTED
             and node.api_node
-            and is_kubelet_silent(node.api_node)
+            and node.api_node.is_kubelet_silent
         ):
             # The operator goes by the last status of that node's pod, and would add the member again.
             uid = fetch_uid(cluster.get_api_client(), f"{NODES_PATH}/{node.name}")
