@@ -209,7 +209,7 @@ class NodeFacts:
     ready_changed_at: float = field(default=0.0, compare=False)
 
     @property
-    def self.is_kubelet_silent -> bool:
+    def is_kubelet_silent(self) -> bool:
         return not self.ready and self.reason in (
             "NodeStatusUnknown",
             "NodeStatusNeverUpdated",
