@@ -3,7 +3,7 @@
 import pytest
 
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES, NODES
-from etcdtui.procedures.replace.bare_metal.server import ServerChoice
+from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_3
@@ -198,3 +198,18 @@ def test_exchange_is_finished_with_a_deleted_machine_or_a_dead_bmc(simulate, ste
     assert_restored(cluster, [OLD_HOST, "new"], [] if steps == "kill_bmc" else [OLD_HOST])
     assert any("ALL DISKS" in repr(question.gate) for question in etcdtui.user.questions)
     assert not cluster.metal.servers[OLD_HOST].is_on
+
+
+@pytest.mark.tier("ci")
+def test_same_server_is_not_offered_once_a_worker_has_taken_it(simulate):
+    cluster, etcdtui = bare_metal.start(simulate)
+    plan = bare_metal.plan_replacement(etcdtui)
+    etcdtui.run(plan, bare_metal.make_user(cluster).leave_at("secrets", StepState.DONE))
+    bare_metal.abandon(etcdtui, plan)
+    cluster.metal.add_waiting_worker()
+    bare_metal.begin_machine_deletion(cluster)
+    cluster.advance_until(lambda: cluster.metal.list_servers("installed"))
+    cluster.advance(1200)
+    with pytest.raises(ServerRequired) as question:
+        bare_metal.plan_replacement(etcdtui, None)
+    assert not question.value.options.same_server

@@ -17,6 +17,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "host that boots before the removal": "replace-metal-same,4.16,3,api,resume,8001451,"
+    "old-data-deleted:0:405:wait:running:0,installation-fails:0:775:wait:killed:20,"
+    "members-return:0:40:command:killed:0,worker-waits:0:690:before:running:200",
     "old server that registers its Node again": "replace-external,4.16,3,api,resume,20001346,"
     "members-return:0:561:wait:paused:0",
     "Node of a former host with a running Machine": "replace-metal-same,4.16,3,api,resume,20001368,"

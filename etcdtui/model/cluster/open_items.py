@@ -84,10 +84,8 @@ def is_guard_blocking(facts: ApiFacts, health: ClusterHealth) -> bool:
     return refuses and not facts.quorum_guard_off and not health.quorum.fault_tolerance
 
 
-def format_node_deletion_command(facts: ApiFacts | None, name: str) -> str:
-    """Return the command that deletes a node. If it has a Machine, deleting that also deletes the Node."""
-    if machine := facts.find_machine(name) if facts else None:
-        return f"oc delete machine -n openshift-machine-api {shlex.quote(sanitize(machine.name, 253))}"
+def format_node_deletion_command(name: str) -> str:
+    """Its Machine is left to a plan: on bare metal, deleting that erases the disks and frees the server."""
     return f"oc delete node {shlex.quote(sanitize(name, 253))}"
 
 
@@ -106,7 +104,7 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
         return (
             f"Bring {node_name} back, or replace its member ({replace_key}): it still counts toward quorum."
         )
-    command = format_node_deletion_command(view.api.value, name)
+    command = format_node_deletion_command(name)
     return f"If you are rebuilding {node_name}, keep it off and delete it: {command}"
 
 

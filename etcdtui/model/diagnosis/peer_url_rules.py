@@ -73,12 +73,16 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     if (
         node is not None
         and not node.is_being_deleted
-        and (node.api_node or node.machine or (node.host and not facts))
+        and (
+            node.api_node
+            or (node.machine and (node.machine.provisioning or not member.learner))
+            or (node.host and not facts)
+        )
     ):
         if not evidence.probe.own_host_problem or (node.api_node and node.api_node.ready):
             return diagnosis
-        if facts and member.learner:  # while its Node exists, the operator would add it again
-            command = format_node_deletion_command(facts, node.name).replace("{", "{{").replace("}", "}}")
+        if node.api_node and member.learner:  # while its Node exists, the operator would add it again
+            command = format_node_deletion_command(node.name).replace("{", "{{").replace("}", "}}")
             return Diagnosis(
                 Cause.NODE_LOST,
                 f"the host {node.name} went down before its new member started",

@@ -78,6 +78,12 @@ def _make_removal_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
     yield require(
         "member is down", checks.check_member_down(decision), "power off", "stop", GUARD_OFF_KEY, "remove"
     )
+    if (
+        decision.case is ReplacementCase.NOT_READY
+        and decision.platform.node_uid
+        and not decision.platform.needs_power_off
+    ):
+        yield require("node is down", node_steps.check_node_still_down(decision), GUARD_OFF_KEY, "remove")
     if decision.stops_etcd:
         yield require("data is moved", stop_etcd.check_data_still_moved(decision), GUARD_OFF_KEY, "remove")
     if decision.case is ReplacementCase.SURPLUS:

@@ -11,13 +11,15 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.open_items import advise_on_unready_node
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
+from etcdtui.procedures.cluster_checks import advise_new_plan
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,
@@ -138,6 +140,18 @@ def check_node_unused(context: StepContext, decision: ReplaceDecision) -> CheckR
         return unused
     gone = _check_old_node_gone(decision)(context)
     return gone if gone.allowed else unused
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_node_still_down(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that a lost host has not returned. Its etcd may take a while longer to answer."""
+    nodes = parse_nodes(context.get_api_client().get_list(NODES_PATH))
+    if any(node.name == decision.target.name and node.ready for node in nodes):
+        return CheckResult(
+            False,
+            f"The node {decision.name} is Ready again, so its member may return. {advise_new_plan()}",
+        )
+    return CheckResult(True, f"The node {decision.name} is not Ready.")
 
 
 def describe_unready_nodes(view: ClusterView, ignored: Collection[str] = ()) -> str:

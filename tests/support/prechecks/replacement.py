@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from etcdtui.lab.object_store import ETCDS, MACHINES
+from etcdtui.lab.object_store import ETCDS, MACHINES, NODES, PODS
 from etcdtui.model.cluster.probe import HealthResponse
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
@@ -90,6 +90,12 @@ def add_failed_machine(situation):
     situation.cluster.store.patch(MACHINES, "by-hand", {"status": {"phase": "Failed"}})
 
 
+def report_node_ready(situation):
+    ready = {"type": "Ready", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z"}
+    situation.cluster.store.patch(NODES, NODE_3, {"status": {"conditions": [ready]}})
+    situation.cluster.store.delete(PODS, f"etcd-{NODE_3}")
+
+
 def turn_guard_off(situation):
     situation.cluster.set_quorum_guard(off=True)
 
@@ -123,6 +129,7 @@ WITH_OPERATOR = REMOVAL | {
     "secrets": (fail_second_member, swap_cluster),
 }
 LOST_MACHINE = WITH_OPERATOR | {
+    "remove": (*WITH_OPERATOR["remove"], report_node_ready),
     "old node": (swap_cluster, rejoin_member),
     "machine old": (swap_cluster, reassign_machine, rejoin_member),
     "machine new": (swap_cluster, add_failed_machine),

@@ -257,6 +257,9 @@ class _Survey:
         defaults = new_server.read_choice(model) if model else ServerChoice()
         own = previous or self._hosts.old
         has_credentials = own is not None and bool(fetch_bmc_secret(self._api, own))
+        others = (host for host in self._list_remaining_hosts() if host not in self._hosts.spares)
+        if previous and new_server.describe_duplicate(self._fleet, previous, others):
+            previous = None  # a worker has taken it since an earlier run saved its settings
         return ServerOptions(
             self._node.name,
             defaults if own else replace(defaults, bmc_address="", boot_mac=""),
