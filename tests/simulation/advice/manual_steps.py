@@ -174,7 +174,17 @@ def _power_on_all(cluster, step):
     return [host for host in cluster.hosts.values() if _power_on(cluster, host, step)]
 
 
+def _stop_other_cluster(cluster, step):
+    """The cluster with quorum is the one to keep."""
+    origin = _get_quorum(cluster).state.origin
+    names = [name for name, other in cluster.running_origins.items() if other != origin]
+    for name in names:
+        cluster.hosts[name].power_off(PowerState.DESTROYED)
+    return names
+
+
 _CLUSTER_CURES = {
+    FindingCode.CLUSTER_IDS_DIFFER: _stop_other_cluster,
     FindingCode.NO_HOST_REACHABLE: _power_on_all,
     Cause.CSR_PENDING: _approve_requests,
     Cause.QUOTA: _free_database,
