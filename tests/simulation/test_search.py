@@ -17,6 +17,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "network data lost before it was saved": "replace-half-metal,4.19,3,ssh,resume,9000329,"
+    "installation-fails:0:835:before:killed:20,host-objects-deleted:0:349:wait:running:0,"
+    "all-backups-deleted:0:15:wait:paused:0",
     "host that boots before the removal": "replace-metal-same,4.16,3,api,resume,8001451,"
     "old-data-deleted:0:405:wait:running:0,installation-fails:0:775:wait:killed:20,"
     "members-return:0:40:command:killed:0,worker-waits:0:690:before:running:200",

@@ -297,13 +297,19 @@ class _Survey:
         if choice.manifest:
             return choice.manifest.host
         spec = self._model.spec if self._model else {}
-        if not self._previous:  # these would give the server the address of a running node
+        # Another host's would give the server the address of a running node.
+        if not self._previous or self._has_lost_network_data(self._previous):
             spec = {key: value for key, value in spec.items() if key not in manifests.NODE_IDENTITY_FIELDS}
         metadata = {
             "name": self._choose_name(machine),
             "labels": self._previous.labels if self._previous else {},
         }
         return {"metadata": metadata, "spec": new_server.apply_choice(spec, choice, options)}
+
+    def _has_lost_network_data(self, host: BareMetalHost) -> bool:
+        """Return whether an earlier run saved the host's settings, but was too late for that secret."""
+        names = (name for purpose, name in manifests.list_secret_names(host.spec).items() if purpose != "bmc")
+        return not host.uid and not all(fetch_object(self._api, HOST_SECRETS_PATH, name) for name in names)
 
     # -- warnings
 
@@ -325,6 +331,12 @@ class _Survey:
         previous, model = self._previous, self._model
         if previous and host.bmc_address == previous.bmc_address:
             yield _warn_about_error(previous)
+        if (
+            previous
+            and not (self._server and self._server.manifest)
+            and self._has_lost_network_data(previous)
+        ):
+            yield f"The network data of {previous.name} is gone. For a static address, use a manifest."
         if model is None:
             return
         if any(dict_at(model.spec, "raid").values()):
