@@ -17,6 +17,8 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "lock on a successor with the old name": "replace-half-none,4.19,3,ssh,resume,10000241,"
+    "host-backups-deleted:0:841:question:left:20,ssh-refused:3:380:question:running:0",
     "network data lost before it was saved": "replace-half-metal,4.19,3,ssh,resume,9000329,"
     "installation-fails:0:835:before:killed:20,host-objects-deleted:0:349:wait:running:0,"
     "all-backups-deleted:0:15:wait:paused:0",

@@ -16,6 +16,7 @@ from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS
 from etcdtui.parallel import Failure, call_for_each
@@ -170,25 +171,28 @@ class RunLocks:
                 return finished
             lock_note = "Its lock stays on the hosts until it is resumed or abandoned."
             return replace(finished, message=f"{finished.message} {lock_note}")
-        retired_hosts = self._procedure.retired_hosts if finished.ending is Ending.DONE else ()
-        failures = {
-            host: error for host, error in self._release_hosts(hosts).items() if host not in retired_hosts
-        }
+        retired_hosts = self._list_retired_hosts() if finished.ending is Ending.DONE else set()
+        failures = self._release_hosts(hosts)
         runtime, timeout = self._session.runtime, self._session.intervals.lock_release_timeout
         retry_interval = min(1.0, timeout / 4)
         deadline = runtime.monotonic() + timeout
-        while failures and runtime.monotonic() < deadline:
+        while failures.keys() - retired_hosts and runtime.monotonic() < deadline:
             runtime.sleep(retry_interval)
             failures = self._release_hosts(sorted(failures))
         with suppress(JournalError):
             self._session.write_entry("unlock", left=failures)
-        if not failures:
+        if failures.keys() <= retired_hosts:
             return finished
         warning = (
             f"The lock on {join_with_and(sorted(failures))} could not be released: "
             f"{' '.join(failures.values())}"
         )
         return replace(finished, message=f"{finished.message} {warning}")
+
+    def _list_retired_hosts(self) -> set[str]:
+        """Leave out a host whose successor has the same name."""
+        nodes = assess_cluster(self._cluster.view()).nodes if self._procedure.retired_hosts else ()
+        return set(self._procedure.retired_hosts) - {node.host.name for node in nodes if node.host}
 
     # -- Requests to the hosts
 
