@@ -55,7 +55,9 @@ def main(configuration: str, state: str, run: str, username: str = "", password:
     journal = Journal(Path(state) / "journal")
     plan = rebuild_for_resume(journal.read_run(run))
     if username:
-        plan = supply_secrets(plan, ServerChoice(username=username, password=password))
+        plan = supply_secrets(
+            plan, plan.decision.members[0], ServerChoice(username=username, password=password)
+        )
     cluster = Cluster(clusters.load_config(Path(configuration)).get_cluster(None), Path(state))
     cluster.start()
     cluster.wait(
