@@ -17,6 +17,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "wait for a host whose Node was deleted": "replace-external,4.16,3,api,resume,11006100,"
+    "member-damaged:2:726:question:paused:20,spare-registered:0:0:question:left:0,"
+    "member-freezes:3:936:wait:running:0,installation-fails:0:398:question:killed:20",
     "lock on a successor with the old name": "replace-half-none,4.19,3,ssh,resume,10000241,"
     "host-backups-deleted:0:841:question:left:20,ssh-refused:3:380:question:running:0",
     "network data lost before it was saved": "replace-half-metal,4.19,3,ssh,resume,9000329,"

@@ -166,7 +166,9 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
             return _advise_plan(Cause.NODE_LOST, "its node is down", "Replace it, if it is gone for good")
         return Diagnosis(Cause.NODE_MISSING, "its Node does not exist")
     host_facts = node.host.facts.value
-    if node.api_node is None and not (host_facts and "etcd-pod.yaml" in host_facts.manifests):
+    # A kubelet that has had a Node sends no CSR, and registers again only when it starts.
+    has_been_node = host_facts and (host_facts.has_backup_script or "etcd-pod.yaml" in host_facts.manifests)
+    if node.api_node is None and not has_been_node:
         step = f"Wait up to 30 minutes for a CSR from {name}, then restart its kubelet"
         return Diagnosis(Cause.NOT_ADDED_YET, "its new host has not registered yet", step=step)
     summary, step = "its host is up, but is not a Ready node", f"Restart the kubelet on {name}"
