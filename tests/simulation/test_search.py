@@ -17,6 +17,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "return to SSH between rare pings": "undo-half-done,4.16,3,ssh,resume,11009138,"
+    "locks-taken-during-outage:0:879:wait:running:0,member-removed:0:941:command:running:200,"
+    "nothing:0:72:before:running:0,machine-set-activated:0:184:before:running:0",
     "wait for a host whose Node was deleted": "replace-external,4.16,3,api,resume,11006100,"
     "member-damaged:2:726:question:paused:20,spare-registered:0:0:question:left:0,"
     "member-freezes:3:936:wait:running:0,installation-fails:0:398:question:killed:20",

@@ -145,12 +145,10 @@ class HostTransport:
             self._reconnect_requested = False
             self._drop_finished_attempts()
         # While the API is in use, keep trying SSH in the background, and switch back as soon as it works.
-        if (
-            self.access_method is AccessMethod.API
-            and self._pinger is not None
-            and self._get_or_start_attempt(AccessMethod.SSH).succeeded
-        ):
-            self._switch_to(AccessMethod.SSH)
+        if self.access_method is AccessMethod.API and self._pinger is not None:
+            earlier = self._attempts.get(AccessMethod.SSH)  # its success counts even after a long pause
+            if (earlier and earlier.succeeded) or self._get_or_start_attempt(AccessMethod.SSH).succeeded:
+                self._switch_to(AccessMethod.SSH)
         if self._pinger is not None or self.access_method is AccessMethod.DEBUG_POD:
             try:
                 return self._ping_active_method(timeout)
