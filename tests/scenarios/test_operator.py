@@ -293,6 +293,8 @@ def test_following_the_final_advice_repairs_a_cluster_restored_with_two_hosts_of
     assert findings[FindingCode.MEMBERS_MISSING].cause is Cause.NODE_MISSING
     assert findings[FindingCode.QUORUM_GUARD_OFF].next_step.startswith("When all 3 members are voting")
 
+    for interruption in etcdtui.operations.list_interrupted_runs(query_hosts=False):
+        etcdtui.operations.abandon(interruption, "Its last steps ran separately.")
     for number in (2, 3):
         user = User(takes_backup=False).at("host", StepState.WAITING, partial(cluster.build_host, number))
         etcdtui.complete(etcdtui.plan(ReplaceRequest(node=f"masternode{number}")), user)

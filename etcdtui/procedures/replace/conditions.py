@@ -78,18 +78,18 @@ def _make_removal_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
     yield require(
         "member is down", checks.check_member_down(decision), "power off", "stop", GUARD_OFF_KEY, "remove"
     )
-    if (
-        decision.case is ReplacementCase.NOT_READY
-        and decision.platform.node_uid
-        and not decision.platform.needs_power_off
-    ):
-        yield require("node is down", node_steps.check_node_still_down(decision), GUARD_OFF_KEY, "remove")
     if decision.stops_etcd:
         yield require("data is moved", stop_etcd.check_data_still_moved(decision), GUARD_OFF_KEY, "remove")
     if decision.case is ReplacementCase.SURPLUS:
         yield require("member is surplus", checks.check_still_surplus(decision), "remove")
     check_quorum = distinguish_unknown_members(checks.check_removal_allowed(decision))
     yield require("quorum is kept", check_quorum, *_REMOVAL_KEYS, may_recover=True)
+    if (
+        decision.case is ReplacementCase.NOT_READY
+        and decision.platform.node_uid
+        and not decision.platform.needs_power_off
+    ):
+        yield require("node is down", node_steps.check_node_still_down(decision), GUARD_OFF_KEY, "remove")
     if decision.platform.guard:
         yield require("quorum guard is off", check_guard_still_off, "remove")
 
