@@ -100,8 +100,8 @@ def take_inventory(
     nodes = [node for node in plane.nodes if node.name not in kept_nodes and node.name not in claimed]
     live, lost, failed = _sort_hosts(plane, nodes, machines, target.name if is_listed else "")
     vacancies = plane.size - count_node_members(others)
-    if vacancies == 1:
-        live = _pair_unlinked_objects(live, target.name if is_listed else "")
+    if len({host.name for host in (*live, *lost)}) > vacancies > 0:
+        live = _pair_unlinked_objects(live, target.name, is_listed)
 
     old = next((host for host in lost if host.is_called(target.name)), None)
     new = next((host for host in live if host.is_called(old.name if old else target.name)), None)
@@ -199,9 +199,10 @@ def _sort_hosts(
     return sorted(live, key=lambda host: host.machine is None), lost, failed
 
 
-def _pair_unlinked_objects(live: list[HostObjects], member_name: str) -> list[HostObjects]:
+def _pair_unlinked_objects(live: list[HostObjects], name: str, has_member: bool) -> list[HostObjects]:
     """Join a Node and a bare-metal Machine that only lacks its address."""
-    nodes = [host for host in live if not host.machine and host.name != member_name]
+    nodes = [host for host in live if not host.machine and not (has_member and host.name == name)]
+    nodes = [host for host in nodes if host.name == name] or nodes
     machines = [host for host in live if not host.node]
     if len(nodes) != 1 or len(machines) != 1:
         return live

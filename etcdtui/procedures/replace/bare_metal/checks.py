@@ -21,6 +21,7 @@ from etcdtui.procedures.replace.bare_metal.decision import BareMetalDecision, Ne
 from etcdtui.procedures.replace.bare_metal.new_server import describe_duplicate
 from etcdtui.procedures.replace.bare_metal.reading import fetch_fleet
 from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.text import join_with_and
 
 
 def get_hosts(decision: ReplaceDecision) -> BareMetalDecision:
@@ -101,6 +102,17 @@ def check_new_host_free(context: StepContext, decision: ReplaceDecision, new: Ne
     if host is None and (duplicate := describe_duplicate(fleet, parse_host(new.manifest), fleet.hosts)):
         return _refuse(f"The new server cannot be registered. {duplicate}")
     return CheckResult(True, f"The host {new.name} is free for {new.machine}.")
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_machine_missing(context: StepContext, decision: ReplaceDecision, new: NewHost) -> CheckResult:
+    """Check that the new Machine is not one too many. Machines that share a host count once."""
+    fleet, old_uids = fetch_fleet(context.get_api_client()), get_hosts(decision).old_uids
+    others = [m for m in fleet.machines if m.control_plane and m.is_usable and m.uid not in old_uids]
+    host_uids = {host.uid for machine in others if (host := fleet.find_host_of_machine(machine))}
+    if fleet.find_machine(new.machine) or len(host_uids) < decision.platform.size:
+        return CheckResult(True, f"The control plane has a place for {new.machine}.")
+    return _refuse(f"The control plane already has the machines {join_with_and([m.name for m in others])}.")
 
 
 @precheck(Refusal.STATE_CHANGED)

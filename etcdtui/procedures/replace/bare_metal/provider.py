@@ -117,6 +117,11 @@ class BareMetalProvider(HostProvider):
                 checks.check_new_host_free(decision, new),
                 decision.select_steps(*CHANGING_KEYS),
             )
+            yield Condition(
+                "no extra machine",
+                checks.check_machine_missing(decision, new),
+                decision.select_steps("register", "new machine"),
+            )
         if new and new.secrets:
             keys = ("register",) if decision.is_exchange else ("delete host", "register")
             yield Condition("secrets are saved", secret_steps.check_saved(new), decision.select_steps(*keys))

@@ -257,9 +257,8 @@ class _Survey:
         defaults = new_server.read_choice(model) if model else ServerChoice()
         own = previous or self._hosts.old
         has_credentials = own is not None and bool(fetch_bmc_secret(self._api, own))
-        others = (host for host in self._list_remaining_hosts() if host not in self._hosts.spares)
-        if previous and new_server.describe_duplicate(self._fleet, previous, others):
-            previous = None  # a worker has taken it since an earlier run saved its settings
+        if previous and self._is_taken(previous):
+            previous = None
         return ServerOptions(
             self._node.name,
             defaults if own else replace(defaults, bmc_address="", boot_mac=""),
@@ -268,6 +267,11 @@ class _Survey:
             {host.name: _describe_server(host) for host in self._hosts.spares},
             _warn_about_error(previous) if previous else "",
         )
+
+    def _is_taken(self, previous: BareMetalHost) -> bool:
+        """Return whether a worker has taken the server since an earlier run saved its settings."""
+        others = (host for host in self._list_remaining_hosts() if host not in self._hosts.spares)
+        return bool(new_server.describe_duplicate(self._fleet, previous, others))
 
     def _plan_installation(self, machine: str, options: ServerOptions) -> NewHost:
         """Raises ConfigError if the choice is missing or cannot be used."""
@@ -307,9 +311,11 @@ class _Survey:
         return {"metadata": metadata, "spec": new_server.apply_choice(spec, choice, options)}
 
     def _has_lost_network_data(self, host: BareMetalHost) -> bool:
-        """Return whether an earlier run saved the host's settings, but was too late for that secret."""
-        names = (name for purpose, name in manifests.list_secret_names(host.spec).items() if purpose != "bmc")
-        return not host.uid and not all(fetch_object(self._api, HOST_SECRETS_PATH, name) for name in names)
+        """Return whether an earlier run saved the host's settings, but that secret is gone or in use."""
+        names = [name for purpose, name in manifests.list_secret_names(host.spec).items() if purpose != "bmc"]
+        if host.uid or not names:
+            return False
+        return self._is_taken(host) or not all(fetch_object(self._api, HOST_SECRETS_PATH, n) for n in names)
 
     # -- warnings
 
@@ -336,7 +342,7 @@ class _Survey:
             and not (self._server and self._server.manifest)
             and self._has_lost_network_data(previous)
         ):
-            yield f"The network data of {previous.name} is gone. For a static address, use a manifest."
+            yield f"The network data of {previous.name} cannot be used. A static address needs a manifest."
         if model is None:
             return
         if any(dict_at(model.spec, "raid").values()):
