@@ -122,3 +122,11 @@ WRITE_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
     ),
 }
 """What each procedure needs in addition to ``READ_PERMISSIONS``."""
+BARE_METAL_PERMISSIONS = (
+    *_expand_verbs(
+        "get list create patch delete", "baremetalhosts", "metal3.io", namespace=machine_api.NAMESPACE
+    ),
+    *_expand_verbs("get list create delete", "secrets", namespace=machine_api.NAMESPACE),
+    Permission("patch", "machines", "machine.openshift.io", machine_api.NAMESPACE, "status"),
+    Permission("get", "clusteroperators", _CONFIG_GROUP, name="baremetal"),
+)

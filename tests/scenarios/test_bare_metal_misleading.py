@@ -8,6 +8,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, HOST_SECRETS, MACHINES, NODES
 from etcdtui.lab.operators.metal3 import manifests
 from etcdtui.openshift.bare_metal.manifest_file import HostManifest
+from etcdtui.procedures.replace import inventory
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
@@ -107,3 +108,16 @@ def test_suspended_host_is_not_a_spare(simulate, annotation):
         {"metadata": {"annotations": {f"baremetalhost.metal3.io/{annotation}": ""}}},
     )
     assert not get_refusal(etcdtui, ReplaceRequest(0xA3, server=ServerChoice(spare="spare"))).options.spares
+
+
+def test_machine_is_not_created_when_the_plan_has_overlooked_an_unlinked_one(simulate, monkeypatch):
+    cluster, etcdtui = start(simulate, "agent")
+    plan = plan_replacement(etcdtui)
+    etcdtui.run(plan, make_user(cluster).leave_at("new machine", StepState.DONE))
+    bare_metal.abandon(etcdtui, plan)
+    etcdtui.wait(300)
+    machines = set(cluster.live_machines)
+    monkeypatch.setattr(inventory, "_pair_unlinked_objects", lambda live, *_: live)
+    finished = etcdtui.run(etcdtui.plan(ReplaceRequest(node=NODE_3)), make_user(cluster))
+    assert "already has the machines" in finished.message
+    assert set(cluster.live_machines) == machines

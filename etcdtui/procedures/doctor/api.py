@@ -7,10 +7,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, Forbidden
-from etcdtui.openshift import debug_pod, etcd_pod
+from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, Forbidden, NotFound
+from etcdtui.openshift import debug_pod, etcd_pod, machine_api
 from etcdtui.openshift.permissions import (
     ACCESS_REVIEWS_PATH,
+    BARE_METAL_PERMISSIONS,
     READ_PERMISSIONS,
     WRITE_PERMISSIONS,
     Permission,
@@ -47,19 +48,34 @@ def check_api(config: ClusterConfig, log_in: Callable[[], ApiClient]) -> list[Do
 
     try:
         api = log_in()
-        permission_results = check_permissions(config, api.namespace, is_permitted)
+        permission_results = check_permissions(
+            config, api.namespace, is_permitted, is_bare_metal=_has_bare_metal_machines(api)
+        )
     except EtcdTuiError as error:
         return [_explain_api_error(error, _build_login_command(config))]
     return [DoctorResult(Topic.API, DoctorCode.OK, f"Logged in to {api.server}."), *permission_results]
 
 
+def _has_bare_metal_machines(api: ApiClient) -> bool:
+    try:
+        return any(map(machine_api.is_bare_metal, api.get_list(machine_api.MACHINES_PATH)))
+    except (Forbidden, NotFound):
+        return False
+
+
 def check_permissions(
-    config: ClusterConfig, namespace: str, is_permitted: Callable[[Permission], bool]
+    config: ClusterConfig,
+    namespace: str,
+    is_permitted: Callable[[Permission], bool],
+    *,
+    is_bare_metal: bool = False,
 ) -> list[DoctorResult]:
     """Check that the login has the permissions for each feature. ``namespace`` is its current namespace."""
     required_by_feature: dict[str, Sequence[Permission]] = dict(READ_PERMISSIONS)
     if not config.read_only:
         required_by_feature.update(WRITE_PERMISSIONS)
+        if is_bare_metal:
+            required_by_feature["replace"] = (*WRITE_PERMISSIONS["replace"], *BARE_METAL_PERMISSIONS)
     if config.reach != "ssh":
         required_by_feature["status without SSH"] = list_exec_permissions(etcd_pod.NAMESPACE)
         get_etcd_pods = Permission("get", "pods", namespace=etcd_pod.NAMESPACE)

@@ -347,3 +347,13 @@ def test_manual_lists_every_doctor_check_and_result_code():
     listed = find_page("json").text.partition("## Doctor")[2].partition("\n## ")[0]
     assert set(DoctorCode) <= set(re.findall(r"`([a-z-]+)`", listed))
     assert re.findall(r"^\| `(\w+)`", find_page("doctor").text, re.MULTILINE) == list(Topic)
+
+
+def test_permissions_for_hosts_are_required_only_on_bare_metal():
+    def is_permitted(permission):
+        return (permission.verb, permission.resource) != ("patch", "baremetalhosts")
+
+    assert list_codes(check_permissions(CONFIG, "", is_permitted)) == [DoctorCode.OK]
+    (result,) = check_permissions(CONFIG, "", is_permitted, is_bare_metal=True)
+    assert result.details == ("patch baremetalhosts -n openshift-machine-api",)
+    assert result.subjects == ("replace",)
