@@ -8,7 +8,7 @@ from functools import partial
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.health import ClusterHealth, MemberState
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, FIND_OVERLOAD_STEP, Cause
@@ -36,7 +36,10 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
     fallback = choose_quorum_step(view, health, ready[1:]) if ready[1:] else restore
     rows = [row for prospect, row in outlook.voters if Prospect.STOPPED <= prospect <= outlook.prospect]
     names = format_choice_of_members(rows, outlook.count_missing_votes(Prospect.STOPPED))
-    if ready[0].node.row in outlook.select_members(Prospect.HOST_DOWN):
+    row = ready[0].node.row
+    # A host that refuses the connection is running, even if it cannot be inspected.
+    is_host_up = row is not None and row.state is MemberState.DOWN and step.problem == Cause.UNKNOWN
+    if row in outlook.select_members(Prospect.HOST_DOWN) and not is_host_up:
         otherwise = f"Otherwise, {restore.message[:1].lower()}{restore.message[1:]}"
         step = make_manual_step("", step.member_id, step.node, problem=Cause.NODE_DOWN)
         return replace(step, message=f"Bring back {names} (no data loss). {otherwise}", fallback=fallback)

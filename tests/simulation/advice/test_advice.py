@@ -66,3 +66,10 @@ def test_maintenance_beside_a_full_disk_exits_with_1_and_is_summarised(monkeypat
     assert main(["--timeline", name]) == 0 and "advice: repair disk-full" in capsys.readouterr().out
     monkeypatch.setattr(judge, "check_take_down", lambda view, member_id: MaintenanceVerdict(True, "", ()))
     assert main([name]) == 1 and f"1 {Failure.UNSAFE}" in capsys.readouterr().out
+
+
+@pytest.mark.tier("ci")
+def test_running_host_without_ssh_is_checked_and_not_brought_back(trials):
+    result = follow_advice(trials, "abandoned/quorum-restore/server-3-approved", seed=1)
+    advice = next(line for line in result.timeline if "advice:" in line)
+    assert "masternode4: Check the kubelet" in advice and "Bring back" not in advice
