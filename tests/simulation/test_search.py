@@ -17,6 +17,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "one spare offered for two members": "replace-metal-spare,4.19,5,api,resume,23000993,"
+    "host-off:4:23:before:paused:0,host-objects-deleted:0:7:command:away:20,"
+    "locks-taken-during-outage:0:497:wait:running:0",
     "network data of a server that a worker has taken": "replace-metal-same,4.16,3,ssh,abandon,21000835,"
     "command-reply-lost:2:551:command:paused:20,machines-deleted:0:402:wait:left:0,"
     "nodes-deleted:0:442:before:paused:0",

@@ -47,7 +47,8 @@ def take_host_inventory(fleet: Fleet, node: NodeInventory) -> HostInventory:
     unused = [
         host
         for host in free
-        if host != old and host not in attempts and not (host.deleting or host.is_suspended)
+        if host not in (old, *attempts)
+        and not (host.deleting or host.is_suspended or host.name in node.claimed)
     ]
     waiting = _find_waiting_host(node, unused)
     # A reservation that somebody else has made is respected.
