@@ -334,7 +334,7 @@ def test_every_good_snapshot_passes_the_rehearsal(recorded: RecordedSnapshots, c
         tool if tool.exists() else None,
         recorded.version,
     )
-    result = rehearse_restore(recorded.snapshots[case], lambda: programs, lambda *_: None, lambda: False)
+    result = rehearse_restore(recorded.snapshots[case], lambda _: programs, lambda *_: None, lambda: False)
     assert result.outcome is CheckOutcome.OK, (result.message, result.checks)
 
 

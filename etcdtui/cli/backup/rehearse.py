@@ -95,7 +95,7 @@ def rehearse_backups(
                 else:
                     result = rehearsal.rehearse_restore(
                         path,
-                        lambda: etcd_binaries.find_binaries(etcd_dir),
+                        lambda needed: etcd_binaries.find_rehearsal_binaries(needed, etcd_dir),
                         _make_progress_printer(as_json),
                         stop.is_set,
                     )

@@ -215,7 +215,10 @@ def rehearse_local_backup(backup: Backup, progress: ReadProgress) -> RehearsalRe
     from etcdtui.procedures.backup.rehearsal import rehearse_restore
 
     return rehearse_restore(
-        require_local_snapshot(backup), etcd_binaries.find_binaries, progress.update, progress.is_stopped
+        require_local_snapshot(backup),
+        etcd_binaries.find_rehearsal_binaries,
+        progress.update,
+        progress.is_stopped,
     )
 
 
