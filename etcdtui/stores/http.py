@@ -8,11 +8,10 @@ import importlib
 import netrc
 import os
 import ssl
-import urllib.request
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
-from urllib.parse import SplitResult, unquote, urlsplit
+from urllib.parse import urlsplit
 
 import urllib3
 import urllib3.exceptions
@@ -31,6 +30,8 @@ from etcdtui.errors import (
     Unreachable,
 )
 from etcdtui.local_files import BLOCK_BYTES
+from etcdtui.network import proxies
+from etcdtui.network.trust import suggest_certificate_remedy
 from etcdtui.stores.base import STALL_TIMEOUT, StoreFault, StoreFull, read_secret_variable
 from etcdtui.stores.server_address import make_ssl_context, parse_host_name
 from etcdtui.text import sanitize
@@ -39,13 +40,8 @@ MAX_RESPONSE_BYTES = 16 * 1024 * 1024
 """The size limit for responses other than objects."""
 
 _CONNECT_TIMEOUT = 20.0  # seconds, also the timeout for each uploaded block
-_DEFAULT_PROXY_PORT = 3128
 _NETRC_HINT = (
     "Each entry is: machine HOST login USER password PASSWORD. You must own the file, with mode 0600."
-)
-_PROXY_HINT = (
-    "Write it as http://HOST:PORT or http://USER:PASSWORD@HOST:PORT. "
-    "In the user and password, write # as %23 and / as %2F."
 )
 _LOCAL_COPY_HINT = "The local copy is kept and can be uploaded again."
 
@@ -73,21 +69,8 @@ class StoreHttpClient:
             self._headers["Authorization"] = f"Basic {basic_token}"
         ssl_context = make_ssl_context(name, ca)
         timeout = urllib3.Timeout(connect=min(_CONNECT_TIMEOUT, stall_timeout), read=stall_timeout)
-        proxy = find_proxy(parts.scheme, self._host)
-        self._pool: urllib3.PoolManager
-        if proxy:
-            proxy_headers = None
-            if proxy.username:
-                credentials = f"{unquote(proxy.username)}:{unquote(proxy.password or '')}"
-                # urllib3 encodes the text as Latin-1, so this makes it send the UTF-8 bytes.
-                proxy_headers = urllib3.make_headers(proxy_basic_auth=credentials.encode().decode("latin-1"))
-            proxy_host = _bracket_ipv6(proxy.hostname or "")
-            proxy_url = f"{proxy.scheme}://{proxy_host}:{proxy.port or _DEFAULT_PROXY_PORT}"
-            self._pool = urllib3.ProxyManager(
-                proxy_url, proxy_headers=proxy_headers, ssl_context=ssl_context, timeout=timeout
-            )
-        else:
-            self._pool = urllib3.PoolManager(ssl_context=ssl_context, timeout=timeout)
+        self._proxy = proxies.find_store_proxy(url)
+        self._pool = proxies.make_pool_manager(self._proxy, ssl_context=ssl_context, timeout=timeout)
 
     def request(
         self,
@@ -160,16 +143,18 @@ class StoreHttpClient:
                     connection.close()  # requests are rare, so connections are not reused
 
     def _convert_errors(self, error_prefix: str) -> contextlib.AbstractContextManager[None]:
-        return convert_transport_errors(error_prefix, self._host)
+        return convert_transport_errors(error_prefix, self._host, self._proxy)
 
 
 @contextlib.contextmanager
-def convert_transport_errors(error_prefix: str, host: str) -> Iterator[None]:
+def convert_transport_errors(
+    error_prefix: str, host: str, proxy: proxies.Proxy | None = None
+) -> Iterator[None]:
     """Convert urllib3's exceptions into etcdtui errors whose messages start with ``error_prefix``."""
     try:
         yield
     except (urllib3.exceptions.HTTPError, OSError) as exc:
-        error = make_transport_error(error_prefix, host, exc)
+        error = make_transport_error(error_prefix, host, exc, proxy)
         if error is None:
             raise
         try:
@@ -178,8 +163,22 @@ def convert_transport_errors(error_prefix: str, host: str) -> Iterator[None]:
             del error  # breaks a reference cycle with this frame, which would keep connections open
 
 
-def make_transport_error(error_prefix: str, host: str, exc: Exception) -> EtcdTuiError | None:
+def make_transport_error(
+    error_prefix: str, host: str, exc: Exception, proxy: proxies.Proxy | None = None
+) -> EtcdTuiError | None:
     """Return the etcdtui error for an exception of urllib3, or None for an unrelated exception."""
+    if proxy and proxies.is_proxy_failure(exc):
+        return Unreachable(
+            f"{error_prefix}: the proxy connection failed: {_describe_root_cause(exc)}.",
+            proxies.suggest_proxy_remedy(proxy, _find_root_cause(exc), "the store's ca file"),
+        )
+    error = _convert_transport_error(error_prefix, host, exc)
+    if error and proxy:
+        error.hint = f"{error.hint} {proxies.describe_route(proxy)}"
+    return error
+
+
+def _convert_transport_error(error_prefix: str, host: str, exc: Exception) -> EtcdTuiError | None:
     match exc:
         case urllib3.exceptions.NameResolutionError():
             return NameNotResolved(f"{error_prefix}: {host} does not resolve.", _LOCAL_COPY_HINT)
@@ -217,7 +216,9 @@ def _make_tls_error(error_prefix: str, host: str, exc: Exception) -> EtcdTuiErro
         problem = f"TLS with {host} failed"
     return TlsFailed(
         f"{error_prefix}: {problem}: {_describe_root_cause(exc)}.",
-        "Set ca to the file of its CA, or have the certificate renewed.",
+        suggest_certificate_remedy(
+            cause, ca_hint="Set ca to the file of its CA.", name_setting="the host in the store's address"
+        ),
     )
 
 
@@ -319,37 +320,8 @@ def _read_keyring_password(service: str, user: str) -> str | None:
     return str(password) if password else None
 
 
-def find_proxy(scheme: str, host: str) -> SplitResult | None:
-    """Return the proxy for ``host`` from the environment, or None.
-
-    Raises ConfigError, which leaves out the proxy's address because it may contain a password.
-    """
-    proxy = urllib.request.getproxies().get(scheme)
-    if not proxy or urllib.request.proxy_bypass(host):
-        return None
-    problem = ""
-    try:
-        proxy_url = urlsplit(proxy if "://" in proxy else f"http://{proxy}")
-        if proxy_url.scheme not in ("http", "https"):
-            problem = "its scheme is neither http nor https"
-        elif not proxy_url.hostname:
-            problem = "it has no host"
-        elif proxy_url.port == 0 or proxy_url.path.strip("/") or proxy_url.query or proxy_url.fragment:
-            problem = "something other than a port follows its host"
-        else:
-            # Raises ValueError for a host that urllib3 would reject later.
-            urllib3.util.parse_url(f"{proxy_url.scheme}://{_bracket_ipv6(proxy_url.hostname)}")
-    except ValueError:  # the message may contain a password
-        problem = "its host or port is invalid"
-    if problem:
-        raise ConfigError(
-            f"The {scheme} proxy set in the environment cannot be used: {problem}.", _PROXY_HINT
-        )
-    return proxy_url
-
-
-def _bracket_ipv6(host: str) -> str:
-    return f"[{host}]" if ":" in host else host
+def find_proxy(scheme: str, host: str) -> proxies.Proxy | None:
+    return proxies.find_store_proxy(f"{scheme}://[{host}]" if ":" in host else f"{scheme}://{host}")
 
 
 def _read_up_to(response: urllib3.BaseHTTPResponse, limit: int) -> Iterator[bytes]:
@@ -363,7 +335,7 @@ def _describe_root_cause(exc: BaseException) -> str:
     """Return the message of the original error, without the library's wrappers."""
     cause = _find_root_cause(exc)
     if isinstance(cause, ssl.SSLCertVerificationError):
-        return sanitize(cause.verify_message, 160)
+        return sanitize(cause.verify_message, 160).rstrip(".")
     if isinstance(cause, OSError) and cause.errno and not isinstance(cause, ssl.SSLError):
         return os.strerror(cause.errno)
     return sanitize(str(cause), 160)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import ssl
 from urllib.parse import urlsplit
 
 from etcdtui.errors import ConfigError
+from etcdtui.network.trust import make_tls_context
 from etcdtui.text import sanitize
 
 
@@ -44,22 +46,20 @@ def parse_host_name(url: str) -> str:
         return ""
 
 
-def make_ssl_context(store_name: str, ca: str | None) -> ssl.SSLContext:
-    """Return a TLS context that trusts the system's CAs and those in the file ``ca``. Raises ConfigError."""
-    context = ssl.create_default_context()
-    # Python 3.13 would reject CAs that curl accepts
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    if ca:
-        try:
-            context.load_verify_locations(ca)
-        except ssl.SSLError as exc:
-            raise ConfigError(
-                f"The CA file {ca} of {store_name} cannot be used: it contains no certificate.",
-                "It must contain PEM certificates, which begin with -----BEGIN CERTIFICATE-----.",
-            ) from exc
-        except OSError as exc:
-            raise ConfigError(
-                f"The CA file {ca} of {store_name} cannot be read: {exc.strerror or exc}.",
-                "Check the store's ca setting.",
-            ) from exc
-    return context
+def make_ssl_context(store_name: str, ca: str | None, *, add_system_cas: bool = True) -> ssl.SSLContext:
+    """Return a TLS context that trusts the file ``ca``, or else curl's CAs. Raises ConfigError."""
+    curl_bundle = os.environ.get("CURL_CA_BUNDLE", "")
+    if not ca and os.path.isfile(curl_bundle):
+        ca = curl_bundle
+    try:
+        return make_tls_context(ca, add_system_cas=add_system_cas, accept_common_name=True)
+    except ssl.SSLError as exc:
+        raise ConfigError(
+            f"The CA file {ca} of {store_name} cannot be used: it contains no certificate.",
+            "It must contain PEM certificates, which begin with -----BEGIN CERTIFICATE-----.",
+        ) from exc
+    except OSError as exc:
+        raise ConfigError(
+            f"The CA file {ca} of {store_name} cannot be read: {exc.strerror or exc}.",
+            "Set the store's ca to a readable file.",
+        ) from exc

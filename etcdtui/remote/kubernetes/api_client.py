@@ -457,7 +457,8 @@ class ApiClient:
         except EtcdTuiError:
             raise
         except (urllib3.exceptions.HTTPError, client.ApiException, OSError, ValueError) as exc:
-            raise api_errors.make_transport_error(self.server, request, exc, api.configuration.proxy) from exc
+            proxy = kubeconfig_loader.get_proxy(api.configuration)
+            raise api_errors.make_transport_error(self.server, request, exc, proxy) from exc
 
     def _make_incomplete_response_error(self, request: ApiRequest) -> EtcdTuiError:
         if request.is_write:

@@ -8,12 +8,10 @@ from __future__ import annotations
 import contextlib
 import json
 import re
-import socket
 import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import urlsplit
 
 import urllib3.exceptions
 from kubernetes import client
@@ -38,6 +36,8 @@ from etcdtui.errors import (
     WriteUnconfirmed,
 )
 from etcdtui.guidance.current_hints import format_help_command
+from etcdtui.network import proxies
+from etcdtui.network.trust import suggest_certificate_remedy
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.json_values import dict_at
 from etcdtui.remote.kubernetes.redaction import redact_object_contents
@@ -101,27 +101,19 @@ def make_unconfirmed_write_error(server: str, request: ApiRequest, reason: str) 
 
 
 def make_transport_error(
-    server: str, request: ApiRequest, exc: Exception, proxy: str | None = None
+    server: str, request: ApiRequest, exc: Exception, proxy: proxies.Proxy | None = None
 ) -> EtcdTuiError:
-    """Return the error for a request that failed in transit. ``proxy`` is the URL of its proxy."""
+    """Return the error for a request that failed in transit."""
     error = _convert_transport_error(server, request, exc)
-    if proxy:
-        proxy_url = urlsplit(proxy)
-        proxy_address = (
-            f"{proxy_url.hostname}:{proxy_url.port}" if proxy_url.port else str(proxy_url.hostname)
-        )
+    if proxy and proxies.is_proxy_failure(exc):
         cause = _find_root_cause(exc)
-        if isinstance(cause, ConnectionRefusedError | socket.gaierror):
-            refused = isinstance(cause, ConnectionRefusedError)
-            reason = "nothing is listening there" if refused else _describe_error(cause)
-            write_note = " Nothing was written." if request.is_write else ""
-            return type(error)(
-                f"The proxy {proxy_address} to the API {server} cannot be reached: {reason}.{write_note}",
-                "Start it (ssh -D, a VPN), or correct proxy-url in the kubeconfig or HTTPS_PROXY.",
-            )
-        if " 407 " in str(cause):  # Proxy Authentication Required
-            error.hint = "The proxy requires a login. Add USER:PASSWORD@ to proxy-url or HTTPS_PROXY."
-        error.hint = f"{error.hint} The connection goes through the proxy {proxy_address}.".strip()
+        write_note = " Nothing was written." if request.is_write else ""
+        return type(error)(
+            f"The API {server} cannot be reached through the proxy: {_describe_error(cause)}.{write_note}",
+            proxies.suggest_proxy_remedy(proxy, cause, "certificate-authority-data of the kubeconfig"),
+        )
+    if proxy:
+        error.hint = f"{error.hint} {proxies.describe_route(proxy)}".strip()
     return error
 
 
@@ -172,7 +164,11 @@ def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -
         if is_client_problem:
             hint = "Check the client certificate and key in the kubeconfig."
         else:
-            hint = "Check that certificate-authority-data in the kubeconfig belongs to this cluster."
+            hint = suggest_certificate_remedy(
+                cause,
+                ca_hint="Check that certificate-authority-data in the kubeconfig belongs to this cluster.",
+                name_setting="tls-server-name in the kubeconfig",
+            )
         return TlsFailed(f"The TLS handshake with the API {server} failed: {reason}.{write_note}", hint)
     if write_was_sent:
         return make_unconfirmed_write_error(
@@ -290,7 +286,7 @@ def _describe_error(exc: object) -> str:
     """Return the error text without the SSL library's error code and C source line."""
     lines = str(exc).strip().splitlines()
     last_line = lines[-1] if lines else type(exc).__name__
-    text = re.sub(r"\s*\(_ssl\.c:\d+\)|\[SSL(: \w+)?\]\s*", "", last_line)
+    text = re.sub(r"\s*\(_ssl\.c:\d+\)|\[(SSL(: \w+)?|Errno -?\d+)\]\s*", "", last_line)
     return text.strip().rstrip(".")
 
 

@@ -16,17 +16,15 @@ from datetime import UTC, datetime
 from pathlib import Path
 from stat import S_ISFIFO
 from typing import Any
-from urllib.parse import quote, unquote, urlsplit
+from urllib.parse import quote, urlsplit
 
 from kubernetes import config
-from kubernetes.client.rest import should_bypass_proxies
 from kubernetes.config import kube_config
-from urllib3 import make_headers
-from urllib3.util import parse_url
 from yaml import MarkedYAMLError, safe_load
 
 from etcdtui.config.text_files import MAX_KUBECONFIG_BYTES, describe_paste_artifact, read_bytes
 from etcdtui.errors import AuthFailed, ConfigError
+from etcdtui.network.proxies import Proxy, find_api_proxy
 from etcdtui.remote.kubernetes import kubectl_rules
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
 from etcdtui.text import join_with_and, sanitize
@@ -37,7 +35,6 @@ KubeconfigMtimes = tuple[tuple[int, int] | None, ...]
 _LOAD_LOCK = threading.Lock()
 """The library shares its temporary certificate files between threads before it has written them."""
 
-_PROXY_SCHEMES = ("http", "https", "socks5", "socks5h")
 _IMPERSONATION_HEADERS = {"as": "Impersonate-User", "as-uid": "Impersonate-Uid"}
 _IN_CLUSTER_SOURCE = "the service account of this pod"
 _POD_NAMESPACE_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
@@ -62,7 +59,7 @@ def load_settings(settings: Any, kubeconfig: str | None, context: str | None, pr
                 "Log in with oc login, or set kubeconfig in the configuration.",
             ) from exc
         settings.namespace = Path(_POD_NAMESPACE_FILE).read_text(encoding="utf-8").strip()
-        _configure_proxy(settings)
+        _configure_proxy(settings, None)
         return _IN_CLUSTER_SOURCE
     paths, current_context = _find_current_context(paths)
     context_name = context or current_context
@@ -88,7 +85,7 @@ def load_settings(settings: Any, kubeconfig: str | None, context: str | None, pr
     with _LOAD_LOCK:
         loader.load_and_set(settings)
     _check_server_url(settings.host, paths)
-    _configure_proxy(settings)
+    _configure_proxy(settings, str(cluster.safe_get("proxy-url") or ""))
     settings.impersonation = _make_impersonation_headers(user)
     settings.namespace = str(active_context.safe_get("namespace") or "")
     expires = expires or getattr(loader, "expiry", None)
@@ -100,6 +97,11 @@ def load_settings(settings: Any, kubeconfig: str | None, context: str | None, pr
 
     settings.refresh_api_key_hook = check_not_expired
     return paths
+
+
+def get_proxy(settings: Any) -> Proxy | None:
+    """Return the proxy that leads to the API, if there is one."""
+    return getattr(settings, "chosen_proxy", None)
 
 
 def get_impersonation_headers(settings: Any) -> list[tuple[str, str]]:
@@ -135,52 +137,11 @@ def _check_server_url(url: str, paths: str) -> None:
         )
 
 
-def _configure_proxy(settings: Any) -> None:
-    """Use the proxy from the kubeconfig or the environment, unless the server bypasses it."""
-    bypassed = should_bypass_proxies(settings.host, settings.no_proxy or "")
-    settings.proxy = None if bypassed else _normalize_proxy_url(settings.proxy)
-    settings.proxy_headers = _make_proxy_auth_headers(settings.proxy)
-
-
-def _normalize_proxy_url(url: str | None) -> str | None:
-    """Return the proxy URL for urllib3.
-
-    As in kubectl, a URL without a scheme means http, and a SOCKS proxy resolves host names itself, because it
-    may be the only one that can.
-    """
-    if not url:
-        return None
-    scheme, separator, rest = url.strip().partition("://")
-    if not separator:
-        scheme, rest = "http", scheme
-    if scheme.lower() not in _PROXY_SCHEMES:
-        raise ConfigError(
-            f"The API's proxy {sanitize(scheme, 20)}://… has an unsupported scheme.",
-            "Use http or socks5.",
-        )
-    normalized_scheme = "socks5h" if scheme.lower() == "socks5" else scheme.lower()
-    normalized = f"{normalized_scheme}://{rest}"
-    try:
-        parts = urlsplit(normalized)
-        is_invalid = not parts.hostname or parts.port == 0 or not parse_url(normalized).host
-    except ValueError:  # its message is not shown, as it may contain a password
-        is_invalid = True
-    if is_invalid:
-        raise ConfigError(
-            "The API's proxy cannot be used: its host or port is invalid.",
-            "Write it as http://HOST:PORT in proxy-url of the kubeconfig, or in HTTPS_PROXY.",
-        )
-    return normalized
-
-
-def _make_proxy_auth_headers(url: str | None) -> Any:
-    """Return the header for the credentials in a proxy URL, which urllib3 ignores, or None."""
-    parts = urlsplit(url or "")
-    if parts.username is None or parts.scheme.startswith("socks"):
-        return None
-    credentials = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
-    # urllib3 encodes the text as Latin-1, so this makes it send the UTF-8 bytes.
-    return make_headers(proxy_basic_auth=credentials.encode().decode("latin-1"))
+def _configure_proxy(settings: Any, proxy_url: str | None) -> None:
+    proxy = settings.chosen_proxy = find_api_proxy(settings.host, proxy_url)
+    settings.proxy = proxy.url if proxy else None
+    settings.proxy_headers = proxy.headers if proxy else None
+    settings.no_proxy = ""  # the library would apply it to proxy-url too
 
 
 def _run_login_program(cluster: Any, user: Any, program: LoginProgram) -> datetime | None:

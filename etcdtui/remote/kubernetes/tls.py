@@ -1,4 +1,4 @@
-"""Configure TLS to the API so that every version of Python accepts the same certificates."""
+"""Make the Kubernetes library's connections use etcdtui's rules of trust."""
 
 from __future__ import annotations
 
@@ -6,14 +6,13 @@ import ssl
 from typing import Any
 
 from urllib3 import PoolManager
-from urllib3.util import create_urllib3_context, resolve_cert_reqs
+from urllib3.util import resolve_cert_reqs
+
+from etcdtui.network.trust import make_tls_context
 
 
 def configure_tls_like_oc(manager: PoolManager) -> None:
-    """Make ``manager`` verify the chain and host name, but not the finer points of RFC 5280.
-
-    Python 3.13 started to enforce those, and so rejects many private CAs that ``oc`` accepts.
-    """
+    """Make ``manager`` verify the server, and an https:// proxy, with the kubeconfig's CA."""
     pools: dict[str, Any] = manager.pool_classes_by_scheme
     pool_class = pools["https"]
 
@@ -33,10 +32,8 @@ def configure_tls_like_oc(manager: PoolManager) -> None:
 
 
 def _make_ssl_context(connection: Any) -> ssl.SSLContext:
-    context = create_urllib3_context(cert_reqs=resolve_cert_reqs(connection.cert_reqs))
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    if connection.ca_certs or connection.ca_cert_data:
-        context.load_verify_locations(connection.ca_certs, cadata=connection.ca_cert_data)
-    else:
-        context.load_default_certs()
+    context = make_tls_context(connection.ca_certs)
+    if resolve_cert_reqs(connection.cert_reqs) == ssl.CERT_NONE:  # insecure-skip-tls-verify
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
     return context

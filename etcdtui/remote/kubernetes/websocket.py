@@ -235,7 +235,7 @@ def open_websocket(settings: Any, path: str, query: Sequence[tuple[str, str]], t
         if not isinstance(response.connection.sock, socket.socket):  # TLS within TLS, which always blocks
             raise Unreachable(
                 "Commands in pods cannot go through an https:// proxy.",
-                "Use an http or socks5 proxy, or SSH.",
+                "Set proxy-url in the kubeconfig to an http:// or socks5:// proxy, or use SSH.",
             )
         # Take the socket from urllib3, so that it stays open when the response is closed.
         connection = response.connection.sock

@@ -100,12 +100,11 @@ def test_escape_codes_are_removed_from_server_errors():
 
 
 INVALID_PROXIES = {
-    "socks5://proxy:1080": "its scheme is neither http nor https",
-    "sesame://open@proxy": "its scheme is neither http nor https",
+    "socks4://proxy:1080": "its scheme is not http, https or socks5",
+    "sesame://open@proxy": "its scheme is not http, https or socks5",
     "http://me:sesame#open@proxy:3128": "its host or port is invalid",
     "http://me:sesame/open@proxy": "its host or port is invalid",
-    "http://me:8080#sesame@proxy": "something other than a port follows its host",
-    "http://proxy/sesame": "something other than a port follows its host",
+    "http://me:8080#sesame@proxy": "its host or port is invalid",
     "http://me:sesame@": "it has no host",
     "http://me:sesame@proxy:99999": "its host or port is invalid",
     "http://sesame open:3128": "its host or port is invalid",
@@ -119,7 +118,7 @@ def test_invalid_proxy_is_reported_without_showing_its_url(monkeypatch, proxy, e
     with pytest.raises(ConfigError) as caught:
         NexusStore("nexus", URL)
     message = caught.value.message
-    assert message == f"The https proxy set in the environment cannot be used: {expected}."
+    assert message == f"The proxy in https_proxy cannot be used: {expected}."
     assert "sesame" not in str(caught.value) and caught.value.__context__ is None
 
 
@@ -137,5 +136,5 @@ def test_valid_or_bypassed_proxy_is_accepted(monkeypatch, proxy):
     monkeypatch.setenv("https_proxy", proxy)
     assert NexusStore("nexus", URL).name == "nexus"
     monkeypatch.setenv("no_proxy", "nexus.example.com")
-    monkeypatch.setenv("https_proxy", "socks5://proxy")
+    monkeypatch.setenv("https_proxy", "socks4://proxy")
     assert NexusStore("nexus", URL).name == "nexus"

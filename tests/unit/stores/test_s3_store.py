@@ -76,10 +76,10 @@ def test_creating_an_s3_store_does_not_import_boto3():
     assert result.stdout.strip() == "[]"
 
 
-@pytest.mark.parametrize("proxy", ["socks5://sesame", "http://me:sesame#open@proxy:3128"])
+@pytest.mark.parametrize("proxy", ["socks4://sesame", "http://me:sesame#open@proxy:3128"])
 def test_invalid_proxy_is_reported_without_showing_its_url(monkeypatch, proxy):
     pytest.importorskip("boto3")
     monkeypatch.setenv("https_proxy", proxy)
-    with pytest.raises(ConfigError, match="The https proxy set in the environment") as caught:
+    with pytest.raises(ConfigError, match="The proxy in https_proxy") as caught:
         S3Store("minio", "etcd", endpoint="https://minio").list()
     assert "sesame" not in str(caught.value)

@@ -160,7 +160,7 @@ def test_proxy_credentials_are_sent_but_not_shown_in_errors(tmp_path, monkeypatc
 @pytest.mark.parametrize(
     ("proxy", "expected"),
     [
-        ("socks4://joe:secret@127.0.0.1:1", "socks4://"),
+        ("socks4://joe:secret@127.0.0.1:1", "proxy-url .* its scheme"),
         ("http://joe:secret@127.0.0.1:port", "its host or port is invalid"),
         ("http://joe:secret#more@127.0.0.1:1", "its host or port is invalid"),
     ],

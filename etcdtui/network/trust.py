@@ -1,0 +1,39 @@
+"""Decide which certificates are accepted, in the same way on every version of Python."""
+
+from __future__ import annotations
+
+import ssl
+
+# OpenSSL's X509_V_ERR_* codes
+_VALIDITY_CODES = (9, 10)  # not yet valid, expired
+_NAME_CODES = (62, 64)  # another host name, another IP address
+
+
+def make_tls_context(
+    ca_file: str | None, *, add_system_cas: bool = False, accept_common_name: bool = False
+) -> ssl.SSLContext:
+    """Return a context that trusts the certificates in ``ca_file``, or else the system's. Raises OSError.
+
+    ``accept_common_name`` is for certificates without alternative names, which curl accepts and kubectl
+    does not.
+    """
+    context = ssl.create_default_context(cafile=ca_file)
+    if ca_file and add_system_cas:
+        context.load_default_certs()
+    # As in curl and kubectl, a trusted CA need not be a root, nor follow the finer points of RFC 5280.
+    # Python changed both defaults in 3.13.
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context.hostname_checks_common_name = accept_common_name
+    context.post_handshake_auth = True
+    return context
+
+
+def suggest_certificate_remedy(cause: BaseException, *, ca_hint: str, name_setting: str) -> str:
+    """Return the hint for a failed handshake: ``ca_hint``, unless another CA would not help."""
+    code = getattr(cause, "verify_code", None)
+    if code in _VALIDITY_CODES:
+        return "Check the clock of this machine. If it is right, have the certificate renewed."
+    if code in _NAME_CODES:
+        return f"Set {name_setting} to a name that the certificate lists, or have it reissued."
+    return ca_hint
