@@ -27,7 +27,10 @@ BLOCK_BYTES = 1024 * 1024
 """Size in bytes of the blocks that are read, written and hashed."""
 
 _DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EDQUOT, errno.EFBIG}
-_LINK_UNSUPPORTED_ERRNOS = {errno.EPERM, errno.EOPNOTSUPP, errno.ENOSYS, errno.EMLINK, errno.EACCES}
+# Shares differ in how they refuse a call that they do not have.
+_UNSUPPORTED_ERRNOS = {errno.EOPNOTSUPP, errno.ENOTSUP, errno.ENOSYS, errno.EINVAL}
+_MODE_UNSUPPORTED_ERRNOS = {*_UNSUPPORTED_ERRNOS, errno.EPERM, errno.EACCES}
+_LINK_UNSUPPORTED_ERRNOS = {*_MODE_UNSUPPORTED_ERRNOS, errno.EMLINK, errno.EXDEV}
 _WRITEBACK_BYTES = 32 * BLOCK_BYTES
 _LOCK_TIMEOUT = 10.0  # seconds; by then another process must have written its small file
 _PROGRESS_INTERVAL = 0.1  # seconds between progress updates
@@ -108,6 +111,7 @@ class PartialFile:
     def __init__(self, target: Path) -> None:
         self.target = target
         self.part_path = target.with_name(target.name + PART_SUFFIX)
+        self.has_private_mode = False  # stays so on a share without file modes
         self._writeback_offset = 0
         with translate_os_errors(f"{self.part_path} cannot be written"):
             self._fd = self._open()
@@ -136,8 +140,7 @@ class PartialFile:
                 # If it was renamed between opening and locking, the lock is not on the .part file.
                 with contextlib.suppress(FileNotFoundError):
                     if os.path.samestat(os.fstat(fd), os.stat(self.part_path, follow_symlinks=False)):
-                        with contextlib.suppress(PermissionError):  # a share may not support modes
-                            os.fchmod(fd, 0o600)
+                        self.has_private_mode = _try_set_private_mode(fd)
                         return fd
             except BaseException:
                 os.close(fd)
@@ -165,7 +168,8 @@ class PartialFile:
         """Keep the first ``length`` bytes, truncate the rest, and return their running digest."""
         digest = hashlib.sha256()
         with translate_os_errors(f"{self.part_path} cannot be read"):
-            os.ftruncate(self._fd, length)
+            if os.fstat(self._fd).st_size != length:  # some shares cannot truncate
+                os.ftruncate(self._fd, length)
             os.lseek(self._fd, 0, os.SEEK_SET)
             self.length = length
             self._writeback_offset = length
@@ -193,7 +197,7 @@ class PartialFile:
     def sync(self) -> None:
         """Wait until the content is on disk. Raises LocalFileError."""
         with translate_os_errors(f"{self.part_path} cannot be written"):
-            os.fsync(self._fd)
+            _sync_if_supported(self._fd)
 
     def discard(self) -> None:
         """Delete the ``.part`` file."""
@@ -212,8 +216,8 @@ class PartialFile:
                 raise make_file_exists_error(self.target) from exc
             except OSError as exc:
                 if exc.errno not in _LINK_UNSUPPORTED_ERRNOS:
-                    # This file system has no hard links, so check the name and then rename.
                     raise
+                # This file system has no hard links, so check the name and then rename.
                 if os.path.lexists(self.target):
                     raise make_file_exists_error(self.target) from exc
                 os.rename(self.part_path, self.target)
@@ -314,6 +318,25 @@ def _try_lock(fd: int) -> bool:
     return True
 
 
+def _try_set_private_mode(fd: int) -> bool:
+    """Set mode 0600 and return whether that worked. A share may refuse the mode, or silently ignore it."""
+    try:
+        os.fchmod(fd, 0o600)
+    except OSError as exc:
+        if exc.errno not in _MODE_UNSUPPORTED_ERRNOS:
+            raise
+        return False
+    return not os.fstat(fd).st_mode & 0o077
+
+
+def _sync_if_supported(fd: int) -> None:
+    try:
+        os.fsync(fd)
+    except OSError as exc:
+        if exc.errno not in _UNSUPPORTED_ERRNOS:
+            raise
+
+
 def compute_sha256(path: Path, cancelled: CancelEvent | None = None) -> str:
     """Return the SHA-256 of a local file in hex. Raises LocalFileError or Cancelled."""
     digest = hashlib.sha256()
@@ -358,7 +381,7 @@ def require_free_space(
     with translate_os_errors(f"The free space in {directory} cannot be checked"):
         stats = os.statvfs(directory)
     free = stats.f_bavail * stats.f_frsize
-    if free < needed_bytes:
+    if stats.f_blocks and free < needed_bytes:  # a share that does not know its size reports no blocks
         message = f"{directory} has {format_size(free)} free, but {format_size(needed_bytes)} is needed."
         raise LocalFileError(message, hint, disk_full=True)
 
@@ -367,11 +390,7 @@ def sync_directory(directory: Path) -> None:
     """Make changed names in ``directory`` survive a power failure. Raises OSError."""
     fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        os.fsync(fd)
-    except OSError as exc:
-        # some shares cannot sync a directory
-        if exc.errno not in (errno.EINVAL, errno.ENOTSUP):
-            raise
+        _sync_if_supported(fd)
     finally:
         os.close(fd)
 
@@ -382,10 +401,28 @@ def translate_os_errors(message_prefix: str) -> Iterator[None]:
     try:
         yield
     except OSError as exc:
-        disk_full = exc.errno in _DISK_FULL_ERRNOS
         reason = os.strerror(exc.errno) if exc.errno else str(exc)
-        raise LocalFileError(
-            f"{message_prefix}: {reason}.",
-            "Free up space and try again." if disk_full else "Check the directory and its owner.",
-            disk_full=disk_full,
-        ) from exc
+        raise make_file_error(f"{message_prefix}: {reason}.", exc.errno) from exc
+
+
+def make_file_error(message: str, error_number: int | None) -> LocalFileError:
+    return LocalFileError(
+        message, suggest_file_remedy(error_number), disk_full=error_number in _DISK_FULL_ERRNOS
+    )
+
+
+def suggest_file_remedy(error_number: int | None) -> str:
+    match error_number:
+        case errno.ENOSPC:
+            return "Free up space and try again."
+        case errno.EDQUOT:
+            return "Free up space or raise the quota, and try again."
+        case errno.EFBIG:
+            return "Raise the limit on file size (ulimit -f), or use a file system that allows larger files."
+        case errno.EROFS:
+            return "Mount it writable, or choose another directory."
+        case errno.ESTALE | errno.ENOTCONN | errno.EHOSTDOWN:
+            return "Check the server of the share, and mount it again."
+        case errno.EIO:
+            return "Check the disk or the share, and the kernel's log."
+    return "Check the directory and its owner."

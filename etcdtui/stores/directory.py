@@ -21,6 +21,7 @@ from etcdtui.local_files import (
     ProgressMeter,
     TransferCallback,
     is_fully_written,
+    make_file_error,
     require_free_space,
     sync_directory,
 )
@@ -60,6 +61,7 @@ class DirectoryStore:
 
     def __init__(self, name: str, directory: Path, *, mount_point: Path | None = None) -> None:
         self._name, self._directory, self._mount_point = name, directory, mount_point
+        self.lacks_file_modes = False  # known only after an upload
 
     @property
     def name(self) -> str:
@@ -81,6 +83,7 @@ class DirectoryStore:
             if os.path.lexists(target):
                 raise make_name_taken_error(self._name, name)
             with PartialFile(target) as partial_file:
+                self.lacks_file_modes = not partial_file.has_private_mode
                 partial_file.resume_at(0)
                 try:
                     running_digest = hashlib.sha256()
@@ -226,16 +229,15 @@ class DirectoryStore:
         try:
             yield
         except LocalFileError as exc:
-            error_class = StoreFull if exc.disk_full else StoreFault
-            raise error_class(
-                f"{self._name}: {exc.message}", f"{exc.hint} The local copy is kept.".strip()
-            ) from exc
+            raise self._make_fault(exc) from exc
         except OSError as exc:
             path_note = f" ({sanitize(os.fsdecode(exc.filename), 300)})" if exc.filename else ""
-            raise StoreFault(
-                f"{self._name}: {failure_text}: {exc.strerror or exc}{path_note}.",
-                "Check the share and its permissions. The local copy is kept.",
-            ) from exc
+            message = f"{failure_text}: {exc.strerror or exc}{path_note}."
+            raise self._make_fault(make_file_error(message, exc.errno)) from exc
+
+    def _make_fault(self, error: LocalFileError) -> StoreFault:
+        error_class = StoreFull if error.disk_full else StoreFault
+        return error_class(f"{self._name}: {error.message}", f"{error.hint} The local copy is kept.".strip())
 
 
 def _raise_unless_missing(error: OSError) -> None:

@@ -130,11 +130,17 @@ class NexusStore:
                 headers=headers,
                 allowed_statuses=(409, 412),
             )
-        if status in (409, 412):  # the object already exists
+        if status in (409, 412):
             from etcdtui.stores.http import make_status_error
 
             response_text = response_body.decode("utf-8", "replace")
             cause = make_status_error(self._name, error_prefix, status, "", response_text)
+            if status == 409 and self.stat(name) is None:
+                hint = (
+                    "Check that the repository accepts uploads. A WebDAV server must create missing "
+                    "directories itself; otherwise, mount it and use a directory store."
+                )
+                raise StoreFault(cause.message, hint, retryable=False)
             raise make_name_taken_error(self._name, name) from cause
         self._uploaded_names.add(name)
 

@@ -43,6 +43,7 @@ PART_BYTES = 8 * 1024 * 1024
 _MAX_PARTS = 10_000
 _CONNECT_TIMEOUT = 20.0  # seconds, also the timeout for each uploaded block
 _MAX_ATTEMPTS = 3  # for each request, with backoff
+_KMS_ALGORITHMS = ("aws:kms", "aws:kms:dsse")
 _CONTENT_MISMATCH_CODES = ("BadDigest", "XAmzContentChecksumMismatch")
 
 
@@ -57,6 +58,8 @@ class S3Settings:
     profile: str | None = None  # in ~/.aws; credentials come from boto's usual sources
     ca: FilePath | None = None
     plain: bool = False
+    sse: str | None = None  # server-side encryption; both are named as in `aws s3 cp`
+    sse_kms_key_id: str | None = None
 
     def open(self, name: str, environ: Mapping[str, str]) -> S3Store:
         return S3Store(
@@ -68,6 +71,8 @@ class S3Settings:
             profile=self.profile,
             ca=self.ca,
             plain=self.plain,
+            sse=self.sse,
+            sse_kms_key_id=self.sse_kms_key_id,
         )
 
 
@@ -96,6 +101,8 @@ class S3Store:
         profile: str | None = None,
         ca: str | None = None,
         plain: bool = False,
+        sse: str | None = None,
+        sse_kms_key_id: str | None = None,
         stall_timeout: float = STALL_TIMEOUT,
     ) -> None:
         if importlib.util.find_spec("boto3") is None:
@@ -113,6 +120,7 @@ class S3Store:
         directory = prefix.strip("/")
         self._prefix = f"{check_object_name(directory)}/" if directory else ""
         self._endpoint, self._region, self._profile, self._ca = endpoint, region, profile, ca
+        self._encryption_args = _make_encryption_args(name, sse, sse_kms_key_id)
         self._cached_client: Any = None
         self._current_part: _PartBody | None = None
         # until the server rejects SHA-256 checksums, as some compatible ones do
@@ -195,7 +203,7 @@ class S3Store:
         object_args = self._make_object_args(name)
         try:
             with self._convert_errors(f"{name} cannot be looked up in {self._name}"):
-                response = self._head_object(object_args)
+                response = self._look_up_object(object_args)
         except NotFound:
             return None
         return StoreObjectInfo(
@@ -204,6 +212,19 @@ class S3Store:
             response["LastModified"].timestamp(),
             _parse_object_digest(response),
         )
+
+    def _look_up_object(self, object_args: dict[str, str]) -> Any:
+        """Send a HEAD request. Its refusal has no body, so the reason is asked for with a GET."""
+        try:
+            return self._head_object(object_args)
+        except self._client.exceptions.ClientError as head_error:
+            if _get_http_status(head_error) != 404:
+                try:
+                    self._client.get_object(**object_args, Range="bytes=0-0")["Body"].close()
+                except self._client.exceptions.ClientError as get_error:
+                    if _get_http_status(get_error) == _get_http_status(head_error):
+                        raise
+            raise
 
     def _head_object(self, object_args: dict[str, str]) -> Any:
         """Send a HEAD request that asks for the checksum, or a plain one if the server rejects that."""
@@ -272,7 +293,9 @@ class S3Store:
         """Upload a small file with a SHA-256 checksum, or with MD5 if the server does not support that."""
 
         def put(**extra_args: str) -> None:
-            call = functools.partial(self._client.put_object, **object_args, **extra_args)
+            call = functools.partial(
+                self._client.put_object, **object_args, **self._encryption_args, **extra_args
+            )
             self._send_part(tracker.make_part(content, 0), call)
 
         if self._supports_sha256:
@@ -295,7 +318,8 @@ class S3Store:
         """Upload a large file as a multipart upload, which is aborted if anything fails."""
         min_part_bytes = (size + _MAX_PARTS - 1) // _MAX_PARTS  # rounded up
         part_bytes = max(PART_BYTES, min_part_bytes)
-        upload_id = self._client.create_multipart_upload(**object_args)["UploadId"]
+        # The parts inherit the encryption, and S3 rejects these headers on them.
+        upload_id = self._client.create_multipart_upload(**object_args, **self._encryption_args)["UploadId"]
         upload = {**object_args, "UploadId": upload_id}
         try:
             parts: list[dict[str, Any]] = []
@@ -386,7 +410,9 @@ class S3Store:
         from etcdtui.stores.s3_errors import convert_s3_errors  # late, because it imports botocore
 
         host = urlsplit(self._endpoint or "").hostname or "S3"
-        return convert_s3_errors(self._name, host, error_prefix)
+        return convert_s3_errors(
+            self._name, host, error_prefix, self._encryption_args.get("ServerSideEncryption")
+        )
 
 
 class _UploadCancelled(Exception):
@@ -433,6 +459,23 @@ class _PartBody(io.BytesIO):
     def _check_cancelled(self) -> None:
         if self._tracker.cancelled.is_set():
             raise _UploadCancelled
+
+
+def _make_encryption_args(store_name: str, sse: str | None, kms_key_id: str | None) -> dict[str, str]:
+    """Return boto's arguments for server-side encryption. Raises ConfigError."""
+    if sse not in (None, "AES256", *_KMS_ALGORITHMS):
+        raise ConfigError(
+            f"{store_name}: {sse!r} is not a valid value for sse.",
+            'Use "AES256" for keys that S3 manages, or "aws:kms" for a KMS key.',
+        )
+    if kms_key_id is None:
+        return {"ServerSideEncryption": sse} if sse else {}
+    if not kms_key_id or sse is None or sse not in _KMS_ALGORITHMS:
+        raise ConfigError(
+            f'{store_name}: sse_kms_key_id must name a key, and needs sse = "aws:kms".',
+            "Set both, or remove sse_kms_key_id.",
+        )
+    return {"ServerSideEncryption": sse, "SSEKMSKeyId": kms_key_id}
 
 
 def _get_error_code(exc: Any) -> str:

@@ -32,8 +32,9 @@ _HINT_BY_AUTH_ERROR = {
     "InvalidAccessKeyId": "The access key is unknown. Check which key boto finds, and the profile.",
     "SignatureDoesNotMatch": "The secret key does not match the access key, or a proxy is altering requests.",
     "ExpiredToken": "The login has expired. Log in again.",
+    "TokenRefreshRequired": "The login has expired. Log in again.",
     "InvalidToken": "The session token is not valid. Log in again.",
-    "RequestTimeTooSkewed": "The clock of this machine is wrong. Correct it.",
+    "RequestTimeTooSkewed": "The clock of this machine is wrong, or that of the server. Correct it.",
 }
 _STORE_FULL_CODES = {
     "QuotaExceeded",
@@ -42,6 +43,8 @@ _STORE_FULL_CODES = {
     "InsufficientStorage",
     "InsufficientCapacity",
 }
+_UPLOAD_OPERATIONS = {"PutObject", "CreateMultipartUpload", "UploadPart", "CompleteMultipartUpload"}
+_KMS_HINT = "The KMS key must be enabled, and the login needs kms:GenerateDataKey and kms:Decrypt for it."
 _TOO_LARGE_CODES = {"EntityTooLarge", "MaxMessageLengthExceeded"}
 _WRONG_REGION_CODES = {
     "PermanentRedirect",
@@ -59,12 +62,14 @@ _CORRUPT_UPLOAD_CODES = {
 
 
 @contextlib.contextmanager
-def convert_s3_errors(store_name: str, host: str, error_prefix: str) -> Iterator[None]:
+def convert_s3_errors(
+    store_name: str, host: str, error_prefix: str, sse: str | None = None
+) -> Iterator[None]:
     """Convert botocore's exceptions into etcdtui errors whose messages start with ``error_prefix``."""
     try:
         yield
     except botocore.exceptions.ClientError as exc:
-        raise make_client_error(store_name, error_prefix, exc.response) from exc
+        raise make_client_error(store_name, error_prefix, exc.response, exc.operation_name, sse) from exc
     except (botocore.exceptions.NoCredentialsError, botocore.exceptions.PartialCredentialsError) as exc:
         raise AuthFailed(
             f"{error_prefix}: no credentials were found for {store_name}.", _CREDENTIALS_HINT
@@ -105,8 +110,14 @@ def convert_s3_errors(store_name: str, host: str, error_prefix: str) -> Iterator
         ) from exc
 
 
-def make_client_error(store_name: str, error_prefix: str, response: Mapping[str, Any]) -> EtcdTuiError:
-    """Return the error for an unsuccessful S3 response."""
+def make_client_error(
+    store_name: str,
+    error_prefix: str,
+    response: Mapping[str, Any],
+    operation: str = "",
+    sse: str | None = None,
+) -> EtcdTuiError:
+    """Return the error for an unsuccessful S3 response. ``sse`` is the encryption that uploads request."""
     error = response.get("Error", {})
     meta = response.get("ResponseMetadata", {})
     code = str(error.get("Code", ""))
@@ -132,12 +143,13 @@ def make_client_error(store_name: str, error_prefix: str, response: Mapping[str,
         return ConfigError(message, region_hint)
     if code in _CORRUPT_UPLOAD_CODES:
         return DigestMismatch(message, f"The upload was corrupted in transit. {_LOCAL_COPY_HINT}")
+    if code.upper().startswith("KMS"):
+        return StoreFault(message, f"Check sse_kms_key_id. {_KMS_HINT}", retryable=status >= 500)
     if status == 403:
-        return Forbidden(
-            message,
-            "The login needs s3:PutObject, s3:GetObject, s3:DeleteObject, s3:AbortMultipartUpload, "
-            "and s3:ListBucket. Without s3:ListBucket, S3 answers 403 for objects that do not exist.",
-        )
+        return Forbidden(message, _explain_denial(operation, sse, detail))
+    if sse and operation in _UPLOAD_OPERATIONS and status in (400, 500, 501):
+        hint = f'Check that the server is set up for sse = "{sse}", and see its log. {_LOCAL_COPY_HINT}'
+        return StoreFault(message, hint, retryable=status == 500)
     if status == 401:
         return AuthFailed(message, _CREDENTIALS_HINT)
     if status == 400 and not detail:
@@ -148,3 +160,25 @@ def make_client_error(store_name: str, error_prefix: str, response: Mapping[str,
         hint = f"The server has an internal problem, or it is not S3. Check the endpoint. {_LOCAL_COPY_HINT}"
         return StoreFault(message, hint)
     return make_status_error(store_name, error_prefix, status, detail, "", headers)
+
+
+def _explain_denial(operation: str, sse: str | None, detail: str) -> str:
+    """Return what can cause a 403 for ``operation``. S3 answers alike for a policy and for a permission."""
+    if "perform: kms:" in detail:  # also with a bucket's default key
+        return _KMS_HINT
+    if operation in _UPLOAD_OPERATIONS:
+        causes = "The bucket's policy denies the upload, or the login lacks s3:PutObject."
+        if sse is None:
+            return (
+                f'{causes} If the policy demands encryption, set sse = "AES256" or "aws:kms" for the store.'
+            )
+        hint = f'{causes} Check that the policy accepts sse = "{sse}"'
+        return f"{hint}." if sse == "AES256" else f"{hint} with this key. {_KMS_HINT}"
+    if operation == "DeleteObject":
+        return "The login lacks s3:DeleteObject, or the bucket's policy or Object Lock protects the object."
+    if operation == "ListObjectsV2":
+        return "The login lacks s3:ListBucket, or the bucket's policy denies it."
+    return (
+        "The login lacks s3:GetObject or s3:ListBucket, or the bucket's policy denies it. "
+        "Without s3:ListBucket, S3 answers 403 for objects that do not exist."
+    )

@@ -38,6 +38,7 @@ from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull, UploadIte
 from etcdtui.stores.download import download_from_store
 from etcdtui.stores.s3 import PART_BYTES, S3Store
 from tests.live.store_servers import find_free_port, make_certificate
+from tests.support.aws import isolate_aws_environment
 
 LACKS_S3_LIBRARIES = not all(map(importlib.util.find_spec, ("boto3", "moto", "flask")))
 pytestmark = [
@@ -57,18 +58,8 @@ def compute_sha256(data: bytes) -> str:
 
 
 @pytest.fixture(autouse=True)
-def aws_environment(monkeypatch, tmp_path_factory):
-    """Set dummy credentials for boto, and hide this machine's AWS and proxy settings."""
-    for name in list(os.environ):
-        if name.startswith("AWS_") or name.lower() in ("http_proxy", "https_proxy", "no_proxy"):
-            monkeypatch.delenv(name)
-    empty = tmp_path_factory.mktemp("aws")
-    monkeypatch.setenv("AWS_CONFIG_FILE", str(empty / "config"))
-    monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(empty / "credentials"))
-    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
-    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "AKIAEXAMPLE")
-    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "s3cret")
-    monkeypatch.setattr("botocore.retries.standard.ExponentialBackoff.delay_amount", lambda *_: 0.0)
+def aws_environment(monkeypatch):
+    isolate_aws_environment(monkeypatch)
 
 
 class FaultInjector:

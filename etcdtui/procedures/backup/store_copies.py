@@ -17,6 +17,7 @@ from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.base import BackupStore, UploadedFile, UploadItem, find_matching_object, upload_and_verify
+from etcdtui.stores.directory import DirectoryStore
 from etcdtui.text import format_size, join_with_and
 
 
@@ -65,9 +66,10 @@ def _upload_and_record(
     manifests.record_copy(path, manifest, copy)
     total = format_size(sum(uploaded.size for uploaded in uploads))
     encrypted_note = ", encrypted" if encrypted_files else ""
-    return CheckResult(
-        True, f"“{name}” has both files{encrypted_note} ({total}); compared by {comparison_method}."
-    )
+    message = f"“{name}” has both files{encrypted_note} ({total}); compared by {comparison_method}."
+    if isinstance(store, DirectoryStore) and store.lacks_file_modes and not encrypted_files:
+        message += " The share has no file modes, so only its own permissions protect the snapshot there."
+    return CheckResult(True, message)
 
 
 def _encrypt_and_upload(

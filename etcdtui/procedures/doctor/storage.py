@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import errno
 import os
 from dataclasses import replace
 from pathlib import Path
 
 from etcdtui.errors import ConfigError, EtcdTuiError
-from etcdtui.local_files import LocalFileError, require_free_space
+from etcdtui.local_files import LocalFileError, require_free_space, suggest_file_remedy, translate_os_errors
 from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind
 from etcdtui.model.cluster.backup_inventory import find_pending_uploads
@@ -45,16 +46,26 @@ def check_directory(topic: Topic, directory: Path, required_bytes: int) -> Docto
     nearest_existing = next(
         path for path in (directory, *directory.absolute().parents) if os.path.exists(path)
     )
-    if not os.path.isdir(nearest_existing) or not os.access(nearest_existing, os.W_OK | os.X_OK):
-        remedy = "Correct its owner and mode, or mount it writable."
-        return DoctorResult(
-            topic,
-            DoctorCode.DIRECTORY_UNWRITABLE,
-            "A directory is not writable.",
-            remedy,
-            details=(str(nearest_existing),),
-        )
+    unwritable = DoctorResult(
+        topic,
+        DoctorCode.DIRECTORY_UNWRITABLE,
+        "A directory is not writable.",
+        "Correct its owner and mode.",
+        details=(str(nearest_existing),),
+    )
     try:
+        with translate_os_errors(f"The free space in {nearest_existing} cannot be checked"):
+            stats = os.statvfs(nearest_existing)
+        if stats.f_flag & os.ST_RDONLY:
+            return replace(
+                unwritable, message="The file system is read-only.", remedy=suggest_file_remedy(errno.EROFS)
+            )
+        if not os.path.isdir(nearest_existing) or not os.access(nearest_existing, os.W_OK | os.X_OK):
+            return unwritable
+        if stats.f_files and not stats.f_favail:
+            raise LocalFileError(
+                f"{nearest_existing} has no free inodes.", "Delete files there.", disk_full=True
+            )
         require_free_space(nearest_existing, required_bytes)
     except LocalFileError as error:
         if error.disk_full:
@@ -65,8 +76,15 @@ def check_directory(topic: Topic, directory: Path, required_bytes: int) -> Docto
     return None
 
 
+def _is_size_known(directory: Path) -> bool:
+    try:
+        return os.statvfs(directory).f_blocks > 0
+    except OSError:
+        return False
+
+
 def check_store(view: ClusterView, store: StoreConfig, identity: Path | None) -> list[DoctorResult]:
-    """Check that a store can be listed and written to, and that its encryption key works."""
+    """Check that a store can be listed, that nothing visible prevents uploads, and that its key works."""
     location = Location(LocationKind.STORE, store.name)
     listing = next(
         (location_view.copies for location_view in view.locations if location_view.location == location), None
@@ -119,7 +137,8 @@ def _check_store_writable(view: ClusterView, store: StoreConfig) -> DoctorResult
             "To test it:",
             backup_commands,
         )
-    return DoctorResult(Topic.STORE, DoctorCode.OK, "Reachable, writable, enough space.")
+    space = "enough space" if _is_size_known(directory) else "space unknown"
+    return DoctorResult(Topic.STORE, DoctorCode.OK, f"Write permission, {space}; writing not tested.")
 
 
 def check_encryption_key(

@@ -410,7 +410,7 @@ def test_importing_a_backup_overwrites_no_existing_file(tmp_path):
 
 def test_importing_a_backup_on_a_full_disk_leaves_no_copy(tmp_path, monkeypatch):
     night, view = write_files(tmp_path / "night", PAIR), make_matching_view(tmp_path)
-    monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((0,) * 10))
+    monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((4096, 4096, 100) + (0,) * 7))
     with pytest.raises(LocalFileError) as fault:
         adopt_backup(str(night), view, tmp_path / "home")
     assert fault.value.disk_full and list(tmp_path.glob("home/*")) == []

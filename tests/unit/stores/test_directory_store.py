@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import hashlib
 import os
 import stat
@@ -307,3 +308,45 @@ def test_listing_stops_at_the_file_limit(tmp_path, monkeypatch):
             (tmp_path / f"f{number}" / name).write_text("x")
     with pytest.raises(StoreFault, match="more than 5 files"):
         DirectoryStore("nas", tmp_path).list()
+
+
+def fail_call(monkeypatch, call, error_number):
+    def fail(*_, **__):
+        raise OSError(error_number, os.strerror(error_number))
+
+    monkeypatch.setattr(os, call, fail)
+
+
+@pytest.mark.parametrize("error_number", [errno.EOPNOTSUPP, errno.ENOSYS, errno.EINVAL])
+def test_upload_succeeds_on_a_share_with_only_basic_calls(
+    store, store_dir, local_file, monkeypatch, error_number
+):
+    for call in ("fchmod", "link", "ftruncate", "fsync"):
+        fail_call(monkeypatch, call, error_number)
+    monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((0,) * 10))
+    store.put(local_file, "a/x", DATA_SHA256)
+    assert (store_dir / "a/x").read_bytes() == DATA and store.lacks_file_modes
+
+
+@pytest.mark.parametrize("mode", [0o600, 0o755])
+def test_share_that_silently_ignores_modes_is_recognised(store, local_file, monkeypatch, mode):
+    monkeypatch.setattr(os, "fchmod", lambda fd, _: os.chmod(fd, mode))
+    store.put(local_file, "x", DATA_SHA256)
+    assert store.lacks_file_modes == (mode == 0o755)
+
+
+@pytest.mark.parametrize("call", ["mkdir", "fchmod", "fsync"])
+@pytest.mark.parametrize(
+    ("error_number", "kind", "hint"),
+    [
+        (errno.EROFS, StoreFault, "Mount it writable"),
+        (errno.ENOSPC, StoreFull, "Free up space"),
+        (errno.ESTALE, StoreFault, "mount it again"),
+    ],
+)
+def test_failed_upload_names_the_remedy_whichever_call_fails(
+    store, local_file, monkeypatch, call, error_number, kind, hint
+):
+    fail_call(monkeypatch, call, error_number)
+    with pytest.raises(kind, match=hint):
+        store.put(local_file, "a/x", DATA_SHA256)

@@ -10,6 +10,7 @@ import pytest
 
 from etcdtui.errors import ConfigError
 from etcdtui.stores.s3 import S3Store
+from tests.support.aws import isolate_aws_environment
 
 
 @pytest.fixture(autouse=True)
@@ -79,7 +80,16 @@ def test_creating_an_s3_store_does_not_import_boto3():
 @pytest.mark.parametrize("proxy", ["socks4://sesame", "http://me:sesame#open@proxy:3128"])
 def test_invalid_proxy_is_reported_without_showing_its_url(monkeypatch, proxy):
     pytest.importorskip("boto3")
+    isolate_aws_environment(monkeypatch)
     monkeypatch.setenv("https_proxy", proxy)
     with pytest.raises(ConfigError, match="The proxy in https_proxy") as caught:
         S3Store("minio", "etcd", endpoint="https://minio").list()
     assert "sesame" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("sse", "key"), [("", None), ("yes", None), (None, "k"), ("AES256", "k"), ("aws:kms", "")]
+)
+def test_invalid_server_side_encryption_is_refused(sse, key):
+    with pytest.raises(ConfigError, match="sse"):
+        S3Store("minio", "etcd", sse=sse, sse_kms_key_id=key)

@@ -8,9 +8,10 @@ from urllib.parse import parse_qs, unquote, urlsplit
 
 import pytest
 
-from etcdtui.errors import NotFound
+from etcdtui.config.stores import parse_stores
+from etcdtui.errors import AuthFailed, EtcdTuiError, NotFound
 from etcdtui.stores import s3
-from etcdtui.stores.s3 import S3Store
+from tests.support.aws import isolate_aws_environment
 from tests.support.http_servers import QuietHandler, serve
 
 pytest.importorskip("boto3")
@@ -76,17 +77,18 @@ class S3RequestHandler(QuietHandler):
 
 @pytest.fixture
 def upload(tmp_path, monkeypatch):
-    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "a")
-    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "b")
+    isolate_aws_environment(monkeypatch)
     monkeypatch.setattr(s3, "PART_BYTES", 1000)
     monkeypatch.setattr(s3, "_MAX_PARTS", 10)
 
-    def upload_twice(rule, size):
+    def upload_twice(rule, size, **options):
         (tmp_path / "file").write_bytes(b"x" * size)
         digest = hashlib.sha256(b"x" * size).hexdigest()
         with serve(S3RequestHandler) as bucket:
             bucket.rule, bucket.objects, bucket.parts = rule, {}, {}
-            store = S3Store("s", "etcd", endpoint=f"http://{bucket.address}", plain=True, region="eu")
+            table = {"kind": "s3", "name": "s", "bucket": "etcd", "plain": True, "region": "eu", **options}
+            table["endpoint"] = f"http://{bucket.address}"
+            store = parse_stores([table], tmp_path, "[[stores]]")[0].open()
             store.put(tmp_path / "file", "prod/file", digest)
             store.put(tmp_path / "file", "prod/file", digest)  # already exists: read back and compared
             return bucket
@@ -159,3 +161,41 @@ def test_multipart_upload_aborted_by_the_server_raises_not_found(upload):
 
     with pytest.raises(NotFound, match="prod/file was uploaded to s, but the object is not there"):
         upload(rule, 2500)
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(
+    ("status", "code"), [(403, "SignatureDoesNotMatch"), (403, "RequestTimeTooSkewed"), (400, "ExpiredToken")]
+)
+def test_upload_names_the_cause_although_the_refusal_of_head_has_no_body(upload, status, code):
+    with pytest.raises(AuthFailed, match=code):
+        upload(lambda *_: (status, code, ""), 500)
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("size", [500, 2500])
+def test_kms_key_is_sent_only_with_the_request_that_creates_the_object(upload, size):
+    def require_key(method, query, headers):
+        sent = [headers[f"x-amz-server-side-encryption{suffix}"] for suffix in ("", "-aws-kms-key-id")]
+        is_creation = method in ("PUT", "POST") and "uploadId" not in query
+        expected = ["aws:kms", "key"] if is_creation else [None, None]
+        return None if sent == expected else (403, "AccessDenied", "")
+
+    assert upload(require_key, size, sse="aws:kms", sse_kms_key_id="key").objects
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("size", [500, 2500])
+@pytest.mark.parametrize(
+    ("sse", "refusal", "hint"),
+    [
+        (None, (403, "AccessDenied", ""), "policy demands encryption"),
+        ("AES256", (403, "AccessDenied", ""), "policy accepts sse"),
+        (None, (403, "AccessDenied", "not authorized to perform: kms:Decrypt"), "The KMS key"),
+        ("aws:kms", (400, "KMS.NotFoundException", ""), "Check sse_kms_key_id"),
+        ("AES256", (501, "NotImplemented", ""), "server is set up for sse"),
+    ],
+)
+def test_refused_upload_names_the_policy_or_the_encryption(upload, size, sse, refusal, hint):
+    with pytest.raises(EtcdTuiError, match=hint):
+        upload(lambda method, *_: refusal if method in ("PUT", "POST") else None, size, sse=sse)
