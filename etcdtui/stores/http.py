@@ -46,6 +46,19 @@ _NETRC_HINT = (
 _LOCAL_COPY_HINT = "The local copy is kept and can be uploaded again."
 
 
+class _UploadSocket(ssl.SSLSocket):
+    """Lets urllib3 read the refusal of a server that closes the connection during an upload.
+
+    urllib3 does that after a broken pipe, but Python may report one as a TLS error.
+    """
+
+    def sendall(self, data: Any, flags: int = 0) -> None:
+        try:
+            super().sendall(data, flags)
+        except (ssl.SSLEOFError, ssl.SSLZeroReturnError) as exc:
+            raise BrokenPipeError from exc
+
+
 class StoreHttpClient:
     """A client for the server of the store ``name``.
 
@@ -68,6 +81,7 @@ class StoreHttpClient:
             basic_token = base64.b64encode(":".join(login).encode(errors="surrogateescape")).decode()
             self._headers["Authorization"] = f"Basic {basic_token}"
         ssl_context = make_ssl_context(name, ca)
+        ssl_context.sslsocket_class = _UploadSocket
         timeout = urllib3.Timeout(connect=min(_CONNECT_TIMEOUT, stall_timeout), read=stall_timeout)
         self._proxy = proxies.find_store_proxy(url)
         self._pool = proxies.make_pool_manager(self._proxy, ssl_context=ssl_context, timeout=timeout)
@@ -134,6 +148,7 @@ class StoreHttpClient:
                         response.reason or "",
                         error_body,
                         response.headers,
+                        has_login="Authorization" in self._headers,
                     )
                 yield response
             finally:
@@ -229,6 +244,8 @@ def make_status_error(
     reason: str,
     body: str,
     headers: Mapping[str, str] | None = None,
+    *,
+    has_login: bool = True,
 ) -> EtcdTuiError:
     """Return the error for an unsuccessful HTTP status."""
     detail = sanitize(reason, 120)
@@ -236,13 +253,24 @@ def make_status_error(
         detail = sanitize(body.strip(), 200)
     detail_note = f" ({detail})" if detail else ""
     message = f"{error_prefix}: {store_name} answers {status}{detail_note}."
+    server_text = f"{reason} {body}".lower()  # Nexus has no codes for its reasons
+    if status == 507 or "no space left on device" in server_text:
+        return StoreFull(message, f"The store is full. Free up space there. {_LOCAL_COPY_HINT}")
+    if "read-only" in server_text or "read only" in server_text:
+        hint = f"The store is read-only. Check its deployment policy and its disk. {_LOCAL_COPY_HINT}"
+        return StoreFault(message, hint, retryable=status >= 500)
     match status:
-        case 400 if "content type" in f"{reason} {body}".lower():
+        case 400 if "content type" in server_text:
             return StoreFault(
                 message,
                 "By default, Nexus rejects files of unknown type. Turn off Strict Content Type Validation "
                 "in the settings of that repository.",
                 retryable=False,
+            )
+        case 401 | 403 if not has_login:
+            error_class = AuthFailed if status == 401 else Forbidden
+            return error_class(
+                message, "No login was found. Set user_env and password_env, or use the keyring or netrc."
             )
         case 401:
             return AuthFailed(
@@ -252,6 +280,9 @@ def make_status_error(
             return Forbidden(message, "The user is not allowed to do this. Ask for the permission.")
         case 404:
             return NotFound(message, "Check the address and that the repository exists.")
+        case 405:
+            hint = "Check the address. In Nexus, it must be a hosted repository, not a group or a proxy."
+            return StoreFault(message, hint, retryable=False)
         case 407:
             return AuthFailed(message, "The proxy requires a user and password. Add them to its address.")
         case 413:
@@ -260,8 +291,6 @@ def make_status_error(
                 "The object is too large. Raise the limit in the store or in the proxy in front of it.",
                 retryable=False,
             )
-        case 507:
-            return StoreFull(message, f"The store is full. Free up space there. {_LOCAL_COPY_HINT}")
         case 301 | 302 | 303 | 307 | 308:
             location = sanitize((headers or {}).get("Location", "elsewhere"), 200)
             return ConfigError(message, f"It redirects to {location}. Configure that address instead.")

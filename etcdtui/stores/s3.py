@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 from etcdtui.errors import (
@@ -36,6 +36,9 @@ from etcdtui.stores.base import (
     make_upload_cancelled_error,
 )
 from etcdtui.stores.server_address import check_server_url, make_ssl_context
+
+if TYPE_CHECKING:
+    from etcdtui.network.proxies import Proxy
 
 PART_BYTES = 8 * 1024 * 1024
 """The size of the parts that are held in memory and uploaded. Smaller files need only one request."""
@@ -122,6 +125,7 @@ class S3Store:
         self._endpoint, self._region, self._profile, self._ca = endpoint, region, profile, ca
         self._encryption_args = _make_encryption_args(name, sse, sse_kms_key_id)
         self._cached_client: Any = None
+        self._proxy: Proxy | None = None  # known once the client exists
         self._current_part: _PartBody | None = None
         # until the server rejects SHA-256 checksums, as some compatible ones do
         self._supports_sha256 = True
@@ -380,11 +384,8 @@ class S3Store:
     def _client(self) -> Any:
         """The boto3 client, which is created on first use."""
         if self._cached_client is None:
-            endpoint_url = urlsplit(self._endpoint or "https://s3.amazonaws.com")
-            from etcdtui.stores.http import find_proxy  # late, because it imports urllib3
+            from etcdtui.stores.s3_connection import create_s3_client  # late, because it imports botocore
 
-            # Validate the proxy first. boto reads it too, and its errors would reveal the proxy's address.
-            find_proxy(endpoint_url.scheme, endpoint_url.hostname or "")
             boto3 = importlib.import_module("boto3")
             config = importlib.import_module("botocore.config").Config(
                 connect_timeout=min(_CONNECT_TIMEOUT, self._stall_timeout),
@@ -400,8 +401,8 @@ class S3Store:
                 s3={"addressing_style": "path" if self._endpoint else "auto"},
             )
             session = boto3.session.Session(profile_name=self._profile, region_name=self._region)
-            self._cached_client = session.client(
-                "s3", endpoint_url=self._endpoint, verify=self._ca, config=config
+            self._cached_client, self._proxy = create_s3_client(
+                session, self._name, self._endpoint, self._ca, config
             )
             self._cached_client.meta.events.register("before-send.s3", self._before_send)
         return self._cached_client
