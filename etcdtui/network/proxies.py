@@ -14,6 +14,7 @@ from urllib.parse import unquote_to_bytes, urlsplit
 import urllib3
 
 from etcdtui.errors import ConfigError
+from etcdtui.network.root_cause import find_root_cause
 
 _KUBECONFIG_SETTING = "proxy-url of the kubeconfig"
 _DEFAULT_PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
@@ -92,7 +93,10 @@ def make_pool_manager(proxy: Proxy | None, **options: Any) -> urllib3.PoolManage
 
 def is_proxy_failure(exc: BaseException) -> bool:
     """Return whether a request through a proxy failed before it got to the server."""
-    return isinstance(exc, urllib3.exceptions.ProxyError | urllib3.exceptions.NewConnectionError)
+    if isinstance(exc, urllib3.exceptions.ProxyError):
+        # urllib3 also blames the proxy for a connection that breaks after the request was sent.
+        return not isinstance(exc.original_error, ConnectionError)
+    return isinstance(exc, urllib3.exceptions.NewConnectionError)  # from SOCKS
 
 
 def describe_route(proxy: Proxy) -> str:
@@ -103,8 +107,9 @@ def describe_route(proxy: Proxy) -> str:
     return hint
 
 
-def suggest_proxy_remedy(proxy: Proxy, cause: BaseException, ca_setting: str) -> str:
+def suggest_proxy_remedy(proxy: Proxy, exc: BaseException, ca_setting: str) -> str:
     """Return the hint for a failure of the proxy itself."""
+    cause = find_root_cause(exc)
     if " 407 " in str(cause):  # http.client has no field for the status
         remedy = (
             "The proxy requires a login. Put USER:PASSWORD@ before its host. "

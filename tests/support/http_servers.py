@@ -2,9 +2,11 @@
 
 import http.server
 import json
+import select
 import socket
+import socketserver
 import threading
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from etcdtui.remote.kubernetes.api_client import ApiClient
@@ -29,6 +31,44 @@ class HeaderRecorder(QuietHandler):
     def do_GET(self):
         self.server.requests.append(self.headers.items())
         self.respond(200, b'{"kind": "Version"}')
+
+
+class HttpProxyHandler(QuietHandler):
+    """A proxy that leads every host name to the server's ``upstream_port``, given its ``authorization``."""
+
+    def do_CONNECT(self):
+        if self.headers["Proxy-Authorization"] != self.server.authorization:
+            return self.respond(407)
+        self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
+        relay(self.connection, self.server.upstream_port)
+
+    def do_GET(self):
+        if not self.path.startswith("http://"):
+            return self.respond(400)
+        lines = (self.requestline, *map(": ".join, self.headers.items()), "", "")
+        relay(self.connection, self.server.upstream_port, "\r\n".join(lines).encode())
+
+
+class SocksProxyHandler(socketserver.StreamRequestHandler):
+    """A SOCKS5 proxy like ``ssh -D``. It leads every host name to the server's ``upstream_port``."""
+
+    def handle(self):
+        _, count = self.rfile.read(2)
+        self.rfile.read(count)
+        self.wfile.write(b"\x05\x00")
+        _, _, _, kind = self.rfile.read(4)
+        self.server.requests.append(self.rfile.read(self.rfile.read(1)[0] if kind == 3 else 4))
+        self.rfile.read(2)
+        self.wfile.write(b"\x05\x00\x00\x01" + bytes(6))
+        relay(self.connection, self.server.upstream_port)
+
+
+def relay(client, port, first_bytes=b""):
+    with suppress(OSError), socket.create_connection(("127.0.0.1", port)) as upstream:
+        upstream.sendall(first_bytes)
+        other = {upstream: client, client: upstream}
+        while data := (ready := select.select(list(other), [], [])[0][0]).recv(65536):
+            other[ready].sendall(data)
 
 
 @contextmanager

@@ -37,6 +37,7 @@ from etcdtui.errors import (
 )
 from etcdtui.guidance.current_hints import format_help_command
 from etcdtui.network import proxies
+from etcdtui.network.root_cause import find_root_cause
 from etcdtui.network.trust import suggest_certificate_remedy
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.json_values import dict_at
@@ -106,7 +107,7 @@ def make_transport_error(
     """Return the error for a request that failed in transit."""
     error = _convert_transport_error(server, request, exc)
     if proxy and proxies.is_proxy_failure(exc):
-        cause = _find_root_cause(exc)
+        cause = find_root_cause(exc)
         write_note = " Nothing was written." if request.is_write else ""
         return type(error)(
             f"The API {server} cannot be reached through the proxy: {_describe_error(cause)}.{write_note}",
@@ -120,7 +121,7 @@ def make_transport_error(
 def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -> EtcdTuiError:
     """Convert an exception from urllib3 or the Kubernetes library into the matching etcdtui error."""
     subject = f"The API {server}"
-    cause = _find_root_cause(exc)
+    cause = find_root_cause(exc)
     write_was_sent = request.is_write and not _is_connect_failure(exc, cause)
     write_note = " Nothing was written." if request.is_write else ""
     connect_timeout, response_timeout = request.timeout
@@ -274,9 +275,12 @@ def _is_connect_failure(exc: Exception, cause: BaseException) -> bool:
         urllib3.exceptions.ConnectTimeoutError,
         urllib3.exceptions.NewConnectionError,
         urllib3.exceptions.NameResolutionError,
-        urllib3.exceptions.ProxyError,
     )
-    if isinstance(exc, connect_errors) or isinstance(cause, ConnectionRefusedError):
+    if (
+        isinstance(exc, connect_errors)
+        or proxies.is_proxy_failure(exc)
+        or isinstance(cause, ConnectionRefusedError)
+    ):
         return True
     # These appear in errors of the TLS handshake.
     return any(marker in str(exc) for marker in ("CERTIFICATE", "alert", "PEM", "MISMATCH]"))
@@ -288,12 +292,6 @@ def _describe_error(exc: object) -> str:
     last_line = lines[-1] if lines else type(exc).__name__
     text = re.sub(r"\s*\(_ssl\.c:\d+\)|\[(SSL(: \w+)?|Errno -?\d+)\]\s*", "", last_line)
     return text.strip().rstrip(".")
-
-
-def _find_root_cause(exc: BaseException) -> BaseException:
-    while (cause := exc.__cause__ or exc.__context__) is not None:
-        exc = cause
-    return exc
 
 
 def parse_status_message(body: bytes) -> str:

@@ -2,43 +2,20 @@
 
 from __future__ import annotations
 
-import socket
-import socketserver
-import struct
-import threading
-
 import pytest
 
-from etcdtui.errors import ConfigError, Unreachable
+from etcdtui.errors import ConfigError, Unreachable, WriteUnconfirmed
 from etcdtui.remote.kubernetes import websocket
 from etcdtui.remote.kubernetes.api_client import ApiClient
-from tests.support.http_servers import HeaderRecorder, find_closed_address, load_client, serve
+from tests.support.http_servers import (
+    HeaderRecorder,
+    QuietHandler,
+    SocksProxyHandler,
+    find_closed_address,
+    load_client,
+    serve,
+)
 from tests.support.waiting import WAIT_TIMEOUT
-
-
-class SocksProxyHandler(socketserver.StreamRequestHandler):
-    """A SOCKS5 proxy like ``ssh -D``. It forwards every host name to the fake API server."""
-
-    def handle(self):
-        _, count = self.rfile.read(2)
-        self.rfile.read(count)
-        self.wfile.write(b"\x05\x00")
-        _, _, _, kind = self.rfile.read(4)
-        host = self.rfile.read(self.rfile.read(1)[0] if kind == 3 else 4)
-        self.rfile.read(2)
-        self.server.requests.append(host)
-        with socket.create_connection(("127.0.0.1", self.server.upstream_port)) as upstream:
-            self.wfile.write(b"\x05\x00\x00\x01" + b"\0" * 4 + struct.pack(">H", 0))
-            back = threading.Thread(target=self._pump, args=(upstream,))
-            back.start()
-            while data := self.connection.recv(65536):
-                upstream.sendall(data)
-            upstream.shutdown(socket.SHUT_RDWR)
-            back.join()
-
-    def _pump(self, upstream):
-        while data := upstream.recv(65536):
-            self.wfile.write(data)
 
 
 @pytest.fixture
@@ -88,6 +65,20 @@ def test_socks_proxy_resolves_the_host_name(api_server, tmp_path):
             websocket.open_websocket(client.settings, "/exec", [], WAIT_TIMEOUT)
         client.close()
         assert proxy.requests == [b"api.private.invalid"] * 2
+
+
+def test_write_whose_response_is_lost_behind_a_proxy_is_unconfirmed(tmp_path):
+    class SilentHandler(QuietHandler):
+        def do_POST(self):
+            self.server.requests.append(self.rfile.read(int(self.headers["Content-Length"])))
+
+    with serve(SilentHandler) as proxy:
+        cluster = {"proxy-url": f"http://{proxy.address}"}
+        client = load_client(tmp_path, "http://api.private.invalid", cluster=cluster)
+        with pytest.raises(WriteUnconfirmed):
+            client.create("/api/v1/namespaces/shop/configmaps", {"metadata": {"name": "prices"}})
+        client.close()
+    assert len(proxy.requests) == 1
 
 
 def test_unreachable_socks_proxy_is_named_in_the_error(tmp_path):

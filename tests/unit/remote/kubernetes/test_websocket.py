@@ -1,13 +1,12 @@
 """The WebSocket client and the lab's server, tested with frames built here instead of by the library."""
 
 import http.server
-import select
 import socket
 import ssl
 import threading
 import time
 from base64 import b64encode
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from hashlib import sha1
 from unittest.mock import Mock
 
@@ -22,6 +21,7 @@ from etcdtui.lab.api.websocket import MessageChannel
 from etcdtui.remote.kubernetes import websocket
 from etcdtui.remote.kubernetes.pod_exec import ExecTarget, start_exec
 from tests.data.record import CertificateAuthority
+from tests.support.http_servers import relay
 from tests.support.waiting import WAIT_TIMEOUT
 
 CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
@@ -127,12 +127,8 @@ class UpgradeHandler(http.server.BaseHTTPRequestHandler):
 
 class TunnelHandler(http.server.BaseHTTPRequestHandler):
     def do_CONNECT(self):
-        with socket.create_connection(("127.0.0.1", int(self.path.rpartition(":")[2]))) as upstream:
-            self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
-            other = {upstream: self.connection, self.connection: upstream}
-            with suppress(OSError):
-                while data := (ready := select.select(list(other), [], [])[0][0]).recv(65536):
-                    other[ready].sendall(data)
+        self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
+        relay(self.connection, int(self.path.rpartition(":")[2]))
 
 
 @pytest.fixture
