@@ -7,7 +7,6 @@ goes into an unnamed file, which disappears with this process however it exits.
 
 from __future__ import annotations
 
-import shutil
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
@@ -22,7 +21,7 @@ from etcdtui.etcd.snapshot.space_usage import measure_space
 from etcdtui.etcd.snapshot_stream import SNAPSHOT_REQUEST, decode_snapshot
 from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.local_files import translate_os_errors
+from etcdtui.local_files import LocalFileError, translate_os_errors
 from etcdtui.model.cluster.database_usage import SpaceUsage
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView
 from etcdtui.model.space.inventory import KeyInventory
@@ -30,7 +29,7 @@ from etcdtui.monitoring.gateway_connection import open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.listed_keys import ListedKeys, list_keys
 from etcdtui.remote.etcd_pipe import GatewayPipe
-from etcdtui.text import format_size
+from etcdtui.temporary_space import choose_temporary_directory
 
 DOWNLOAD_IDLE_TIMEOUT = 10.0  # seconds without receiving any data
 MIN_FREE_BYTES = 64 << 20  # must remain free on this machine
@@ -104,9 +103,8 @@ def _open_temporary_snapshot(
     expected_bytes = endpoint.status.value.db_size
     with (
         translate_os_errors("Cannot store the snapshot in the temporary directory"),
-        tempfile.TemporaryFile() as file,
+        tempfile.TemporaryFile(dir=_choose_directory(expected_bytes)) as file,
     ):
-        _check_temp_space(expected_bytes)
         with closing(open_gateway_pipe(query_host, endpoint.url, endpoint.port or None, bulk=True)) as pipe:
             for chunk in decode_snapshot(_download_snapshot(pipe, cancelled)):
                 file.write(chunk)
@@ -119,16 +117,13 @@ def _has_gateway(query_host: QueryHost, endpoint: EndpointView) -> bool:
     return endpoint.transport is not EndpointTransport.ETCDCTL and query_host.access.can_open_pipe
 
 
-def _check_temp_space(needed_bytes: int) -> None:
-    directory = tempfile.gettempdir()
-    free_bytes = shutil.disk_usage(directory).free
-    if free_bytes < needed_bytes + MIN_FREE_BYTES:
-        raise NotAllowed(
-            f"The snapshot temporarily needs {format_size(needed_bytes + MIN_FREE_BYTES)} in {directory}, "
-            f"but only {format_size(free_bytes)} is free.",
-            "Set TMPDIR to a directory with more space.",
-            code=Refusal.DISK_FULL,
-        )
+def _choose_directory(snapshot_bytes: int) -> str:
+    try:
+        return choose_temporary_directory(snapshot_bytes + MIN_FREE_BYTES)
+    except LocalFileError as error:
+        if error.disk_full:
+            raise NotAllowed(error.message, error.hint, code=Refusal.DISK_FULL) from error
+        raise
 
 
 def _download_snapshot(pipe: GatewayPipe, cancelled: Callable[[], bool]) -> Iterator[bytes]:

@@ -49,6 +49,7 @@ def drop_host_only_facts(facts: HostFacts) -> HostFacts:
         backup_directory="",
         searched_directories=(),
         backup_disk=None,
+        job_directory_fault="",
         data_is_mount_point=None,
         pods_without_resources=(),
         has_host_access=False,

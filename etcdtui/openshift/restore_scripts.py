@@ -16,6 +16,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift import releases
 from etcdtui.openshift.containers import RunningContainer, parse_containers
 from etcdtui.openshift.host.host_scripts import COROSYNC_CONFIG_PATH
+from etcdtui.openshift.host.job_directory import describe_job_directory_fault
 from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script
@@ -59,6 +60,7 @@ class HostReport:
     old_data_size: int = 0  # old data that the script kept from an earlier restore
     raft_index: int | None = None  # highest one in revision.json, 0 if unreadable; None: no such file
     containers: tuple[RunningContainer, ...] = ()
+    job_directory_fault: str = ""  # why no job can be started, as a clause
 
 
 def build_report_script(layout: Layout, node: str, address: str) -> tuple[str, ...]:
@@ -72,6 +74,7 @@ def build_report_script(layout: Layout, node: str, address: str) -> tuple[str, .
         node,
         address,
         layout.resolve(COROSYNC_CONFIG_PATH),
+        layout.resolve(layout.jobs),
     )
     return (*layout.sudo, "sh", "-c", _REPORT_SCRIPT, "etcdtui-restore-look", *args)
 
@@ -112,6 +115,7 @@ def parse_report(output: str) -> HostReport:
         old_data_size=sum(old_data_sizes),
         raft_index=raft_indexes[0] if raft_indexes else None,
         containers=parse_containers(sections.get("container", [])),
+        job_directory_fault=describe_job_directory_fault(next(iter(sections.get("job-directory", [])), "")),
     )
 
 

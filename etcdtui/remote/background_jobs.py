@@ -22,12 +22,15 @@ from etcdtui.config.user import get_user_name
 from etcdtui.errors import CommandFailed, ConfigError, NotAllowed, UnexpectedOutput
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift.etcd_pod import has_exec_prefix
+from etcdtui.openshift.host.job_directory import JOB_DIRECTORY_REMEDY, describe_job_directory_fault
 from etcdtui.remote.command_wrapping import split_sudo_prefix
 from etcdtui.remote.runner import CommandResult, Runner
 from etcdtui.shell import load_script
 
 # jobs/common.sh exits with this code if an unprivileged user could write to the jobs directory.
 UNTRUSTED_DIRECTORY_EXIT_CODE = 77
+# It exits with one of these after a failed write.
+_DIRECTORY_STATE_BY_EXIT_CODE = {73: "unwritable", 75: "full"}
 
 JobPhase = Literal["absent", "running", "ended", "vanished"]
 """"absent" means that the job never started or its record was removed. "vanished" means that there is neither
@@ -169,6 +172,8 @@ def remove_job_record(runner: Runner, job: Job, timeout: float) -> None:
 
 def describe_script_failure(result: CommandResult, directory: str) -> tuple[str, str]:
     """Return a clause that says why a job or lock script failed, and a hint on what to do."""
+    if state := _DIRECTORY_STATE_BY_EXIT_CODE.get(result.status):
+        return describe_job_directory_fault(f"{state} {directory}"), JOB_DIRECTORY_REMEDY
     if result.status != UNTRUSTED_DIRECTORY_EXIT_CODE:
         return result.reason, ""
     path = directory.rstrip("/")

@@ -28,6 +28,7 @@ from etcdtui.child_processes.etcd_binaries import EtcdBinaries
 from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import Cancelled, EtcdTuiError, UnexpectedOutput
 from etcdtui.local_files import LocalFileError, require_free_space, translate_os_errors
+from etcdtui.temporary_space import choose_temporary_directory
 from etcdtui.text import describe_exception, format_duration, sanitize
 
 MEMBER_NAME = "rehearsal"
@@ -41,6 +42,7 @@ START_TIMEOUT = 120.0  # seconds until it serves reads
 REQUEST_TIMEOUT = 30.0  # seconds
 _STOP_TIMEOUT = 10.0  # seconds for etcd to stop cleanly
 _QUOTA_BYTES = 64 << 30
+_MIN_FREE_BYTES = 1 << 20
 _POLL_INTERVAL = 0.05
 _DISK_SPACE_HINT = "Free up space there, or set TMPDIR to another directory."
 _DISK_FULL_ERROR = "no space left on device"
@@ -87,17 +89,21 @@ class ScratchEtcd:
     UnexpectedOutput.
     """
 
-    def __init__(self, binaries: EtcdBinaries, cancelled: Callable[[], bool]) -> None:
+    def __init__(
+        self, binaries: EtcdBinaries, cancelled: Callable[[], bool], snapshot_bytes: int = 0
+    ) -> None:
+        self._needed_bytes = snapshot_bytes + WAL_BYTES
         self._binaries, self._cancelled = binaries, cancelled
         self._etcd: subprocess.Popen[bytes] | None = None
         self._reaper: Reaper | None = None
         self.directory = Path()
 
     def __enter__(self) -> Self:
+        parent = choose_temporary_directory(self._needed_bytes)
         with translate_os_errors("A directory for the rehearsal cannot be created"):
             # mkdtemp creates it with mode 0700. The prefix is short because socket paths are limited in
             # length.
-            self.directory = Path(tempfile.mkdtemp(prefix="etcdtui-"))
+            self.directory = Path(tempfile.mkdtemp(prefix="etcdtui-", dir=parent))
         try:
             if len(os.fsencode(self.directory / CLIENT_SOCKET)) > MAX_SOCKET_PATH_BYTES:
                 raise LocalFileError(
@@ -316,6 +322,12 @@ class ScratchEtcd:
             outcome = f"was killed by {signal.Signals(-status).name}"
         else:
             outcome = f"exited with code {status}"
+        if not self._can_write():  # the log is on the same disk, so it cannot give this reason
+            return ScratchEtcdFailed(
+                f"{self.directory.parent} on this machine became full or read-only, and {subject} {outcome}.",
+                _DISK_SPACE_HINT,
+                is_local_fault=True,
+            )
         disk_full = _DISK_FULL_ERROR in error_line.lower()
         has_local_error = any(pattern in error_line.lower() for pattern in _LOCAL_ERRORS)
         # SIGKILL comes from outside the program, for example from the out-of-memory killer.
@@ -325,6 +337,11 @@ class ScratchEtcd:
             f"{subject[:1].upper()}{subject[1:]} {outcome}: {error_line}.",
             hint,
             is_local_fault=is_local_fault,
+        )
+
+    def _can_write(self) -> bool:
+        return (
+            os.access(self.directory, os.W_OK) and shutil.disk_usage(self.directory).free >= _MIN_FREE_BYTES
         )
 
     def _read_error_line(self, name: str) -> str:

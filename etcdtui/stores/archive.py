@@ -24,6 +24,7 @@ from etcdtui.etcd.snapshot.resources_archive import (
 )
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import BLOCK_BYTES, PartialFile, require_free_space, translate_os_errors
+from etcdtui.temporary_space import choose_temporary_directory
 from etcdtui.text import format_number, format_size, sanitize
 
 MAX_UNPACKED_BYTES: Final = 32 << 30  # etcd's largest recommended database is 8 GiB
@@ -40,7 +41,8 @@ def unpack_archive(archive: Path, is_wanted: Callable[[str], bool]) -> Iterator[
     reaper = Reaper()
     try:
         with translate_os_errors(f"{archive} cannot be unpacked"):
-            directory = Path(tempfile.mkdtemp(prefix="etcdtui-"))
+            parent = choose_temporary_directory(archive.stat().st_size)
+            directory = Path(tempfile.mkdtemp(prefix="etcdtui-", dir=parent))
             reaper.register_for_removal(directory)
             with archive.open("rb") as file:
                 is_gzipped = file.peek(2).startswith(b"\x1f\x8b")

@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import random
+import shutil
 import signal
 import subprocess
 import sys
@@ -266,6 +267,14 @@ def test_scratch_etcd_has_a_private_directory_and_opens_no_port(tmp_path: Path) 
             lines = Path(f"/proc/net/{table}").read_text().splitlines()[1:]
             assert not [line for line in lines if line.split()[9] in inodes], table
         assert etcd.read_revision() == 9
+
+
+def test_program_that_fails_without_a_log_on_a_full_disk_does_not_fail_the_backup(tmp_path, monkeypatch):
+    full_disk = shutil.disk_usage(tmp_path)._replace(free=0)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: full_disk)
+    binaries = replace(get_binaries(NEWEST), etcd=Path(shutil.which("false")))
+    result = rehearse(write_snapshot_file(tmp_path, REAL_SNAPSHOTS[NEWEST]), binaries)
+    assert result.outcome is CheckOutcome.NOT_APPLICABLE and "TMPDIR" in result.hint
 
 
 def test_cancelled_rehearsal_leaves_no_files(tmp_path: Path) -> None:

@@ -153,7 +153,7 @@ def move_if_present(shell, source, target):
 
 
 @imitates("restore/report")
-def print_restore_report(shell, script, tools, data, backups, certificates, node, address, corosync):
+def print_restore_report(shell, script, tools, data, backups, certificates, node, address, corosync, jobs):
     host, release = shell.host, shell.cluster.release
     shell.print("etcdtui restore", f"hostname {host.hostname}")
     shell.stdout += openshift_scripts.format_installed_scripts(release)

@@ -150,6 +150,7 @@ class HostFacts:
     time_source: TimeSource | None = None  # None without chrony
     clock_error: float = 0.0  # possible error of ``clock_offset`` after a slow response
     restore_pod: RestorePod | None = None  # set if etcd's manifest is that of a restore pod
+    job_directory_fault: str = ""  # why no job can be started, as a clause
 
     def clock_agrees_with(self, offset: float, error: float, limit: float = MAX_CLOCK_SKEW_SECONDS) -> bool:
         """Return whether the host's clock offset matches ``offset``, the offset of another clock.

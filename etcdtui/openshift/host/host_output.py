@@ -16,6 +16,7 @@ from etcdtui.model.cluster.restore_pod import recognize_restore_pod
 from etcdtui.model.sources.problems import Fault
 from etcdtui.openshift.host import host_clock
 from etcdtui.openshift.host.chrony import parse_tracking
+from etcdtui.openshift.host.job_directory import describe_job_directory_fault
 from etcdtui.openshift.host.lock_state import parse_lock
 from etcdtui.openshift.host.printed_values import (
     get_first_line,
@@ -161,6 +162,7 @@ def parse_full_probe(
         omitted_backup_files=sum(
             int(count) for count in sections.get("cut", ()) if count.isdecimal() and len(count) < 10
         ),
+        job_directory_fault=describe_job_directory_fault(get_first_line(sections, "job-directory")),
         has_backup_script="script" in sections,
         etcdctl=get_first_line(sections, "etcdctl"),
         openssl="openssl" in sections,
@@ -181,6 +183,8 @@ def parse_quick_probe(
     """
     sections = _split_sections(stdout, "etcdtui glance", host)
     if not previous.listing_digest or _parse_files_digest(sections) != previous.listing_digest:
+        return None
+    if previous.job_directory_fault:  # only the full probe sees that it was repaired
         return None
     running = _parse_jobs(sections.get("job", ()))
     free = {disk.path: disk.free for disk in map(parse_disk_space, sections.get("df", ())) if disk}

@@ -27,6 +27,7 @@ from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.diagnosis.next_leader import is_slow_or_overloaded
 from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
+from etcdtui.openshift.host.job_directory import JOB_DIRECTORY_REMEDY
 from etcdtui.openshift.paths import Layout
 from etcdtui.text import format_duration, format_milliseconds, format_size, join_with_and, sanitize
 
@@ -213,12 +214,17 @@ class UnsuitableHost:
 def assess_backup_source(
     view: ClusterView, host: HostView, layout: Layout, required_bytes: int
 ) -> BackupCandidate | UnsuitableHost:
-    """Assess the host like ``assess_host``, and check that it has the files that the script archives."""
+    """Assess the host like ``assess_host``, and check that the script can run and has its files."""
     assessment = assess_host(view, host, layout, required_bytes)
-    pods = host.facts.value.pods_without_resources if host.facts.value else ()
-    if isinstance(assessment, UnsuitableHost) or not pods:
+    facts = host.facts.value
+    if isinstance(assessment, UnsuitableHost) or facts is None:
         return assessment
-    pod = sanitize(pods[0])
+    if facts.job_directory_fault:
+        reason = f"on {host.name}, {facts.job_directory_fault}"
+        return UnsuitableHost(reason, HostObstacle.DISK_SPACE, remedy=JOB_DIRECTORY_REMEDY)
+    if not facts.pods_without_resources:
+        return assessment
+    pod = sanitize(facts.pods_without_resources[0])
     return UnsuitableHost(
         f"the revision directory of the static pod {pod} on {host.name} is missing or empty",
         HostObstacle.PRUNED_REVISION,

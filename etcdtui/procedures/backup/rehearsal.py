@@ -200,7 +200,7 @@ def _restore_and_compare(
     """Restore the snapshot into a temporary etcd, and yield one check for each comparison with it."""
     facts = verification.facts
     assert facts is not None
-    with ScratchEtcd(binaries, cancelled) as etcd:
+    with ScratchEtcd(binaries, cancelled, snapshot.stat().st_size) as etcd:
         on_progress("reading the snapshot status with etcd's own tool", 0, 0)
         yield _check_etcd_hash(etcd, snapshot, facts, binaries)
         on_progress("restoring it", 0, 0)

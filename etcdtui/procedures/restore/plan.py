@@ -209,7 +209,8 @@ def make_control_plane_node(
     view = survey.view
     host_report = survey.reports.get(host.name, "")
     disabled_manifest_directory = ""
-    if use_disable_script and isinstance(host_report, HostReport):
+    # The script runs as a job. Where none can start, the manifest is moved instead.
+    if use_disable_script and isinstance(host_report, HostReport) and not host_report.job_directory_fault:
         disabled_manifest_directory = find_disabled_manifest_directory(host_report)
     return ControlPlaneNode(
         host=host.name,

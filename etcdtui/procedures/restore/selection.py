@@ -355,6 +355,8 @@ def require_restorable_host(
         *list_restore_obstacles(report, find_node_name(view, host)),
         *_list_disk_space_problems(report, sizes),
     ]
+    if report.job_directory_fault:
+        problems.append(f"{report.job_directory_fault} (layout.jobs sets another)")
     offset = _find_clock_error(view, host)
     if offset is not None:
         direction = "ahead" if offset > 0 else "behind"

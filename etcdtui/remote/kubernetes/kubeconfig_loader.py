@@ -24,9 +24,11 @@ from yaml import MarkedYAMLError, safe_load
 
 from etcdtui.config.text_files import MAX_KUBECONFIG_BYTES, describe_paste_artifact, read_bytes
 from etcdtui.errors import AuthFailed, ConfigError
+from etcdtui.local_files import LocalFileError
 from etcdtui.network.proxies import Proxy, find_api_proxy
 from etcdtui.remote.kubernetes import kubectl_rules
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
+from etcdtui.temporary_space import choose_credentials_directory
 from etcdtui.text import join_with_and, sanitize
 
 KubeconfigMtimes = tuple[tuple[int, int] | None, ...]
@@ -81,7 +83,12 @@ def load_settings(settings: Any, kubeconfig: str | None, context: str | None, pr
     user = user_entry["user"] if user_entry and user_entry.safe_get("user") else None
     kubectl_rules.normalize_entries(cluster, user)
     expires = _run_login_program(cluster, user, program)
-    loader = kube_config.KubeConfigLoader(merged, active_context=context_name, config_base_path=None)
+    loader = kube_config.KubeConfigLoader(
+        merged,
+        active_context=context_name,
+        config_base_path=None,
+        temp_file_path=_choose_certificate_directory(cluster, user),
+    )
     with _LOAD_LOCK:
         loader.load_and_set(settings)
     _check_server_url(settings.host, paths)
@@ -102,6 +109,19 @@ def load_settings(settings: Any, kubeconfig: str | None, context: str | None, pr
 def get_proxy(settings: Any) -> Proxy | None:
     """Return the proxy that leads to the API, if there is one."""
     return getattr(settings, "chosen_proxy", None)
+
+
+def _choose_certificate_directory(*entries: Any) -> str | None:
+    """Return where the library may write the certificates and keys in ``entries``, if there are any."""
+    has_data = any(
+        str(key).endswith("-data") for entry in entries if entry is not None for key in entry.value
+    )
+    try:
+        return choose_credentials_directory() if has_data else None
+    except LocalFileError as error:
+        raise ConfigError(
+            f"The kubeconfig's certificates cannot be stored. {error.message}", error.hint
+        ) from error
 
 
 def get_impersonation_headers(settings: Any) -> list[tuple[str, str]]:

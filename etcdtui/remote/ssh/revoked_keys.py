@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import binascii
 import subprocess
-import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -65,15 +64,12 @@ def _is_in_key_list(text: str, keys: Sequence[bytes]) -> bool:
 def _is_in_krl(file: str, presented: tuple[str, bytes]) -> bool:
     """Ask ssh-keygen whether the revocation list ``file`` has this key. Raises ValueError if it fails."""
     key_type, key_bytes = presented
-    with tempfile.NamedTemporaryFile("w", prefix="etcdtui-", suffix=".pub") as key_file:
-        key_file.write(f"{key_type} {base64.b64encode(key_bytes).decode()}\n")
-        key_file.flush()
-        result = subprocess.run(
-            ["ssh-keygen", "-Q", "-f", file, key_file.name],
-            capture_output=True,
-            stdin=subprocess.DEVNULL,
-            timeout=5.0,
-        )
+    result = subprocess.run(
+        ["ssh-keygen", "-Q", "-f", file, "/dev/stdin"],
+        capture_output=True,
+        input=f"{key_type} {base64.b64encode(key_bytes).decode()}\n".encode(),
+        timeout=5.0,
+    )
     if result.returncode == 0:
         return False
     if b"REVOKED" in result.stdout:

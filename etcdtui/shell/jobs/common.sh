@@ -5,8 +5,13 @@
 # moment.
 # trusts: whether user $1 is this one, or may run a shell as root anyway. Such a user keeps the directory,
 # because a job that runs under that ID has yet to write its exit code there.
+# failed: ends the script after a failed write, with an exit code for the cause. dash calls a full disk an
+# "I/O error".
+. ./space.sh
 . ./state.sh
 
+directory=$1
+failed() { case $(space "$directory" 2>/dev/null) in full) exit 75;; unwritable) exit 73;; *) exit 1;; esac; }
 trusts() {
   me=$(id -u)
   if [ "$1" = "$me" ]; then return 0; fi

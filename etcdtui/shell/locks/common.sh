@@ -26,7 +26,7 @@ remove() {
 new() {
   n=$f.$id.$$
   (umask 077; printf '{"run": "%s", "since": %s, %s\n' "$id" "$(date +%s)" "$rest" >"$n") ||
-    { rm -f "$n"; exit 1; }
+    { rm -f "$n"; failed; }
 }
 take() {
   new

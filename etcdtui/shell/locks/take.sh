@@ -3,9 +3,9 @@
 . ./common.sh
 
 d=$1; id=$2; rest=$3
-case $d in ?*/*) (umask 077; mkdir -p "${d%/*}") || exit 1;; esac
+case $d in ?*/*) (umask 077; mkdir -p "${d%/*}") || failed;; esac
 said=$(mkdir -m 700 "$d" 2>&1)
 ours
 f=$d/lock
-if [ ! -d "$d" ]; then echo "$said" >&2; exit 1; fi
+if [ ! -d "$d" ]; then echo "$said" >&2; failed; fi
 take

@@ -3,6 +3,7 @@
 # number of certificates, maximum number of files, another directory of backups, the configuration of
 # corosync, static pod resources.
 . ./common.sh
+. ../jobs/space.sh
 . ../jobs/state.sh
 . ../locks/stamp.sh
 . ../common/mount.sh
@@ -77,6 +78,7 @@ done
 if [ -f "$script" ] && [ -x "$script" ]; then printf 'script\n'; fi
 if [ -f "$corosync" ]; then printf 'pacemaker\n'; fi
 working
+printf 'job-directory %s %s\n' "$(space "$jobs" 2>/dev/null)" "$jobs"
 ends() {
   case $1 in
     "$host"/configmaps/*) awk -v end='exec openssl x509 -noout -enddate 2>/dev/null' '

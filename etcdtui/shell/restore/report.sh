@@ -1,9 +1,10 @@
 # shellcheck shell=sh
 # Arguments: restore script, common tools, data, backup directory, host certificates, node, its address, the
-# configuration of corosync.
+# configuration of corosync, the job directory.
 
 . ../probe/common.sh
 . ../common/openssl.sh
+. ../jobs/space.sh
 
 script=$1 tools=$2 data=$3 folder=$4 host=$5 node=$6 address=$7
 printf 'etcdtui restore\n'
@@ -23,6 +24,7 @@ disk() { df -Pk "$(near "$2")" 2>/dev/null | tail -n 1 | awk -v w="$1" '{ print 
 disk data "$data"
 disk parent "${data%/*}"
 disk folder "$folder"
+printf 'job-directory %s %s\n' "$(space "$9" 2>/dev/null)" "$9"
 held() { [ -e "$2" ] && printf '%s %s\n' "$1" "$(du -sk -- "$2" 2>/dev/null | cut -f 1)"; }
 held size "$data/member"
 for one in "$data"/* "$data"/.[!.]*; do

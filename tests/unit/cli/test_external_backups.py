@@ -7,7 +7,6 @@ import json
 import os
 import stat
 import tarfile
-import tempfile
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -54,7 +53,7 @@ Capture = pytest.CaptureFixture[str]
 def scratch(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """The directory where archives are unpacked. No test may leave anything there."""
     directory = tmp_path_factory.mktemp("scratch")
-    monkeypatch.setattr(tempfile, "tempdir", str(directory))
+    monkeypatch.setenv("TMPDIR", str(directory))
     yield directory
     assert os.listdir(directory) == []
 

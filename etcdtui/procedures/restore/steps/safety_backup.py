@@ -11,7 +11,9 @@ from collections.abc import Callable
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import stderr_causes
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.surviving_data import find_newest_survivor
+from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.backup import verify_on_host
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -48,7 +50,22 @@ def choose_fresh_backup_host(survey: Survey) -> FreshBackup:
         return FreshBackup(
             why="No etcd member responds, so no snapshot can be taken. The data on the disks is kept."
         )
+    if not _can_start_job(survey, newest.host):
+        # Another member will do only if its backup misses nothing.
+        healthy_names = {row.member.name for row in assess_cluster(view).health.members if row.is_healthy}
+        substitutes = [
+            survivor
+            for survivor in running_members
+            if _can_start_job(survey, survivor.host)
+            and (survivor.position == newest.position or {survivor.name, newest.name} <= healthy_names)
+        ]
+        newest = find_newest_survivor(substitutes) or newest
     return FreshBackup(newest.host, newest.size)
+
+
+def _can_start_job(survey: Survey, host: str) -> bool:
+    report = survey.reports.get(host)
+    return not (isinstance(report, HostReport) and report.job_directory_fault)
 
 
 def make_fresh_backup_steps(decision: RestoreDecision) -> tuple[Step, ...]:

@@ -330,6 +330,11 @@ class TestRefusals:
             reason for reason in procedure.reasons if reason.startswith("masternode3")
         )
 
+    def test_backup_is_refused_when_no_host_can_start_a_job(self):
+        fault = "the job directory is not writable"
+        text = get_refusal(make_view_with_hosts(lambda n: make_host_with_facts(n, job_directory_fault=fault)))
+        assert fault in text and "layout.jobs" in text
+
     def test_backup_is_refused_when_the_script_is_missing(self):
         text = get_refusal(make_view_with_hosts(lambda n: make_host_with_facts(n, has_backup_script=False)))
         assert "/usr/local/bin/cluster-backup.sh is not on masternode1" in text
