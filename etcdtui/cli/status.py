@@ -94,6 +94,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
         print(f"{name} has neither hosts nor a kubeconfig. {hint}", file=sys.stderr)
         timeout = etcd_timeout = 0.0  # nothing can respond, but a verdict is still needed
     cluster = make_cluster(config)
+    cluster.extends_waits = not options.timeout
     cluster.start()
     try:
         wait_for_sources(cluster, timeout, etcd_timeout)

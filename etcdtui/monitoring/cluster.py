@@ -19,7 +19,12 @@ from etcdtui.monitoring.diagnoses import DiagnosisWatcher, ProfileWatcher
 from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient, create_host_runner
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
-from etcdtui.monitoring.readiness import are_locations_listed, is_api_down_without_quorum, is_startup_finished
+from etcdtui.monitoring.readiness import (
+    are_locations_listed,
+    is_api_down_without_quorum,
+    is_startup_finished,
+    is_verdict_awaiting_login,
+)
 from etcdtui.monitoring.saved_inventory import SavedClusterState, get_inventory_path
 from etcdtui.monitoring.watch_list import HOST_NAMES_TIMEOUT, WatchList
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
@@ -44,6 +49,7 @@ if TYPE_CHECKING:
 
 HEALTH_CHECK_TIMEOUT = 30.0  # seconds
 VERDICT_DRAWING_SECONDS = 0.15
+MAX_LOGINS_BEFORE_VERDICT = 3  # one after another, on a host that allows one session for each
 
 
 class Cluster:
@@ -82,6 +88,8 @@ class Cluster:
         )
         self._api_client = SharedApiClient(config, self._log)
         self._transports = TransportPool(config, connect, self._log, self._api_client, self._state.view)
+        self._state.list_login_statuses = self._transports.list_login_statuses
+        self.extends_waits = True  # false if the user has set a limit of their own
         saved_state = SavedClusterState(get_inventory_path(state, config.inventory_name), config.api_cluster)
         self._watchers = WatchList(
             config, self._state, saved_state, self._transports, self._backup_watchers, explain_lock, self
@@ -199,8 +207,20 @@ class Cluster:
         return self.view()
 
     def wait(self, condition: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
-        """Block until the view meets ``condition``, for at most ``timeout`` seconds."""
-        return self._state.wait(condition, timeout)
+        """Block until the view meets ``condition``, for at most ``timeout`` seconds.
+
+        The time starts again after a slow login without which there is no verdict.
+        """
+        view = self._state.wait(condition, timeout)
+        for _ in range(MAX_LOGINS_BEFORE_VERDICT if self.extends_waits and timeout > 0 else 0):
+            if not is_verdict_awaiting_login(view) or condition(view):
+                break
+            self._state.wait(
+                lambda later: condition(later) or not is_verdict_awaiting_login(later),
+                view.login_allowance,
+            )
+            view = self._state.wait(condition, timeout)
+        return view
 
     def probe_member(
         self, member_id: int, on_progress: Callable[[MemberProbeResult], None]

@@ -31,6 +31,7 @@ from etcdtui.monitoring.metric_recording import record_endpoint_metrics
 if TYPE_CHECKING:
     from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
     from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.remote.runner import LoginStatus
 
 MAX_ROUND_TRIP_SAMPLES = 10  # kept for each host
 MAX_SHARED_VIEW_AGE_SECONDS = 1.2  # a little more than the time between two updates of the screen
@@ -89,6 +90,7 @@ class ClusterState:
 
     def __init__(self, settings: ClusterSettings, clock: Callable[[], float] = time.time) -> None:
         self.clock = clock
+        self.list_login_statuses: Callable[[], list[LoginStatus]] = list
         self._settings = settings
         self._lock = threading.Lock()
         self._changed = threading.Condition(self._lock)
@@ -125,6 +127,8 @@ class ClusterState:
 
     def view(self) -> ClusterView:
         """Return a new view of this instant."""
+        statuses = self.list_login_statuses()
+        logins = [login for status in statuses if (login := status.pending_login)]
         with self._lock:
             self._shared_view = ClusterView(
                 name=self._settings.name,
@@ -137,6 +141,8 @@ class ClusterState:
                 query_host=self._query_host,
                 query_host_count=self._query_host_count,
                 checked_from=self._checked_from,
+                pending_logins=tuple(login for login in logins if login.host in self._hosts),
+                login_allowance=max((status.login_allowance for status in statuses), default=0.0),
                 started=self._started,
                 read_only=self._settings.read_only,
                 hints=get_hint_style(),

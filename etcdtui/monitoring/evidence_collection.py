@@ -20,7 +20,12 @@ from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
 from etcdtui.model.membership.members import Member
 from etcdtui.monitoring.member_probe import complete_probe, make_unstarted_probe
-from etcdtui.monitoring.readiness import INVARIANTS_WAIT_TIMEOUT, are_invariants_checked, has_verdict
+from etcdtui.monitoring.readiness import (
+    INVARIANTS_WAIT_TIMEOUT,
+    are_invariants_checked,
+    has_verdict,
+    is_verdict_awaiting_login,
+)
 from etcdtui.parallel import BackgroundCall, Failure, Finished, call_for_each
 
 if TYPE_CHECKING:
@@ -117,7 +122,10 @@ class EvidenceCollection:
     def _wait_for_members(self) -> ClusterView:
         """Wait for all sources, but for slow ones only until the members have been queried."""
         _start_work("waiting for the sources", self._wait_for_sources).wait(SLOW_SOURCES_TIMEOUT)
-        self._cluster.wait(has_verdict, self._seconds_left / 2)
+        seconds_left, awaits_login = self._seconds_left, is_verdict_awaiting_login(self._cluster.view())
+        self._cluster.wait(has_verdict, seconds_left / 2)
+        if awaits_login:  # the checks still need their time
+            self._deadline = time.monotonic() + seconds_left
         return self._cluster.wait(
             lambda view: not view.query_host or assess_cluster(view).health.level is not HealthLevel.UNKNOWN,
             min(SECOND_OPINION_TIMEOUT, self._seconds_left / 2),

@@ -88,6 +88,21 @@ def has_enough_metrics(view: ClusterView) -> bool:
     return True
 
 
+def is_awaiting_login(view: ClusterView) -> bool:
+    """Return whether a login is in progress that may take longer than the usual timeouts."""
+    return any(login.allowance for login in view.pending_logins)
+
+
+def is_verdict_awaiting_login(view: ClusterView) -> bool:
+    """Return whether the members have not been queried while a login is within the time allowed for it."""
+    return is_awaiting_login(view) and not are_members_queried(view)
+
+
+def are_logins_finished(view: ClusterView) -> bool:
+    """Return whether no login is worth waiting for, and the hosts have been read over SSH where it works."""
+    return not is_awaiting_login(view) and has_tried_ssh(view) and are_hosts_inspected(view)
+
+
 def has_tried_ssh(view: ClusterView) -> bool:
     """Return whether SSH has succeeded or failed on every host, even on those where the API was faster."""
     return not any(host.awaits_ssh for host in view.hosts)

@@ -46,6 +46,8 @@ class Ping:
         deadline = self._clock() + timeout
         if self._stream is None:
             self._stream = self._runner.stream(self._command, timeout=timeout)
+            # A slow login may have used up the time.
+            deadline = max(deadline, self._clock() + timeout / 2)
             # Discard the first round trip, which includes the time for cat to start.
             self._time_round_trip(deadline, timeout)
         return self._time_round_trip(deadline, timeout)

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Protocol
+from typing import Protocol, runtime_checkable
+
+from etcdtui.model.sources.logins import PendingLogin
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,3 +84,15 @@ class Runner(Protocol):
 
     def close(self) -> None:
         """Close all connections. Calls in progress fail with an error."""
+
+
+@runtime_checkable
+class LoginStatus(Protocol):
+    """What a runner that logs in over SSH reports about its logins. Nothing here blocks."""
+
+    @property
+    def pending_login(self) -> PendingLogin | None: ...
+    @property
+    def login_allowance(self) -> float: ...
+    @property
+    def ignored_keywords(self) -> tuple[str, ...]: ...

@@ -13,6 +13,7 @@ import pytest
 from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.errors import AuthFailed, HostKeyChanged, HostKeyUnknown
 from etcdtui.remote.ssh.config import resolve_target
+from etcdtui.remote.ssh.keywords import KEYWORDS, list_ignored_keywords
 from etcdtui.remote.ssh.ssh_config import read_ssh_settings
 from etcdtui.remote.ssh.ssh_runner import SshRunner
 from tests.live.ssh_servers import LONG_TIMEOUTS, SSHD, Sshd, get_user_name, make_key, stop_on_exit
@@ -200,3 +201,9 @@ def test_chain_of_jump_hosts_is_followed_as_in_openssh(server, tmp_path):
         (tmp_path / "config").write_text("".join(lines))
         assert try_both_clients(tmp_path / "config") == (True, True)
         assert [sshd.logins() for sshd in (outer, first, second)] == [2, 2, 2]
+
+
+def test_every_keyword_that_ssh_prints_is_classified_and_no_default_is_reported():
+    settings = read_ssh_settings("m1", "/dev/null", "m1", None, None)
+    assert set(settings) <= {keyword.lower() for keyword in KEYWORDS}
+    assert list_ignored_keywords(settings) == ()

@@ -112,9 +112,7 @@ def test_short_timeout_reports_that_the_banner_was_missing(shared_server):
         runner = SshRunner(
             replace(shared_server.target(), port=silent.getsockname()[1]), timeouts=SHORT_TIMEOUTS
         )
-        with pytest.raises(
-            TimedOut, match=r"does not answer: the sshd of master1 sent no greeting within 0\.\d+ s"
-        ):
+        with pytest.raises(TimedOut, match=r"does not answer: still waiting for the SSH greeting of master1"):
             runner.run(("true",), timeout=0.3)
         runner.close()
 
@@ -161,13 +159,6 @@ def test_changed_host_key_is_refused(shared_server, tmp_path):
     file.write_text(f"# a comment\n[127.0.0.1]:{shared_server.port} {other}")
     with pytest.raises(HostKeyChanged, match=rf"instead of ssh-ed25519 SHA256:.*{file}, line 2"):
         run_echo(shared_server.target(), known_hosts=(str(file),))
-
-
-def test_revoked_host_key_is_refused(shared_server, tmp_path):
-    file = tmp_path / "known_hosts"
-    file.write_text("@revoked * " + shared_server.host_key.with_suffix(".pub").read_text())
-    with pytest.raises(HostKeyChanged, match="revoked"):
-        run_echo(shared_server.target(), known_hosts=(str(shared_server.known), str(file)))
 
 
 def test_host_key_is_found_under_a_hashed_name_in_a_second_file(shared_server, tmp_path):
@@ -275,14 +266,6 @@ def test_error_names_the_jump_host_that_cannot_reach_the_target(shared_server):
         run_echo(target)
 
 
-def test_error_names_the_jump_host_that_forbids_forwarding(tmp_path, shared_server):
-    with (
-        stop_on_exit(Sshd(tmp_path / "jump", "AllowTcpForwarding no")) as jump,
-        pytest.raises(Unreachable, match="The jump host bastion does not forward"),
-    ):
-        run_echo(shared_server.target(), jumps=(jump.target(name="bastion"),))
-
-
 def test_proxy_command_carries_the_connection_and_ends_with_it(shared_server):
     script = (
         "import socket,sys,threading as t,os\n"
@@ -378,14 +361,6 @@ def test_low_max_sessions_is_handled_with_more_connections(tmp_path):
             assert stream.receive(WAIT_TIMEOUT) == b"x"
         assert runner.run(("true",), timeout=WAIT_TIMEOUT).ok
         assert server.logins() == 3
-        runner.close()
-
-
-def test_server_that_allows_no_sessions_is_unreachable(tmp_path):
-    with stop_on_exit(Sshd(tmp_path / "server", "MaxSessions 0")) as server:
-        runner = server.runner()
-        with pytest.raises(Unreachable, match="refuses to open a session"):
-            runner.run(("true",), timeout=WAIT_TIMEOUT)
         runner.close()
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.config.clusters import ConfiguredHost, SshOptions
-from etcdtui.errors import AuthFailed, HostKeyChanged, HostKeyUnknown, Unreachable
+from etcdtui.errors import AuthFailed, HostKeyChanged, HostKeyUnknown
 from etcdtui.remote.ssh.config import resolve_target
 from etcdtui.remote.ssh.keys import _load_private_key
 from etcdtui.remote.ssh.ssh_config import read_ssh_settings
@@ -291,9 +291,3 @@ def test_jump_host_that_also_requires_a_password_suggests_proxy_command(config, 
         with pytest.raises(AuthFailed, match="jump requires more than a key") as caught:
             config.login()
     assert "ProxyCommand ssh -W %h:%p jump" in caught.value.hint
-
-
-def test_error_quotes_the_stderr_of_a_failed_proxy_command(config):
-    config.write("ProxyCommand sh -c 'echo no session for you >&2; exit 3'")
-    with pytest.raises(Unreachable, match="ProxyCommand to m1 failed to connect: no session for you"):
-        config.login()

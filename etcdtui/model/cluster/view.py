@@ -24,6 +24,7 @@ from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList
+from etcdtui.model.sources.logins import PendingLogin
 from etcdtui.model.sources.readings import Reading
 
 if TYPE_CHECKING:
@@ -120,6 +121,8 @@ class ClusterView:
     query_host: str = ""
     query_host_count: int = 0  # number of usable query hosts
     checked_from: tuple[str, ...] = ()  # The hosts from which the current problem was checked.
+    pending_logins: tuple[PendingLogin, ...] = ()
+    login_allowance: float = 0.0  # seconds that a login to the slowest host may add to a command
     started: float = 0.0
     read_only: bool = False
     hints: HintStyle = DASHBOARD_HINTS  # whether advice names keys or commands

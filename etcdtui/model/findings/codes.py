@@ -71,6 +71,7 @@ class FindingCode(StrEnum):
     CSRS_PENDING = "csrs-pending", 2
     HOST_UNREADABLE = "host-unreadable", 4
     HOST_LACKS_TOOLS = "host-lacks-tools", 5
+    LOGIN_PENDING = "login-pending", 5
     EXEC_FORBIDDEN = "exec-forbidden", 3
     NO_HOST_REACHABLE = "no-host-reachable", 0
     HOST_NOT_IN_CLUSTER = "host-not-in-cluster", 5

@@ -60,6 +60,17 @@ def check_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             if host not in forbidden_hosts:
                 yield _make_unreachable_finding(view, health, host)
             continue
+        login = next((login for login in view.pending_logins if login.host == host.name), None)
+        if login is not None and host.link.read_at is None:
+            yield Finding(
+                FindingCode.LOGIN_PENDING,
+                f"login-{host.name}",
+                Severity.ADVICE,
+                login.describe(),
+                "Its files and disks have not been read yet.",
+                "ConnectTimeout in ssh_config sets how long etcdtui waits.",
+                host.name,
+            )
         if host.facts.problem is not None:
             yield Finding(
                 FindingCode.HOST_UNREADABLE,

@@ -24,7 +24,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.ping import RESTART_TIMEOUT, Ping
-from etcdtui.remote.runner import CommandResult, Runner, Stream
+from etcdtui.remote.runner import CommandResult, LoginStatus, Runner, Stream
 from etcdtui.runtime import THREADED_RUNTIME, Flag, Runtime
 
 SSH_HEAD_START_SECONDS = 0.8  # after this, the API is tried too
@@ -32,7 +32,7 @@ SSH_RETRY_INTERVAL = 30.0  # seconds, while the API is in use
 # Seconds, while neither works. Single API requests fail when etcd is unhealthy.
 API_RETRY_INTERVAL = 2.0
 DEBUG_POD_START_TIMEOUT = 90.0  # seconds to start and run a first command
-CONNECT_TIMEOUT = 8.0  # seconds
+CONNECT_TIMEOUT = 8.0  # seconds; the SSH runner adds the time that ConnectTimeout allows
 
 log = logging.getLogger(__name__)
 
@@ -57,12 +57,14 @@ class HostTransport:
         ssh: Runner | None,
         api: ApiHostRunner | None,
         runtime: Runtime = THREADED_RUNTIME,
+        logins: LoginStatus | None = None,
     ) -> None:
         """Set up the transport. ``get_pod_name`` returns the name of the etcd pod on the host."""
         any_runner = ssh or api
         assert any_runner is not None
         self.host = any_runner.host
         self._runtime = runtime
+        self.logins = logins
         self._active_method = AccessMethod.API if ssh is None else AccessMethod.SSH
         self._has_debug_pod = False
         self._etcd_pod_missing = False
@@ -241,6 +243,7 @@ class HostTransport:
         If neither works, raise one of their errors.
         """
         started_at = self._runtime.monotonic()
+        awaits_first_login = not self._ssh_has_worked and self.logins and self.logins.login_allowance
         ssh_attempt = self._get_or_start_attempt(AccessMethod.SSH)
         api_attempt: _ConnectAttempt | None = None
         while True:
@@ -253,6 +256,9 @@ class HostTransport:
             if api_attempt is not None and api_attempt.succeeded:
                 return AccessMethod.API
             api_error = api_attempt.error if api_attempt else None
+            if elapsed >= timeout and awaits_first_login and not ssh_attempt.error:
+                started_at, api_attempt = self._runtime.monotonic(), None  # also try the API again
+                continue
             if elapsed >= timeout or (ssh_attempt.error and api_error):
                 raise self._choose_error(ssh_attempt.error, api_error).with_traceback(None)
             # Until the API is being tried too, wake up when SSH's head start ends.

@@ -14,7 +14,7 @@ from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient,
 from etcdtui.monitoring.hosts.discovery import is_loopback
 from etcdtui.monitoring.hosts.host_transport import ApiHostRunner, HostTransport
 from etcdtui.openshift import etcd_pod
-from etcdtui.remote.runner import Runner
+from etcdtui.remote.runner import LoginStatus
 
 
 class TransportPool:
@@ -54,9 +54,9 @@ class TransportPool:
             host, self._config.ssh
         )
         uses_api_only = can_use_api and (self._config.reach == "api" or is_port_forwarded)
-        ssh: Runner | None = None
-        if not uses_api_only:
-            ssh = LoggedRunner(self._connect(host, self._config.ssh), self._log)
+        runner = None if uses_api_only else self._connect(host, self._config.ssh)
+        ssh = None if runner is None else LoggedRunner(runner, self._log)
+        logins = runner if isinstance(runner, LoginStatus) else None
 
         def find_node_name() -> str:
             return get_node_name(host, self._get_view())
@@ -66,7 +66,9 @@ class TransportPool:
         if can_use_api:
             node_runner = NodeRunner(host.name, find_node_name, jobs_directory, self._api.get)
             api = LoggedApiHostRunner(node_runner, self._log)
-        transport = HostTransport(host.layout, lambda: etcd_pod.format_pod_name(find_node_name()), ssh, api)
+        transport = HostTransport(
+            host.layout, lambda: etcd_pod.format_pod_name(find_node_name()), ssh, api, logins=logins
+        )
         with self._lock:
             self._transports[host.name] = transport
         return transport
@@ -78,6 +80,9 @@ class TransportPool:
     def list_transports(self) -> tuple[HostTransport, ...]:
         with self._lock:
             return tuple(self._transports.values())
+
+    def list_login_statuses(self) -> list[LoginStatus]:
+        return [transport.logins for transport in self.list_transports() if transport.logins]
 
     def clean_up_old_debug_pods(self) -> None:
         """Delete debug pods left behind by earlier runs on this machine, once and in the background."""

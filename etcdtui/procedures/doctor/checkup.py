@@ -17,7 +17,12 @@ from etcdtui.model.cluster.health import is_host_outside_cluster
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
-from etcdtui.monitoring.readiness import are_hosts_inspected, are_locations_listed
+from etcdtui.monitoring.readiness import (
+    are_hosts_inspected,
+    are_locations_listed,
+    are_logins_finished,
+    is_awaiting_login,
+)
 from etcdtui.parallel import BackgroundCall, Failure, Timeout, Value
 from etcdtui.procedures.doctor import hosts
 from etcdtui.procedures.doctor.api import check_api
@@ -163,9 +168,12 @@ def run_all_checks(
     )
     listing_deadline = time.monotonic() + FIRST_VIEW_TIMEOUT
     if config.hosts or config.kubeconfig is not None:
-        cluster.wait(are_hosts_known, FIRST_VIEW_TIMEOUT)
+        view = cluster.wait(are_hosts_known, FIRST_VIEW_TIMEOUT)
+        if is_awaiting_login(view):
+            cluster.wait(are_logins_finished, view.login_allowance)
+    host_timeout = CHECK_TIMEOUT + cluster.view().login_allowance
     hosts_task = progress.start(
-        Topic.SSH, partial(_check_hosts, cluster, config), CHECK_TIMEOUT + MANIFEST_READ_TIMEOUT
+        Topic.SSH, partial(_check_hosts, cluster, config, host_timeout), host_timeout + MANIFEST_READ_TIMEOUT
     )
     # Even if the hosts used up the time, leave enough to read the manifests.
     listing_timeout = max(MANIFEST_READ_TIMEOUT, listing_deadline - time.monotonic())
@@ -207,7 +215,7 @@ def are_hosts_known(view: ClusterView) -> bool:
     return are_hosts_inspected(view) and not has_timed_out
 
 
-def _check_hosts(cluster: Cluster, config: ClusterConfig) -> list[DoctorResult]:
+def _check_hosts(cluster: Cluster, config: ClusterConfig, timeout: float) -> list[DoctorResult]:
     """Check all hosts in parallel over SSH. Those for which SSH is not set up are checked through the API."""
     view = cluster.view()
     health = assess_cluster(view).health
@@ -220,7 +228,8 @@ def _check_hosts(cluster: Cluster, config: ClusterConfig) -> list[DoctorResult]:
     if not current_hosts:
         return [hosts.explain_no_host(config, view)]
     tasks = {
-        host.name: CheckTask(Topic.SSH, partial(_check_host, cluster, view, host)) for host in current_hosts
+        host.name: CheckTask(Topic.SSH, partial(_check_host, cluster, view, host), timeout)
+        for host in current_hosts
     }
     results_by_host = {name: task.wait() for name, task in tasks.items()}
     # SSH may only have been tried speculatively. It is not tried at all with reach = "api", or if a node has
@@ -251,4 +260,5 @@ def _check_host(cluster: Cluster, view: ClusterView, host: HostView) -> list[Doc
         problem = host.link.problem or error
         return [hosts.explain_ssh_error(ConfigError(problem.message, problem.hint))]
     transport.reconnect()  # an earlier failure may have been temporary
-    return hosts.check_host(view, host, transport.layout, transport.ssh) if transport.ssh else []
+    ignored = transport.logins.ignored_keywords if transport.logins else ()
+    return hosts.check_host(view, host, transport.layout, transport.ssh, ignored) if transport.ssh else []

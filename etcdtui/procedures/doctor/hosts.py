@@ -26,21 +26,25 @@ from etcdtui.remote.runner import Runner
 from etcdtui.shell import load_script
 from etcdtui.text import join_with_and
 
-COMMAND_TIMEOUT = 12.0  # seconds for a login, or for a short command
+COMMAND_TIMEOUT = 12.0  # seconds for a short command; the runner adds the time for a slow login
 ROOT_TOPICS = (Topic.SCRIPTS, Topic.JOBS, Topic.DISK_SPACE)
 _NO_SSH_CODES = (DoctorCode.UNREACHABLE, DoctorCode.CONNECTION_REFUSED, DoctorCode.HOST_KEY_UNKNOWN)
 
 
-def check_host(view: ClusterView, host: HostView, layout: Layout, ssh: Runner) -> list[DoctorResult]:
+def check_host(
+    view: ClusterView, host: HostView, layout: Layout, ssh: Runner, ignored_keywords: Sequence[str] = ()
+) -> list[DoctorResult]:
     """Check the SSH login, sudo, the scripts, the job directory and the disk space of one host.
 
     The checks stop at a failure that the later ones would only repeat. Those are reported as blocked.
     """
+    notes = (f"Ignored in ssh_config: {join_with_and(ignored_keywords)}.",) if ignored_keywords else ()
     try:
         ssh.run(("true",), timeout=COMMAND_TIMEOUT)
     except errors.EtcdTuiError as error:
-        return [explain_ssh_error(error)]
-    results = [DoctorResult(Topic.SSH, DoctorCode.OK, "The login works.")]
+        failure = explain_ssh_error(error)
+        return [replace(failure, details=(*failure.details, *notes))]
+    results = [DoctorResult(Topic.SSH, DoctorCode.OK, "The login works.", details=notes)]
     checks: dict[Topic, Callable[[], DoctorResult]] = {
         Topic.SUDO: lambda: _check_sudo(ssh, layout),
         Topic.SCRIPTS: lambda: _check_scripts(

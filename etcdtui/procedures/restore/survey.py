@@ -94,7 +94,7 @@ def survey_hosts(cluster: ClusterAccess, on_progress: SurveyProgressCallback = i
         BackgroundCall(
             f"surveying {host.name}",
             partial(query_host, host),
-            SURVEY_TIMEOUT,
+            SURVEY_TIMEOUT + view.login_allowance,
             partial(report_outcome, host),
             cluster.runtime,
         )

@@ -18,11 +18,13 @@ from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES
 from etcdtui.model.membership.members import EndpointStatus, Member, MemberList
 from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.monitoring.readiness import are_logins_finished, is_awaiting_login
 from etcdtui.parallel import BackgroundCall, Finished, Outcome, Timeout, Value
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.remote.etcd_data import DatabaseOnDisk, read_database_position
 from etcdtui.text import format_number
 
+LOGIN_POLL_INTERVAL = 0.2  # seconds
 SURVEY_TIMEOUT = 30.0  # seconds for all hosts together
 
 
@@ -63,6 +65,8 @@ def find_survivors(
 
     The view that they were determined from is returned too, so that the loss is computed from the same data.
     """
+    _wait_for_logins(cluster, on_progress)
+    timeout += cluster.view().login_allowance
     hosts = cluster.view().hosts
     calls = [
         BackgroundCall(
@@ -85,6 +89,18 @@ def find_survivors(
         for host, data in zip(hosts, all_data, strict=True)
     )
     return view, (*survivors, *_list_members_without_host(view, member_list))
+
+
+def _wait_for_logins(cluster: ClusterAccess, on_progress: SurveyProgressCallback) -> None:
+    """Wait for slow logins, because a restore treats a host without SSH as lost."""
+    view = cluster.view()
+    if not is_awaiting_login(view):
+        return
+    for login in view.pending_logins:
+        on_progress(SurveyProgress(login.host, f"Waiting for {login.waiting_for}."))
+    deadline = cluster.runtime.monotonic() + view.login_allowance
+    while not are_logins_finished(cluster.view()) and cluster.runtime.monotonic() < deadline:
+        cluster.runtime.sleep(LOGIN_POLL_INTERVAL)
 
 
 def _read_database(

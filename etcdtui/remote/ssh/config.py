@@ -14,6 +14,7 @@ from pathlib import Path
 from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.config.user import get_state_directory, get_user_name
 from etcdtui.errors import ConfigError
+from etcdtui.remote.ssh.keywords import list_ignored_keywords
 from etcdtui.remote.ssh.ssh_config import (
     DEFAULT_IDENTITY_FILES,
     SshSettings,
@@ -28,14 +29,7 @@ _MAX_JUMP_DEPTH = 8  # jump hosts that are nested deeper are assumed to form a l
 # [HOST]:PORT, HOST:PORT (the port is optional in both), or an IPv6 address without brackets.
 _JUMP_HOST_PATTERN = re.compile(r"\[(.+)\](?::(\d+))?|([^:]+)(?::(\d+))?|(.*:.*:.*)")
 _NO_FILE_VALUES = ("none", "/dev/null")
-_UNSUPPORTED_OPTIONS = {
-    "ProxyUseFdpass": ("no",),
-    "BindInterface": (),
-    "PKCS11Provider": ("none",),
-    "HostbasedAuthentication": ("no",),
-    "VerifyHostKeyDNS": ("no", "false", "ask"),
-}
-"""Unsupported options that a login may depend on, with the values that have no effect."""
+_SECONDS_BY_UNIT = {"": 1, "s": 1, "m": 60, "h": 3600}
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,8 +38,8 @@ class SshTarget:
 
     ``agent`` is the socket of the ssh-agent, or "" for none. ``jumps`` lists the jump hosts in order.
     ``certificates`` are the ones named in ssh_config; others are found next to their keys.
-    ``known_hosts_command`` prints additional known_hosts lines. ``notes`` are messages about ignored
-    ssh_config options.
+    ``known_hosts_command`` prints additional known_hosts lines. ``notes`` are messages about parts of
+    ssh_config that could not be read.
     """
 
     name: str
@@ -65,6 +59,8 @@ class SshTarget:
     jumps: tuple[SshTarget, ...] = ()
     proxy_command: str = ""
     notes: tuple[str, ...] = ()
+    ignored_keywords: tuple[str, ...] = ()
+    connect_timeout: float = 0.0  # seconds, or 0 if it is not set
 
 
 def resolve_target(
@@ -110,7 +106,9 @@ def _resolve_hop(
         host_key_alias=get_option("hostkeyalias"),
         address_family=get_option("addressfamily", "any"),
         bind_address=get_option("bindaddress"),
-        notes=(*settings.get("etcdtui-note", ()), *_describe_unsupported_options(settings)),
+        notes=settings.get("etcdtui-note", ()),
+        ignored_keywords=list_ignored_keywords(settings),
+        connect_timeout=_parse_seconds(get_option("connecttimeout")),
     )
     proxy_jump = get_option("proxyjump", "none")
     has_proxy_jump = proxy_jump != "none"
@@ -141,6 +139,10 @@ def _resolve_hop(
         # ssh runs ProxyJump as a command, so its tokens refer to this host, not to the jump host.
         jump_list = _substitute_tokens(proxy_jump, tokens)
         jumps = _resolve_jump_hosts(jump_list, options, settings_reader, (*visited, host.name))
+        # In ssh, the host's ConnectTimeout also covers the way through its jump hosts.
+        jumps = tuple(
+            replace(hop, connect_timeout=hop.connect_timeout or target.connect_timeout) for hop in jumps
+        )
         return replace(target, jumps=jumps)
     proxy_command = get_option("proxycommand")
     if proxy_command not in ("", "none"):
@@ -202,15 +204,6 @@ def _resolve_agent_socket(setting: str) -> str:
     return setting
 
 
-def _describe_unsupported_options(settings: SshSettings) -> list[str]:
-    notes: list[str] = []
-    for option, neutral_values in _UNSUPPORTED_OPTIONS.items():
-        values = settings.get(option.lower(), ())
-        if values and values[0] not in neutral_values:  # in ssh_config, the first value wins
-            notes.append(f"{option} in ssh_config is ignored.")
-    return notes
-
-
 def _parse_known_hosts_command(text: str, tokens: Mapping[str, str], name: str) -> tuple[str, ...]:
     """Split KnownHostsCommand, which runs without a shell. Tokens for the host key are filled in later."""
     if text == "none":
@@ -255,3 +248,10 @@ def _parse_port(text: str, name: str) -> int:
     if not text.isdecimal() or not 0 < int(text) < 65536:
         raise ConfigError(f"ssh_config gives {name} the invalid port {text!r}.")
     return int(text)
+
+
+def _parse_seconds(text: str) -> float:
+    """Parse a time such as "90" or "1m30s". "none" gives 0."""
+    return sum(
+        int(count) * _SECONDS_BY_UNIT[unit] for count, unit in re.findall(r"(\d+)([smh]?)", text.lower())
+    )

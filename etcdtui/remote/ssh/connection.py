@@ -19,6 +19,7 @@ from etcdtui.errors import (
     ConnectionRefused,
     EtcdTuiError,
     ForwardingRefused,
+    HostKeyChanged,
     HostKeyUnknown,
     NameNotResolved,
     TimedOut,
@@ -28,6 +29,7 @@ from etcdtui.parallel import BackgroundCall, Failure, Timeout
 from etcdtui.remote.ssh import public_key_auth
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.host_key import HostKeyCheck
+from etcdtui.remote.ssh.keywords import explain_ignored_keywords
 from etcdtui.remote.ssh.paramiko_internals import PatchedTransport
 from etcdtui.remote.ssh.proxy_command import ProxyCommand
 from etcdtui.remote.ssh.ssh_socket import SshSocket
@@ -37,6 +39,7 @@ from etcdtui.text import describe_exception
 # Without a handler paramiko would print errors over the screen.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
+SLOW_LOGIN_HINT = "If logins are only slow, raise ConnectTimeout in ssh_config."
 FAST_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 _KEEPALIVE_INTERVAL = 15  # seconds
 # paramiko wakes up ten times a second to see whether it was closed. Our own socket tells it at once.
@@ -56,6 +59,12 @@ class ConnectTimeouts:
     banner: float = 8.0
     login: float = 10.0
     channel: float = 8.0
+
+    def with_connect_timeout(self, seconds: float) -> ConnectTimeouts:
+        """Apply ConnectTimeout. ssh does not limit the phases after the greeting, so they only grow."""
+        if not seconds:
+            return self
+        return ConnectTimeouts(seconds, seconds, max(self.login, seconds), max(self.channel, seconds))
 
 
 @dataclass(eq=False)
@@ -105,7 +114,7 @@ def open_connection(
 ) -> SshConnection:
     """Connect to ``target``, checking the host key and logging in at every hop.
 
-    ``on_phase`` receives a clause that says what did not happen, for use if the current phase times out.
+    ``on_phase`` receives the words that complete "waiting for".
     Raises Unreachable and its subclasses, AuthFailed, HostKeyUnknown or HostKeyChanged.
     """
     closers: list[Callable[[], None]] = []
@@ -114,9 +123,10 @@ def open_connection(
         via: paramiko.Transport | None = None
         jump_name = ""
         for hop in (*target.jumps, target):
-            sock = _open_socket(hop, timeouts, on_phase, closers, via, jump_name)
+            hop_timeouts = timeouts.with_connect_timeout(hop.connect_timeout)
+            sock = _open_socket(hop, hop_timeouts, on_phase, closers, via, jump_name)
             has_host_answered = hop is target and _leads_to_host_itself(sock)
-            via = _start_transport(hop, sock, timeouts, on_phase, closers)
+            via = _start_transport(hop, sock, hop_timeouts, on_phase, closers)
             jump_name = hop.name
         assert via is not None
         closers.pop()  # the last transport is closed by the connection itself
@@ -125,9 +135,10 @@ def open_connection(
         _close_layers(closers)
         if isinstance(exc, Unreachable):
             exc.has_host_answered = has_host_answered
-        if isinstance(exc, Unreachable | AuthFailed | HostKeyUnknown):
+        if isinstance(exc, Unreachable | AuthFailed | HostKeyUnknown | HostKeyChanged):
             # An ignored option of ssh_config may be the reason.
-            exc.hint = " ".join(filter(None, (exc.hint, *hop.notes)))
+            ignored = explain_ignored_keywords(hop.ignored_keywords, exc)
+            exc.hint = " ".join(filter(None, (exc.hint, *ignored, *hop.notes)))
         if isinstance(exc, AuthFailed) and hop is not target:
             exc.hint += (
                 f" ssh itself may be able to log in. Keep a connection open with ControlMaster, and in "
@@ -167,7 +178,7 @@ def _open_socket(
     The function that closes the stream is appended to ``closers``.
     """
     if via is not None:
-        on_phase(f"the jump host {jump_name} did not reach {hop.name}")
+        on_phase(f"the jump host {jump_name} to reach {hop.name}")
         try:
             channel = via.open_channel(
                 "direct-tcpip", (hop.address, hop.port), ("127.0.0.1", 0), timeout=timeouts.channel
@@ -185,16 +196,16 @@ def _open_socket(
         except (paramiko.SSHException, EOFError, OSError) as exc:
             detail = describe_exception(exc, "it closed the connection")
             raise TimedOut(
-                f"The jump host {jump_name} did not reach {hop.address}:{hop.port}: {detail}."
+                f"The jump host {jump_name} did not reach {hop.address}:{hop.port}: {detail}.",
+                f"Check that {hop.name} is running. {SLOW_LOGIN_HINT}",
             ) from exc
         closers.append(channel.close)
         return channel
     if hop.proxy_command:
-        on_phase("its ProxyCommand did not start")
         command = ProxyCommand(hop.proxy_command)
         closers.append(command.close)
         return command
-    on_phase(f"{hop.address}:{hop.port} did not accept a connection")
+    on_phase(f"a connection to {hop.address}:{hop.port}")
     sock = _connect_tcp(hop, timeouts.tcp)
     closers.append(sock.close)
     return sock
@@ -308,7 +319,8 @@ def _start_transport(
     transport = PatchedTransport(channel_or_socket, request_certificate=check_host_key.has_authority)
     transport.daemon = True
     closers.append(transport.close)
-    transport.banner_timeout = transport.handshake_timeout = timeouts.banner
+    transport.banner_timeout = timeouts.banner
+    transport.handshake_timeout = max(timeouts.banner, timeouts.channel)
     transport.auth_timeout = timeouts.login
     transport.channel_timeout = timeouts.channel
     options = transport.get_security_options()
@@ -316,24 +328,37 @@ def _start_transport(
     options.key_types = _put_preferred_first(
         _list_signature_algorithms(check_host_key.key_types), options.key_types
     )
-    on_phase(f"the sshd of {hop.name} sent no greeting")
+    on_phase(
+        f"the ProxyCommand ({proxy_command.program})" if proxy_command else f"the SSH greeting of {hop.name}"
+    )
     started = time.monotonic()
     try:
         # Longer than the banner and handshake timeouts together, so that those expire first.
-        transport.start_client(timeout=2 * timeouts.banner + 1)
+        transport.start_client(timeout=timeouts.banner + transport.handshake_timeout + 1)
         key = transport.get_remote_server_key()
     except IncompatiblePeer as exc:
         raise Unreachable(
-            f"{hop.name} offers only SSH algorithms that are no longer accepted: {describe_exception(exc)}.",
-            "Servers that support nothing newer than SHA-1 cannot be used. Update its sshd.",
+            f"{hop.name} offers no SSH algorithms that etcdtui supports: {describe_exception(exc)}.",
+            "Ciphers, KexAlgorithms, MACs and HostKeyAlgorithms in ssh_config cannot add any. "
+            "In its sshd, also allow aes256-gcm@openssh.com, ecdh-sha2-nistp256, hmac-sha2-256 "
+            "and an ECDSA or Ed25519 key.",
         ) from exc
     except (paramiko.SSHException, EOFError, OSError) as exc:
-        if proxy_command and (error_text := proxy_command.describe_failure()):
+        # After a timeout, the command may fail merely because its socket was closed.
+        has_timed_out = time.monotonic() - started >= timeouts.banner - 0.2
+        if proxy_command and not has_timed_out and (error_text := proxy_command.describe_failure()):
             raise Unreachable(
                 f"The ProxyCommand to {hop.name} failed to connect: {error_text}.",
                 f"Try it by hand: ssh {hop.name}",
             ) from exc
-        if time.monotonic() - started >= timeouts.banner - 0.2:  # about the whole timeout has passed
+        if has_timed_out:
+            if proxy_command:
+                output = f" It printed: {line}." if (line := proxy_command.last_error_line) else ""
+                raise TimedOut(
+                    f"The ProxyCommand ({proxy_command.program}) did not reach {hop.name} "
+                    f"within {timeouts.banner:g} s.{output}",
+                    f"{SLOW_LOGIN_HINT} Try it by hand: ssh {hop.name}",
+                ) from exc
             raise make_unresponsive_error(hop, f"no SSH greeting within {timeouts.banner:g} s") from exc
         raise Unreachable(
             f"{hop.name} closed the connection before the login "
@@ -341,8 +366,7 @@ def _start_transport(
             "Its sshd may be overloaded (MaxStartups) or still starting, or that port may not be an sshd.",
         ) from exc
     check_host_key(key)
-    on_phase(f"{hop.name} did not respond to the login of {hop.user}")
-    public_key_auth.authenticate(transport, hop)
+    public_key_auth.authenticate(transport, hop, on_phase)
     transport.set_keepalive(_KEEPALIVE_INTERVAL)
     if isinstance(sock, SshSocket):
         sock.settimeout(_IDLE_WAKEUP_INTERVAL)
@@ -353,7 +377,7 @@ def make_unresponsive_error(hop: SshTarget, detail: str) -> TimedOut:
     """Return the error for a host whose kernel accepts connections while its sshd does not answer."""
     return TimedOut(
         f"{hop.name} accepts connections but does not answer: {detail}.",
-        "Its sshd is frozen or the machine is overloaded. Check its console.",
+        f"Its sshd is frozen or the machine is overloaded. Check its console. {SLOW_LOGIN_HINT}",
     )
 
 

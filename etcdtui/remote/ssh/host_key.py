@@ -75,7 +75,10 @@ class HostKeyCheck:
         argv = [_substitute_tokens(arg, tokens) for arg in hop.known_hosts_command]
         try:
             result = subprocess.run(
-                argv, capture_output=True, stdin=subprocess.DEVNULL, timeout=COMMAND_TIMEOUT
+                argv,
+                capture_output=True,
+                stdin=subprocess.DEVNULL,
+                timeout=max(COMMAND_TIMEOUT, hop.connect_timeout),
             )
         except (OSError, subprocess.TimeoutExpired) as exc:
             return known_hosts.KnownHosts((), (f"KnownHostsCommand failed: {describe_exception(exc)}.",))

@@ -57,7 +57,7 @@ class KeyRing:
     notes: list[str] = field(default_factory=list)
 
 
-def open_agent(path: str) -> tuple[SocketAgent | None, str]:
+def open_agent(path: str, connect_timeout: float) -> tuple[SocketAgent | None, str]:
     """Return the ssh-agent at ``path`` and "", or None and a message that says why it is unusable.
 
     An empty path gives None and no message.
@@ -65,7 +65,7 @@ def open_agent(path: str) -> tuple[SocketAgent | None, str]:
     if not path:
         return None, ""
     try:
-        return SocketAgent(path, AGENT_TIMEOUT), ""
+        return SocketAgent(path, max(AGENT_TIMEOUT, connect_timeout)), ""
     except (OSError, paramiko.SSHException) as exc:
         return None, f"The ssh-agent at {path} does not answer ({describe_exception(exc)})."
 

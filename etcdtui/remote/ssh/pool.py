@@ -11,7 +11,13 @@ import time
 from collections.abc import Callable
 
 from etcdtui.errors import AuthFailed, EtcdTuiError, HostKeyChanged, TimedOut, Unreachable
-from etcdtui.remote.ssh.connection import SshConnection, convert_connection_error, is_connection_error
+from etcdtui.model.sources.logins import PendingLogin
+from etcdtui.remote.ssh.connection import (
+    SLOW_LOGIN_HINT,
+    SshConnection,
+    convert_connection_error,
+    is_connection_error,
+)
 from etcdtui.text import format_count
 
 CLOSED_REASON = "etcdtui has disconnected from that host"
@@ -21,29 +27,53 @@ RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0, 15.0)
 """Seconds to wait after the first failed attempt, the second, and so on."""
 AUTH_FAILURE_DELAY = 120.0
 """Seconds to wait after a refused login, because repeated failures can get an address banned."""
+MAX_PARALLEL_LOGINS = 3  # three hosts together stay below the default MaxStartups of a jump host
+SLOW_LOGIN_SECONDS = 1.0  # a shorter login is not reported, and extends no timeout
 
 log = logging.getLogger(__name__)
 
 
 class ConnectionPool:
-    """Holds up to ``max_connections`` connections.
+    """Holds up to ``max_connections`` connections, or more if the host allows few sessions on each.
 
     ``connect(on_phase)`` opens them in a thread with its own timeouts, so that one caller's short timeout
     does not abort an attempt that others are waiting for.
     """
 
     def __init__(
-        self, name: str, connect: Callable[[Callable[[str], None]], SshConnection], max_connections: int = 3
+        self,
+        name: str,
+        connect: Callable[[Callable[[str], None]], SshConnection],
+        max_connections: int = 3,
+        connect_timeout: float = 0.0,
     ) -> None:
         self.name, self._connect, self._max_connections = name, connect, max_connections
         self._changed = threading.Condition()
         self._connections: list[SshConnection] = []
-        self._connecting = False
-        self._phase = "no connection was made"
+        self.login_allowance = connect_timeout
+        """Seconds that a caller waits for a login, on top of its own timeout.
+
+        After the first attempt it follows the last login, so that a host that dies holds nobody up for long.
+        """
+        self._session_limit = SshConnection.capacity  # for each connection, learned from refusals
+        self._attempt_count = 0  # logins in progress
+        self._attempt_started_at = 0.0
+        self._waiter_count = 0
+        self._phase = "a connection"
         self._last_failure: EtcdTuiError | None = None
         self._failure_count = 0
         self._retry_at = 0.0
         self._closed = False
+
+    @property
+    def pending_login(self) -> PendingLogin | None:
+        """The login in progress, if it is slow or expected to be. Never blocks."""
+        is_slow = self.login_allowance or time.monotonic() - self._attempt_started_at > SLOW_LOGIN_SECONDS
+        return (
+            PendingLogin(self.name, self._phase, self.login_allowance)
+            if self._attempt_count and is_slow
+            else None
+        )
 
     def reset_backoff(self) -> None:
         """Forget earlier failures, so that the next call tries at once."""
@@ -57,43 +87,54 @@ class ConnectionPool:
         can be opened.
         """
         started = time.monotonic()
+        login_deadline = deadline + self.login_allowance
         with self._changed:
             while True:
                 if self._closed:
                     raise Unreachable(f"Nothing was run on {self.name}: {CLOSED_REASON}.")
                 self._close_unusable_connections()
                 now = time.monotonic()
-                is_pool_full = len(self._connections) >= self._max_connections
-                can_add_connection = self._connecting or (not is_pool_full and now >= self._retry_at)
+                connection_limit = self._max_connections * SshConnection.capacity // self._session_limit
+                is_pool_full = len(self._connections) + self._attempt_count >= connection_limit
+                can_add_connection = self._attempt_count > 0 or (not is_pool_full and now >= self._retry_at)
                 needs_unused_connection = exclusive and can_add_connection
                 for connection in self._connections:
-                    channel_limit = 1 if needs_unused_connection else connection.capacity
+                    channel_limit = (
+                        1 if needs_unused_connection else min(connection.capacity, self._session_limit)
+                    )
                     if connection.is_alive and connection.open_channels < channel_limit:
                         connection.open_channels += 1
                         if exclusive and connection.open_channels == 1:
                             connection.capacity = 1  # keeps other channels off it until ``release``
                         return connection
                 has_live_connection = any(connection.is_alive for connection in self._connections)
-                if not self._connecting and not is_pool_full:
+                # Until a login has worked, one attempt is enough to find out why it does not.
+                wanted_count = self._waiter_count // self._session_limit + 1 if has_live_connection else 1
+                if self._attempt_count < min(wanted_count, MAX_PARALLEL_LOGINS) and not is_pool_full:
                     if now >= self._retry_at:
                         threading.Thread(
                             target=self._try_to_connect, name=f"ssh {self.name}", daemon=True
                         ).start()
-                        self._connecting = True  # after the start, which may fail
+                        self._attempt_count += 1  # after the start, which may fail
+                        self._attempt_started_at = now
                     elif self._last_failure and not has_live_connection:
                         raise self._last_failure.with_traceback(None)
+                if self._attempt_count:
+                    deadline = login_deadline
                 if now >= deadline:
                     raise self._make_timeout_error(now - started, has_live_connection)
                 # Wake up for the next attempt, in case the other connections stay full.
                 wake_at = min(deadline, self._retry_at) if now < self._retry_at else deadline
+                self._waiter_count += 1
                 self._changed.wait(wake_at - now)
+                self._waiter_count -= 1
 
     def release(self, connection: SshConnection) -> None:
         """Give back a channel slot, and close the connections that can no longer be used."""
         with self._changed:
             connection.open_channels -= 1
             if connection.open_channels <= 0:
-                # Exclusive use or a refused channel may have lowered the capacity. Restore the default.
+                # Exclusive use may have lowered the capacity. Restore the default.
                 connection.capacity = SshConnection.capacity
             self._close_unusable_connections()
             self._changed.notify_all()
@@ -101,13 +142,13 @@ class ConnectionPool:
     def release_after_refusal(self, connection: SshConnection) -> None:
         """Give back a channel slot after the host refused the channel, and avoid further refusals.
 
-        The capacity is lowered to the channels that are still open. If there are none, the connection is
+        Each connection is limited to as many channels as are still open on this one. If there are none, it is
         retired.
         """
         with self._changed:
             connection.open_channels -= 1
             if connection.open_channels > 0:
-                connection.capacity = connection.open_channels
+                self._session_limit = min(self._session_limit, connection.open_channels)
             else:
                 connection.retired = True  # abandoned commands still occupy its sessions
             self._close_unusable_connections()
@@ -141,6 +182,7 @@ class ConnectionPool:
         """Open one connection and add it to the pool, or record the failure and start the backoff."""
         connection: SshConnection | None = None
         failure: EtcdTuiError | None = None
+        started = time.monotonic()
         try:
             connection = self._connect(self._set_phase)
         except Exception as exc:
@@ -151,7 +193,9 @@ class ConnectionPool:
                 failure.__cause__ = exc
         log.info("SSH to %s: %s", self.name, failure or "connected", extra={"about": self.name})
         with self._changed:
-            self._connecting = False
+            self._attempt_count -= 1
+            seconds = time.monotonic() - started
+            self.login_allowance = 2 * seconds if connection and seconds > SLOW_LOGIN_SECONDS else 0.0
             if connection is not None and not self._closed:
                 self._connections.append(connection)
                 self._clear_failures()
@@ -171,7 +215,14 @@ class ConnectionPool:
         self._phase = phase
 
     def _make_timeout_error(self, seconds: float, has_live_connection: bool) -> TimedOut:
-        if has_live_connection:
+        if has_live_connection and self._session_limit < SshConnection.capacity:
+            reason = f" {self._last_failure.message}" if self._last_failure else ""
+            return TimedOut(
+                f"{self.name} allows only {format_count(self._session_limit, 'session')} per connection "
+                f"(MaxSessions), and etcdtui got no further one within {seconds:.2g} s.{reason}",
+                "Raise MaxSessions in its sshd, or allow this user more connections.",
+            )
+        if has_live_connection and not self._attempt_count:
             count = sum(connection.open_channels for connection in self._connections)
             return TimedOut(
                 f"{self.name} is still busy with {format_count(count, 'other command')} from etcdtui: none "
@@ -179,6 +230,6 @@ class ConnectionPool:
                 "Commands that hang on that host block the others. Check what they are waiting for.",
             )
         return TimedOut(
-            f"{self.name} does not answer: {self._phase} within {seconds:.2g} s.",
-            "Check that the machine is up, how loaded it is, and the network path to it.",
+            f"{self.name} does not answer: still waiting for {self._phase} after {round(seconds, 1):g} s.",
+            f"Check the machine and the network path to it. {SLOW_LOGIN_HINT}",
         )

@@ -20,6 +20,8 @@ class ProxyCommand:
     def __init__(self, command: str) -> None:
         self.socket, child_socket = socket.socketpair()
         self._stderr = b""
+        # Messages leave out the arguments, which may contain a proxy's password.
+        self.program = sanitize(os.path.basename(command.split()[0]), 40)
         with child_socket:
             self._process = subprocess.Popen(
                 # In the user's shell, as ssh does.
@@ -40,8 +42,12 @@ class ProxyCommand:
         except subprocess.TimeoutExpired:
             return ""
         self._stderr_reader.join(0.5)
+        return self.last_error_line or f"it exited with {self._process.returncode}"
+
+    @property
+    def last_error_line(self) -> str:
         lines = self._stderr.decode("utf-8", "replace").strip().splitlines()
-        return sanitize(lines[-1], 300).rstrip(".") if lines else f"it exited with {self._process.returncode}"
+        return sanitize(lines[-1], 300).rstrip(".") if lines else ""
 
     def close(self) -> None:
         """Terminate the command and its children."""

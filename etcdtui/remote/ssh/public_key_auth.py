@@ -2,96 +2,108 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import paramiko
 from paramiko.agent import AgentKey
 
-from etcdtui.errors import AuthFailed, TimedOut, Unreachable
+from etcdtui.errors import AuthFailed, TimedOut
 from etcdtui.remote.ssh.config import SshTarget
-from etcdtui.remote.ssh.keys import AGENT_TIMEOUT, KeyRing, build_key_ring, open_agent
-from etcdtui.text import describe_exception
+from etcdtui.remote.ssh.keys import KeyRing, build_key_ring, open_agent
+from etcdtui.remote.ssh.keywords import list_method_keywords
+from etcdtui.remote.ssh.paramiko_internals import LoginExchange
+from etcdtui.text import describe_exception, join_with_and, sanitize
 
 
-def authenticate(transport: paramiko.Transport, target: SshTarget) -> None:
-    """Log in. Raises AuthFailed, TimedOut or Unreachable."""
-    agent, problem = open_agent(target.agent)
+def authenticate(transport: paramiko.Transport, target: SshTarget, on_phase: Callable[[str], None]) -> None:
+    """Log in. Raises AuthFailed or TimedOut."""
+    on_phase("the ssh-agent")
+    agent, problem = open_agent(target.agent, target.connect_timeout)
     try:
         ring = build_key_ring(target, agent)
         if problem:
             ring.notes.append(problem)
-        _try_keys(transport, target, ring)
+        _try_keys(LoginExchange(transport, target.user), target, ring, on_phase)
     finally:
         if agent:
             agent.close()
 
 
-def _try_keys(transport: paramiko.Transport, target: SshTarget, ring: KeyRing) -> None:
-    """Try each key in turn until one is accepted. Raises AuthFailed if none is, or TimedOut."""
-    accepted_methods: list[str] = []
+def _try_keys(
+    login: LoginExchange, target: SshTarget, ring: KeyRing, on_phase: Callable[[str], None]
+) -> None:
+    """Offer each key in turn, and sign only with those that the server accepts."""
     tried_keys: list[str] = []
+    signing_errors: dict[str, Exception] = {}
     cause: BaseException | None = None
-    default_timeout = transport.auth_timeout
-    if not ring.keys:
-        try:  # the server may not require a key, and otherwise names the methods that it accepts
-            transport.auth_none(target.user)
-            return
-        except paramiko.BadAuthenticationType as exc:
-            accepted_methods, cause = list(exc.allowed_types), exc
-        except paramiko.SSHException as exc:
-            cause = exc
-    for name, key in ring.keys:
-        tried_keys.append(name)
-        # The agent may ask its user to confirm, or to touch a security key.
-        may_prompt = isinstance(key, AgentKey)
-        transport.auth_timeout = max(default_timeout, AGENT_TIMEOUT) if may_prompt else default_timeout
-        try:
-            further_methods = transport.auth_publickey(target.user, key)
-        except paramiko.BadAuthenticationType as exc:  # the server does not accept public keys at all
-            accepted_methods, cause = list(exc.allowed_types), exc
-            break
-        except (paramiko.SSHException, EOFError, OSError) as exc:
-            cause = exc
-            if "timeout" in str(exc).lower():
-                hint = "The ssh-agent may be waiting for you to confirm or to touch a security key."
-                raise TimedOut(
-                    f"{target.name} does not answer while logging in as {target.user}.",
-                    hint if may_prompt else "",
-                ) from exc
-            if not transport.is_active():
+    server_phase = f"{target.name} to accept the login of {target.user}"
+    on_phase(server_phase)
+    try:
+        for name, key in ring.keys:
+            if login.authenticated or (
+                login.remaining_methods and "publickey" not in login.remaining_methods
+            ):
                 break
-            continue
-        if not further_methods:
-            return
+            # After a timeout, the agent's late reply would be taken for the next signature.
+            if isinstance(key, AgentKey) and any(
+                isinstance(error, OSError) for error in signing_errors.values()
+            ):
+                continue
+            tried_keys.append(name)
+            algorithm = login.choose_algorithm(key)
+            if not algorithm:
+                ring.notes.append(
+                    f"{name} needs a SHA-2 signature (PubkeyAcceptedAlgorithms). Use another type of key."
+                )
+            elif login.offer_key(key, algorithm):
+                on_phase(f"you to confirm or touch the key {sanitize(name, 60)}")
+                try:
+                    signature = login.sign(key, algorithm)
+                except (paramiko.SSHException, OSError, ValueError) as exc:
+                    signing_errors[name] = exc
+                    continue
+                finally:
+                    on_phase(server_phase)
+                login.send_signature(key, algorithm, signature)
+        if not login.authenticated:
+            login.try_without_key()  # the server may not require one, and otherwise names its methods
+    except TimeoutError as exc:
+        raise TimedOut(
+            f"{target.name} does not answer while logging in as {target.user}.",
+            f"To wait longer than {login.transport.auth_timeout:g} s, raise ConnectTimeout in ssh_config.",
+        ) from exc
+    except (paramiko.SSHException, EOFError, OSError) as exc:
+        cause = exc
+    if login.authenticated:
+        return
+    if signing_errors:
+        name, error = signing_errors.popitem()
         raise AuthFailed(
-            f"{target.name} requires more than a key from {target.user}: {', '.join(further_methods)}.",
-            "Only public keys are supported. Ask for an account without a second factor.",
-        )
-    if ring.keys and not accepted_methods and transport.is_active():
-        try:  # only to learn the accepted methods
-            transport.auth_none(target.user)
-            return
-        except paramiko.BadAuthenticationType as exc:
-            accepted_methods = list(exc.allowed_types)
-        except (paramiko.SSHException, EOFError, OSError):
-            pass
-    raise _make_auth_error(transport, target, ring, tried_keys, accepted_methods, cause) from cause
+            f"{target.name} accepts {name}, but that key did not sign ({describe_exception(error)}).",
+            "Confirm its use or touch the security key when asked. A key that was added with ssh-add -h "
+            "must be added again without it.",
+        ) from error
+    raise _make_auth_error(login, target, ring, tried_keys, cause) from cause
 
 
 def _make_auth_error(
-    transport: paramiko.Transport,
-    target: SshTarget,
-    ring: KeyRing,
-    tried_keys: list[str],
-    accepted_methods: list[str],
-    cause: BaseException | None,
-) -> AuthFailed | Unreachable:
+    login: LoginExchange, target: SshTarget, ring: KeyRing, tried_keys: list[str], cause: BaseException | None
+) -> AuthFailed:
     """Return the error for a refused login, with the keys that were tried and hints on what to fix."""
+    methods = sanitize(", ".join(login.remaining_methods), 200)
+    keywords = list_method_keywords(login.remaining_methods)
+    unsupported = f"Only public keys are supported, not {join_with_and(keywords)}." if keywords else ""
+    if login.is_partly_authenticated:
+        return AuthFailed(
+            f"{target.name} requires more than a key from {target.user}: {methods}.",
+            f"{unsupported} Ask for an account without a second factor."
+            if keywords
+            else "Add the other key with IdentityFile or ssh-add.",
+        )
     method = f"with {', '.join(tried_keys)}" if tried_keys else "without a key (none is available)"
-    detail = ""
-    if accepted_methods:
-        detail = f"; it accepts {', '.join(accepted_methods)}"
-    elif not transport.is_active():
-        error_text = describe_exception(cause, "no reason given") if cause else "no reason given"
-        detail = f"; it closed the connection ({error_text})"
+    detail = f"; it accepts {methods}"
+    if cause:
+        detail = f"; it closed the connection ({describe_exception(cause, 'no reason given')})"
     hints = []
     if ring.encrypted_files:
         hints.append(
@@ -100,11 +112,13 @@ def _make_auth_error(
         )
     hints += ring.notes
     # sshd disconnects after too many attempts (MaxAuthTries).
-    if not transport.is_active() and len(tried_keys) > 3:
+    if cause and len(ring.keys) > 1:
         hints.append("Too many keys were offered. Select one with IdentityFile and IdentitiesOnly yes.")
     if not hints:
         hints.append(
             f"Check that the key is authorized for {target.user} there, or specify another one "
             "(identity in the configuration, IdentityFile in ssh_config)."
         )
+    if unsupported:
+        hints.append(unsupported)
     return AuthFailed(f"{target.name} refused the login of {target.user} {method}{detail}.", " ".join(hints))

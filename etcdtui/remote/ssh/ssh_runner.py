@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from etcdtui.errors import Unreachable
+from etcdtui.model.sources.logins import PendingLogin
 from etcdtui.remote import command_wrapping
 from etcdtui.remote.output_capture import (
     EXIT_GRACE_SECONDS,
@@ -20,7 +21,8 @@ from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.connection import ConnectTimeouts, SshConnection, open_connection
 from etcdtui.remote.ssh.pool import ConnectionPool
 
-MAX_START_ATTEMPTS = 4
+MAX_START_ATTEMPTS = 8
+SESSION_RELEASE_SECONDS = 0.05  # sshd still counts a session for a moment after it was closed
 RUN_WINDOW_BYTES = 2 * 1024 * 1024
 STREAM_WINDOW_BYTES = 8 * 1024 * 1024
 """The window size per channel. 8 MiB is enough for a backup at 20 ms latency, and more costs sshd CPU."""
@@ -34,12 +36,26 @@ class SshRunner:
     ) -> None:
         self.target = target
         self._timeouts = timeouts or ConnectTimeouts()
-        self._pool = ConnectionPool(target.name, self._connect, max_connections)
+        connect_timeout = sum(hop.connect_timeout for hop in (*target.jumps, target))
+        self._pool = ConnectionPool(target.name, self._connect, max_connections, connect_timeout)
         self._has_gnu_timeout: bool | None = None
 
     @property
     def host(self) -> str:
         return self.target.name
+
+    @property
+    def pending_login(self) -> PendingLogin | None:
+        return self._pool.pending_login
+
+    @property
+    def login_allowance(self) -> float:
+        return self._pool.login_allowance
+
+    @property
+    def ignored_keywords(self) -> tuple[str, ...]:
+        hops = (*self.target.jumps, self.target)
+        return tuple(dict.fromkeys(keyword for hop in hops for keyword in hop.ignored_keywords))
 
     def reconnect(self) -> None:
         """Forget earlier failures, so that the next call tries at once."""
@@ -61,7 +77,7 @@ class SshRunner:
             limited_argv = command_wrapping.wrap_with_timeout(argv, timeout, has_timeout)
             return shlex.join(command_wrapping.wrap_with_markers(limited_argv))
 
-        ssh_command, connection = self._start_command(build_command, deadline, RUN_WINDOW_BYTES)
+        ssh_command, connection, deadline = self._start_command(build_command, deadline, RUN_WINDOW_BYTES)
         try:
             return _run_to_completion(ssh_command, tuple(argv), stdin, deadline, timeout, limit)
         finally:
@@ -70,7 +86,7 @@ class SshRunner:
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> SshStream:
         command = shlex.join(command_wrapping.wrap_with_markers(argv))
-        ssh_command, connection = self._start_command(
+        ssh_command, connection, _ = self._start_command(
             lambda: command, time.monotonic() + timeout, STREAM_WINDOW_BYTES, exclusive=bulk
         )
         return SshStream(ssh_command, lambda: self._pool.release(connection))
@@ -80,17 +96,20 @@ class SshRunner:
 
     def _start_command(
         self, build_command: Callable[[], str], deadline: float, window: int, *, exclusive: bool = False
-    ) -> tuple[SshCommand, SshConnection]:
-        """Start a command on a pooled connection, and return both. The caller must release the connection."""
+    ) -> tuple[SshCommand, SshConnection, float]:
+        """Start a command on a pooled connection, which the caller must release.
+
+        Return both, and the deadline, which a slow login postpones.
+        """
         refusal: Exception | None = None
         # Only a command that certainly did not reach the host is retried.
         for _ in range(MAX_START_ATTEMPTS):
+            started, allowance = time.monotonic(), self.login_allowance
             connection = self._pool.acquire(deadline, exclusive=exclusive)
+            deadline += min(allowance, time.monotonic() - started)
             try:
-                ssh_command = SshCommand.start(
-                    connection, self.host, build_command(), deadline=deadline, window=window
-                )
-                return ssh_command, connection
+                ssh_command = _start_with_retry(connection, self.host, build_command(), deadline, window)
+                return ssh_command, connection, deadline
             except SessionRefused as exc:
                 self._pool.release_after_refusal(connection)
                 refusal = exc
@@ -108,13 +127,26 @@ class SshRunner:
     def _connect(self, on_phase: Callable[[str], None]) -> SshConnection:
         connection = open_connection(self.target, self._timeouts, on_phase)
         if self._has_gnu_timeout is None:
-            on_phase(f"{self.host} did not run a first command")
+            on_phase("a first command")
             try:
-                self._has_gnu_timeout = _probe_gnu_timeout(connection, self.host, self._timeouts.channel)
+                self._has_gnu_timeout = _probe_gnu_timeout(
+                    connection, self.host, connection.transport.channel_timeout
+                )
             except BaseException:
                 connection.close()
                 raise
         return connection
+
+
+def _start_with_retry(
+    connection: SshConnection, name: str, command: str, deadline: float, window: int
+) -> SshCommand:
+    """Start a command. A refused session is requested once more, which costs less than another login."""
+    try:
+        return SshCommand.start(connection, name, command, deadline=deadline, window=window)
+    except SessionRefused:
+        time.sleep(SESSION_RELEASE_SECONDS)
+        return SshCommand.start(connection, name, command, deadline=deadline, window=window)
 
 
 def _probe_gnu_timeout(connection: SshConnection, name: str, timeout: float) -> bool:

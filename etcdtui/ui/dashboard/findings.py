@@ -81,6 +81,8 @@ def choose_empty_text(state: ScreenState) -> str:
     if needs_banner(state):
         return "No other findings."
     is_waiting = state.is_connecting or state.health.level is HealthLevel.UNKNOWN
+    if is_waiting and state.view.pending_logins:
+        return state.view.pending_logins[0].describe()
     return CONNECTING_TEXT if is_waiting else NO_FINDINGS_TEXT
 
 

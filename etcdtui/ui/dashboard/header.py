@@ -13,7 +13,7 @@ from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.sources.problems import Fault
-from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
+from etcdtui.monitoring.readiness import are_members_queried, is_verdict_awaiting_login, is_view_complete
 from etcdtui.text import format_duration, sanitize
 from etcdtui.ui.read_only import READ_ONLY_BADGE
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, wrap_line
@@ -136,6 +136,11 @@ def is_connecting(view: ClusterView, health: ClusterHealth) -> bool:
     if health.level is HealthLevel.HEALTHY or not view.started:
         return False
     waited = view.now - view.started
+    is_first_query_pending = not view.endpoints or any(
+        endpoint.status.read_at is None for endpoint in view.endpoints
+    )
+    if is_first_query_pending and is_verdict_awaiting_login(view):
+        return True
     if health.level is HealthLevel.UNKNOWN and waited < MAX_CONNECTING_SECONDS and _is_only_slow(view):
         return True
     return waited < STARTUP_GRACE_SECONDS and not (are_members_queried(view) or is_view_complete(view))

@@ -11,7 +11,6 @@ from unittest.mock import Mock
 
 import paramiko
 import pytest
-from paramiko.agent import AgentKey
 
 from etcdtui.errors import ConnectionRefused, ForwardingRefused, TimedOut, Unreachable
 from etcdtui.openshift.host.host_scripts import build_access_script, build_full_probe_script
@@ -19,11 +18,10 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.output_capture import format_short_command
 from etcdtui.remote.ping import Ping
-from etcdtui.remote.ssh import connection, public_key_auth
+from etcdtui.remote.ssh import connection
 from etcdtui.remote.ssh.command_channel import SshCommand
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.connection import SshConnection, convert_connection_error
-from etcdtui.remote.ssh.keys import AGENT_TIMEOUT, KeyRing
 from etcdtui.remote.ssh.pool import ConnectionPool
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
@@ -136,14 +134,14 @@ def test_connect_timeout_names_the_phase_that_was_waiting():
     done = threading.Event()
 
     def connect(phase: Any) -> SshConnection:
-        phase("the sshd of m1 sent no greeting")
+        phase("the SSH greeting")
         done.wait(WAIT_TIMEOUT)
         return make_connection()
 
     pool = ConnectionPool("m1", connect)
     with pytest.raises(TimedOut) as caught:
         pool.acquire(time.monotonic() + 0.2)
-    expected = "m1 does not answer: the sshd of m1 sent no greeting within 0."
+    expected = "m1 does not answer: still waiting for the SSH greeting after "
     assert caught.value.message.startswith(expected)
     assert caught.value.hint
     done.set()
@@ -272,20 +270,35 @@ def test_refusal_by_a_jump_host_is_not_attributed_to_the_target():
         )
 
 
-def test_agent_key_gets_a_longer_timeout_for_touching_a_security_key():
-    """An agent prompts for the hosts one at a time."""
-    timeouts: list[float] = []
+def test_caller_waits_for_a_first_login_beyond_its_own_timeout():
+    descriptions = []
 
-    class FakeAuthTransport:
-        auth_timeout = 10.0
+    def connect(phase: Any) -> SshConnection:
+        phase("a tunnel")
+        poll_until(lambda: pool._waiter_count)
+        descriptions.append(pool.pending_login.describe())
+        return make_connection()
 
-        def auth_publickey(self, user: str, key: object) -> None:
-            timeouts.append(self.auth_timeout)
-            raise paramiko.AuthenticationException("Authentication timeout.")
+    pool = ConnectionPool("m1", connect, connect_timeout=WAIT_TIMEOUT)
+    assert pool.acquire(time.monotonic()).is_alive
+    assert descriptions == ["Logging in to m1: waiting for a tunnel."]
+    assert pool.pending_login is None
+    pool.close()
 
-    agent_key = AgentKey(cast(Any, None), b"\0\0\0\4test")
-    with pytest.raises(TimedOut) as caught:
-        public_key_auth._try_keys(
-            cast(Any, FakeAuthTransport()), SshTarget("m1", "m1"), KeyRing([("key (agent)", agent_key)])
-        )
-    assert timeouts == [AGENT_TIMEOUT] and "to touch a security key" in caught.value.hint
+
+def test_host_whose_login_failed_gets_no_extra_time():
+    pool = ConnectionPool("m1", Mock(side_effect=TimedOut("Down.")), connect_timeout=WAIT_TIMEOUT)
+    with pytest.raises(TimedOut, match="Down"):
+        pool.acquire(time.monotonic())
+    pool.reset_backoff()
+    assert pool.login_allowance == 0
+
+
+def test_timeout_names_max_sessions_when_no_further_connection_opens():
+    pool = ConnectionPool("m1", Mock(side_effect=[make_connection(), *[EOFError()] * 9]))
+    deadline = time.monotonic() + WAIT_TIMEOUT
+    pool.acquire(deadline)
+    pool.release_after_refusal(pool.acquire(deadline))
+    with pytest.raises(TimedOut, match=r"only 1 session per connection \(MaxSessions\)"):
+        pool.acquire(time.monotonic())
+    pool.close()

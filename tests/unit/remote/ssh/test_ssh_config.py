@@ -249,9 +249,11 @@ def test_file_paths_with_spaces_are_not_split():
     assert target.known_hosts[:2] == ("/with space/known", str(Path.home() / "other"))
 
 
-def test_unsupported_ssh_config_options_are_listed_in_the_notes():
+def test_unsupported_ssh_config_options_are_listed():
     usual = "proxyusefdpass no\npkcs11provider none\nhostbasedauthentication no\nverifyhostkeydns false"
-    assert resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(usual)).notes == ()
+    assert (
+        resolve_target(HOST, SshOptions(), settings_reader=make_settings_reader(usual)).ignored_keywords == ()
+    )
     text = "proxyusefdpass yes\nbindinterface eth1\npkcs11provider /x.so\nhostbasedauthentication yes"
     target = resolve_target(
         HOST, SshOptions(), settings_reader=make_settings_reader(f"{text}\nverifyhostkeydns true")
@@ -263,7 +265,7 @@ def test_unsupported_ssh_config_options_are_listed_in_the_notes():
         "HostbasedAuthentication",
         "VerifyHostKeyDNS",
     )
-    assert target.notes == tuple(f"{option} in ssh_config is ignored." for option in options)
+    assert target.ignored_keywords == options
 
 
 def test_known_hosts_file_of_etcdtui_is_used_when_ssh_config_points_to_dev_null(monkeypatch):
