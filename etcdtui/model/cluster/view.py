@@ -193,6 +193,12 @@ class ClusterView:
         )
         return min(responding, key=rank, default=None)
 
+    def find_first_login(self, host: HostView) -> PendingLogin | None:
+        """Return the login in progress, if the host has neither responded nor failed so far."""
+        if host.link.read_at is not None or host.link.problem is not None:
+            return None
+        return next((login for login in self.pending_logins if login.host == host.name), None)
+
     def find_member_host(self, member: Member) -> HostView | None:
         """Return the member's host, matched by name because OpenShift names members after their nodes.
 

@@ -36,6 +36,10 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     """Detect a host that is unreachable, as confirmed by its node or by the other hosts."""
     if evidence.is_responding or evidence.host_was_inspected:
         return None
+    login = evidence.view.find_first_login(evidence.row.host) if evidence.row.host else None
+    if login is not None and not evidence.client_attempts:
+        summary = f"{evidence.name} has not been checked: waiting for {login.waiting_for}"
+        return Diagnosis(Cause.UNKNOWN, summary, confidence=Confidence.UNSURE, based_on_timeout=True)
     node, machine_info = evidence.node, evidence.probe.machine
     # Deleting a Node does not touch its machine, which may still exist or even reply.
     has_machine = machine_info is not None and bool(machine_info.name) and not machine_info.is_gone

@@ -60,8 +60,7 @@ def check_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             if host not in forbidden_hosts:
                 yield _make_unreachable_finding(view, health, host)
             continue
-        login = next((login for login in view.pending_logins if login.host == host.name), None)
-        if login is not None and host.link.read_at is None:
+        if login := view.find_first_login(host):
             yield Finding(
                 FindingCode.LOGIN_PENDING,
                 f"login-{host.name}",

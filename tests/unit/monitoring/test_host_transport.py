@@ -305,3 +305,19 @@ def test_debug_pod_reaches_a_host_that_has_neither_ssh_nor_an_etcd_pod():
     transport.open_host_access()
     transport.ping(WAIT_TIMEOUT)
     assert (transport.access_method, transport.etcd_query_layout) == (AccessMethod.DEBUG_POD, LAYOUT)
+
+
+def test_slow_first_login_outlasts_the_ping_timeout_while_the_api_is_down(monkeypatch):
+    monkeypatch.setattr(host_transport, "SSH_HEAD_START_SECONDS", 0.0)
+    monkeypatch.setattr(host_transport, "API_RETRY_INTERVAL", 0.0)
+    ssh, api = FakeRunner(), FakeRunner(ConnectionRefused("nothing is listening there"))
+    ssh.released.clear()
+
+    def finish_login() -> None:
+        poll_until(lambda: len(api.calls) > 1)
+        ssh.released.set()
+
+    threading.Thread(target=finish_login, daemon=True).start()
+    transport = HostTransport(LAYOUT, lambda: "etcd-masternode1", ssh, api, logins=Mock(login_allowance=60.0))
+    transport.ping(0.01)
+    assert transport.access_method is AccessMethod.SSH
