@@ -59,15 +59,20 @@ def find_etcd_binaries() -> dict[str, Path]:
 class CertificateAuthority:
     """A private CA that keeps its certificates as PEM files in one directory."""
 
-    def __init__(self, directory: Path, name: str = "test-ca") -> None:
+    def __init__(
+        self, directory: Path, name: str = "test-ca", parent: CertificateAuthority | None = None
+    ) -> None:
         self.directory = directory
         directory.mkdir(parents=True, exist_ok=True)
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
         self.ca = directory / f"{name}.crt"
-        builder = self._make_builder(self._name, self._key, 3650, 0)
+        issuer = parent or self
+        builder = issuer._make_builder(self._name, self._key, 3650, 0)
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-        self.ca.write_bytes(builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
+        self.ca.write_bytes(
+            builder.sign(issuer._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+        )
 
     def issue(
         self,

@@ -8,8 +8,9 @@ import pytest
 
 from tests.live.access.setups import Setup
 from tests.live.access.ssh_setups import SSH_SETUPS
+from tests.live.access.tls_setups import TLS_SETUPS
 
-SETUPS = (*SSH_SETUPS,)
+SETUPS = (*SSH_SETUPS, *TLS_SETUPS)
 
 
 @pytest.mark.tier("ci")
