@@ -31,6 +31,7 @@ from etcdtui.errors import (
 )
 from etcdtui.local_files import BLOCK_BYTES
 from etcdtui.network import proxies
+from etcdtui.network.root_cause import find_root_cause
 from etcdtui.network.trust import suggest_certificate_remedy
 from etcdtui.stores.base import STALL_TIMEOUT, StoreFault, StoreFull, read_secret_variable
 from etcdtui.stores.server_address import make_ssl_context, parse_host_name
@@ -185,7 +186,7 @@ def make_transport_error(
     if proxy and proxies.is_proxy_failure(exc):
         return Unreachable(
             f"{error_prefix}: the proxy connection failed: {_describe_root_cause(exc)}.",
-            proxies.suggest_proxy_remedy(proxy, _find_root_cause(exc), "the store's ca file"),
+            proxies.suggest_proxy_remedy(proxy, find_root_cause(exc), "the store's ca file"),
         )
     error = _convert_transport_error(error_prefix, host, exc)
     if error and proxy:
@@ -206,14 +207,15 @@ def _convert_transport_error(error_prefix: str, host: str, exc: Exception) -> Et
             urllib3.exceptions.ConnectTimeoutError() | urllib3.exceptions.ReadTimeoutError() | TimeoutError()
         ):
             return TimedOut(f"{error_prefix}: {host} does not answer.", _LOCAL_COPY_HINT)
-        case urllib3.exceptions.ProxyError():
-            return Unreachable(
-                f"{error_prefix}: the proxy connection failed: {_describe_root_cause(exc)}.", _LOCAL_COPY_HINT
-            )
         case urllib3.exceptions.SSLError() | ssl.SSLError():
             return _make_tls_error(error_prefix, host, exc)
-        case urllib3.exceptions.ProtocolError() | urllib3.exceptions.IncompleteRead() | ConnectionError():
-            if isinstance(_find_root_cause(exc), TimeoutError):
+        case (
+            urllib3.exceptions.ProtocolError()
+            | urllib3.exceptions.ProxyError()
+            | urllib3.exceptions.IncompleteRead()
+            | ConnectionError()
+        ):
+            if isinstance(find_root_cause(exc), TimeoutError):
                 return TimedOut(f"{error_prefix}: {host} stopped accepting data.", _LOCAL_COPY_HINT)
             return ConnectionDropped(f"{error_prefix}: {host} closed the connection early.", _LOCAL_COPY_HINT)
         case urllib3.exceptions.HTTPError():
@@ -222,7 +224,7 @@ def _convert_transport_error(error_prefix: str, host: str, exc: Exception) -> Et
 
 
 def _make_tls_error(error_prefix: str, host: str, exc: Exception) -> EtcdTuiError:
-    cause = _find_root_cause(exc)
+    cause = find_root_cause(exc)
     if isinstance(cause, ssl.SSLEOFError | ssl.SSLZeroReturnError | ConnectionError):
         return ConnectionDropped(f"{error_prefix}: {host} closed the connection early.", _LOCAL_COPY_HINT)
     if isinstance(cause, ssl.SSLCertVerificationError):
@@ -349,10 +351,6 @@ def _read_keyring_password(service: str, user: str) -> str | None:
     return str(password) if password else None
 
 
-def find_proxy(scheme: str, host: str) -> proxies.Proxy | None:
-    return proxies.find_store_proxy(f"{scheme}://[{host}]" if ":" in host else f"{scheme}://{host}")
-
-
 def _read_up_to(response: urllib3.BaseHTTPResponse, limit: int) -> Iterator[bytes]:
     remaining = limit
     while remaining > 0 and (block := response.read(min(BLOCK_BYTES, remaining))):
@@ -362,15 +360,9 @@ def _read_up_to(response: urllib3.BaseHTTPResponse, limit: int) -> Iterator[byte
 
 def _describe_root_cause(exc: BaseException) -> str:
     """Return the message of the original error, without the library's wrappers."""
-    cause = _find_root_cause(exc)
+    cause = find_root_cause(exc)
     if isinstance(cause, ssl.SSLCertVerificationError):
         return sanitize(cause.verify_message, 160).rstrip(".")
     if isinstance(cause, OSError) and cause.errno and not isinstance(cause, ssl.SSLError):
         return os.strerror(cause.errno)
     return sanitize(str(cause), 160)
-
-
-def _find_root_cause(exc: BaseException) -> BaseException:
-    while (cause := exc.__cause__ or exc.__context__) is not None:
-        exc = cause
-    return exc

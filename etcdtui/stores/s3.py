@@ -412,7 +412,11 @@ class S3Store:
 
         host = urlsplit(self._endpoint or "").hostname or "S3"
         return convert_s3_errors(
-            self._name, host, error_prefix, self._encryption_args.get("ServerSideEncryption")
+            self._name,
+            host,
+            error_prefix,
+            lambda: self._proxy,
+            self._encryption_args.get("ServerSideEncryption"),
         )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 import botocore.exceptions
@@ -19,6 +19,7 @@ from etcdtui.errors import (
     TimedOut,
     UnexpectedOutput,
 )
+from etcdtui.network.proxies import Proxy
 from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull
 from etcdtui.stores.http import make_status_error, make_transport_error
 from etcdtui.text import sanitize
@@ -63,7 +64,11 @@ _CORRUPT_UPLOAD_CODES = {
 
 @contextlib.contextmanager
 def convert_s3_errors(
-    store_name: str, host: str, error_prefix: str, sse: str | None = None
+    store_name: str,
+    host: str,
+    error_prefix: str,
+    get_proxy: Callable[[], Proxy | None] = lambda: None,
+    sse: str | None = None,
 ) -> Iterator[None]:
     """Convert botocore's exceptions into etcdtui errors whose messages start with ``error_prefix``."""
     try:
@@ -103,7 +108,7 @@ def convert_s3_errors(
         if not isinstance(inner, Exception):
             raise ConnectionDropped(f"{error_prefix}: {sanitize(str(exc), 200)}.", _LOCAL_COPY_HINT) from exc
         # An exception that is not from urllib3 is raised as it is.
-        raise make_transport_error(error_prefix, host, inner) or inner from exc
+        raise make_transport_error(error_prefix, host, inner, get_proxy()) or inner from exc
     except (botocore.exceptions.BotoCoreError, ValueError) as exc:  # ValueError: the endpoint is not a URL
         raise ConfigError(
             f"{error_prefix}: {sanitize(str(exc), 200)}.", "Check the store's settings."
