@@ -311,6 +311,7 @@ def test_backup_copies_are_identical_in_every_kind_of_store(
     if not NGINX:
         pytest.skip("no nginx on this machine: apt-get install nginx-light")
     login = {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "AWS_DEFAULT_REGION": "us-east-1"}
+    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
     for name, value in {**login, "STORE_USER": LOGIN[0], "STORE_PASSWORD": LOGIN[1]}.items():
         monkeypatch.setenv(name, value)
     identity, certificate = pyrage.x25519.Identity.generate(), make_certificate(tmp_path)

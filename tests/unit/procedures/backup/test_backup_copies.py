@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import errno
+import os
 import random
 import stat
 from collections.abc import Callable
@@ -559,3 +561,14 @@ def test_upload_prefers_the_last_clean_backup_over_a_newer_forced_backup():
     context = FakeContext(make_view_with_copies(make_forced_copy(LOCAL_MACHINE, 0), make_local_copy(-1)))
     context.backup_locations = BackupLocations("prod", Path("/b"), (ConfiguredStore("nexus", lambda: None),))
     assert make_plan_without_history(UploadRequest(), context).decision.stamp == stamp_after_days(-1)
+
+
+@pytest.mark.tier("ci")
+def test_backup_says_once_that_a_share_has_no_file_modes(sandbox, monkeypatch):
+    def refuse_mode(*_):
+        raise PermissionError(errno.EPERM, "Operation not permitted")
+
+    monkeypatch.setattr(os, "fchmod", refuse_mode)
+    finished, human = sandbox.take_backup()
+    messages = [event.message for event in human.events if isinstance(event, StepChanged)]
+    assert finished.ending is Ending.DONE and "".join(messages).count("no file modes") == 1
