@@ -8,6 +8,7 @@ from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.sources.problems import Fault
 from etcdtui.text import format_count
 
 # Clients notice these problems even though every member responds.
@@ -33,6 +34,8 @@ def choose_status_label(health: ClusterHealth, findings: Sequence[Finding]) -> t
         return "NOT CHECKED", HealthLevel.UNKNOWN
     if health.level is HealthLevel.HEALTHY and any(map(affects_cluster_status, findings)):
         return "WARNING", HealthLevel.DEGRADED
+    if _lacks_only_queries(health):
+        return "NOT CHECKED", HealthLevel.UNKNOWN
     is_updating = any(finding.code is FindingCode.WORK_IN_PROGRESS for finding in findings)
     if (
         is_updating
@@ -65,3 +68,10 @@ def affects_cluster_status(finding: Finding) -> bool:
     return (
         is_member_warning or is_visible_to_clients or cannot_restart or finding.severity is Severity.CRITICAL
     )
+
+
+def _lacks_only_queries(health: ClusterHealth) -> bool:
+    """Return whether the only unhealthy members were not queried, for example for lack of SSH sessions."""
+    faults = {row.problem.fault if row.problem else None for row in health.members if not row.is_healthy}
+    is_degraded = health.level is HealthLevel.DEGRADED and health.source == "etcd"
+    return is_degraded and not health.violations and faults == {Fault.NOT_QUERIED}

@@ -60,13 +60,9 @@ def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> Cluste
                 )
             return make_health(HealthLevel.HEALTHY, f"{healthy_summary}.")
         quorum_counts = f"{quorum.healthy} of {quorum.voters} healthy, {quorum.needed} needed"
-        # A limit of etcdtui's own access, such as too few SSH sessions, is no fault of a member.
-        were_not_queried = all(
-            row.state is MemberState.UNKNOWN and row.problem and row.problem.fault is Fault.NOT_QUERIED
-            for row in unhealthy
+        return make_health(
+            HealthLevel.DEGRADED, f"{_describe_members(unhealthy)}. Quorum holds: {quorum_counts}."
         )
-        level = HealthLevel.UNKNOWN if were_not_queried else HealthLevel.DEGRADED
-        return make_health(level, f"{_describe_members(unhealthy)}. Quorum holds: {quorum_counts}.")
     voting = [row for row in voters if row.is_voting]
     if voting:
         # A confirmed read needs a quorum, even if the members that took part are unreachable from here.

@@ -40,11 +40,11 @@ def test_slow_login_is_named_and_leaves_the_cluster_healthy():
     ]
 
 
-def test_member_that_was_not_queried_does_not_make_the_cluster_degraded():
+def test_member_that_was_not_queried_gives_the_label_not_checked():
     view = make_view_with_endpoints(
         make_endpoint(1), make_endpoint(2), make_down_endpoint(3, Fault.NOT_QUERIED)
     )
-    assert assess_cluster(view).health.level is HealthLevel.UNKNOWN
+    assert assess_cluster(view).headline == ("NOT CHECKED", HealthLevel.UNKNOWN)
 
 
 @pytest.mark.parametrize(
