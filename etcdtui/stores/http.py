@@ -7,6 +7,7 @@ import contextlib
 import importlib
 import netrc
 import os
+import socket
 import ssl
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -258,7 +259,8 @@ def make_status_error(
     server_text = f"{reason} {body}".lower()  # Nexus has no codes for its reasons
     if status == 507 or "no space left on device" in server_text:
         return StoreFull(message, f"The store is full. Free up space there. {_LOCAL_COPY_HINT}")
-    if "read-only" in server_text or "read only" in server_text:
+    may_be_read_only = status >= 400 and status not in (401, 404, 407)  # a login page can have any words
+    if may_be_read_only and ("read-only" in server_text or "read only" in server_text):
         hint = f"The store is read-only. Check its deployment policy and its disk. {_LOCAL_COPY_HINT}"
         return StoreFault(message, hint, retryable=status >= 500)
     match status:
@@ -363,6 +365,8 @@ def _describe_root_cause(exc: BaseException) -> str:
     cause = find_root_cause(exc)
     if isinstance(cause, ssl.SSLCertVerificationError):
         return sanitize(cause.verify_message, 160).rstrip(".")
+    if isinstance(cause, socket.gaierror):  # its number is not an errno
+        return str(cause.strerror)
     if isinstance(cause, OSError) and cause.errno and not isinstance(cause, ssl.SSLError):
         return os.strerror(cause.errno)
     return sanitize(str(cause), 160)

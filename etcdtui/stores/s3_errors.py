@@ -46,6 +46,7 @@ _STORE_FULL_CODES = {
 }
 _UPLOAD_OPERATIONS = {"PutObject", "CreateMultipartUpload", "UploadPart", "CompleteMultipartUpload"}
 _KMS_HINT = "The KMS key must be enabled, and the login needs kms:GenerateDataKey and kms:Decrypt for it."
+_BROKEN_TRANSFER_CODES = {"RequestTimeout", "IncompleteBody", "InvalidPart"}
 _TOO_LARGE_CODES = {"EntityTooLarge", "MaxMessageLengthExceeded"}
 _WRONG_REGION_CODES = {
     "PermanentRedirect",
@@ -134,7 +135,7 @@ def make_client_error(
     message = f"{error_prefix}: {store_name} answers {status}{detail_note}."
     if code in _HINT_BY_AUTH_ERROR:
         return AuthFailed(message, _HINT_BY_AUTH_ERROR[code])
-    if code in _STORE_FULL_CODES:
+    if code in _STORE_FULL_CODES or "no space left on device" in detail.lower():
         return StoreFull(
             message, f"The store is full. Free up space there, or raise the quota. {_LOCAL_COPY_HINT}"
         )
@@ -148,6 +149,10 @@ def make_client_error(
         return ConfigError(message, region_hint)
     if code in _CORRUPT_UPLOAD_CODES:
         return DigestMismatch(message, f"The upload was corrupted in transit. {_LOCAL_COPY_HINT}")
+    if code in _BROKEN_TRANSFER_CODES:
+        return StoreFault(
+            message, f"The upload did not arrive in full. Check the network. {_LOCAL_COPY_HINT}"
+        )
     if code.upper().startswith("KMS"):
         return StoreFault(message, f"Check sse_kms_key_id. {_KMS_HINT}", retryable=status >= 500)
     if status == 403:
