@@ -172,6 +172,8 @@ class ConnectionPool:
             if is_broken or is_retired_and_idle:
                 self._connections.remove(connection)
                 connection.close()
+        if not self._connections:  # the refusals may have been due to commands that hung
+            self._session_limit = SshConnection.capacity
 
     def _clear_failures(self) -> None:
         self._failure_count = 0

@@ -7,12 +7,17 @@ from unittest.mock import Mock
 
 import pytest
 
+from etcdtui.errors import TimedOut
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import HostView
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.sources.logins import PendingLogin
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
+from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.readiness import are_hosts_inspected
 from etcdtui.procedures.restore import survey_data
 from tests.support.clusters.views import (
@@ -65,3 +70,13 @@ def test_restore_survey_waits_for_the_login_of_every_host():
     survey_data._wait_for_logins(cluster, progress.append)
     assert cluster.view.call_count == 3
     assert [report.host for report in progress] == ["masternode3"]
+
+
+def test_host_is_not_diagnosed_as_down_during_its_first_login():
+    endpoints = (make_endpoint(1), make_endpoint(2), make_down_endpoint(3, Fault.NOT_QUERIED))
+    view = replace(ONE_SLOW_HOST, endpoints=endpoints)
+    member = assess_cluster(view).health.members[2].member
+    probe = MemberProbeResult(view.now, own_host_problem=make_problem(TimedOut("No answer.")), duration=1.0)
+    report = diagnose_member(view, member.id, probe)
+    assert report.cause is Cause.UNKNOWN
+    assert "waiting for a tunnel" in report.summary

@@ -302,3 +302,14 @@ def test_timeout_names_max_sessions_when_no_further_connection_opens():
     with pytest.raises(TimedOut, match=r"only 1 session per connection \(MaxSessions\)"):
         pool.acquire(time.monotonic())
     pool.close()
+
+
+def test_session_limit_is_forgotten_with_the_last_connection():
+    pool = ConnectionPool("m1", lambda phase: make_connection())
+    deadline = time.monotonic() + WAIT_TIMEOUT
+    stalled = pool.acquire(deadline)
+    pool.release_after_refusal(pool.acquire(deadline))
+    stalled.retired = True
+    pool.release(stalled)
+    assert pool.acquire(deadline) is pool.acquire(deadline)
+    pool.close()
