@@ -4,7 +4,9 @@
 
 space() {
   at=$1
-  while [ ! -e "$at" ]; do at=$(dirname "$at"); done
+  while [ ! -e "$at" ]; do
+    case $at in ?*/*) at=${at%/*};; *) at=/;; esac
+  done
   if [ ! -d "$at" ] || [ ! -w "$at" ]; then echo unwritable; return; fi
   if ! free=$(df -Pk "$at" | awk 'NR == 2 { print $4 }') || [ -z "$free" ]; then return 1; fi
   # Some filesystems count no inodes.
