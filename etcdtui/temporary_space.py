@@ -35,8 +35,10 @@ def choose_credentials_directory() -> str:
 
 
 def _list_configured() -> tuple[str, ...]:
-    directory = os.environ.get("TMPDIR", "")
-    return (os.path.abspath(directory),) if os.path.isdir(directory) else ()
+    for variable in ("TMPDIR", "TEMP", "TMP"):  # as in tempfile
+        if os.path.isdir(directory := os.environ.get(variable, "")):
+            return (os.path.abspath(directory),)
+    return ()
 
 
 def _find_usable(directories: Sequence[str], needed_bytes: int) -> str:

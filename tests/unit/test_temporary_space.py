@@ -12,6 +12,7 @@ from etcdtui.local_files import LocalFileError
 from etcdtui.temporary_space import choose_credentials_directory, choose_temporary_directory
 
 MIB = 1 << 20
+VARIABLES = ("TMPDIR", "TEMP", "TMP")
 
 
 @pytest.fixture(autouse=True)
@@ -20,7 +21,8 @@ def disks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in free_mib:
         (tmp_path / name).mkdir()
     monkeypatch.chdir(tmp_path)
-    monkeypatch.delenv("TMPDIR", raising=False)
+    for variable in VARIABLES:
+        monkeypatch.delenv(variable, raising=False)
     monkeypatch.setattr(temporary_space, "SYSTEM_DIRECTORIES", ("missing", "small", "large"))
     monkeypatch.setattr(temporary_space, "MEMORY_DIRECTORY", "memory")
     monkeypatch.setattr(
@@ -39,8 +41,9 @@ def test_error_without_a_usable_directory_gives_each_reason():
     assert raised.value.disk_full and "TMPDIR" in raised.value.hint
 
 
-def test_snapshot_never_leaves_a_full_tmpdir(monkeypatch):
-    monkeypatch.setenv("TMPDIR", "full")
+@pytest.mark.parametrize("variable", VARIABLES)
+def test_snapshot_never_leaves_a_full_tmpdir(monkeypatch, variable):
+    monkeypatch.setenv(variable, "full")
     with pytest.raises(LocalFileError):
         choose_temporary_directory(MIB)
 
