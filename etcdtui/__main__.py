@@ -11,9 +11,6 @@ def start() -> int:
     has_default_handler = signal.getsignal(signal.SIGINT) is signal.default_int_handler
     if has_default_handler:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
-    from etcdtui.cli.lazy_dataclasses import defer_dataclass_methods
-
-    defer_dataclass_methods()
     from etcdtui.cli.main import main
 
     if has_default_handler:
