@@ -307,11 +307,17 @@ def test_paths_in_the_architecture_notes_exist():
     ] == []
 
 
-def test_functions_and_classes_named_in_the_code_walkthroughs_exist():
-    source = "".join(path.read_text(encoding="utf-8") for path in PACKAGE_DIRECTORY.rglob("*.py"))
+def test_names_in_the_architecture_notes_are_defined_in_the_code():
+    paths = (*PACKAGE_DIRECTORY.rglob("*.py"), *(README.parent / "tests" / "sim").rglob("*.py"))
+    source = "".join(path.read_text(encoding="utf-8") for path in paths)
     defined_names = set(re.findall(r"\b(?:def|class) (\w+)", source))
-    defined_names |= set(re.findall(r"^([A-Z_]+) = ", source, re.MULTILINE))
-    traces = read_code_notes().partition("### Trace of a backup")[2].partition("### Naming conventions")[0]
-    quoted_names = re.findall(r"`(\w{2,}(?:\.\w+)?)`", traces)
+    constants_and_fields = re.findall(r"^(?:[A-Z_]+(?= = |: )|    \w+(?=: ))", source, re.MULTILINE)
+    defined_names |= {name.strip() for name in constants_and_fields}
+    quoted_names = [
+        name
+        for name in re.findall(r"`(\w{2,}(?:\.\w+)?)`", read_code_notes())
+        if not name.endswith((".py", ".toml", "_"))  # files and prefixes
+    ]
     assert len(quoted_names) > 40
-    assert {part for name in quoted_names for part in name.split(".")} - defined_names == set()
+    other_words = {"kubectl", "oc", "proven"}
+    assert {part for name in quoted_names for part in name.split(".")} - defined_names <= other_words
