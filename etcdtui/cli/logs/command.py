@@ -64,7 +64,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         metavar="PATH",
         nargs="+",
         action="extend",
-        help="read saved logs: files, plain or gzipped, or a directory such as a must-gather",
+        help="read saved logs: files, a directory, or a must-gather, also as tar.gz, tar.xz or zip",
     )
     command.add_argument(
         "--source",

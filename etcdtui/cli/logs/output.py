@@ -107,7 +107,7 @@ def print_summary(reader: LogReader, request: LogRequest, min_level: LogLevel, *
             "source": request.source,
             "members": snapshot.hosts,
             "lines": snapshot.total_count,
-            "first": _format_utc(snapshot.start_time) if snapshot.total_count else None,
+            "first": _format_utc(snapshot.first_read_time) if snapshot.total_count else None,
             "last": _format_utc(snapshot.end_time) if snapshot.total_count else None,
             "warnings": [_summary_row_to_json(row) for row in snapshot.summary],
             "notices": [_notice_to_json(notice) for notice in snapshot.notices],
@@ -177,7 +177,7 @@ def _format_summary(snapshot: LogSnapshot, min_level: LogLevel) -> Iterator[str]
     if not snapshot.total_count:
         yield "No lines were read."
         return
-    first, last = (format_log_time(at, date=True) for at in (snapshot.start_time, snapshot.end_time))
+    first, last = (format_log_time(at, date=True) for at in (snapshot.first_read_time, snapshot.end_time))
     yield f"{format_line_count(snapshot.total_count)} from {first} to {last}"
     if not snapshot.summary:
         yield "There are no errors." if min_level >= LogLevel.ERROR else "There are no warnings or errors."

@@ -27,7 +27,7 @@ from etcdtui.model.logs.entries import LogEntry, LogLevel, MessageKind
 MAX_LINE_CHARS = 16_384  # Longer lines are cut.
 
 # The time that the kubelet or crictl adds. In the runtime's own files, P marks a line that continues.
-_PREFIX_PATTERN = re.compile(rf"(?:\[pod/[^ \]]+\] )?({ISO_TIME})(?: std(?:out|err) ([FP]))?(?: |$)")
+_PREFIX_PATTERN = re.compile(rf"({ISO_TIME})(?: std(?:out|err) ([FP]))?(?: |$)")
 # Older kubelets also add the time to each further piece of a line.
 _INNER_TIME_PATTERN = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(?:Z|[+-]\d\d:\d\d) ")
 _COLOUR_PATTERN = re.compile(r"\x1b\[[\d;]*m")
@@ -70,6 +70,7 @@ class LogParser:
     """
 
     def __init__(self, host: str, reference_time: float, *, uses_journal_hosts: bool = False) -> None:
+        self.unknown_count = 0  # lines in no known format
         self._host = host
         self._reference_time = reference_time
         self._uses_journal_hosts = uses_journal_hosts
@@ -88,7 +89,7 @@ class LogParser:
         if is_last and (entry := self._parse_line(self._unfinished_line, None)):
             entries.append(entry)
         if not had_time:
-            _backdate_leading_entries(entries)
+            backdate_leading_entries(entries)
         return entries
 
     def _parse_common_line(self, line: str) -> LogEntry | None:
@@ -176,6 +177,7 @@ class LogParser:
             kind = _ENVIRONMENT_KIND
         else:
             kind = classify_message(split.level, message[:MAX_CLASSIFIED_CHARS])
+            self.unknown_count += split.level is None and split.at is None
         duration = next((split.fields[name] for name in _DURATION_FIELDS if name in split.fields), "")
         if match := _TEXT_DURATION_PATTERN.search(message):
             duration = match[1]
@@ -207,7 +209,7 @@ def _specify_peer(kind: MessageKind, peer_id: str) -> MessageKind:
     return replace(kind, template=f"{kind.template} {peer_id}")
 
 
-def _backdate_leading_entries(entries: list[LogEntry]) -> None:
+def backdate_leading_entries(entries: list[LogEntry]) -> None:
     """Give the lines before the first one with a time that time, so that they stay at the start."""
     first_index = next((index for index, entry in enumerate(entries) if entry.has_own_time), 0)
     for entry in entries[:first_index]:

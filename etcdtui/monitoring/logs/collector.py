@@ -41,6 +41,7 @@ class LogCollector:
         self.request = request
         self.lock = threading.Lock()
         self.store = LogStore()
+        self.first_times: dict[str, float] = {}  # by host, including the entries that the store has discarded
         self.loaded = threading.Event()
         self.stopped = threading.Event()
         self.ended = threading.Event()  # the reader has returned
@@ -93,12 +94,13 @@ class LogCollector:
         if entries:
             self.learn_member_ids(entries)
             with self.lock:
+                record_first_times(self.first_times, entries)
                 self.store.add(entries)
             self._on_change()
 
-    def replace_store(self, store: LogStore) -> None:
+    def replace_store(self, store: LogStore, first_times: dict[str, float]) -> None:
         with self.lock:
-            self.store = store
+            self.store, self.first_times = store, first_times
             self.hosts = tuple(sorted({*self.hosts, *store.entries_by_host}))
         self._on_change()
 
@@ -137,3 +139,9 @@ class LogCollector:
                 message = f"The oldest {count:,} lines of {host} are only in the summary, to save memory."
                 notices.append(LogNotice(NoticeKind.TRUNCATED, host, message))
         return tuple(sorted(notices, key=lambda notice: (list(NoticeKind).index(notice.kind), notice.host)))
+
+
+def record_first_times(first_times: dict[str, float], entries: Iterable[LogEntry]) -> None:
+    for entry in entries:
+        if entry.host not in first_times:
+            first_times[entry.host] = entry.at

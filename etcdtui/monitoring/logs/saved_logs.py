@@ -2,50 +2,39 @@
 
 from __future__ import annotations
 
-import codecs
-import gzip
 import os
-import zlib
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 
 from etcdtui.errors import ConfigError
-from etcdtui.etcd.logs.parser import LogParser
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.request import LogRequest, NoticeKind, is_same_node
 from etcdtui.model.logs.store import MAX_SAVED_ENTRIES, LogStore
-from etcdtui.monitoring.logs.collector import LogCollector
-from etcdtui.monitoring.logs.line_splitter import LineSplitter
+from etcdtui.monitoring.logs.archives import is_archive, read_packed_logs
+from etcdtui.monitoring.logs.collector import LogCollector, record_first_times
+from etcdtui.monitoring.logs.saved_file import READ_ERRORS, SavedFileParser, find_end_time, has_pod_prefixes
 from etcdtui.openshift.logs.api_requests import LOST_LOG_PREFIX
 from etcdtui.openshift.logs.saved_layout import (
+    PackedFile,
     SavedLog,
     has_log_suffix,
     mark_previous_logs,
     name_unknown_logs,
     recognize_log,
 )
-from etcdtui.text import describe_exception, format_size, join_with_and, sanitize
+from etcdtui.text import describe_exception, join_with_and, sanitize
 
 MAX_FILES = 200
 MAX_SEARCHED_DIRECTORIES = 50_000
-MAX_FILE_BYTES = 1024**3  # after decompression
-_BLOCK_BYTES = 256 * 1024
-_PREVIEW_BYTES = 64 * 1024
-_GZIP_MAGIC = b"\x1f\x8b"
-_ARCHIVE_MAGICS = (b"PK\x03\x04", b"\xfd7zXZ", b"BZh9", b"\x28\xb5\x2f\xfd")
-_TAR_MAGIC_OFFSET = 257
-_READ_ERRORS = (OSError, EOFError, zlib.error)
-
-
-class _UnreadableContent(OSError):
-    """A file that is not read, or not to its end. The text says why."""
 
 
 def find_saved_logs(paths: Sequence[Path]) -> list[SavedLog]:
-    """Return the logs in these files and directories. Raises ConfigError if a path has none."""
-    files = dict.fromkeys(file for path in paths for file in _list_log_files(path))
+    """Return the logs in these files, directories and archives. Raises ConfigError if a path has none."""
+    files = {file: packed for path in paths for file, packed in _find_log_files(path).items()}
     if len(files) > MAX_FILES:
         raise ConfigError(
             f"There are {len(files):,} log files, and at most {MAX_FILES} can be read.",
@@ -56,38 +45,44 @@ def find_saved_logs(paths: Sequence[Path]) -> list[SavedLog]:
         *mark_previous_logs(list(known_logs.values())),
         *name_unknown_logs([file for file in files if file not in known_logs]),
     ]
-    return [replace(saved_log, host=sanitize(saved_log.host, 100)) for saved_log in saved_logs]
+    saved_logs = [replace(log, host=sanitize(log.host, 100), packed=files[log.path]) for log in saved_logs]
+    return [replace(log, host="") if not log.source and has_pod_prefixes(log) else log for log in saved_logs]
 
 
-def _list_log_files(path: Path) -> list[Path]:
+def _find_log_files(path: Path) -> Mapping[Path, PackedFile | None]:
     name = sanitize(str(path), 1000)
     path = Path(os.path.abspath(path))
-    if os.path.isfile(path):
-        return [path]
-    if not os.path.exists(path):
+    packed_files: dict[Path, PackedFile] = {}
+    if os.path.isdir(path):
+        sizes = {
+            file: os.path.getsize(file)
+            for directory, _, file_names in islice(os.walk(path), MAX_SEARCHED_DIRECTORIES)
+            for file_name in file_names
+            if has_log_suffix(file := Path(directory, file_name)) and os.path.isfile(file)
+        }
+    elif not os.path.exists(path):
         raise ConfigError(f"There is no file or directory {name}.", "Check the path given to --from.")
-    if not os.path.isdir(path):
+    elif not os.path.isfile(path):
         raise ConfigError(f"{name} is not a regular file.", "Save the log to a file first.")
-    files = sorted(
-        Path(directory, file_name)
-        for directory, _, file_names in islice(os.walk(path), MAX_SEARCHED_DIRECTORIES)
-        for file_name in file_names
-        if has_log_suffix(Path(file_name))
-    )
-    found = [file for file in files if recognize_log(file)] or [file for file in files if file.parent == path]
-    found = [file for file in found if os.path.isfile(file) and not _is_second_attempt(file)]
+    elif is_archive(path):
+        packed_files = read_packed_logs(path)
+        sizes = {file: packed.size for file, packed in packed_files.items()}
+    else:
+        return {path: None}
+    loose_files = [file for file in sizes if packed_files or file.parent == path]
+    found = [file for file in sizes if recognize_log(file)] or loose_files
     if not found:
         raise ConfigError(
             f"No etcd logs were found in {name}.",
-            "Pass a log file, a directory with *.log or *.log.gz files, or an unpacked must-gather.",
+            "Pass a log file, a directory with *.log or *.log.gz files, or a must-gather.",
         )
-    return found
+    return {file: packed_files.get(file) for file in sorted(found) if not _is_second_attempt(file, sizes)}
 
 
-def _is_second_attempt(file: Path) -> bool:
+def _is_second_attempt(file: Path, sizes: Mapping[Path, int]) -> bool:
     """Return whether must-gather fetched this log again although its first request had returned lines."""
     first_attempt = file.with_name(file.name.replace(".insecure.log", ".log"))
-    return first_attempt != file and os.path.isfile(first_attempt) and os.path.getsize(first_attempt) > 0
+    return first_attempt != file and sizes.get(first_attempt, 0) > 0
 
 
 class SavedLogReader:
@@ -97,14 +92,15 @@ class SavedLogReader:
 
     def __init__(self, saved_logs: Sequence[SavedLog]) -> None:
         self._saved_logs = saved_logs
+        self._archive_problems = sorted(
+            {log.packed.archive_problem for log in saved_logs if log.packed} - {""}
+        )
 
     def check_node(self, node: str) -> None:
         """Raise ConfigError if the names of the files show that none is from this node."""
-        hosts = sorted({saved_log.host for saved_log in self._saved_logs} - {""})
-        if hosts and not any(is_same_node(host, node) for host in hosts):
-            raise ConfigError(
-                f"There is no log of {sanitize(node)}.", f"The logs are of {join_with_and(hosts)}."
-            )
+        # A damaged archive may have had the node's log, and a file with prefixes names its nodes itself.
+        if not self._archive_problems and all(log.host or log.source for log in self._saved_logs):
+            _require_node(node, {log.host for log in self._saved_logs} - {""})
 
     def read(self, request: LogRequest, collector: LogCollector) -> None:
         selected = [
@@ -113,11 +109,13 @@ class SavedLogReader:
             if saved_log.belongs_to(request.source) and _matches_node(saved_log.host, request.node)
         ]
         if not selected:
-            raise ConfigError(f"The saved logs include no {request.source.label}.")
+            raise ConfigError(
+                f"The saved logs include no {request.source.label}.", " ".join(self._archive_problems)
+            )
         collector.expect_hosts(saved_log.host for saved_log in selected if saved_log.host)
         reference_time = self._find_etcd_end_time() if request.source.is_journal else None
         previews = {saved_log: _read_preview(saved_log, reference_time) for saved_log in selected}
-        end_times = {saved_log: _find_end_time(entries) for saved_log, entries in previews.items()}
+        end_times = {saved_log: find_end_time(entries) for saved_log, entries in previews.items()}
         end_time = max(end_times.values())
         start_time = request.get_start_time(end_time)
         lost_logs = [saved_log for saved_log in selected if _is_lost(previews[saved_log])]
@@ -134,33 +132,40 @@ class SavedLogReader:
             if end_times[saved_log]:
                 collector.add(select_requested(previews[saved_log]))
         store = LogStore(MAX_SAVED_ENTRIES)
-        failures: dict[str, list[str]] = {}
+        failures: dict[str, list[str]] = defaultdict(list, {"": list(self._archive_problems)})
+        notes: dict[str, list[str]] = defaultdict(list)
+        found_hosts = set(collector.hosts)
+        first_times: dict[str, float] = {}
         for saved_log in selected:
             # A file without times is placed at the end of the others, and not at the time when it was copied.
-            file_reference_time = reference_time if end_times[saved_log] else end_time
+            parser = SavedFileParser(saved_log, reference_time if end_times[saved_log] else end_time)
             try:
-                for entries in _parse_file(saved_log, file_reference_time):
+                for entries in parser.parse_all():
                     if collector.stopped.is_set():
                         return
+                    if not saved_log.host:
+                        found_hosts.update(entry.host for entry in entries)
                     collector.learn_member_ids(entries)
-                    store.add(select_requested(entries))
-            except _READ_ERRORS as error:
-                messages = failures.setdefault(saved_log.host, [])
-                messages.append(
+                    requested = select_requested(entries)
+                    record_first_times(first_times, requested)
+                    store.add(requested)
+            except READ_ERRORS as error:
+                failures[saved_log.host].append(
                     f"Cannot read {sanitize(str(saved_log.path), 1000)}: {describe_exception(error)}."
                 )
-                collector.set_notice(NoticeKind.UNREADABLE, saved_log.host, " ".join(messages))
-        for host in set(collector.hosts) - failures.keys():
-            notes = [
-                f"The kubelet no longer had the log that {sanitize(str(lost.path), 1000)} should hold."
-                for lost in lost_logs
-                if lost.host == host
-            ]
-            if host not in store.entries_by_host:
-                where = "" if start_time is None else " in this range"
-                notes.append(f"The saved {request.source.label} of {host} has no lines{where}.")
-            collector.set_notice(NoticeKind.NOTE, host, " ".join(notes))
-        collector.replace_store(store)
+            notes[saved_log.host] += parser.describe_gaps()
+        for lost in lost_logs:
+            name = sanitize(str(lost.path), 1000)
+            notes[lost.host].append(f"The kubelet no longer had the log that {name} should hold.")
+        for host in set(collector.hosts) - failures.keys() - store.entries_by_host.keys():
+            where = "" if start_time is None else " in this range"
+            notes[host].append(f"The saved {request.source.label} of {host} has no lines{where}.")
+        for kind, messages_by_host in ((NoticeKind.UNREADABLE, failures), (NoticeKind.NOTE, notes)):
+            for host, messages in messages_by_host.items():
+                collector.set_notice(kind, host, " ".join(messages))
+        collector.replace_store(store, first_times)
+        if request.node and not failures[""]:
+            _require_node(request.node, found_hosts)
 
     def _find_etcd_end_time(self) -> float | None:
         """Return when etcd's logs end, which gives the year that the journals in a must-gather lack."""
@@ -172,11 +177,6 @@ class SavedLogReader:
         return None
 
 
-def _find_end_time(entries: Sequence[LogEntry]) -> float:
-    """Return the last time that a line states, or 0."""
-    return next((entry.at for entry in reversed(entries) if entry.has_own_time), 0.0)
-
-
 def _is_lost(entries: Sequence[LogEntry]) -> bool:
     return bool(entries) and all(entry.text.startswith(LOST_LOG_PREFIX) for entry in entries)
 
@@ -185,72 +185,22 @@ def _matches_node(host: str, node: str) -> bool:
     return not node or not host or is_same_node(host, node)
 
 
-def _make_parser(saved_log: SavedLog, reference_time: float | None) -> LogParser:
-    is_shared_journal = not saved_log.host
-    return LogParser(
-        saved_log.host or "journal",
-        reference_time or max(0.0, saved_log.path.stat().st_mtime),
-        uses_journal_hosts=is_shared_journal,
-    )
-
-
-def _parse_file(saved_log: SavedLog, reference_time: float | None) -> Iterator[list[LogEntry]]:
-    """Yield the entries of a file in batches. Raises one of ``_READ_ERRORS``."""
-    parser = _make_parser(saved_log, reference_time)
-    splitter = None
-    for block in _read_blocks(saved_log.path):
-        splitter = splitter or LineSplitter(_detect_encoding(block))
-        yield parser.parse(splitter.feed(block))
-    if splitter is not None:
-        yield parser.parse(splitter.feed(b""), is_last=True)
-
-
 def _read_preview(saved_log: SavedLog, reference_time: float | None) -> list[LogEntry]:
-    """Return the last entries of a file. Errors are ignored, because the complete read reports them."""
-    try:
-        blocks = _read_blocks(saved_log.path)
-        first_block = next(blocks, b"")
-        encoding, end = _detect_encoding(first_block), first_block
-        if _is_gzipped(saved_log.path):
-            for block in blocks:
-                end = end[-_PREVIEW_BYTES:] + block
-        else:
-            with saved_log.path.open("rb") as file:
-                file.seek(max(0, saved_log.path.stat().st_size - _PREVIEW_BYTES - 2))
-                end = file.read(_BLOCK_BYTES)
-        splitter = LineSplitter(encoding)
-        lines = [*splitter.feed(end[-_PREVIEW_BYTES:]), *splitter.feed(b"")]
-        first_whole_line = int(len(end) > _PREVIEW_BYTES)
-        return _make_parser(saved_log, reference_time).parse(lines[first_whole_line:])
-    except _READ_ERRORS:
-        return []
+    """Return the latest entries of a file. Errors are ignored, because the complete read reports them."""
+    latest: list[LogEntry] = []
+    # oc prints one pod after the other, so the end of such a file need not be its latest part.
+    if saved_log.host or saved_log.source:
+        with suppress(*READ_ERRORS):
+            latest = SavedFileParser(saved_log, reference_time).parse_tail()
+    if not find_end_time(latest):
+        with suppress(*READ_ERRORS):
+            for entries in SavedFileParser(saved_log, reference_time).parse_all():
+                latest = max(latest, entries, key=find_end_time)
+    return latest
 
 
-def _is_gzipped(path: Path) -> bool:
-    with path.open("rb") as file:
-        return file.read(len(_GZIP_MAGIC)) == _GZIP_MAGIC
-
-
-def _read_blocks(path: Path) -> Iterator[bytes]:
-    total_bytes = 0
-    with gzip.open(path) if _is_gzipped(path) else path.open("rb") as file:
-        # Unlike read, read1 returns what precedes the damage in a truncated gzip file.
-        while block := file.read1(_BLOCK_BYTES):
-            if not total_bytes and (
-                block.startswith(_ARCHIVE_MAGICS) or block.startswith(b"ustar", _TAR_MAGIC_OFFSET)
-            ):
-                raise _UnreadableContent("it is an archive. Unpack it first")
-            total_bytes += len(block)
-            if total_bytes > MAX_FILE_BYTES:
-                limit = format_size(MAX_FILE_BYTES)
-                raise _UnreadableContent(f"only its first {limit} was read. Split it to see the rest")
-            yield block
-
-
-def _detect_encoding(first_block: bytes) -> str:
-    """Return the encoding of a file. PowerShell writes UTF-16 when output is redirected."""
-    if first_block.startswith(codecs.BOM_UTF16_LE):
-        return "utf-16-le"
-    if first_block.startswith(codecs.BOM_UTF16_BE):
-        return "utf-16-be"
-    return "utf-8"
+def _require_node(node: str, hosts: Collection[str]) -> None:
+    if hosts and not any(is_same_node(host, node) for host in hosts):
+        raise ConfigError(
+            f"There is no log of {sanitize(node)}.", f"The logs are of {join_with_and(sorted(hosts))}."
+        )

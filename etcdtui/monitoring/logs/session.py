@@ -38,11 +38,16 @@ class LogSnapshot:
     hosts: Sequence[str] = ()
     pending_hosts: Sequence[str] = ()
     names_by_id: Mapping[str, str] = field(default_factory=dict)
-    total_count: int = 0  # entries of the selected hosts, before filtering
-    start_time: float = 0.0  # of those entries
+    total_count: int = 0  # entries that were read of the selected hosts, before filtering
+    start_time: float = 0.0  # of those that are still in memory
     end_time: float = 0.0
     is_loading: bool = True
     time_ranges: Mapping[str, tuple[float, float]] = field(default_factory=dict)  # first and last, by host
+
+    @property
+    def first_read_time(self) -> float:
+        """The start of what the summary and ``total_count`` cover."""
+        return min((self.start_time, *(first for first, _ in self.time_ranges.values())))
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +90,8 @@ class SnapshotBuilder:
             }
             new_entries = {host: logs[host][self._consumed_by_host.get(host, 0) :] for host in sorted(logs)}
             self._consumed_by_host = {host: len(entries) for host, entries in logs.items()}
+            discarded_count = sum(store.discarded_by_host.get(host, 0) for host in logs)
+            time_ranges = {host: (collector.first_times[host], logs[host][-1].at) for host in logs}
         for host, entries in new_entries.items():
             self._rows.add(host, entries, collector.names_by_id)
         start_time = min((entries[0].at for entries in logs.values()), default=0.0)
@@ -99,11 +106,11 @@ class SnapshotBuilder:
             hosts=collector.hosts,
             pending_hosts=pending_hosts,
             names_by_id=collector.names_by_id,
-            total_count=sum(self._consumed_by_host.values()),
+            total_count=sum(self._consumed_by_host.values()) + discarded_count,
             start_time=min(start_time, rows.rows[0].at) if rows.rows else start_time,
             end_time=max((rows.end_time, *(entries[-1].at for entries in logs.values()))),
             is_loading=is_loading,
-            time_ranges={host: (entries[0].at, entries[-1].at) for host, entries in logs.items()},
+            time_ranges=time_ranges,
         )
 
     def _add_marks(self, marks: Sequence[LogEntry]) -> None:

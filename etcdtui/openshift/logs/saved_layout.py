@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from etcdtui.model.logs.request import LogSource
@@ -18,12 +18,26 @@ _SUFFIX_PATTERN = re.compile(r"(?:\.(?:log(?:[.-][\d-]+)?|txt|jsonl?)(?:\.gz)?|\
 
 
 @dataclass(frozen=True, slots=True)
+class PackedFile:
+    """A file from an archive. ``archive_problem`` says why the archive was not read to its end."""
+
+    gzipped: bytes = field(repr=False)
+    size: int
+    modified_at: float
+    archive_problem: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class SavedLog:
-    """A file with a log. Without a ``source``, its layout is unknown, and its name stands for its host."""
+    """A file with a log. Without a ``source``, its layout is unknown, and its name stands for its host.
+
+    Without a ``host``, its lines name their hosts.
+    """
 
     path: Path
     host: str
     source: LogSource | None = None
+    packed: PackedFile | None = field(default=None, compare=False)
 
     def belongs_to(self, source: LogSource) -> bool:
         if self.source is None:

@@ -42,7 +42,6 @@ FORMATS = [
     ("2026-03-04T05:06:07.250000000Z hello", LogLevel.INFO, "hello"),
     ("2026-03-04T05:06:07.250000000+00:00 stderr F hello", LogLevel.INFO, "hello"),
     ("\x1b[32m2026-03-04T05:06:07.25Z\x1b[0m\xa0hello", LogLevel.INFO, "hello"),
-    ("[pod/etcd-a/etcd] 2026-03-04T05:06:07.25Z hello", LogLevel.INFO, "hello"),
 ]
 
 

@@ -4,16 +4,26 @@ from __future__ import annotations
 
 import gzip
 import json
+import shutil
 import subprocess
 import sys
 import tarfile
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from etcdtui.cli.main import main
-from tests.support.logs.sample_lines import add_runtime_time, make_line, make_noise, make_slow_read
+from etcdtui.etcd.logs import json_records
+from etcdtui.monitoring.logs import archives, saved_file, saved_logs
+from tests.support.logs.sample_lines import (
+    add_runtime_time,
+    generate_busy_log,
+    make_line,
+    make_noise,
+    make_slow_read,
+)
 from tests.support.waiting import WAIT_TIMEOUT
 
 AT = 1_600_000_000.0  # 2020-09-13 12:26:40 UTC
@@ -96,6 +106,7 @@ def test_files_without_times_do_not_move_the_range(tmp_path, capsys):
         ("line", "node"),
         ("line", "notes"),
         ("notice", "lost"),
+        ("notice", "notes"),
     ]
 
 
@@ -128,14 +139,10 @@ def test_node_after_the_paths_gets_a_hint(must_gather, capsys):
     assert "before --from" in " ".join(capsys.readouterr().err.split())
 
 
-def test_truncated_gzip_gives_its_lines_and_an_archive_is_refused(tmp_path, capsys):
+def test_truncated_gzip_gives_its_lines_and_a_notice(tmp_path, capsys):
     (tmp_path / "node.log.gz").write_bytes(gzip.compress(TEXT.encode())[:-4])
     lines = read_lines(capsys, "--from", tmp_path, code=1)
     assert [line["kind"] for line in lines] == ["slow-request", "slow-request", "unreadable"]
-    with tarfile.open(tmp_path / "all.tar.gz", "w:gz") as archive:
-        archive.add(tmp_path / "node.log.gz")
-    (notice,) = read_lines(capsys, "--from", tmp_path / "all.tar.gz", code=2)
-    assert "Unpack it first" in notice["message"]
 
 
 @pytest.mark.parametrize("args", [["--follow"], ["nobody"], ["--interactive"], ["--from", "/no/such/path"]])
@@ -151,3 +158,85 @@ def test_closed_pipe_ends_the_command_without_a_message(tmp_path):
         assert process.stdout and process.stderr and b"hello" in process.stdout.readline()
         process.stdout.close()
         assert (process.stderr.read(), process.wait(WAIT_TIMEOUT)) == (b"", 141)
+
+
+def read_summary(capsys: Capture, *args: object) -> dict[str, Any]:
+    assert main(["logs", "--summary", "--json", *map(str, args)]) == 0
+    return json.loads(capsys.readouterr().out)
+
+
+FORMS = {
+    "prefix": lambda lines: "\n".join(f"[pod/etcd-node/etcd] {line}" for line in lines),
+    "journal": lambda lines: "\n".join(json.dumps({"MESSAGE": line}) for line in lines),
+    "journal bytes": lambda lines: "\n".join(json.dumps({"MESSAGE": list(line.encode())}) for line in lines),
+    "indented": lambda lines: "\n".join(json.dumps(json.loads(line), indent=2) for line in lines),
+    "indented array": lambda lines: json.dumps(list(map(json.loads, lines)), indent=2),
+    "array on one line": lambda lines: f"[{','.join(lines)}]",
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_converted_log_has_the_summary_of_the_plain_one(form, tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(saved_file, "BLOCK_BYTES", 70_001)
+    monkeypatch.setattr(json_records, "MAX_RECORD_CHARS", 3000)
+    lines = list(islice(generate_busy_log(1, AT, 1), 400))
+    summaries = []
+    for text in ("\n".join(lines), FORMS[form](lines)):
+        (tmp_path / "node.log").write_text(text)
+        summaries.append(read_summary(capsys, "--since", "5m", "--from", tmp_path))
+    assert summaries[0] == summaries[1] and summaries[0]["warnings"]
+
+
+def test_prefixed_pods_are_separate_members(tmp_path, capsys):
+    (tmp_path / "all.log").write_text(
+        f"[pod/etcd-a/etcd] {make_slow_read(AT + 600)}\n[pod/etcd-a/etcdctl] hello\n"
+        f"[pod/etcd-b/etcd] {add_runtime_time(AT, make_slow_read(AT))}\n"
+    )
+    summary = read_summary(capsys, "--from", tmp_path)
+    assert summary["members"] == ["a", "a/etcdctl", "b"] and summary["last"].startswith("2020")
+    assert read_summary(capsys, "b", "--from", tmp_path)["members"] == ["b"]
+    assert "b" not in read_summary(capsys, "--since", "5m", "--from", tmp_path)["members"]
+    assert "no log of c" in read_lines(capsys, "c", "--from", tmp_path, code=2)[0]["message"]
+
+
+@pytest.mark.parametrize(
+    ("text", "notice"),
+    [("a;b\nc;d", "2 of 2 lines"), ('[{"log": "x"}, {"lo', "unknown format"), ('{"MESSAGE":null}', "--all")],
+)
+def test_file_that_is_not_understood_gets_a_notice(text, notice, tmp_path, capsys):
+    (tmp_path / "node.log").write_text(text)
+    assert notice in read_summary(capsys, "--from", tmp_path)["notices"][0]["message"]
+
+
+def test_summary_covers_the_lines_that_were_discarded(tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(saved_logs, "MAX_SAVED_ENTRIES", 2)
+    (tmp_path / "node.log").write_text(TEXT)
+    summary = read_summary(capsys, "--from", tmp_path)
+    assert (summary["lines"], summary["first"]) == (3, "2020-09-13T12:26:40.000000Z")
+
+
+@pytest.mark.parametrize("form", ["tar", "gztar", "xztar", "zip"])
+def test_packed_must_gather_has_the_lines_of_the_unpacked_one(form, must_gather, capsys):
+    archive = shutil.make_archive(str(must_gather / "packed"), form, must_gather, "image")
+    for source in ("etcd", "kubelet"):
+        expected = read_lines(capsys, "--source", source, "--from", must_gather)
+        assert read_lines(capsys, "--source", source, "--from", archive) == expected
+
+
+@pytest.mark.parametrize(("form", "size"), [("gztar", -4), ("xztar", -4), ("tar", 1536)])
+def test_truncated_archive_gives_its_logs_and_a_notice(form, size, tmp_path, capsys):
+    archive = tmp_path / "packed"
+    (tmp_path / "node.log").write_text(TEXT)
+    with tarfile.open(archive, f"w:{form.removesuffix('tar')}", format=tarfile.GNU_FORMAT) as tar:
+        tar.add(tmp_path / "node.log", "node.log")
+    archive.write_bytes(archive.read_bytes()[:size])
+    lines = read_lines(capsys, "--from", archive, code=1)
+    assert [line["kind"] for line in lines] == ["slow-request", "slow-request", "unreadable"]
+
+
+@pytest.mark.parametrize("limit", ["MAX_ENTRIES", "MAX_UNPACKED_BYTES", "MAX_KEPT_BYTES"])
+def test_archive_beyond_a_limit_is_refused(limit, must_gather, capsys, monkeypatch):
+    monkeypatch.setattr(archives, limit, 1)
+    archive = shutil.make_archive(str(must_gather / "packed"), "gztar", must_gather, "image")
+    assert main(["logs", "--from", archive]) == 2
+    assert "exceed" in capsys.readouterr().err

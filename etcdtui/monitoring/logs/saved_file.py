@@ -1,0 +1,178 @@
+"""Parses one saved log, in whichever form it was saved."""
+
+from __future__ import annotations
+
+import codecs
+import gzip
+import io
+import re
+import zlib
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from itertools import chain
+
+from etcdtui.etcd.logs.json_records import JsonRecordRewriter
+from etcdtui.etcd.logs.parser import LogParser, backdate_leading_entries
+from etcdtui.model.logs.entries import LogEntry
+from etcdtui.monitoring.logs.line_splitter import LineSplitter
+from etcdtui.openshift.logs.saved_layout import SavedLog
+from etcdtui.text import format_large_count, format_size, sanitize
+
+MAX_FILE_BYTES = 1024**3  # after decompression
+MAX_CONTAINERS = 200  # in one file; the lines of further ones stay text
+BLOCK_BYTES = 256 * 1024
+GZIP_MAGIC = b"\x1f\x8b"
+READ_ERRORS = (OSError, EOFError, zlib.error)
+_TAIL_BYTES = 64 * 1024
+_MAX_UNDATED_ENTRIES = 1000  # of one container, that wait for its first time
+_ARCHIVE_MAGICS = (GZIP_MAGIC, b"PK\x03\x04", b"\xfd7zXZ", b"BZh9", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf")
+_TAR_MAGIC_OFFSET = 257
+_POD_PREFIX_PATTERN = re.compile(r"\[pod/(?:etcd-)?([\w.-]+/[\w.-]+)\](?:\s|$)")  # oc logs --prefix
+
+
+class UnreadableContent(OSError):
+    """A file that is not read, or not to its end. The text says why."""
+
+
+class SavedFileParser:
+    """Parses a file once. Each container in it has its own parser, because their lines may alternate."""
+
+    def __init__(self, saved_log: SavedLog, reference_time: float | None) -> None:
+        self._log, self._reference_time = saved_log, reference_time
+        self._rewriter = JsonRecordRewriter()
+        self._parsers: dict[str, LogParser] = {}  # by container; "" for lines without a prefix
+        self._undated: dict[str, list[LogEntry]] = {}
+        self._entry_count = 0
+        self._end_time = 0.0
+
+    def parse_all(self) -> Iterator[list[LogEntry]]:
+        """Yield the entries in batches. Raises one of ``READ_ERRORS`` after those that could be read."""
+        blocks = _read_blocks(self._log)
+        first_block = next(blocks, b"")
+        splitter = LineSplitter(_detect_encoding(first_block), self._rewriter.rewrite)
+        try:
+            for block in chain([first_block], blocks):
+                yield from self._parse_lines(splitter.feed(block))
+        except READ_ERRORS:
+            yield from self._parse_lines(splitter.feed(b""), is_last=True)
+            raise
+        yield from self._parse_lines(splitter.feed(b""), is_last=True)
+
+    def parse_tail(self) -> list[LogEntry]:
+        """Return the last entries. Raises one of ``READ_ERRORS``."""
+        blocks = _read_blocks(self._log)
+        end = next(blocks, b"")
+        splitter = LineSplitter(_detect_encoding(end), self._rewriter.rewrite)
+        with _open_log(self._log) as file:
+            if isinstance(file, gzip.GzipFile):
+                for block in blocks:
+                    end = end[-_TAIL_BYTES:] + block
+            else:
+                file.seek(max(0, file.seek(0, io.SEEK_END) - _TAIL_BYTES - 2))
+                end = file.read(BLOCK_BYTES)
+        lines = [*splitter.feed(end[-_TAIL_BYTES:]), *splitter.feed(b"")]
+        first_whole_line = int(len(end) > _TAIL_BYTES)
+        return list(chain.from_iterable(self._parse_lines(lines[first_whole_line:], is_last=True)))
+
+    def describe_gaps(self) -> Iterator[str]:
+        """Yield the reasons why the parsed entries may lack warnings."""
+        name = sanitize(str(self._log.path), 1000)
+        unknown_count = sum(parser.unknown_count for parser in self._parsers.values())
+        # In a known layout, such lines are the output of the container's start script.
+        if self._log.source is None and 2 * unknown_count > self._entry_count:
+            yield (
+                f"Most of {name} is in an unknown format ({unknown_count:,} of "
+                f"{format_large_count(self._entry_count, 'line')}), so warnings may be missing. "
+                "Save the log as oc logs or journalctl prints it."
+            )
+        if count := self._rewriter.omitted_count:
+            yield (
+                f"journalctl left {format_large_count(count, 'long message')} out of {name}. "
+                "Save the journal again with --all."
+            )
+
+    def _parse_lines(self, lines: Iterable[str], *, is_last: bool = False) -> Iterator[list[LogEntry]]:
+        groups: dict[str, list[str]] = defaultdict(list, {container: [] for container in self._parsers})
+        for line in lines:
+            match = _POD_PREFIX_PATTERN.match(line) if line[0] == "[" else None
+            if match and (match[1] in groups or len(groups) < MAX_CONTAINERS):
+                groups[match[1]].append(line[match.end() :])
+            else:
+                groups[""].append(line)
+        for container, own_lines in groups.items():
+            if container not in self._parsers:
+                self._parsers[container], self._undated[container] = self._make_parser(container), []
+            entries = self._parsers[container].parse(own_lines, is_last=is_last)
+            self._entry_count += len(entries)
+            end_time = find_end_time(entries)
+            self._end_time = max(self._end_time, end_time)
+            if container in self._undated:
+                self._undated[container] += entries
+                if not end_time and len(self._undated[container]) < _MAX_UNDATED_ENTRIES:
+                    continue
+                entries = self._undated.pop(container)
+                backdate_leading_entries(entries)
+            yield entries
+        for entries in self._undated.values() if is_last else ():
+            for entry in entries:
+                entry.at = self._end_time or entry.at
+            yield entries
+
+    def _make_parser(self, container: str) -> LogParser:
+        log = self._log
+        is_shared_journal = log.source is not None and log.source.is_journal
+        file_host = log.host or ("journal" if is_shared_journal else log.path.stem)
+        modified_at = log.packed.modified_at if log.packed else log.path.stat().st_mtime
+        return LogParser(
+            sanitize(container.removesuffix("/etcd") or file_host, 100),
+            self._reference_time or max(0.0, modified_at),
+            uses_journal_hosts=is_shared_journal,
+        )
+
+
+def find_end_time(entries: list[LogEntry]) -> float:
+    """Return the last time that a line states, or 0."""
+    return next((entry.at for entry in reversed(entries) if entry.has_own_time), 0.0)
+
+
+def has_pod_prefixes(saved_log: SavedLog) -> bool:
+    try:
+        block = next(_read_blocks(saved_log), b"")
+    except READ_ERRORS:  # The complete read reports it.
+        return False
+    return any(map(_POD_PREFIX_PATTERN.match, LineSplitter(_detect_encoding(block)).feed(block)))
+
+
+def is_tar_header(block: bytes) -> bool:
+    return block.startswith((b"ustar\0", b"ustar  \0"), _TAR_MAGIC_OFFSET)
+
+
+def _open_log(saved_log: SavedLog) -> io.BufferedIOBase:
+    if saved_log.packed:
+        return gzip.open(io.BytesIO(saved_log.packed.gzipped))
+    with saved_log.path.open("rb") as file:
+        is_gzipped = file.read(len(GZIP_MAGIC)) == GZIP_MAGIC
+    return gzip.open(saved_log.path) if is_gzipped else saved_log.path.open("rb")
+
+
+def _read_blocks(saved_log: SavedLog) -> Iterator[bytes]:
+    total_bytes = 0
+    with _open_log(saved_log) as file:
+        # Unlike read, read1 returns what precedes the damage in a truncated gzip file.
+        while block := file.read1(BLOCK_BYTES):
+            if not total_bytes and (block.startswith(_ARCHIVE_MAGICS) or is_tar_header(block)):
+                raise UnreadableContent("it is a nested, damaged or unsupported archive. Unpack it first")
+            total_bytes += len(block)
+            if total_bytes > MAX_FILE_BYTES:
+                limit = format_size(MAX_FILE_BYTES)
+                raise UnreadableContent(f"only its first {limit} was read. Split it to see the rest")
+            yield block
+
+
+def _detect_encoding(first_block: bytes) -> str:
+    """Return the encoding of a file. PowerShell writes UTF-16 when output is redirected."""
+    if first_block.startswith(codecs.BOM_UTF16_LE):
+        return "utf-16-le"
+    if first_block.startswith(codecs.BOM_UTF16_BE):
+        return "utf-16-be"
+    return "utf-8"
