@@ -96,6 +96,16 @@ def _is_crashing(pod: PodFacts, now: float) -> bool:
     return bool(pod.waiting or (pod.etcd_error and now - pod.ready_changed_at < RECENT_CRASH_SECONDS))
 
 
+def _has_manifest_returned(view: ClusterView, member_id: int) -> bool:
+    """Return whether the manifest that the probe missed is back. Without quorum, etcd stays silent anyway."""
+    probe, row = view.probes[member_id], assess_cluster(view).health.find_member(member_id)
+    if probe.own_host is None or probe.own_host.has_manifest is not False or row is None or row.host is None:
+        return False
+    facts = row.host.facts
+    is_newer = (facts.read_at or 0.0) > probe.started_at
+    return is_newer and facts.value is not None and "etcd-pod.yaml" in facts.value.manifests
+
+
 class DiagnosisWatcher(Watcher):
     """Keeps a current probe of each unhealthy member in the state. A poll does not wait for its probes."""
 
@@ -116,7 +126,8 @@ class DiagnosisWatcher(Watcher):
         previous = self._is_responding
         self._is_responding = _find_unhealthy_members(view)
         # These members have failed, recovered, or started or stopped responding since the last poll.
-        for member_id, _ in previous.items() ^ self._is_responding.items():
+        changed_ids = {member_id for member_id, _ in previous.items() ^ self._is_responding.items()}
+        for member_id in changed_ids.union(filter(partial(_has_manifest_returned, view), view.probes)):
             self._changed_at[member_id] = now
             self._next_probe_at[member_id] = now + FIRST_PROBE_DELAY_SECONDS
             self.state.set_probe(member_id, None)  # it explains an earlier state

@@ -13,6 +13,7 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring import diagnoses
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
@@ -94,3 +95,23 @@ def test_watcher_probes_a_failed_member_with_backoff_until_it_recovers(
     assert set(state.view().probes) == {0xA3}
     context.current_view = make_healthy_view()
     assert run_round(100) == 5 and not state.view().probes
+
+
+def test_missing_manifest_is_no_longer_reported_once_the_host_lists_it_again() -> None:
+    context = StillCluster("manifest")
+    state = FakeClusterState(context)
+    watcher = DiagnosisWatcher(state, context)
+    watcher.poll()
+    probe = diagnose_members(context).probes[0xA3]
+    state.set_probe(0xA3, probe)
+
+    def list_manifest(read_at: float) -> None:
+        *others, host = context.current_view.hosts
+        facts = host.facts.with_value(replace(host.facts.value, manifests=("etcd-pod.yaml",)), read_at)
+        context.current_view = replace(context.current_view, hosts=(*others, replace(host, facts=facts)))
+        watcher.poll()
+
+    list_manifest(probe.started_at - 1)
+    assert assess_cluster(state.view()).find_problem(0xA3, Cause.MANIFEST_MISSING)
+    list_manifest(probe.started_at + 10)
+    assert not assess_cluster(state.view()).find_problem(0xA3, Cause.MANIFEST_MISSING)
