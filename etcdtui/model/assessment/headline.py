@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity
 from etcdtui.model.sources.problems import Fault
 from etcdtui.text import format_count
 
@@ -25,23 +25,20 @@ _CLIENT_VISIBLE_CODES = frozenset(
 def choose_status_label(health: ClusterHealth, findings: Sequence[Finding]) -> tuple[str, HealthLevel]:
     """Return the status label, and the level whose symbol is shown with it.
 
-    HEALTHY requires that etcd itself was queried, that nothing is critical, and that no member has a warning.
-    A member with a slow disk still votes, but is not healthy.
+    HEALTHY requires that etcd itself was queried, and that no finding is a warning or worse.
     """
     if health.write_outage:
         return "NO WRITES", HealthLevel.NO_QUORUM
     if health.level is HealthLevel.HEALTHY and health.source == "operator":
         return "NOT CHECKED", HealthLevel.UNKNOWN
-    if health.level is HealthLevel.HEALTHY and any(map(affects_cluster_status, findings)):
+    has_fault = any(map(_is_fault_of_etcd, findings))
+    has_warning = any(finding.severity in URGENT_SEVERITIES for finding in findings)
+    if health.level is HealthLevel.HEALTHY and (has_fault or has_warning):
         return "WARNING", HealthLevel.DEGRADED
     if _lacks_only_queries(health):
         return "NOT CHECKED", HealthLevel.UNKNOWN
     is_updating = any(finding.code is FindingCode.WORK_IN_PROGRESS for finding in findings)
-    if (
-        is_updating
-        and health.level is HealthLevel.DEGRADED
-        and not any(map(affects_cluster_status, findings))
-    ):
+    if is_updating and health.level is HealthLevel.DEGRADED and not has_fault:
         return "UPDATING", health.level
     return health.level.label, health.level
 
@@ -61,7 +58,7 @@ def describe_missing_checks(health: ClusterHealth) -> str:
     return f"{format_count(count, 'check')} not made"
 
 
-def affects_cluster_status(finding: Finding) -> bool:
+def _is_fault_of_etcd(finding: Finding) -> bool:
     is_member_warning = finding.member_id is not None and finding.severity is Severity.WARNING
     is_visible_to_clients = finding.harms_clients or finding.code in _CLIENT_VISIBLE_CODES
     cannot_restart = finding.code is FindingCode.RESTORE_POD

@@ -194,3 +194,8 @@ def test_very_slow_disk_comes_before_a_mild_cpu_shortage_and_fails_the_disk_laye
     report = diagnose(make_busy_host_view(1.5, fsync=0.165))
     assert report.cause is Cause.SLOW_DISK and "short of CPU" in report.reasons[-1]
     assert [layer.name for layer in report.layers if layer.status is LayerStatus.BAD] == ["Disk"]
+
+
+def test_disk_layer_is_not_ok_beside_a_slow_fsync_p99():
+    report = diagnose(make_view(metrics=Reading(replace(make_metrics(), fsync_p99=0.32), NOW)))
+    assert [layer.status for layer in report.layers if layer.name == "Disk"] == [LayerStatus.UNKNOWN]

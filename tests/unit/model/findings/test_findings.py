@@ -857,3 +857,12 @@ def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch)
 )
 def test_next_step_in_read_only_mode_suggests_no_key_that_changes_the_cluster(view, key, step):
     assert get_finding(replace(view, read_only=True), key).next_step == step
+
+
+@pytest.mark.parametrize(
+    "code", [FindingCode.HOST_UNREADABLE, FindingCode.QUORUM_GUARD_OFF, FindingCode.BACKUP_OLD]
+)
+def test_warning_that_concerns_no_member_changes_the_label_but_advice_does_not(code):
+    health, warning = assess_cluster_health(make_healthy_view()), Finding(code, "key", Severity.WARNING, "")
+    assert choose_status_label(health, [warning])[0] == "WARNING"
+    assert choose_status_label(health, [replace(warning, severity=Severity.ADVICE)])[0] == "HEALTHY"
