@@ -38,13 +38,9 @@ _WEBHOOK_CONFIGURATION_KINDS = ("ValidatingWebhookConfiguration", "MutatingWebho
 
 @dataclass(frozen=True, slots=True)
 class CreateResult:
-    """The result of creating one object.
-
-    ``deviation`` is set if it was not created as planned. ``reassigned`` says which fields got new values.
-    """
+    """The result of creating one object. ``deviation`` is set if it was not created as planned."""
 
     deviation: ObjectVerdict | None = None
-    reassigned: str = ""
 
     @property
     def refusal(self) -> str:
@@ -145,7 +141,7 @@ def _try_create_object(
     ref = make_object_ref(body)
     rejection: InvalidObject | None = None
     list_services = partial(live_objects.list_if_allowed, "v1", "Service")
-    for attempt, reassigned in iter_create_attempts(body, list_services):
+    for attempt in iter_create_attempts(body, list_services):
         before_change()
         try:
             created = live_objects.api.create(
@@ -161,7 +157,7 @@ def _try_create_object(
             # Before others write to the object. The last step repeats and reports a patch that failed.
             with suppress(Conflict, Forbidden, InvalidObject, NotFound, WriteUnconfirmed):
                 live_objects.api.patch(live_objects.find_object_path(ref), patch)
-        return CreateResult(reassigned=reassigned)
+        return CreateResult()
     assert rejection is not None  # there is always one attempt
     raise rejection
 

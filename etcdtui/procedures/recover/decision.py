@@ -47,6 +47,8 @@ class DispositionReason(StrEnum):
     VOLUME_DELETING = "volume-deleting"
     VOLUME_DELETED = "volume-deleted"
     VOLUME_MISSING = "volume-missing"
+    VOLUME_MISMATCH = "volume-mismatch"
+    NOT_BOUND = "not-bound"
     OTHER_VOLUME = "other-volume"
     OTHER_VOLUME_ALLOWED = "other-volume-allowed"
     DATA_MISSING = "data-missing"
@@ -165,6 +167,7 @@ class RecoveryItem:
     claims: tuple[str, ...] = ()  # keys of the volume claims whose data it needs
     top_owner: str = ""  # the last in its chain of controllers
     awaited_after: str = ""  # key of the item after whose creation a controller must recreate this one
+    external_address: str = ""  # that it had in the backup
 
     @property
     def disposition(self) -> Disposition:

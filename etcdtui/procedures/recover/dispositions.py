@@ -8,6 +8,7 @@ from etcdtui.errors import Forbidden, UnexpectedOutput, Unreachable
 from etcdtui.openshift.json_values import dicts_at, text_at, value_at
 from etcdtui.openshift.objects.backup_objects import StoredObject
 from etcdtui.procedures.recover import object_traits, volumes
+from etcdtui.procedures.recover.assigned_values import format_external_address
 from etcdtui.procedures.recover.controllers import SUBSCRIPTION_KIND, ControllerRules
 from etcdtui.procedures.recover.creation_order import (
     get_creation_rank,
@@ -82,6 +83,8 @@ class _ObjectClassifier:
             return item
         ref = make_object_ref(stored.body)
         item = replace(item, kind=ref.kind, name=ref.name, stage=get_creation_stage(stored.body))
+        if item.disposition in (Disposition.CREATE, Disposition.LEFT_TO_CONTROLLER):
+            item = replace(item, external_address=format_external_address(stored.body))
         if item.disposition is Disposition.LEFT_TO_CONTROLLER:
             return replace(item, top_owner=name_top_owner(stored.body, self._scope.find_body))
         if item.disposition is not Disposition.CREATE:
@@ -235,6 +238,8 @@ class _ObjectClassifier:
                 verdict = volumes.classify_live_claim(body, live, stored_volume, live_volume)
                 if verdict.reason is DispositionReason.OTHER_VOLUME and self._allow_new_volumes:
                     return verdict._replace(reason=DispositionReason.OTHER_VOLUME_ALLOWED)
+                if verdict.reason is DispositionReason.EXISTS:
+                    return volumes.check_binding(body, live) or verdict
                 return verdict
             case "Namespace" if uid_range := object_traits.get_uid_range(body):
                 if uid_range != object_traits.get_uid_range(live):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from etcdtui.errors import Cancelled
 from etcdtui.guidance.check_result import CheckResult
@@ -24,6 +24,7 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.recover import result_text, text
+from etcdtui.procedures.recover.assigned_values import find_changed_values, format_external_address
 from etcdtui.procedures.recover.decision import (
     Disposition,
     DispositionReason,
@@ -37,12 +38,13 @@ from etcdtui.procedures.recover.object_bodies import ObjectBody, make_object_ref
 from etcdtui.procedures.recover.outcomes import apply_deviations, count_shortfalls, determine_outcomes
 from etcdtui.procedures.recover.ownership import make_manager_patch, restore_ownership
 from etcdtui.procedures.recover.presence import find_present_keys
-from etcdtui.text import format_large_count, format_number, sanitize
+from etcdtui.procedures.recover.volumes import check_binding
+from etcdtui.text import format_large_count, sanitize
 
-CONTROLLER_IDLE_TIMEOUT = 60.0  # seconds without a newly recreated object, after which the wait ends
+CONTROLLER_IDLE_TIMEOUT = 60.0  # seconds without progress, after which the wait ends
 CONTROLLER_POLL_INTERVAL = 2.0  # seconds
 DEVIATIONS_FACT = "deviations"  # of a "create" step: reason and detail of the items that were not created
-REASSIGNED_FACT = "renewed"  # of a "create" step: the Services with new addresses
+REASSIGNED_FACT = "renewed"  # of a "create" step of earlier versions: the Services with new addresses
 
 _CHECK_STEP, _OWNERS_STEP = "check", "owners"
 
@@ -52,8 +54,8 @@ def make_final_steps(decision: RecoverDecision, bodies: Mapping[str, ObjectBody]
         Step(
             _CHECK_STEP,
             "Check that the objects exist",
-            "Waits for controllers to recreate theirs, such as pods, until none has appeared for "
-            f"{CONTROLLER_IDLE_TIMEOUT:.0f} s.",
+            "Waits for controllers to recreate pods, bind claims and assign addresses, until nothing has "
+            f"changed for {CONTROLLER_IDLE_TIMEOUT:.0f} s.",
             LocalWork(_wait_for_objects(decision, bodies)),
             skippable=False,
             changes=(),
@@ -99,34 +101,65 @@ def _is_awaited(item: RecoveryItem) -> bool:
 def _wait_for_objects(
     context: StepContext, report: Reporter, decision: RecoverDecision, bodies: Mapping[str, ObjectBody]
 ) -> CheckResult:
-    """Poll until the controllers have recreated their objects, or have stopped making progress."""
+    """Poll until the controllers have done their part, or have stopped making progress."""
     items = _list_updated_items(context, decision)
-    awaited_keys = {item.key for item in items if _is_awaited(item)}
 
-    def check_presence(checked_items: Sequence[RecoveryItem]) -> set[str]:
+    def compare(checked_items: Sequence[RecoveryItem]) -> _Comparison:
         return retry_while_unreachable(
             report,
-            lambda: find_present_keys(checked_items, bodies, CachedLiveObjects(context.get_api_client())),
+            lambda: _compare_with_cluster(checked_items, bodies, CachedLiveObjects(context.get_api_client())),
         )
 
-    controlled_items = [item for item in items if item.disposition is Disposition.LEFT_TO_CONTROLLER]
-    best_count, deadline = -1, 0.0
-    while awaited_keys:
-        recreated_count = len(awaited_keys & check_presence(controlled_items))
-        if recreated_count > best_count:
-            best_count, deadline = recreated_count, context.runtime.monotonic() + CONTROLLER_IDLE_TIMEOUT
-            report.log(
-                f"Controllers have recreated {format_number(recreated_count)} of "
-                f"{format_large_count(len(awaited_keys), 'object')}."
-            )
-        if recreated_count == len(awaited_keys) or context.runtime.monotonic() >= deadline:
+    polled_items = [
+        item
+        for item in items
+        if item.disposition is Disposition.LEFT_TO_CONTROLLER
+        or item.reason is DispositionReason.VOLUME_KEPT
+        or item.external_address
+    ]
+    lowest_count, deadline = len(polled_items) + 1, 0.0
+    while pending_count := len(compare(polled_items).pending_keys):
+        if pending_count < lowest_count:
+            lowest_count, deadline = pending_count, context.runtime.monotonic() + CONTROLLER_IDLE_TIMEOUT
+            report.log(f"Waiting for controllers to complete {format_large_count(pending_count, 'object')}.")
+        if context.runtime.monotonic() >= deadline:
             break
         if report.cancelled.wait(CONTROLLER_POLL_INTERVAL):
             raise Cancelled("Stopped while waiting for controllers.")
-    present_keys = check_presence(items)
-    absent_keys = [item.key for item in items if item.key not in present_keys]
-    message = f"Found {format_large_count(len(present_keys), 'object')} in the cluster."
-    return CheckResult(True, message, {"absent": absent_keys})
+    result = compare(items)
+    absent_keys = [item.key for item in items if item.key not in result.present_keys]
+    message = f"Found {format_large_count(len(result.present_keys), 'object')} in the cluster."
+    return CheckResult(
+        True, message, {"absent": absent_keys, "unbound": result.unbound, "changed": result.changed}
+    )
+
+
+class _Comparison(NamedTuple):
+    present_keys: set[str]
+    pending_keys: set[str]  # a controller has yet to recreate them, bind them or give them an address
+    unbound: dict[str, str]  # details by key
+    changed: dict[str, dict[str, tuple[str, str]]]  # assigned values by key
+
+
+def _compare_with_cluster(
+    items: Sequence[RecoveryItem], bodies: Mapping[str, ObjectBody], live_objects: CachedLiveObjects
+) -> _Comparison:
+    present_keys = find_present_keys(items, bodies, live_objects)
+    pending_keys = {item.key for item in items if _is_awaited(item)} - present_keys
+    unbound, changed = {}, {}
+    for item in items:
+        live = live_objects.find(make_object_ref(bodies[item.key])) if item.key in present_keys else None
+        if live is None:
+            continue
+        if item.reason is DispositionReason.VOLUME_KEPT and (
+            verdict := check_binding(bodies[item.key], live)
+        ):
+            unbound[item.key] = verdict.detail
+        if item.key in unbound or (item.external_address and not format_external_address(live)):
+            pending_keys.add(item.key)
+        if changes := find_changed_values(bodies[item.key], live):
+            changed[item.key] = changes
+    return _Comparison(present_keys, pending_keys, unbound, changed)
 
 
 @deferred_work
@@ -164,7 +197,11 @@ def _may_lack_ownership(stored: ObjectBody, live: ObjectBody) -> bool:
 @precheck(Refusal.ALL_REFUSED)
 def _report_recovery(context: StepContext, decision: RecoverDecision) -> CheckResult:
     """Account for every object, and list the next steps. Fail if every planned object was refused."""
-    items = _list_updated_items(context, decision)
+    unbound = {
+        key: ObjectVerdict(DispositionReason.NOT_BOUND, detail)
+        for key, detail in (context.get_fact(_CHECK_STEP, "unbound") or {}).items()
+    }
+    items = apply_deviations(_list_updated_items(context, decision), unbound)
     present_keys = {item.key for item in items} - set(context.get_fact(_CHECK_STEP, "absent"))
     outcomes = determine_outcomes(items, present_keys)
     refused_count = sum(item.reason is DispositionReason.REFUSED for item in items)
@@ -172,7 +209,9 @@ def _report_recovery(context: StepContext, decision: RecoverDecision) -> CheckRe
         first_refusal, *_ = result_text.describe_refusals(outcomes)
         return CheckResult(False, f"Nothing was recovered. {first_refusal} {result_text.RETRY_ADVICE}")
     next_steps = result_text.list_next_steps(decision, outcomes)
-    if reassigned := [name for names in _list_stage_facts(context, REASSIGNED_FACT) for name in names]:
+    if changed := context.get_fact(_CHECK_STEP, "changed"):
+        next_steps += result_text.describe_changed_values(decision, changed)
+    elif reassigned := [name for names in _list_stage_facts(context, REASSIGNED_FACT) for name in names]:
         names_text = text.format_first_names(reassigned)
         next_steps.append(f"These have new addresses, as the old ones were not available: {names_text}.")
     if orphans := context.get_fact(_OWNERS_STEP, "orphans"):

@@ -15,6 +15,11 @@ class Remark(NamedTuple):
     advice: str = ""
 
 
+EXTERNAL_ADDRESS_ADVICE = (
+    "To request an old IP address again, set it in the Service's spec.loadBalancerIP or your provider's "
+    "annotation, or in the Gateway's spec.addresses. Otherwise, update DNS and firewalls."
+)
+
 # In order of importance
 REMARK_BY_REASON: Mapping[DispositionReason, Remark] = {
     DispositionReason.VOLUME_DELETING: Remark(
@@ -36,6 +41,16 @@ REMARK_BY_REASON: Mapping[DispositionReason, Remark] = {
     ),
     DispositionReason.VOLUME_TAKEN: Remark(
         "the volume or its disk is in use elsewhere", "Check who uses it before you release it."
+    ),
+    DispositionReason.VOLUME_MISMATCH: Remark(
+        "cannot be bound, because the volume does not match",
+        "If it is the right disk, set the volume to Retain, and put the claim's namespace and name in its "
+        "spec.claimRef. To change its volume mode, create it again. Then recover again.",
+    ),
+    DispositionReason.NOT_BOUND: Remark(
+        "not bound to its volume, so its pods cannot start",
+        "Fix the cause that oc describe pvc shows, or delete the claim once its volume is set to Retain. "
+        "Then recover again.",
     ),
     DispositionReason.DATA_MISSING: Remark(
         "held back, because these claims lack their old volumes", "To start without those volumes, {allow}"

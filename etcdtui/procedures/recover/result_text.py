@@ -8,10 +8,11 @@ from dataclasses import replace
 
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.recover import text
+from etcdtui.procedures.recover.assigned_values import EXTERNAL_ADDRESS
 from etcdtui.procedures.recover.decision import DispositionReason, RecoverDecision
 from etcdtui.procedures.recover.outcomes import ObjectOutcome, Outcome
-from etcdtui.procedures.recover.reason_text import REMARK_BY_REASON
-from etcdtui.text import format_large_count, format_number
+from etcdtui.procedures.recover.reason_text import EXTERNAL_ADDRESS_ADVICE, REMARK_BY_REASON
+from etcdtui.text import format_large_count, format_number, sanitize
 
 MAX_LISTED_REFUSALS = 5  # different messages; the journal has all of them
 RETRY_ADVICE = "Fix the cause, then run the recovery again. Existing objects are left alone."
@@ -79,3 +80,17 @@ def list_next_steps(decision: RecoverDecision, outcomes: Sequence[ObjectOutcome]
         *([RETRY_ADVICE] if refusals else []),
         *text.list_follow_ups(replace(decision, items=items_with_remarks)),
     ]
+
+
+def describe_changed_values(
+    decision: RecoverDecision, changes_by_key: Mapping[str, Mapping[str, Sequence[str]]]
+) -> list[str]:
+    """Name every assigned value that has changed, given as its old and its new text."""
+    lines = [
+        sanitize(f"{item}: the {name} was {old}, and is now {new or 'missing'}.", 800)
+        for item in decision.items
+        for name, (old, new) in changes_by_key.get(item.key, {}).items()
+    ]
+    if any(EXTERNAL_ADDRESS in changes for changes in changes_by_key.values()):
+        lines.append(EXTERNAL_ADDRESS_ADVICE)
+    return lines

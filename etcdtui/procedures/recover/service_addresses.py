@@ -7,36 +7,31 @@ from copy import deepcopy
 
 from etcdtui.openshift.json_values import dict_at, dicts_at, value_at
 from etcdtui.procedures.recover.object_bodies import ObjectBody, make_object_ref, remove_fields
-from etcdtui.text import join_with_and
 
 
 def iter_create_attempts(
     body: ObjectBody, list_services: Callable[[], Sequence[ObjectBody]]
-) -> Iterator[tuple[ObjectBody, str]]:
-    """Yield the bodies to try in turn, each with a description of the fields that get new values.
+) -> Iterator[ObjectBody]:
+    """Yield the bodies to try in turn.
 
     ``list_services`` returns the Services of all namespaces. It is called only for a second attempt.
     """
-    yield body, ""
+    yield body
     if make_object_ref(body).group_kind != "Service":
         return
-    own_ports = _list_node_ports(body)
-    used_ports = {port for service in list_services() for port in _list_node_ports(service)}
+    own_ports = list_node_ports(body)
+    used_ports = {port for service in list_services() for port in list_node_ports(service)}
     tried_bodies = [body]
     # All ports are given up last, in case one is outside the range or its user cannot be listed.
     for dropped_ports in ([port for port in own_ports if port in used_ports], own_ports):
-        port_texts = [f"node port {port}" for port in dropped_ports]
         without_ports = _strip_node_ports(body, dropped_ports)
-        for attempt, reassigned in (
-            (without_ports, port_texts),
-            (_strip_cluster_ips(without_ports), ["cluster IP", *port_texts]),
-        ):
+        for attempt in (without_ports, _strip_cluster_ips(without_ports)):
             if attempt not in tried_bodies:
                 tried_bodies.append(attempt)
-                yield attempt, join_with_and(reassigned)
+                yield attempt
 
 
-def _list_node_ports(service: ObjectBody) -> list[int]:
+def list_node_ports(service: ObjectBody) -> list[int]:
     ports = [port.get("nodePort") for port in dicts_at(service, "spec", "ports")]
     ports.append(value_at(service, "spec", "healthCheckNodePort"))
     return list(dict.fromkeys(port for port in ports if isinstance(port, int)))

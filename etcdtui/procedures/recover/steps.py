@@ -36,7 +36,7 @@ from etcdtui.procedures.recover.decision import (
     RecoverySource,
     RecoveryStage,
 )
-from etcdtui.procedures.recover.final_steps import DEVIATIONS_FACT, REASSIGNED_FACT, make_final_steps
+from etcdtui.procedures.recover.final_steps import DEVIATIONS_FACT, make_final_steps
 from etcdtui.procedures.recover.live_objects import LiveObjects, make_namespace_ref
 from etcdtui.procedures.recover.object_bodies import ObjectBody, ObjectRef, is_being_deleted, make_object_ref
 from etcdtui.procedures.recover.presence import CHECKED_DISPOSITIONS
@@ -210,7 +210,7 @@ def _create_objects(
     """Create the items one by one, and record those that were not created as planned."""
     live_objects = LiveObjects(retry_while_unreachable(report, context.get_api_client))
     deviations: dict[str, tuple[str, str]] = {}
-    refused, reassigned = [], []
+    refused = []
     counts = dict.fromkeys(("created", *_LABEL_BY_DISPOSITION.values()), 0)
     # The API needs a moment before it serves the CRDs that this run created.
     may_have_new_crds = context.get_fact(f"create {RecoveryStage.NAMESPACES}", "back")
@@ -229,8 +229,6 @@ def _create_objects(
             label = _LABEL_BY_DISPOSITION[result.deviation.reason.disposition]
         if result.refusal:
             refused.append(f"{item}: {result.refusal}")
-        if result.reassigned:
-            reassigned.append(f"{item} ({result.reassigned})")
         counts[label] += 1
         report.log(f"{format_number(number)} of {format_number(len(items))}: {item} {label}")
     message = f"{format_counts(counts)}."
@@ -238,7 +236,6 @@ def _create_objects(
     facts = {
         "back": present_count,
         "refused": refused,
-        REASSIGNED_FACT: reassigned,
         DEVIATIONS_FACT: deviations,
     }
     if present_count < len(items):

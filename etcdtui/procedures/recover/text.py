@@ -15,7 +15,12 @@ from etcdtui.procedures.recover.decision import (
     RecoverDecision,
     RecoveryItem,
 )
-from etcdtui.procedures.recover.reason_text import REMARK_BY_CAUTION, REMARK_BY_REASON, Remark
+from etcdtui.procedures.recover.reason_text import (
+    EXTERNAL_ADDRESS_ADVICE,
+    REMARK_BY_CAUTION,
+    REMARK_BY_REASON,
+    Remark,
+)
 from etcdtui.text import format_large_count, format_number, sanitize
 
 MAX_NAMES_PER_LINE = 3
@@ -29,6 +34,8 @@ _DATA_REASONS = (
     DispositionReason.OTHER_VOLUME,
     DispositionReason.VOLUME_MISSING,
     DispositionReason.VOLUME_TAKEN,
+    DispositionReason.VOLUME_MISMATCH,
+    DispositionReason.NOT_BOUND,
     DispositionReason.DATA_MISSING,
     DispositionReason.VOLUME_GONE,
     DispositionReason.OTHER_RANGE,
@@ -145,6 +152,14 @@ def _describe_cautions(decision: RecoverDecision, cautions: Iterable[Caution]) -
             yield _format_remark(decision, names, REMARK_BY_CAUTION[caution])
 
 
+def _describe_external_addresses(decision: RecoverDecision) -> Iterator[str]:
+    if items := [item for item in decision.items if item.external_address]:
+        names = [f"{item} (was {sanitize(item.external_address, 300)})" for item in items]
+        yield _format_remark(
+            decision, names, Remark("may get another external address", EXTERNAL_ADDRESS_ADVICE)
+        )
+
+
 def list_follow_ups(decision: RecoverDecision) -> list[str]:
     """List what the user has to take care of after the recovery."""
     lines = [
@@ -177,6 +192,7 @@ def explain_recovery(decision: RecoverDecision) -> tuple[str, ...]:
         _describe_dry_run(decision),
         *objections[:MAX_LISTED_OBJECTIONS],
         *list_follow_ups(decision),
+        *_describe_external_addresses(decision),
         *describe_reasons(decision, _INFORMATIONAL_REASONS),
     )
 
@@ -206,6 +222,7 @@ def describe_worst_loss(decision: RecoverDecision) -> str:
         if reason.disposition is Disposition.UNRECOVERABLE and reason not in _DATA_REASONS
     )
     warnings += describe_reasons(decision, unrecoverable_reasons)
+    warnings += _describe_external_addresses(decision)
     if len(warnings) > 1:
         return f"First of {format_large_count(len(warnings), 'warning')}. {warnings[0]}"
     return "".join(warnings)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at, value_at
 from etcdtui.openshift.objects.backup_objects import StoredObject
+from etcdtui.procedures.recover.binding import iter_binding_obstacles
 from etcdtui.procedures.recover.decision import DispositionReason, ObjectVerdict
 from etcdtui.procedures.recover.object_bodies import ObjectBody, ObjectRef, is_being_deleted, make_object_ref
 from etcdtui.procedures.recover.ownership import is_recovered_copy
@@ -68,7 +69,17 @@ def classify_missing_claim(
         return ObjectVerdict(DispositionReason.VOLUME_TAKEN, volume_name)
     if is_being_deleted(live_volume) or (claim_ref.get("uid") and not is_retained(live_volume)):
         return ObjectVerdict(DispositionReason.VOLUME_DELETING, volume_name)
+    if obstacles := list(iter_binding_obstacles(claim, live_volume)):
+        return ObjectVerdict(DispositionReason.VOLUME_MISMATCH, f"{volume_name} {', '.join(obstacles)}")
     return ObjectVerdict(DispositionReason.VOLUME_KEPT, volume_name)
+
+
+def check_binding(stored_claim: ObjectBody, live_claim: ObjectBody) -> ObjectVerdict | None:
+    """Return a verdict if the claim should hold its old data, but is not bound."""
+    phase = text_at(live_claim, "status", "phase")
+    if _holds_lasting_data(stored_claim) and phase in ("Pending", "Lost"):
+        return ObjectVerdict(DispositionReason.NOT_BOUND, f"{phase}, volume {get_volume_name(stored_claim)}")
+    return None
 
 
 def _was_provisioned_again(live_volume: ObjectBody | None, stored_volume: ObjectBody | None) -> bool:

@@ -137,3 +137,53 @@ def test_deployment_whose_disk_is_gone_starts_only_if_new_volumes_are_allowed(pr
     assert not project.find(f"pv/{old_volume}")
     assert allowed.code == 1
     assert allowed.outcomes["Deployment files"] == "created"
+
+
+@pytest.mark.tier("all")
+def test_claims_are_refused_if_kubernetes_would_not_bind_them(project):
+    differences = {
+        "size": {"capacity": {"storage": "1G"}},
+        "access": {"accessModes": ["ReadOnlyMany"]},
+        "class": {"storageClassName": "other"},
+        "mode": {"volumeMode": "Block"},
+        "attributes": {"volumeAttributesClassName": "fast"},
+        "larger": {"capacity": {"storage": "1025Mi"}},
+    }
+    mismatches = sorted(differences.keys() - {"larger"})
+    volumes, claims = [], []
+    for name, difference in differences.items():
+        volumes.append(make_volume(f"{project.name}-{name}", project.name, "Retain"))
+        volumes[-1]["spec"] |= difference
+        claims.append(make_claim(name, project.name))
+        claims[-1]["spec"]["volumeName"] = f"{project.name}-{name}"
+    project.apply(*volumes)
+    project.wait_for(f"pv/{project.name}-larger", lambda found: found["status"]["phase"] == "Available")
+    project.apply(*claims)
+
+    def list_rejected(events):
+        rejections = (event for event in events["items"] if event["reason"] == "VolumeMismatch")
+        return sorted({event["involvedObject"]["name"] for event in rejections})
+
+    project.wait_for("events", lambda events: list_rejected(events) == mismatches)
+    project.wait_until_bound("larger")
+    project.back_up()
+    pending = project.recover()
+    assert pending.code == 2 and "Pending" in pending.output
+    project.delete("pvc", "--all")
+    project.patch(f"pv/{project.name}-larger", {"spec": {"claimRef": None}})
+
+    first = project.recover()
+
+    (refused,) = (group for group in first.last_event["objects"] if group["reason"] == "volume-mismatch")
+    assert refused["names"] == [f"PersistentVolumeClaim {name}" for name in mismatches]
+    assert first.code == 1 and project.find("pvc/larger")["status"]["phase"] == "Bound"
+
+    for name in mismatches:
+        project.patch(
+            f"pv/{project.name}-{name}", {"spec": {"claimRef": {"namespace": project.name, "name": name}}}
+        )
+
+    assert project.recover().outcomes["PersistentVolumeClaim mode"] == "failed"
+    assert [claim["status"]["phase"] for claim in project.find("pvc")["items"]] == ["Bound"] * (
+        len(claims) - 1
+    )

@@ -1,9 +1,13 @@
 """The plan says where the recovered application will differ from the one in the backup."""
 
+import json
+
 import pytest
 import yaml
 
+from tests.rig.openshift import make_object
 from tests.rig.recovery.manifests import make_claim, make_custom_resource, make_volume, make_workload
+from tests.rig.recovery.project import wait_for_result
 
 pytestmark = pytest.mark.rig
 
@@ -105,3 +109,23 @@ def test_argo_application_is_created_without_its_pending_operation(project):
     assert (application["spec"], application.get("operation")) == (spec, None)
     assert plan.list_remarks("Application shop", "operation")
     assert result.code == 0
+
+
+@pytest.mark.tier("all")
+def test_load_balancer_with_a_new_address_is_reported_with_its_old_one(project):
+    def assign(address):
+        patch = json.dumps({"status": {"loadBalancer": {"ingress": [{"ip": address}]}}})
+        project.kubectl("patch", "service/web", "--subresource=status", "--type=merge", "-p", patch)
+
+    project.apply(make_object("v1", "Service", "web", spec={"type": "LoadBalancer", "ports": [{"port": 80}]}))
+    assign("192.0.2.1")
+    project.back_up()
+    project.delete("service/web")
+    assert project.plan().list_remarks("192.0.2.1", "loadBalancerIP")
+
+    with project.start_recovery() as process:
+        project.wait_for("service/web")
+        assign("192.0.2.2")
+        result = wait_for_result(process)
+
+    assert result.code == 0 and "was 192.0.2.1, and is now 192.0.2.2" in result.output

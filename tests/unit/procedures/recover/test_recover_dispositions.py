@@ -346,7 +346,7 @@ def test_service_gives_up_the_node_port_that_is_taken_before_anything_else(addre
         "Service", "web", spec={"clusterIP": address, "ports": [{"nodePort": 1}, {"nodePort": 2}]}
     )
     newer = make_object("Service", "newer", spec={"ports": [{"nodePort": 2}]})
-    specs = [body["spec"] for body, _ in iter_create_attempts(service, lambda: [newer])]
+    specs = [body["spec"] for body in iter_create_attempts(service, lambda: [newer])]
     assert [
         (spec.get("clusterIP"), *(port.get("nodePort") for port in spec["ports"])) for spec in specs
     ] == expected

@@ -169,3 +169,21 @@ def test_config_map_that_owns_a_claim_is_created_before_it(cluster):
     owner = make_object("ConfigMap", "release")
     claim = make_claim("data", metadata=make_owned_metadata(owner))
     assert not recover(cluster, [owner, claim], [make_volume()]).incomplete
+
+
+@pytest.mark.parametrize(
+    ("capacity", "fits"), [("1Gi", False), ("2G", False), ("2048Mi", True), ("3e9", True)]
+)
+def test_claim_is_created_only_if_its_unreserved_volume_is_large_enough(cluster, capacity, fits):
+    claim = make_claim("data")
+    claim["spec"]["resources"] = {"requests": {"storage": "2Gi"}}
+    volume = make_object("PersistentVolume", "disk", spec={"capacity": {"storage": capacity}})
+    finished = recover(cluster, [WEB, claim], [volume])
+    assert finished.incomplete == ("" if fits else "1 failed, 1 held back")
+
+
+def test_claim_that_stays_pending_has_failed_in_this_recovery_and_the_next(cluster):
+    cluster.api.on_created = lambda body: body.update(status={"phase": "Pending"})
+    finished = recover(cluster, [CLAIM], [make_volume()])
+    assert list_names(finished, "failed", "not-bound") == ["PersistentVolumeClaim data"]
+    assert cluster.get_refusal_code() is Refusal.ALL_REFUSED
