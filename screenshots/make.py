@@ -201,12 +201,15 @@ async def start_restore(camera: Camera) -> None:
 
 
 async def capture_restore(camera: Camera) -> None:
-    """Capture a restore's last typed confirmation, and the fullest screen from there to the next question."""
+    """Capture a restore's last typed confirmation, and the fullest screen from there to the OVN restart."""
     app = camera.app
     fullest: Screenshot | None = None
     deadline = time.monotonic() + RESTORE_TIMEOUT
     while app.controller.is_running and time.monotonic() < deadline:
         await asyncio.sleep(0.5)
+        step = app.controller.run.current_step if app.controller.run else None
+        if step is not None and step.key == "ovn":
+            break
         if gate := find_open_gate(app):
             if fullest is not None and gate.kind is not GateKind.PHRASE:
                 break

@@ -74,6 +74,8 @@ def resume_procedure(
     0: it is done, or nothing was interrupted. 1: a step was skipped. 2: it is not done. 3: several procedures
     were interrupted.
     """
+    from etcdtui.procedures.engine.procedure import uncover_gates
+
     with open_cluster(config) as (_, operations):
         try:
             # An adopted run that cannot be resumed needs nothing more.
@@ -94,7 +96,7 @@ def resume_procedure(
                 _print_interruptions(interrupted, config.name, as_json)
                 return EXIT_SEVERAL_INTERRUPTED if interrupted else EXIT_OK
             (interruption,) = interrupted
-            procedure = operations.resume(interruption)
+            procedure = uncover_gates(operations.resume(interruption))
         except NotAllowed as refusal:
             print_refusal(refusal, as_json)
             return EXIT_FAILED

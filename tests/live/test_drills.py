@@ -108,7 +108,7 @@ class DrillPlayer:
                 return
             user_answer = choose_answer(plan, event, next(tries) if UserChoice.RETRY in event.choices else 0)
             if user_answer.choice is UserChoice.NO and plan.kind != "replace":
-                user_answer = UserAnswer(UserChoice.PROCEED, step.gate.phrase, event.step)
+                user_answer = UserAnswer(UserChoice.PROCEED, (event.gate or step.gate).phrase, event.step)
             if user_answer.choice is UserChoice.RETRY:
                 time.sleep(1)
             engine.answer(user_answer)

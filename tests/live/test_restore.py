@@ -60,11 +60,7 @@ def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(moni
     finished = run.run()
     assert finished.ending is Ending.DONE, (finished.message, run.failures, run.events[-3:])
     decision = plan.decision
-    assert (
-        decision.phrase in run.typed_phrases
-        and "lab" in run.typed_phrases
-        and "take lab back" in run.typed_phrases
-    )
+    assert run.typed_phrases.count(decision.phrase) == 1 and "take lab back" in run.typed_phrases
     assert "keys of the backup" in run.get_last_message(
         "etcd"
     ) and "match the backup" in run.get_last_message("keys")

@@ -9,12 +9,12 @@ import pytest
 
 from etcdtui.model.advice.restore_advice import AlternativeKind, advise_restore
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Ending, StepState
+from etcdtui.procedures.states import Ending
 from tests.live.killed_runs import run_until_killed
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
@@ -62,9 +62,9 @@ def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node
         run = PhraseTypingRun(monitor, plan, Journal(tmp_path / "journal"))
         finished = run.run()
         assert finished.ending is Ending.DONE, (finished.message, run.failures)
-        assert {"masternode2 is off", "masternode3 is off"} <= set(run.typed_phrases)
+        assert "masternode2 and masternode3 are off" in run.typed_phrases
         assert any(step.startswith("Keep masternode2 and masternode3") for step in finished.next_steps)
-        assert was_prompted(run, "watchers"), "this etcd cannot raise the revision"
+        assert advises_client_restarts(finished), "this etcd cannot raise the revision"
         assert read_wanted_keys(monitor) == {"/wanted/before"}
         assert len(monitor.observe().health.members) == 1
 
@@ -92,15 +92,13 @@ def test_restore_killed_during_the_newest_script_completes_and_makes_watchers_re
         assert len(jobs) == len(set(jobs)) and {"safe", "restore"} <= set(jobs), jobs
         monitor.wait_until_healthy()
         assert read_wanted_keys(monitor) == {"/wanted/before"}
-        assert not was_prompted(run, "watchers")
+        assert not advises_client_restarts(finished)
         poll_until(lambda: reflector.items == list_current_objects(lab))
         assert reflector.items and LAST_WRITTEN_KEY not in reflector.items and reflector.relists > 0
 
 
-def was_prompted(run: PhraseTypingRun, step: str) -> bool:
-    return any(
-        isinstance(e, StepChanged) and e.step == step and e.state is StepState.WAITING for e in run.events
-    )
+def advises_client_restarts(finished: Finished) -> bool:
+    return any(step.startswith("Restart clients") for step in finished.next_steps)
 
 
 @pytest.mark.tier("ci")

@@ -119,7 +119,7 @@ def test_command_stays_visible_when_the_confirmation_text_does_not_fit_on_the_sc
 
 def test_restore_confirmation_keeps_the_age_of_the_backup_up_to_date():
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
-    step, context = restore_plan.get_step("restore"), FakeWatchApi([EXPIRED_EVENT], etcd=803)
+    step, context = restore_plan.get_step("begin"), FakeWatchApi([EXPIRED_EVENT], etcd=803)
     taken = restore_plan.decision.backup.taken
     context.now = lambda: taken + 240
     gate = step.make_gate(context)

@@ -111,7 +111,7 @@ def test_script_runs_only_after_a_larger_loss_than_planned_is_accepted(simulate)
     etcdtui.run(plan, User().answers("restore", UserChoice.STOP))
     assert etcdtui.user.questions[-1].gate.has_changed and not cluster.list_changes("quorum-restore.sh")
     etcdtui.resume(plan, leave_after("etcd"))
-    assert [q.gate.phrase for q in etcdtui.user.questions] == ["lose 50 revisions", plan.decision.phrase]
+    assert [q.gate.phrase for q in etcdtui.user.questions] == ["lose 50 revisions"]
     assert "Lost: at least 50 revisions" in etcdtui.user.messages["etcd"]
     assert cluster.running_origins == {NODE_1: "quorum restore 1"}
 

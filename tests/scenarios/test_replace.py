@@ -81,8 +81,6 @@ def test_prompts_show_the_quorum_counts_and_the_new_machine(simulate):
     gates = {question.step: question.gate for question in user.questions}
     assert (gates["remove"].phrase, gates["machine old"].phrase) == (NODE_3, "prod-master-2")
     assert ("Quorum", "kept: 2 of 3 healthy now, 2 of 2 after") in gates["remove"].facts
-    assert gates["old node"].prompt == "Delete the old node masternode3 from the cluster?"
-    assert "press d to see it in full" in gates["machine new"].facts[0][1]
     assert "m6i.xlarge" in user.output and "providerID" not in user.output
 
 

@@ -130,7 +130,7 @@ class Attendant:
             self._progress_at = world.cluster.now
         if question.gate and choice is UserChoice.PROCEED:
             self._run.accept(question.gate, has_quorum=had_quorum)
-            if question.gate.phrase.endswith(" is off"):
+            if question.gate.phrase.endswith((" is off", " are off")):
                 by_hand.unplug_old_hosts(world, self._run)
         world.referee.open_window()
         text = question.gate.phrase if question.gate else "a good reason"

@@ -78,5 +78,5 @@ class Run:
             self.erasable_servers = self.old_servers
         if _RELEASE_PATTERN.search(text):
             self.released_servers = self.old_servers
-        if self.undone or (has_quorum and (gate.has_changed or gate.accepts)):
+        if self.undone or (has_quorum and gate.accepts):
             self.may_stop_quorum = True

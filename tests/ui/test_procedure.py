@@ -87,6 +87,24 @@ async def test_phrase_typed_right_after_the_confirmation_prompt_appears_is_accep
         assert driver.answers == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
+@pytest.mark.parametrize(("seconds", "rings"), [(1, 0), (60, 1)])
+async def test_bell_rings_once_for_a_question_and_for_the_end_but_only_after_a_long_wait(
+    monkeypatch: pytest.MonkeyPatch, seconds: int, rings: int
+) -> None:
+    async with drive_phrase_plan() as driver:
+        bells: list[None] = []
+        monkeypatch.setattr(driver.app, "bell", lambda: bells.append(None))
+        await driver.start_plan()
+        driver.time[0] += seconds
+        await driver.emit(fakes.make_events_until_gate())
+        await driver.emit(fakes.make_events_until_gate()[-1:])
+        assert len(bells) == rings
+        await driver.press(*"prod", "enter")
+        driver.time[0] += seconds
+        await driver.emit([Finished(Ending.DONE, "Done.")])
+        assert len(bells) == 2 * rings
+
+
 def get_typed_text(driver: AppDriver) -> str:
     field = driver.app.screen.query_one("#typed")
     return field.value if field.display else "no input field"  # type: ignore[attr-defined, no-any-return]

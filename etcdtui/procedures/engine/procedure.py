@@ -339,6 +339,7 @@ class Step:
     gate: Gate = field(default_factory=Gate)  # as shown in the plan
     # Makes the gate when the step is reached, from the state at that moment.
     make_gate: GateFactory | None = None
+    covered_gate: Gate | None = None  # see ``cover_gate``
     # What only this step needs in order to start. Whatever must stay true for longer is a Condition.
     prechecks: tuple[Check, ...] = ()
     # It makes the cluster safer in every state, so only another run's lock and its prechecks can block it.
@@ -382,6 +383,20 @@ class Step:
     def duration(self) -> float:
         """The usual duration of the whole step in seconds, without the user's part."""
         return self.estimate or DEFAULT_STEP_SECONDS
+
+
+def cover_gate(step: Step) -> Step:
+    """Return the step without its question, because the plan or an earlier question covers it."""
+    return replace(step, gate=Gate(), make_gate=None, covered_gate=step.gate)
+
+
+def uncover_gates(procedure: Procedure) -> Procedure:
+    """Bring the covered questions back, for a run that continues without showing its plan."""
+    steps = (
+        replace(step, gate=step.covered_gate, make_gate=None) if step.covered_gate else step
+        for step in procedure.steps
+    )
+    return replace(procedure, steps=tuple(steps))
 
 
 @dataclass(frozen=True, slots=True)

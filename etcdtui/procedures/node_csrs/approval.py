@@ -1,6 +1,7 @@
 """Approves certificate requests after a confirmation. Requests that do not match are listed and left alone.
 
-Only requests that were shown are approved. Later ones are shown in the next round.
+Only requests that were shown are approved. Later ones are shown in the next round. The exception is the
+serving certificate of a node that the user has admitted in the same run.
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 REQUESTS_PER_ROUND = 3  # few enough that each can be read completely
 POLL_INTERVAL = 2.0  # seconds
 MAX_LISTED_OBJECTIONS = 3  # requests that cannot be approved and are explained in a message
+ADMITTED_FACT = "admitted"  # the nodes whose client certificates a step has approved
 
 
 @dataclass(slots=True)
@@ -43,7 +45,8 @@ class _ApprovalState:
 
     displayed: frozenset[tuple[str, str]] = frozenset()
     approved: list[str] = field(default_factory=list)
-    approved_client_certificate: bool = False
+    admitted_nodes: set[str] = field(default_factory=set)
+    tried_without_question: set[tuple[str, str]] = field(default_factory=set)
     has_more: bool = False
 
 
@@ -65,13 +68,15 @@ class CsrApprover:
 
     ``get_expected_nodes`` returns the nodes with their known names and addresses. ``nodes_description`` is
     how messages refer to those nodes. ``make_question`` returns what the user is asked about the displayed
-    requests.
+    requests. A node whose client certificate was approved in one of the ``admitting_steps`` gets its serving
+    certificate without a question.
     """
 
     get_expected_nodes: Callable[[KubernetesApi], Mapping[str, Collection[str]]]
     get_api_path: Callable[[KubernetesApi], str]
     nodes_description: str
     make_question: Callable[[Sequence[CertificateRequest]], str]
+    admitting_steps: Collection[str] = ()
 
     def list_approvable(self, api: KubernetesApi) -> list[CertificateRequest]:
         """Return the pending requests that match completely, oldest first."""
@@ -149,6 +154,11 @@ class CsrApprover:
             return Gate()
         displayed = waiting[:REQUESTS_PER_ROUND]
         state.displayed = frozenset((request.name, request.uid) for request in displayed)
+        # If such an approval fails, ask, so that it is not repeated endlessly.
+        is_first_try = state.tried_without_question.isdisjoint(state.displayed)
+        if is_first_try and all(self._follows_admission(request, state, context) for request in displayed):
+            state.tried_without_question |= state.displayed
+            return Gate()
         remaining = len(waiting) - len(displayed)
         more = f", {remaining} more after that" if remaining else ""
         return Gate(
@@ -159,6 +169,15 @@ class CsrApprover:
             command=f"oc adm certificate approve {' '.join(sanitize(request.name) for request in displayed)}",
             action="Approve",
         )
+
+    def _follows_admission(
+        self, request: CertificateRequest, state: _ApprovalState, context: StepContext
+    ) -> bool:
+        """Return whether an approvable request is for the serving certificate of an admitted node."""
+        if not self.admitting_steps or request.signer == csrs.CLIENT_SIGNER:
+            return False
+        earlier = (context.get_fact(key, ADMITTED_FACT) or () for key in self.admitting_steps)
+        return request.node in state.admitted_nodes.union(*earlier)
 
     def _approve_displayed(
         self, state: _ApprovalState, until: WaitCondition | None, context: StepContext, report: Reporter
@@ -174,7 +193,7 @@ class CsrApprover:
                 report.log(f"approved: {request.describe(context.now())}")
                 state.approved.append(sanitize(request.name))
                 if request.signer == csrs.CLIENT_SIGNER:
-                    state.approved_client_certificate = True
+                    state.admitted_nodes.add(request.node)
         state.displayed = frozenset()
         wait_result = self._wait_for_more(state, until, context, report)
         if not wait_result.allowed:
@@ -188,12 +207,15 @@ class CsrApprover:
         message += self._describe_skipped(context)
         if not state.approved and until is None:
             return CheckResult(True, message, self._note_pending(context))
-        must_run_again = until is None and state.approved_client_certificate and not state.has_more
+        must_run_again = until is None and state.admitted_nodes and not state.has_more
         next_step = (
             "Each node will request its serving certificate in a minute or two. "
             f"Approve that too: {format_key(WriteKey.CERTIFICATE_REQUESTS)}"
         )
-        return CheckResult(True, message, {NEXT_STEPS_FACT: [next_step]} if must_run_again else {})
+        facts = {NEXT_STEPS_FACT: [next_step]} if must_run_again else {}
+        if self.admitting_steps:
+            facts[ADMITTED_FACT] = sorted(state.admitted_nodes)
+        return CheckResult(True, message, facts)
 
     def _wait_for_more(
         self, state: _ApprovalState, until: WaitCondition | None, context: StepContext, report: Reporter

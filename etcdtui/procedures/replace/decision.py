@@ -113,6 +113,7 @@ class ReplaceDecision:
     # Only etcd's pod was read, so the host itself decides whether the old data can be kept ``beside``.
     is_mount_unknown: bool = False
     has_stopped_pod: bool = False  # the host stays, and has neither a member nor etcd's manifest
+    merges_questions: bool = False  # older runs keep a question for each change
 
     def format_step_key(self, key: str) -> str:
         """Return the key of this member's step. The steps of all members but the first are numbered."""

@@ -111,6 +111,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         *explain_joint_replacement(decisions),
         *backup_obstacles,
     )
+    decisions = tuple(replace(decision, merges_questions=True) for decision in decisions)
     procedure = build(procedure_id, view.name, Replacement(decisions, backup_decision), reasons)
     for decision in decisions:
         server = request.further_servers.get(decision.target.name, request.server)

@@ -10,7 +10,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
 from etcdtui.procedures.cluster_checks import distinguish_unknown_members
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext, cover_gate
 from etcdtui.procedures.replace import (
     backup_steps,
     checks,
@@ -39,6 +39,7 @@ PREPARATION_PHASE = "Prepare the new hosts"
 REMOVAL_PHASE = "Remove {}"
 ADDITION_PHASE = "Add a new member for {}"
 NODE_DELETION_PHASE = "Delete the old nodes"
+_ROUTINE_STEP_KEYS = ("stop", operator_steps.GUARD_OFF_KEY, "old node", "secrets", "redeploy", "machine new")
 
 
 def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> list[Step]:
@@ -63,9 +64,22 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     steps += rejoin_steps.make_health_steps(last, deleted_secrets)
     steps += node_steps.make_static_pods_steps(decisions)
     steps.append(make_report_step(decisions))
+    if first.merges_questions:
+        steps = _cover_routine_gates(decisions, steps)
     if not any(step.key == operator_steps.GUARD_ON_KEY and step.phase == FINAL_PHASE for step in steps):
         return [replace(step, phase="Verify health") if step.phase == FINAL_PHASE else step for step in steps]
     return steps
+
+
+def _cover_routine_gates(decisions: Sequence[ReplaceDecision], steps: Sequence[Step]) -> list[Step]:
+    """Let the plan confirm the steps that lose nothing and only follow from the member's removal."""
+    keys = {key for decision in decisions for key in decision.select_steps(*_ROUTINE_STEP_KEYS)}
+    keys |= {decision.format_step_key("add") for decision in decisions if decision.learner}
+    covered = [step.key for step in steps if step.key in keys and step.gate.kind is GateKind.CONFIRM]
+    if not any(decision.has_member for decision in decisions):
+        # No name is typed, and a single Enter must not start a rollout that can interrupt the API.
+        covered = covered[1:]
+    return [cover_gate(step) if step.key in covered else step for step in steps]
 
 
 def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[Step]:

@@ -17,9 +17,12 @@ from etcdtui.model.cluster.surviving_data import (
     measure_backup_gap,
 )
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK, ChosenBackup
-
-NEWER_DATA_RISK = "newer"
+from etcdtui.procedures.restore.decision import (
+    HAS_QUORUM_RISK,
+    NEWER_DATA_RISK,
+    QUORUM_UNKNOWN_RISK,
+    ChosenBackup,
+)
 
 
 def list_restore_risks(

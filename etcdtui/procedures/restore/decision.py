@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import ClassVar
 
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.file_names import format_backup_directory_name
@@ -22,6 +23,8 @@ STATIC_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-schedu
 
 HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK = "answers", "may answer"
 """The keys of the risks to accept when the cluster has quorum, and when that is unknown."""
+
+NEWER_DATA_RISK, UNREADABLE_DATA_RISK = "newer", "unknown"
 
 QUORUM_ACCEPTED = "may_have_quorum"
 """In ``Gate.accepts`` of an undo: the user agreed to stop a cluster that may be working."""
@@ -155,6 +158,13 @@ class RestoreTargets:
     guard: bool = False  # the quorum guard has to be turned off
     etcd_only: bool = False
     beside: tuple[str, ...] = ()
+    merges_questions: bool = False  # older runs keep a question for each change
+    main_risk: ClassVar[str] = NEWER_DATA_RISK  # the loss that the restore's own question states
+
+    @property
+    def extra_risks(self) -> tuple[AcceptableRisk, ...]:
+        """The risks that have a phrase of their own."""
+        return tuple(risk for risk in self.accept if risk.key != self.main_risk or not self.merges_questions)
 
     @property
     def overrides(self) -> Mapping[str, str]:
@@ -337,6 +347,7 @@ class QuorumDecision(RestoreTargets):
     """The parameters of a quorum restore. ``revision`` is that of the survivor's data at planning time."""
 
     revision: int
+    main_risk: ClassVar[str] = UNREADABLE_DATA_RISK
 
     @property
     def script_path(self) -> str:

@@ -11,7 +11,8 @@ from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.surviving_data import BackupGap, Survivor
 from etcdtui.procedures.restore import selection
-from etcdtui.procedures.restore.acceptance import NEWER_DATA_RISK, list_restore_risks
+from etcdtui.procedures.restore.acceptance import list_restore_risks
+from etcdtui.procedures.restore.decision import NEWER_DATA_RISK
 from etcdtui.procedures.restore.survey import Survey
 
 

@@ -170,6 +170,7 @@ def make_restore_decision(
         raising=bump_message,
         ovn=releases.choose_ovn_cleanup(version, candidate.script.traits.variant) or "",
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
+        merges_questions=True,
     )
 
 

@@ -24,7 +24,12 @@ from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import selection
-from etcdtui.procedures.restore.decision import QUORUM_RESTORE_KIND, QuorumDecision
+from etcdtui.procedures.restore.decision import (
+    NEWER_DATA_RISK,
+    QUORUM_RESTORE_KIND,
+    UNREADABLE_DATA_RISK,
+    QuorumDecision,
+)
 from etcdtui.procedures.restore.earlier_runs import (
     add_former_client_urls,
     find_highest_recorded_revision,
@@ -125,6 +130,7 @@ def plan_quorum_restore(
         etcd_only=True,
         revision=survivor.position.revision,
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
+        merges_questions=True,
     )
     require_client_url(decision.recovery)
     advice = advise_restore(view, survey.survivors, view.known_backups, survey.hosts_with_quorum_restore)
@@ -197,7 +203,10 @@ def _assess_data_loss(survey: Survey, survivor: Survivor) -> tuple[str, tuple[Ac
             losses.append(f"{format_revision_count(lost_revisions)} of {newest_survivor.name}")
             risks.append(
                 AcceptableRisk(
-                    "newer", "Accept the loss of newer data", message, f"lose {lost_revisions} revisions"
+                    NEWER_DATA_RISK,
+                    "Accept the loss of newer data",
+                    message,
+                    f"lose {lost_revisions} revisions",
                 )
             )
     unreadable_members = [
@@ -210,7 +219,7 @@ def _assess_data_loss(survey: Survey, survivor: Survivor) -> tuple[str, tuple[Ac
         losses.append(f"what only {join_with_and(unreadable_members)} may have")
         risks.append(
             AcceptableRisk(
-                "unknown",
+                UNREADABLE_DATA_RISK,
                 "Accept the loss of unreadable data",
                 message,
                 f"go on without {join_with_and(unreadable_members)}",

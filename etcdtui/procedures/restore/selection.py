@@ -144,7 +144,7 @@ def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -
     return ChosenBackup(
         stamp=backup.stamp,
         taken=taken_at,
-        when=time.strftime("%Y-%m-%d %H:%M", time.localtime(taken_at)),
+        when=_format_unique_time(view, backup, taken_at),
         revision=manifest.revision,
         live_keys=manifest.live_keys,
         version=manifest.z_stream,
@@ -198,6 +198,13 @@ def _describe_other_cluster(manifest: Manifest, view: ClusterView) -> str:
     if not manifest.cluster:
         return f"with the members {member_names}"
     return f"{manifest.cluster}, with the members {member_names}"
+
+
+def _format_unique_time(view: ClusterView, backup: Backup, taken_at: float) -> str:
+    """Format the backup's time, with seconds if another backup is from the same minute."""
+    other_times = (other.taken_at for other in view.known_backups if other.stamp != backup.stamp)
+    shares_minute = any(other is not None and other // 60 == taken_at // 60 for other in other_times)
+    return time.strftime("%Y-%m-%d %H:%M:%S" if shares_minute else "%Y-%m-%d %H:%M", time.localtime(taken_at))
 
 
 def _advise_if_reinstalled(view: ClusterView) -> str:

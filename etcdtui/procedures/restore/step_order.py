@@ -21,6 +21,7 @@ from etcdtui.procedures.restore.phases import (
     assign_phase,
     format_redeploy_phase,
 )
+from etcdtui.procedures.restore.questions import merge_questions
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
 from etcdtui.procedures.restore.steps.check_hosts import (
@@ -29,7 +30,7 @@ from etcdtui.procedures.restore.steps.check_hosts import (
 from etcdtui.procedures.restore.steps.final_checks import describe_missing_nodes, make_final_check_steps
 from etcdtui.procedures.restore.steps.quorum_script import make_quorum_script_steps
 from etcdtui.procedures.restore.steps.report import make_backup_and_report_steps
-from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
+from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps, summarize_ovn_restart
 from etcdtui.procedures.restore.steps.rollout import make_rollout_steps
 from etcdtui.procedures.restore.steps.run_script import make_copy_to_host_steps, make_restore_script_steps
 from etcdtui.procedures.restore.steps.running_rollout import make_wait_for_rollout_step
@@ -55,7 +56,7 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
         assign_phase(
             CHECK_PHASE,
             make_host_check_step(decision),
-            *map(make_accept_risk_step, decision.accept),
+            *map(make_accept_risk_step, decision.extra_risks),
         ),
         assign_phase(
             f"Copy the {'old data' if decision.old_data else 'backup'} to {recovery_host}",
@@ -74,7 +75,7 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
             *make_backup_and_report_steps(procedure_id, decision),
         ),
     )
-    return tuple(chain.from_iterable(phases))
+    return merge_questions(decision, chain.from_iterable(phases))
 
 
 def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
@@ -83,7 +84,7 @@ def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         assign_phase(
             CHECK_PHASE,
             make_host_check_step(decision),
-            *map(make_accept_risk_step, decision.accept),
+            *map(make_accept_risk_step, decision.extra_risks),
         ),
         assign_phase(
             STOP_PHASE,
@@ -96,7 +97,7 @@ def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         assign_phase(format_redeploy_phase(decision), *etcd_only.make_etcd_rollout_steps(decision)),
         assign_phase(VERIFY_PHASE, *make_final_check_steps(decision, ends_run=True)),
     )
-    return tuple(chain.from_iterable(phases))
+    return merge_questions(decision, chain.from_iterable(phases))
 
 
 def make_steps_for_decision(decision: RestoreTargets) -> tuple[Step, ...]:
@@ -127,7 +128,12 @@ def make_restore_procedure(
             decision,
             steps,
             reasons,
-            summary=(("Lost", decision.lost), source_row, ("Down", downtime_text)),
+            summary=(
+                ("Lost", decision.lost),
+                source_row,
+                ("Down", downtime_text),
+                *summarize_ovn_restart(decision),
+            ),
             conditions=tuple(iter_restore_conditions(decision, steps)),
             incomplete=describe_missing_nodes(decision),
             action="Start",

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 
 PLANNING_NOTICE_DELAY_SECONDS = 0.3  # after this time, a key press needs visible feedback
 UNCLEAR_RUN_NOTICE_SECONDS = 30.0  # long enough to copy its command
+BELL_AFTER_SECONDS = 10.0  # since the last answer; by then the user may have looked away
 
 
 class ProcedureController:
@@ -43,6 +44,7 @@ class ProcedureController:
         self.run: DisplayedRun | None = None
         self._events: deque[tuple[DisplayedRun, Event]] = deque()  # filled from any thread
         self.start_events: deque[history.TimelineEvent] = deque(maxlen=history.MAX_EVENTS)  # for the graphs
+        self._answered_at = 0.0
         self._planning = False
         self._planning_notice_shown = False
         self._result_unseen = False  # the run finished while its screen was closed
@@ -168,6 +170,7 @@ class ProcedureController:
         if run is not self.run or run.has_started:
             return
         run.start()
+        self._answered_at = self.app.clock()
         now = self.app.cluster.view().now
         self.start_events.append(history.TimelineEvent(now, is_election=False, subject=run.procedure.title))
 
@@ -189,6 +192,7 @@ class ProcedureController:
     def answer(self, answer: UserAnswer) -> None:
         if self.run is not None and self.run.handle is not None:
             self.run.record_answer(answer)
+            self._answered_at = self.app.clock()
             if answer.choice is not UserChoice.STOP:
                 self.run.cancelling = False  # the procedure continues
             self.run.handle.answer(answer)
@@ -207,11 +211,16 @@ class ProcedureController:
         """Apply the engine's queued events, and return True if they finished the run."""
         run = self.run
         was_finished = run is None or run.finished is not None
+        earlier_question = run and run.open_question
         while self._events:
             event_run, event = self._events.popleft()
             event_run.apply_event(event)
             self._auto_confirm_cancellation(event_run, event)
         self._pass_on_plan_confirmation()
+        if run is not None and not was_finished:
+            needs_user = run.finished is not None or run.open_question not in (None, earlier_question)
+            if needs_user and self.app.clock() - self._answered_at >= BELL_AFTER_SECONDS:
+                self.app.bell()
         # The dashboard shows the result only if the user has not seen it on the run's own screen.
         if run is not None and run.finished is not None and not was_finished:
             self.app.cluster.refresh()

@@ -227,6 +227,12 @@ class DisplayedRun:
             return ()
         return self.records[step.key].choices
 
+    @property
+    def open_question(self) -> tuple[str, tuple[UserChoice, ...]] | None:
+        """The key of the step that waits for the user, and the possible answers."""
+        step, choices = self.current_step, self.list_choices()
+        return (step.key, choices) if step and choices else None
+
     def start(self, handle: EngineHandle | None = None) -> None:
         self.started_at = self._last_event_at = self.clock()
         self.handle = handle

@@ -9,6 +9,7 @@ from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind, Re
 from etcdtui.model.backups.revision_bump import includes_revision_bump
 from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.procedures.plan_lines import TextLine
+from etcdtui.procedures.restore.decision import NEWER_DATA_RISK
 from etcdtui.procedures.restore.options import BackupOption, HostOption, RestoreOptions
 from etcdtui.procedures.restore.survey_data import SurveyProgress, is_host_reachable
 from etcdtui.text import (
@@ -240,8 +241,8 @@ def render_backup_offer(backup_offer: BackupOption, width: int) -> list[Line]:
     message = sanitize(backup_offer.gap.description, 600)
     symbol = "✓ " if backup_offer.proposed else "· "
     lines = wrap_line(((symbol, Role.GOOD), (message, Role.PLAIN)), width, 2)
-    if backup_offer.risks:
-        phrases = join_with_and([f"“{risk.phrase}”" for risk in backup_offer.risks])
+    if extra_risks := [risk for risk in backup_offer.risks if risk.key != NEWER_DATA_RISK]:
+        phrases = join_with_and([f"“{risk.phrase}”" for risk in extra_risks])
         lines += wrap_line(
             (("▲ ", Role.WARN), (f"You will confirm: {sanitize(phrases, 600)}", Role.PLAIN)), width, 2
         )

@@ -17,7 +17,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import plan
 from etcdtui.procedures.restore.survey import survey_hosts
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.lab_monitor import LabMonitor
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -45,7 +45,7 @@ class PhraseTypingRun:
             return
         step = self.procedure.get_step(event.step)
         if UserChoice.PROCEED in event.choices and event.state is StepState.WAITING:
-            text = step.gate.phrase if step.gate.kind is GateKind.PHRASE else ""
+            text = (event.gate or step.gate).phrase
             self.typed_phrases.append(text)
             self.engine.answer(UserAnswer(UserChoice.PROCEED, text, step.key))
         elif event.state is StepState.FAILED or not isinstance(step.action, ManualTask):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import cast
 
 from etcdtui.guidance.check_result import CheckResult
@@ -26,10 +27,14 @@ class FakeContextWithRevisions(FakeContext):
 
 
 def evaluate_watchers_step(decision: RestoreTargets, context: FakeContext) -> tuple[Gate, str]:
+    """Return the question of an older run and the step's message. The last page must agree with them."""
     (step,) = [
         candidate
-        for candidate in final_checks.make_final_check_steps(decision)
+        for candidate in final_checks.make_final_check_steps(replace(decision, merges_questions=False))
         if candidate.key == "watchers"
     ]
     assert step.make_gate is not None
-    return step.make_gate(cast(StepContext, context)), step.prechecks[0](cast(StepContext, context)).reason
+    gate = step.make_gate(cast(StepContext, context))
+    tasks = final_checks.report_remaining_tasks(decision, cast(StepContext, context))["next"]
+    assert any(task.startswith("Restart clients") for task in tasks) == bool(gate.prompt)
+    return gate, step.prechecks[0](cast(StepContext, context)).reason

@@ -66,7 +66,7 @@ def test_dry_run_prints_a_short_plan_and_the_steps_option_adds_the_commands(monk
     assert run_dry_run(make_restorable_survey(), monkeypatch, tmp_path) == 0
     output = capsys.readouterr().out
     assert output.startswith("NO. ") and "nothing has run" in output and len(output.split()) <= 300
-    assert "you type: prod\n" in output and "cluster-restore.sh" not in output
+    assert output.count("you type: prod 20") == 1 and "cluster-restore.sh" not in output
     assert run_dry_run(make_restorable_survey(), monkeypatch, tmp_path, steps=True) == 0
     output = capsys.readouterr().out
     command = "$ sudo -n env ETCD_ETCDCTL_RESTORE_ENABLE_BUMP=true /usr/local/bin/cluster-restore.sh"

@@ -62,6 +62,7 @@ def make_final_check_steps(decision: RestoreTargets, *, ends_run: bool = False) 
 
     With ``ends_run``, no report follows, so the last step's message lists the remaining tasks.
     """
+    make_gate = _make_restart_clients_gate(decision, ends_run=ends_run)
     return (
         *make_late_approval_steps(decision),
         Step(
@@ -90,10 +91,10 @@ def make_final_check_steps(decision: RestoreTargets, *, ends_run: bool = False) 
         make_test_watch_step(decision),
         Step(
             key="watchers",
-            title="Restart clients with stale watches",
+            title="Check for clients with stale watches",
             explanation="A client whose watch started before the restore may cache objects that "
             "no longer exist.",
-            make_gate=_make_restart_clients_gate(decision, ends_run=ends_run),
+            make_gate=None if decision.merges_questions else make_gate,
             prechecks=(_report_watch_risk(decision, ends_run=ends_run),),
         ),
     )
@@ -265,7 +266,7 @@ def _report_watch_risk(context: StepContext, decision: RestoreTargets, *, ends_r
     if ends_run:  # No step follows, so lead with the result.
         health_message = assess_cluster(context.view()).health.summary
         message = f"{decision.cluster} continues with the data of {decision.recovery.host}. {health_message}"
-        return CheckResult(True, message, report_remaining_tasks(decision, context.view()))
+        return CheckResult(True, message, report_remaining_tasks(decision, context))
     return CheckResult(True, f"{watch_risk.summary}: {watch_risk.explanation}.")
 
 
@@ -298,16 +299,27 @@ def describe_missing_nodes(decision: RestoreTargets) -> str:
     return f"{format_count(count, 'control plane node')} {verb} missing"
 
 
-def report_remaining_tasks(decision: RestoreTargets, view: ClusterView, *advice: str) -> dict[str, Any]:
-    """Return the last step's facts, with the remaining tasks. An earlier step covered stale watches."""
+def report_remaining_tasks(decision: RestoreTargets, context: StepContext, *advice: str) -> dict[str, Any]:
+    """Return the last step's facts, with the remaining tasks."""
+    view = context.view()
     old_data_locations = _list_old_data_locations(decision)
     later_tasks = (
+        *_advise_client_restarts(decision, context),
         *advice,
         f"After a few days of healthy operation, delete the old data: {join_with_and(old_data_locations)}",
     )
     if rebuild_steps := _list_rebuild_steps(decision, view):
         return {NEXT_STEPS_FACT: [*rebuild_steps, *later_tasks]}
     return build_open_item_facts(view, *later_tasks)
+
+
+def _advise_client_restarts(decision: RestoreTargets, context: StepContext) -> list[str]:
+    """Return the task of restarting clients, if their watches may be stale."""
+    if not assess_stale_watches(decision, context).clients_may_be_stale:
+        return []
+    clients = list_clients_to_restart(decision, context)
+    clients_text = "; ".join(f"{name} ({instructions})" for name, instructions in clients.items())
+    return [f"Restart clients with stale watches: {clients_text}."]
 
 
 def _list_old_data_locations(decision: RestoreTargets) -> list[str]:
@@ -354,15 +366,10 @@ def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list
     view = context.view()
     watch_risk = assess_stale_watches(decision, context)
     tasks = _list_rebuild_steps(decision, view) or [item.next_step for item in list_open_items(view)]
-    if watch_risk.clients_may_be_stale:
-        clients_text = "; ".join(
-            f"{name} ({instructions})"
-            for name, instructions in list_clients_to_restart(decision, context).items()
-        )
-        tasks.append(
-            f"{watch_risk.summary}: {watch_risk.explanation}. Restart clients with stale watches: "
-            f"{clients_text}."
-        )
+    tasks += [
+        f"{watch_risk.summary}: {watch_risk.explanation}. {task}"
+        for task in _advise_client_restarts(decision, context)
+    ]
     old_data_text = ", ".join(_list_old_data_locations(decision))
     tasks.append(
         f"The old data is kept: {old_data_text}. Delete it once the cluster has been healthy for a few days."

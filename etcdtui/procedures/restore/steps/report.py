@@ -124,7 +124,7 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
     if decision.old_data:
         directory = locate_local_backup(decision, context)
         advice.append(f"Once you have a new backup, delete the downloaded old data: {directory}")
-    return CheckResult(True, message, report_remaining_tasks(decision, view, *advice))
+    return CheckResult(True, message, report_remaining_tasks(decision, context, *advice))
 
 
 def _format_time_with_zone(timestamp: float) -> str:
@@ -146,7 +146,8 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield f"- on {recovery.host}, using its own cluster-restore.sh"
     yield f"- lost: {describe_current_loss(decision, context)}"
     for risk in decision.accept:
-        yield f"- accepted by typing “{risk.phrase}”: {sanitize(risk.sentence, 1000)}"
+        phrase = risk.phrase if risk in decision.extra_risks else decision.phrase
+        yield f"- accepted by typing “{phrase}”: {sanitize(risk.sentence, 1000)}"
     watch_risk = assess_stale_watches(decision, context)
     if not watch_risk.clients_may_be_stale:  # otherwise it is listed among the remaining tasks
         yield f"- {watch_risk.summary}: {watch_risk.explanation}."

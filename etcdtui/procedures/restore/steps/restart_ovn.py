@@ -20,12 +20,14 @@ from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,
+    LabelledLines,
     LocalWork,
     ManualTask,
     Reporter,
     Step,
     StepContext,
     Work,
+    cover_gate,
 )
 from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
@@ -57,11 +59,21 @@ def make_ovn_restart_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     if decision.ovn != OvnCleanup.PER_NODE or not decision.api:
         return (_make_manual_ovn_step(decision),)
     nodes = (decision.recovery, *decision.reachable_others)
-    return (
+    restarts: tuple[Step, ...] = (
         _make_ovn_control_plane_step(decision),
         *(_make_ovn_node_step(decision, node) for node in nodes),
-        _make_ovn_workers_step(decision),
     )
+    if decision.merges_questions:
+        restarts = tuple(map(cover_gate, restarts))
+    return (*restarts, _make_ovn_workers_step(decision))
+
+
+def summarize_ovn_restart(decision: RestoreTargets) -> LabelledLines:
+    """Return the plan's line about the restarts that run without a question, if there are any."""
+    steps = make_ovn_restart_steps(decision) if isinstance(decision, RestoreDecision) else ()
+    if not any(step.covered_gate for step in steps):
+        return ()
+    return (("Network", "OVN-Kubernetes, if used, restarts: about 1 min offline per node"),)
 
 
 def was_ovn_restarted(decision: RestoreTargets, context: StepContext) -> bool:

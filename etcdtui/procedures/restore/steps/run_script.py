@@ -213,6 +213,8 @@ def _make_restore_gate(decision: RestoreDecision, lost: str, now: float | None =
     backup = decision.backup
     age_seconds = None if now is None else compute_backup_age(backup.taken or None, now)
     backup_age = "" if age_seconds is None else f"{format_duration(age_seconds)} old, "
+    if decision.merges_questions and decision.had_quorum:  # it is still writing, so a count would be too low
+        lost = describe_loss(decision, backup.revision)
     return Gate(
         GateKind.PHRASE,
         decision.phrase,

@@ -43,23 +43,28 @@ def get_usual_stop_seconds(container: str) -> float:
 
 
 def make_confirm_off_steps(decision: RestoreTargets) -> tuple[Step, ...]:
-    """Return a step for each unreachable host, in which the user confirms that it is powered off."""
-    return tuple(
-        Step(
-            key=f"off {node.host}",
-            title=f"Confirm that {node.host} is off",
-            explanation=f"{node.host} is unreachable. If etcd still ran there, "
-            "it would form a second cluster.",
-            host=node.host,
-            gate=Gate(
-                GateKind.PHRASE,
-                f"{node.host} is off",
-                f"Is {node.host} powered off? Check its console. It must stay off until it is rebuilt.",
-                action="Confirm",
-            ),
-            skippable=False,
-        )
-        for node in decision.powered_off_others
+    """Return the steps in which the user confirms that the unreachable hosts are powered off."""
+    hosts = [node.host for node in decision.powered_off_others]
+    if hosts and decision.merges_questions:
+        return (_make_confirm_off_step(*hosts),)
+    return tuple(map(_make_confirm_off_step, hosts))
+
+
+def _make_confirm_off_step(*hosts: str) -> Step:
+    names = join_with_and(hosts)
+    if len(hosts) == 1:
+        subject = f"{names} is"
+        prompt = f"Is {names} powered off? Check its console. It must stay off until it is rebuilt."
+    else:
+        subject = f"{names} are"
+        prompt = f"Are {names} powered off? Check each console. They must stay off until they are rebuilt."
+    return Step(
+        key=f"off {hosts[0]}",
+        title=f"Confirm that {subject} off",
+        explanation=f"{subject} unreachable. If etcd still ran there, it would form a second cluster.",
+        host=hosts[0],
+        gate=Gate(GateKind.PHRASE, f"{subject} off", prompt, action="Confirm"),
+        skippable=False,
     )
 
 
@@ -99,7 +104,7 @@ def make_confirm_stop_step(decision: RestoreTargets, components: str) -> Step:
         decision.cluster_label,
         f"Stop {components} on {format_affected_hosts(decision)}? All data is kept.",
         facts=(("Down", f"until {decision.description} is done"),),
-        action="Stop",
+        action="Stop etcd",
     )
     return make_start_confirmation_step(f"Confirm stopping {decision.cluster_label}", explanation, gate)
 

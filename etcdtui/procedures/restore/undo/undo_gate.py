@@ -42,9 +42,10 @@ def describe_move_back(
     if expects_quorum:
         return UndoOutlook(lost, _describe_downtime(estimate_stop_seconds(restore)), result)
     state = "that may have no quorum" if restore.may_have_had_quorum else "without quorum"
-    return UndoOutlook(
-        lost, "the API, until quorum is repaired", result, f"This returns to a cluster {state}."
-    )
+    warning = f"This returns to a cluster {state}."
+    if off_hosts := join_with_and([node.host for node in restore.powered_off_others]):
+        warning += f" Its members include {off_hosts}, which the undo does not start."
+    return UndoOutlook(lost, "the API, until quorum is repaired", result, warning)
 
 
 def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None = None) -> UndoOutlook:
@@ -55,10 +56,13 @@ def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None =
     warning = ""
     if not decision.old_data.had_quorum:
         warning = "The old cluster was not known to have quorum. If its data was at fault, that returns."
+    result = f"new members with {origin} {source.host}, revision {format_number(source.revision)}"
+    if off_hosts := join_with_and([node.host for node in decision.powered_off_others]):
+        result += f"; they have quorum without {off_hosts}, which must stay off"
     return UndoOutlook(
         decision.lost,
         _describe_downtime(estimate_stop_seconds(decision) + estimate_script_seconds(decision)),
-        f"new members with {origin} {source.host}, revision {format_number(source.revision)}",
+        result,
         warning,
     )
 
@@ -74,7 +78,11 @@ def make_undo_gate(targets: RestoreTargets, outlook: UndoOutlook) -> Gate:
     )
     prompt = f"{outlook.warning} {question}".strip()
     return Gate(
-        GateKind.PHRASE, f"put {targets.cluster_label} back", prompt, facts=outlook.summary, action="Stop"
+        GateKind.PHRASE,
+        f"put {targets.cluster_label} back",
+        prompt,
+        facts=outlook.summary,
+        action="Stop etcd",
     )
 
 

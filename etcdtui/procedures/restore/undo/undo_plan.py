@@ -48,6 +48,7 @@ from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_s
 from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_steps_for_decision
 from etcdtui.procedures.restore.steps.final_checks import describe_missing_nodes
 from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
+from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
 from etcdtui.procedures.restore.survey import survey_hosts
 from etcdtui.procedures.restore.undo.undo_by_restore import (
     decide_second_restore,
@@ -299,7 +300,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         decision,
         steps,
         (reason,),
-        summary=outlook.summary,
+        summary=(*outlook.summary, *(summarize_ovn_restart(second_restore) if second_restore else ())),
         conditions=conditions,
         incomplete=describe_missing_nodes(second_restore) if second_restore else "",
         warning=outlook.warning,
@@ -317,10 +318,13 @@ def _make_second_restore_steps(
         if step.key == "begin":
             return replace(
                 step,
+                title=f"Confirm stopping {decision.cluster_label}",
                 explanation="The current data is moved away and kept on the hosts.",
                 gate=make_undo_gate(decision, outlook),
                 make_gate=make_undo_by_restore_gate(decision),
             )
-        return replace(step, gate=Gate(), make_gate=None) if step.key == SCRIPT_STEP_KEY else step
+        if step.key == SCRIPT_STEP_KEY:
+            return replace(step, gate=Gate(), make_gate=None, covered_gate=None)
+        return step
 
     return tuple(map(adapt_gate, make_backup_restore_steps(procedure_id, decision)))

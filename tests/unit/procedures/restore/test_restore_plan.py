@@ -116,11 +116,9 @@ def test_discarding_newer_data_of_a_running_member_requires_a_typed_phrase() -> 
     restore_plan = make_restore_plan(
         make_restore_survey(make_backup_copy(), surviving=make_survivors(900, 850, 0, running=frozenset({2})))
     )
-    step = get_plan_step(restore_plan, "accept newer")
-    assert step.gate.kind is GateKind.PHRASE and step.gate.phrase == "lose 50 revisions"
-    assert not step.skippable and list_step_keys(restore_plan).index("accept newer") < list_step_keys(
-        restore_plan
-    ).index("prove")
+    step = get_plan_step(restore_plan, "begin")
+    assert step.gate.kind is GateKind.PHRASE and "You will lose 100 revisions" in step.gate.prompt
+    assert not step.skippable and "accept newer" not in list_step_keys(restore_plan)
 
 
 def test_restoring_a_healthy_cluster_and_using_a_forced_backup_each_require_a_typed_phrase() -> None:
@@ -402,9 +400,8 @@ def test_confirmations_name_the_cluster_the_backup_time_and_the_data_loss() -> N
     )
     # It prompts even if everything is already stopped
     assert get_plan_step(restore_plan, "begin").already_done is None
-    assert get_plan_step(restore_plan, "begin").gate.phrase == "prod"
     when = time.strftime("%Y-%m-%d %H:%M", time.localtime(NOW - 7200))
-    gate = get_plan_step(restore_plan, "restore").gate
+    gate = get_plan_step(restore_plan, "begin").gate
     assert gate.kind is GateKind.PHRASE and gate.phrase == f"prod {when}"
     assert f"100 revisions: everything written since {when}." in gate.prompt
 
@@ -470,7 +467,7 @@ def test_plan_with_hosts_that_are_off_is_marked_incomplete() -> None:
 
 def test_first_confirmation_warns_of_downtime_only_if_the_cluster_has_quorum() -> None:
     first_gate = get_plan_step(make_restore_plan(make_restore_survey(make_backup_copy())), "begin")
-    assert first_gate.title == "Confirm stopping prod" and "has already lost quorum" in first_gate.explanation
+    assert first_gate.title == "Confirm the restore" and "has already lost quorum" in first_gate.explanation
     healthy_survey = make_restore_survey(
         make_backup_copy(), view=make_healthy_view(), surviving=make_survivors(900, 900, 900)
     )
@@ -484,11 +481,8 @@ def test_lost_revision_count_is_consistent_across_the_plan() -> None:
         make_backup_copy(), surviving=make_survivors(850, 840, 840, running=frozenset({1}))
     )
     restore_plan = make_restore_plan(survey)
-    assert (
-        "You will lose 50 revisions that masternode1 has"
-        in get_plan_step(restore_plan, "accept newer").explanation
-    )
-    assert get_plan_step(restore_plan, "accept newer").gate.phrase == "lose 50 revisions"
+    assert "You will lose 50 revisions that masternode1 has" in restore_plan.decision.accept[0].sentence
+    assert "You will lose 100 revisions" in get_plan_step(restore_plan, "begin").gate.prompt
     decision = restore_plan.decision
     assert decision.lost.startswith("50 revisions that masternode1 has, and 50 more seen earlier: ")
     assert decision.highest_revision == 900, "API clients may remember that revision"
@@ -504,11 +498,7 @@ def test_plan_puts_the_word_cluster_before_a_cluster_name_that_is_also_a_host_na
         host="masternode1",
     )
     assert restore_plan.title.startswith("Restore cluster masternode1 from")
-    first_gate, script = get_plan_step(restore_plan, "begin"), get_plan_step(restore_plan, "restore")
-    assert (
-        first_gate.gate.phrase == "cluster masternode1" == first_gate.title.removeprefix("Confirm stopping ")
-    )
-    assert script.gate.phrase.startswith("cluster masternode1 20")
+    assert get_plan_step(restore_plan, "begin").gate.phrase.startswith("cluster masternode1 20")
 
 
 def test_plan_lists_the_rollouts_as_manual_commands_if_there_is_no_kubeconfig() -> None:
@@ -535,13 +525,13 @@ def test_every_step_has_an_estimated_duration() -> None:
     assert all(0 < step.duration <= 3600 for step in restore_plan.steps)
 
 
-def test_plan_says_data_may_be_lost_if_the_lost_revisions_cannot_be_counted() -> None:
+def test_plan_names_the_lost_period_if_the_lost_revisions_cannot_be_counted() -> None:
     restored = DataPosition(1000, 900, 7, members=(0xB1, 0xB2))
     surviving = tuple(
         replace(survivor, position=restored, last_write_time=None)
         for survivor in make_survivors(900, 900, 900)
     )
     step = get_plan_step(
-        make_restore_plan(make_restore_survey(make_backup_copy(), surviving=surviving)), "accept newer"
+        make_restore_plan(make_restore_survey(make_backup_copy(), surviving=surviving)), "begin"
     )
-    assert "may be lost" in step.explanation and step.gate.phrase == "lose newer data"
+    assert "You will lose everything written since" in step.gate.prompt

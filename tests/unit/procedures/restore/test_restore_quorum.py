@@ -62,7 +62,8 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
     )
     run = restore_plan.get_step("restore")
     assert isinstance(run.action, HostJob) and run.argv == ("sudo", "-n", "/usr/local/bin/quorum-restore.sh")
-    assert run.gate.kind is GateKind.PHRASE and run.gate.phrase == "prod goes on from masternode2"
+    gate = restore_plan.get_step("begin").gate
+    assert gate.kind is GateKind.PHRASE and gate.phrase == "prod goes on from masternode2"
     assert not run.skippable and all(step.duration > 0 for step in restore_plan.steps)
 
 

@@ -273,8 +273,8 @@ def test_quorum_restore_reports_its_result_and_warns_about_reused_revisions() ->
         f"{decision.cluster} continues with the data of {decision.recovery.host}. 3/3"
     )
     assert decision.safety_copy in result.facts[NEXT_STEPS_FACT][-1]
-    assert step.make_gate is not None
-    reason = dict(step.make_gate(cast(StepContext, context)).facts)["Why"]
+    assert step.make_gate is None and "Restart clients" in result.facts[NEXT_STEPS_FACT][-2]
+    _, reason = evaluate_watchers_step(decision, context)
     assert "new writes may reuse old revisions" in reason and "not raised" not in reason
 
 
@@ -315,7 +315,8 @@ def test_report_lists_the_old_data_and_is_readable_only_by_its_owner(
     step = report.make_backup_and_report_steps("restore-1", decision)[-1]
     result, _ = run_local_work(step, FakeContextWithRevisions())
     (path,) = tmp_path.rglob("restore-prod-*.md")
-    owners, old_data = result.facts[NEXT_STEPS_FACT]
+    clients, owners, old_data = result.facts[NEXT_STEPS_FACT]
+    assert "routers (delete their pods" in clients
     assert result.allowed and str(path) in owners and "check what was written" in owners
     assert decision.safety_copy in old_data
     assert path.stat().st_mode & 0o077 == 0 and path.parent.stat().st_mode & 0o077 == 0
@@ -348,7 +349,7 @@ def test_no_backup_is_offered_while_a_host_is_off() -> None:
     context.current_view = make_healthy_view(
         endpoints=(make_endpoint(1), make_down_endpoint(2), make_endpoint(3)), api=Reading()
     )
-    steps = final_checks.report_remaining_tasks(decision, context.view())["next"]
+    steps = final_checks.report_remaining_tasks(decision, context)["next"]
     assert steps[:3] == [
         "Keep masternode2 off: the old data must not start again.",
         "Run :replace masternode2 to replace it.",

@@ -97,9 +97,9 @@ def run_step_with_phrase(
     ("key", "phrase", "changes"),
     [
         ("accept release", "accept 4.16.2 on 4.16.3", {"version": "4.16.2"}),
-        ("accept newer", "lose 100 revisions", {}),
+        ("accept release", "accept 4.15.2 on 4.16.3", {"version": "4.15.2"}),
     ],
-    ids=["other z-stream", "older than current data"],
+    ids=["other z-stream", "other minor release"],
 )
 def test_risk_is_accepted_only_by_typing_the_exact_phrase(
     key: str, phrase: str, changes: dict[str, str], tmp_path: Path

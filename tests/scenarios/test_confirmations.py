@@ -1,0 +1,112 @@
+"""Which questions a replacement and a restore ask. Starting the plan is one more confirmation."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.procedures.engine.procedure import uncover_gates
+from etcdtui.procedures.replace import replace_plan
+from etcdtui.procedures.restore import plan as restore_plan
+from etcdtui.procedures.states import StepState, UserChoice
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.user import User
+from tests.support.procedures.replacements import CRASHING, OFF, planned
+from tests.support.restore.simulated import (
+    back_up,
+    leave_after,
+    lose_quorum,
+    raise_revision,
+)
+
+pytestmark = pytest.mark.tier("ci")
+BOTH_OFF = "masternode2 and masternode3 are off"
+
+
+def list_confirmations(user):
+    return [question.gate.phrase or question.step for question in user.questions if question.gate]
+
+
+def list_gated_steps(plan):
+    return [step.key for step in plan.steps if step.gate.prompt]
+
+
+def lose_two_hosts(cluster, etcdtui):
+    back_up(cluster, etcdtui)
+    for name in (NODE_2, NODE_3):
+        cluster.hosts[name].power_off()
+    etcdtui.wait(60)
+
+
+@pytest.mark.parametrize(
+    ("fault", "expected"), [(CRASHING, [NODE_3]), (OFF, [NODE_3, "prod-master-2", "csr client"])]
+)
+def test_replacement_with_a_recent_backup_asks_only_about_losses_and_the_new_host(simulate, fault, expected):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    etcdtui.complete(planned(fault)(cluster, etcdtui), User())
+    assert list_confirmations(etcdtui.user) == expected
+
+
+def test_serving_certificate_is_asked_about_if_this_run_did_not_admit_its_node(simulate):
+    _, etcdtui = simulate(planned(OFF))
+    plan = etcdtui.prepared
+    steps = tuple(replace(step, key="elsewhere") if step.key == "csr client" else step for step in plan.steps)
+    etcdtui.complete(replace(plan, steps=steps), User(takes_backup=False))
+    assert {"csr serving", "csr late"} & set(list_confirmations(etcdtui.user))
+
+
+@pytest.mark.parametrize(("release", "from_backup"), [("4.16", True), ("4.19", True), ("4.19", False)])
+def test_restore_without_quorum_asks_twice_before_anything_stops(simulate, release, from_backup):
+    cluster, etcdtui = simulate(lose_two_hosts, release=release)
+    plan = (etcdtui.plan_restore if from_backup else etcdtui.plan_quorum_restore)(host=NODE_1)
+    running = []
+    etcdtui.complete(
+        plan, User().at("begin", StepState.WAITING, lambda: running.extend(cluster.running_origins))
+    )
+    assert list_confirmations(etcdtui.user) == [BOTH_OFF, plan.decision.phrase] and running == [NODE_1]
+
+
+def test_restore_of_a_working_cluster_keeps_the_phrase_for_that_risk(simulate):
+    _, etcdtui = simulate(back_up)
+    plan = etcdtui.plan_restore(host=NODE_1)
+    etcdtui.run(plan, leave_after("restore"))
+    assert list_confirmations(etcdtui.user) == ["take prod back", plan.decision.phrase]
+
+
+def test_restore_asks_again_if_more_is_lost_than_was_confirmed(simulate):
+    cluster, etcdtui = simulate(lose_quorum)
+    user = User().at("begin", StepState.DONE, lambda: raise_revision([cluster.hosts[NODE_1]], 50))
+    etcdtui.run(etcdtui.plan_restore(host=NODE_1), user.answers("restore", UserChoice.STOP))
+    first, second = (question.gate for question in user.questions[-2:])
+    assert second.has_changed and second.prompt != first.prompt
+    assert not cluster.list_changes("cluster-restore.sh")
+
+
+def test_restore_of_an_earlier_version_keeps_all_its_questions(simulate):
+    _, etcdtui = simulate(lose_two_hosts, release="4.16")
+    plan = etcdtui.plan_restore(host=NODE_1)
+    old_plan = restore_plan.build(plan.id, plan.cluster, replace(plan.decision, merges_questions=False))
+    etcdtui.run(old_plan, leave_after("restore"))
+    loss, *others = list_confirmations(etcdtui.user)
+    assert loss.startswith("lose ")
+    assert others == [f"{NODE_2} is off", f"{NODE_3} is off", "prod", plan.decision.phrase]
+    assert {"restore", "ovn"} <= set(list_gated_steps(uncover_gates(plan))) - set(list_gated_steps(plan))
+
+
+@pytest.mark.parametrize("fault", [CRASHING, OFF])
+def test_replacement_resumed_without_its_plan_has_the_questions_of_earlier_versions(simulate, fault):
+    plan = simulate(planned(fault))[1].prepared
+    members = tuple(replace(member, merges_questions=False) for member in plan.decision.members)
+    old_plan = replace_plan.build(plan.id, plan.cluster, replace(plan.decision, members=members))
+    assert list_gated_steps(uncover_gates(plan)) == list_gated_steps(old_plan) != list_gated_steps(plan)
+
+
+def test_phrases_of_two_backups_from_the_same_minute_differ(simulate):
+    cluster, etcdtui = simulate()
+    cluster.advance(60 - cluster.now % 60)
+    etcdtui.take_backup()
+    etcdtui.take_backup()
+    first, second = (
+        etcdtui.plan_restore(backup=backup.stamp).decision for backup in etcdtui.monitor.view().known_backups
+    )
+    assert first.backup.taken // 60 == second.backup.taken // 60 and first.phrase != second.phrase
