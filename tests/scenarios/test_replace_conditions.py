@@ -46,7 +46,7 @@ def test_without_ssh_old_data_stays_in_the_data_directory_only_if_that_is_a_moun
 
 @CI
 @pytest.mark.parametrize(
-    ("step", "state"), [("machine old", StepState.DONE), ("machine new", StepState.WAITING)]
+    ("step", "state"), [("machine old", StepState.DONE), ("machine shown", StepState.DONE)]
 )
 def test_replacement_finishes_with_the_machine_that_a_colleague_has_created(simulate, step, state):
     cluster, etcdtui = simulate(planned(GONE))

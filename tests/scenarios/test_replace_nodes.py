@@ -123,7 +123,7 @@ def test_object_is_not_deleted_if_it_changed_after_its_step_started(simulate, st
     )
     user.when(lambda _: (step, StepState.DONE) in user.states, lambda: user.run.leave(), required=False)
     etcdtui.resume(etcdtui.prepared, user)
-    assert user.questions[0].step == step and user.questions[0].gate
+    assert (step, StepState.RUNNING) in user.states
     assert list_written(cluster, "delete") == deleted
     assert change is not rejoin_member or "masternode3 is a member again" in user.messages[step]
 

@@ -109,7 +109,7 @@ def test_resumed_run_does_not_repeat_a_removal_by_itself_or_by_hand(simulate, le
     assert set(cluster.lock_holders.values()) == {etcdtui.prepared.id}
     etcdtui.resume(etcdtui.prepared, make_user().leave_at("old node", StepState.DONE))
     assert list_removed_ids(cluster) == removed_ids
-    assert [question.step for question in etcdtui.user.questions] == ["old node"]
+    assert not etcdtui.user.questions
 
 
 def test_resume_and_abandon_are_refused_in_read_only_mode(simulate, monkeypatch, capsys):

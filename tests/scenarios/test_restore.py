@@ -175,14 +175,13 @@ def test_script_does_not_run_if_another_host_may_run_etcd_again(simulate, meddle
     assert not cluster.list_changes("cluster-restore.sh")
 
 
-def test_script_does_not_run_unless_its_phrase_is_typed_exactly(simulate):
-    cluster, etcdtui = simulate(BEFORE_SCRIPT)
+def test_nothing_is_stopped_unless_the_phrase_is_typed_exactly(simulate):
+    cluster, etcdtui = simulate(restore_after(lose_quorum, until=f"off {NODE_3}"))
     plan = etcdtui.prepared.plan
     phrase = plan.decision.phrase
-    wrong = [
-        UserAnswer(UserChoice.PROCEED, text, "restore") for text in ("prod", phrase[:-6], phrase.upper())
-    ]
-    finished = etcdtui.resume(plan, User().answers("restore", *wrong, UserChoice.STOP))
+    wrong = [UserAnswer(UserChoice.PROCEED, text, "begin") for text in ("prod", phrase[:-6], phrase.upper())]
+    finished = etcdtui.resume(plan, User().answers("begin", *wrong, UserChoice.STOP))
+    assert set(cluster.running_origins) == {NODE_1, NODE_2}
     assert finished.ending is Ending.STOPPED and not cluster.list_changes("cluster-restore.sh")
     assert [f"not “{phrase}”" in q.message for q in etcdtui.user.questions] == [False, True, True, True]
     assert etcdtui.journal.read_run(plan.id).is_resumable
@@ -203,7 +202,7 @@ def get_failure(user):
 
 
 def test_continuing_after_a_late_failure_does_not_run_the_script_again(simulate):
-    user = leave_after("api").answers("restore", UserChoice.PROCEED, UserChoice.PROCEED)
+    user = leave_after("api").answers("restore", UserChoice.PROCEED)
     cluster, _, _ = fail_late(simulate, user)
     assert get_failure(user).choices == (UserChoice.PROCEED, UserChoice.STOP)
     assert "it started the restored etcd" in get_failure(user).message
@@ -214,9 +213,7 @@ def test_continuing_after_a_late_failure_does_not_run_the_script_again(simulate)
 @pytest.mark.parametrize("has_old_retry", [False, True])
 def test_run_stopped_after_a_late_failure_resumes_without_the_script(simulate, has_old_retry):
     """Older versions offered a retry after a late failure, which would move the restored data away."""
-    cluster, etcdtui, finished = fail_late(
-        simulate, User().answers("restore", UserChoice.PROCEED, UserChoice.STOP)
-    )
+    cluster, etcdtui, finished = fail_late(simulate, User().answers("restore", UserChoice.STOP))
     assert finished.ending is Ending.FAILED and ":undo" in finished.message
     plan, user = etcdtui.prepared.plan, leave_after("api")
     if has_old_retry:

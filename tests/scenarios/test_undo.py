@@ -86,9 +86,7 @@ def test_undo_and_the_reported_commands_both_put_back_the_files_of_a_partial_res
     cluster, etcdtui = simulate(CONFIRMED)
     restore, has_failed = etcdtui.prepared.plan, stop in SCRIPT_FAILURES
     cluster.script_failures.update(SCRIPT_FAILURES.get(stop, {}))
-    user = (
-        User().answers("restore", UserChoice.PROCEED, UserChoice.STOP) if has_failed else leave_before(stop)
-    )
+    user = User().answers("restore", UserChoice.STOP) if has_failed else leave_before(stop)
     finished = etcdtui.resume(restore, user)
     assert finished.ending is (Ending.FAILED if has_failed else Ending.STOPPED)
 
@@ -244,7 +242,7 @@ def kill_during_script(simulate, attempt=1):
         hang()
     else:
         failures.update(SCRIPT_FAILURES["moved manifests"])
-        user.at("restore", StepState.FAILED, hang).answers("restore", UserChoice.PROCEED, UserChoice.RETRY)
+        user.at("restore", StepState.FAILED, hang).answers("restore", UserChoice.RETRY)
     user.when(lambda _: len(cluster.list_changes("cluster-restore.sh")) == attempt, etcdtui.kill)
     etcdtui.resume(etcdtui.prepared.plan, user)
     etcdtui.start()

@@ -215,9 +215,9 @@ def has_comparable_revisions(backup: Backup, newest: Survivor | None) -> bool:
 
 
 def format_backup_label(backup: Backup, now: float) -> str:
-    """Return a label such as ``backup 02:00``, which includes the date unless the backup is from today."""
+    """Return a label such as ``backup 02:00:05``, with the date unless the backup is from today."""
     if backup.taken_at is None:
         return f"backup {backup.stamp}"
     taken_at, today = datetime.fromtimestamp(backup.taken_at), datetime.fromtimestamp(now)
     day = "" if taken_at.date() == today.date() else f"{taken_at:%Y-%m-%d} "
-    return f"backup {day}{taken_at:%H:%M}"
+    return f"backup {day}{taken_at:%H:%M:%S}"

@@ -126,11 +126,7 @@ def test_node_step_deletes_databases_restarts_services_and_recreates_the_pod():
     host = decision.recovery.host
     runner, restart = FakeRunner(host), find_ovn_step(decision, f"ovn {host}")
     runner.on("rm -f /var/lib/ovn-ic/etc/*.db && systemctl restart ovs-vswitchd ovsdb-server")
-    assert (
-        restart.gate.kind is GateKind.CONFIRM
-        and restart.gate.optional
-        and isinstance(restart.action, LocalWork)
-    )
+    assert restart.gate.kind is GateKind.NONE and isinstance(restart.action, LocalWork)
     verdict = restart.action.run(make_context(cluster, runner), cast(Reporter, FakeReporter()))
     assert verdict.allowed and cluster.deleted == [decision.recovery.node] and len(runner.commands) == 1
 
