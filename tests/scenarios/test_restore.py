@@ -73,14 +73,15 @@ def test_restore_keeps_the_old_data_and_moves_only_what_its_steps_declare(simula
 
 
 @CI
-def test_restore_asks_to_restart_watchers_if_etcd_cannot_raise_the_revision(simulate):
+def test_restore_advises_to_restart_watchers_if_etcd_cannot_raise_the_revision(simulate):
     _, etcdtui = simulate(RESTORED)
-    assert "watchers" not in list_asked_steps(etcdtui.prepared.user)
+    assert "Restart clients" not in " ".join(etcdtui.prepared.finished.next_steps)
     cluster, etcdtui = simulate()
     cluster.etcd.version = "3.5.1"
     back_up(cluster, etcdtui)
-    etcdtui.complete(etcdtui.plan_restore())
-    assert "watchers" in list_asked_steps(etcdtui.user) and cluster.state.compacted == 0
+    finished = etcdtui.complete(etcdtui.plan_restore())
+    assert "Restart clients" in " ".join(finished.next_steps)
+    assert "watchers" not in list_asked_steps(etcdtui.user) and cluster.state.compacted == 0
     assert "too old to raise the revision" in etcdtui.user.messages["raise"]
     assert read_wanted_keys(cluster.state) == BACKED_UP_KEYS
 

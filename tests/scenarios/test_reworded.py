@@ -1,6 +1,7 @@
 """Every message is reworded, and every decision stays the same: no logic depends on text for people."""
 
 from contextlib import contextmanager
+from dataclasses import replace
 
 import pytest
 
@@ -140,7 +141,7 @@ def test_backup_does_not_depend_on_message_text(simulate, loses_files):
 
 @pytest.mark.parametrize(("revision", "gate"), [(6, GateKind.CONFIRM), (1_000_000_006, GateKind.NONE)])
 def test_question_about_stale_watches_does_not_depend_on_earlier_messages(simulate, revision, gate):
-    decision = SCENARIOS[1].make_plan_once(simulate).decision
+    decision = replace(SCENARIOS[1].make_plan_once(simulate).decision, merges_questions=False)
 
     def decide():
         context = FakeContext()

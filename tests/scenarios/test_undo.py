@@ -87,6 +87,8 @@ def test_undo_and_the_reported_commands_both_put_back_the_files_of_a_partial_res
     restore, has_failed = etcdtui.prepared.plan, stop in SCRIPT_FAILURES
     cluster.script_failures.update(SCRIPT_FAILURES.get(stop, {}))
     user = User().answers("restore", UserChoice.STOP) if has_failed else leave_before(stop)
+    if stop == "restore":  # its first event comes when the script has started
+        user = leave_after("raise")
     finished = etcdtui.resume(restore, user)
     assert finished.ending is (Ending.FAILED if has_failed else Ending.STOPPED)
 
