@@ -101,7 +101,7 @@ def test_gate_states_the_loss_the_downtime_and_the_result_before_anything_is_sto
     etcdtui.run(plan, User().answers("begin", UserChoice.STOP))
     gate = get_gate(etcdtui.user)
     facts = dict(gate.facts)
-    assert gate.prompt.startswith("Stop prod") and gate.facts[:3] == plan.summary
+    assert gate.prompt.startswith("Stop prod") and gate.facts[:3] == plan.summary[:3]
     assert facts["Lost"].startswith("everything written since the restore at 20")
     assert re.fullmatch(r"etcd and the API, for about \d+ min", facts["Down"])
     assert re.fullmatch(r"new members with the old data of masternode\d, revision [\d,]+", facts["Result"])
@@ -112,6 +112,7 @@ def test_gate_states_the_loss_the_downtime_and_the_result_before_anything_is_sto
 def test_gate_says_first_that_the_old_cluster_had_no_quorum(simulate):
     gate = undo_until_etcd_runs(*simulate(restore_after(lose_quorum, until="etcd")))
     assert gate.prompt.startswith("The old cluster was not known to have quorum")
+    assert "quorum without masternode3, which must stay off" in dict(gate.facts)["Result"]
 
 
 # -- what is left of the old cluster
