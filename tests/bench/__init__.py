@@ -1,5 +1,5 @@
 """Benchmarks, run by hand with ``python -m tests.bench``. Nothing in here is a test.
 
-Every goal is a ratio, or a time measured next to a baseline in the same run: the two sides alternate, and
-their medians are compared. Machines differ, so nothing is asserted. A missed goal is printed like the others.
+Machines differ, so every goal is a ratio to a reference from the same run, except the time to notice a
+failure. Nothing is asserted: a missed goal is printed like the others.
 """

@@ -11,6 +11,7 @@ from pathlib import Path
 from etcdtui.lab.demo import Lab
 from tests.bench import (
     api_transport,
+    dashboard_keys,
     explorer,
     extract,
     fallback_overhead,
@@ -24,7 +25,6 @@ from tests.bench import (
     refresh,
     space,
     startup,
-    steady_state,
     transfer,
     verification,
 )
@@ -33,10 +33,10 @@ from tests.bench.report import Result, describe_load
 LAB_PARTS = (
     "refresh",
     "start",
-    "idle",
     "watched",
     "graphs",
     "keys",
+    "frozen",
     "noticed",
     "follow",
 )  # parts that need a running control plane
@@ -44,7 +44,6 @@ PARTS = (
     *LAB_PARTS,
     "api",
     "ways",
-    "crowd",
     "cpu",
     "transfer",
     "shelf",
@@ -61,7 +60,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__)
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(PARTS)} (default: all)")
     parser.add_argument("--quick", action="store_true", help="run fewer rounds, as a smoke test")
-    parser.add_argument("--nodes", type=int, default=9, help="members of the large lab in 'crowd' and 'cpu'")
+    parser.add_argument("--nodes", type=int, default=9, help="members of the large lab in 'cpu'")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the snapshots in DIR for later runs")
     options = parser.parse_args()
     parts = options.parts or PARTS
@@ -85,14 +84,14 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
                     yield from refresh.run_benchmark(lab, quick)
                 if "start" in parts:
                     yield from startup.run_benchmark(lab, directory, quick)
-                if "idle" in parts:
-                    yield from steady_state.measure_idle_dashboard(lab, directory, quick)
                 if "watched" in parts:
                     yield from host_overhead.run_benchmark(lab, directory, quick)
                 if "graphs" in parts:
                     yield from graphs.run_benchmark(lab, directory, quick)
                 if "keys" in parts:
-                    yield from steady_state.measure_keys(lab, directory, quick)
+                    yield from dashboard_keys.compare_with_baseline(lab, directory, quick)
+                if "frozen" in parts:
+                    yield from dashboard_keys.measure_with_frozen_hosts(lab, directory, quick)
                 if "noticed" in parts:
                     yield from fault_detection.run_benchmark(lab, directory, quick)
                 if "follow" in parts:
@@ -103,8 +102,6 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from api_transport.run_benchmark(directory, quick)
         if "ways" in parts:
             yield from fallback_overhead.run_benchmark(directory, quick)
-        if "crowd" in parts:
-            yield from steady_state.measure_large_cluster(directory, options.nodes, quick)
         if "cpu" in parts:
             yield from idle_cpu.run_benchmark(directory, sorted({3, options.nodes}), quick)
         if "transfer" in parts:

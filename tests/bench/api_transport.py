@@ -33,7 +33,7 @@ from tests.bench.transfer import (
 
 HOST = "masternode1"
 SNAPSHOT_BYTES = 256 << 20  # bytes
-MAX_VERDICT_SECONDS, MIN_REFRESH_SPEEDUP, MIN_DOWNLOAD_SPEEDUP = 3.0, 5.0, 1.5
+MAX_VERDICT_RATIO, MIN_REFRESH_SPEEDUP, MIN_DOWNLOAD_SPEEDUP = 3.0, 5.0, 1.5
 
 # Last row of the latency pane, with at least two numbers.
 _LATENCY_ROW_PATTERN = re.compile(r"masternode3 [ ▁▂▃▄▅▆▇█×]*\d[\d.]* +\d")
@@ -90,19 +90,19 @@ def _measure_first_verdict(lab: Lab, directory: Path, rounds: int) -> Result:
             verdicts.append(verdict - frame)
     name, goal = (
         "first frame to verdict with latencies through the API, at 80×24",
-        f"≤ {MAX_VERDICT_SECONDS:g} s",
+        f"≤ {MAX_VERDICT_RATIO:g} ×",
     )
     if len(verdicts) < rounds:
         return Result(
             name, f"{rounds - len(verdicts)} of {rounds} without a verdict: {output_tail}", goal, False
         )
-    seconds = median(verdicts)
+    ratio = median(verdicts) / median(frames)
     raw = [
         format_milliseconds("verdict", verdicts),
         format_milliseconds("first frame", frames),
         describe_load(),
     ]
-    return Result(name, f"{seconds:.2f} s", goal, seconds <= MAX_VERDICT_SECONDS, raw)
+    return Result(name, f"{ratio:.2f} × the time to the first frame", goal, ratio <= MAX_VERDICT_RATIO, raw)
 
 
 def _measure_refresh(runner: NodeRunner, rounds: int) -> Result:

@@ -13,13 +13,17 @@ from pathlib import Path
 from etcdtui.lab.demo import Lab
 from etcdtui.lab.members import MemberGateway, encode_base64
 from etcdtui.lab.paths import make_numbered_node
+from tests.bench.baseline import (
+    SETTLE_SECONDS,
+)
+from tests.bench.dashboard_keys import time_pane_keys
 from tests.bench.launch import make_environment, start_dashboard
-from tests.bench.report import Result, describe_load, format_milliseconds, p95
+from tests.bench.report import Result, format_milliseconds, p95
 from tests.bench.terminal import TerminalProgram
 
 KEY_COUNT = 100_000
 PUTS_PER_TRANSACTION = 125
-MAX_KEY_SECONDS = 0.05
+MAX_KEY_RATIO = 2.0  # of a key on the dashboard
 PAUSE_SECONDS = 0.1  # between two keys
 TIMEOUT = 60.0  # seconds
 ENTER, LEFT, BACKSPACE, HOME, END = "\r", "\x1b[D", "\x7f", "g", "G"
@@ -52,6 +56,8 @@ def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
         _write_flat_namespace(lab)
         with start_dashboard(lab.config, make_environment(directory)) as program:
             assert program.wait_for_text("masternode3", "leader", timeout=TIMEOUT), program.get_output_tail()
+            time.sleep(SETTLE_SECONDS)
+            dashboard_times = time_pane_keys(program, 10)
             _time_key(program, ":", ":")
             opening_seconds = _time_key(program, f"space{ENTER}", "All kinds")
             _time_key(program, ENTER, "flat ›")
@@ -64,19 +70,15 @@ def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
     raw = [
         *(format_milliseconds(activity, seconds) for activity, seconds in times.items()),
         f"first rows after {opening_seconds:.1f} s; peak memory {int(peak[1]) / 1024:.0f} MB",
-        describe_load(),
+        format_milliseconds("on the dashboard", dashboard_times),
     ]
-    measured = f"p95 {slowest * 1e3:.0f} ms for the slowest kind of key"
-    yield Result("keys in the explorer with 100,000 keys", measured, "50 ms", slowest < MAX_KEY_SECONDS, raw)
+    name = "the slowest kind of key in the explorer with 100,000 keys"
+    yield Result.from_ratio(name, slowest / p95(dashboard_times), "the dashboard's p95", MAX_KEY_RATIO, raw)
 
 
 def _time_key(program: TerminalProgram, key: str, expected_pattern: str) -> float:
     time.sleep(PAUSE_SECONDS)
-    position = program.get_position()
-    pressed_at = program.send(key)
-    shown_at = program.wait_for_text(re.compile(expected_pattern), timeout=TIMEOUT, since=position)
-    assert shown_at is not None, f"no {expected_pattern!r} after {key!r}: {program.get_output_tail()}"
-    return shown_at - pressed_at
+    return program.time_key(key, re.compile(expected_pattern))
 
 
 def _write_flat_namespace(lab: Lab) -> None:

@@ -13,10 +13,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tests.bench.application_objects import format_namespace, write_applications
+from tests.bench.launch import compare_memory
 from tests.bench.report import Result, describe_load
 
 SMALL_MEBIBYTES, LARGE_MEBIBYTES = 100, 1024
-MAX_MEGABYTES = 200
+MAX_MEMORY_RATIO = 5.5
 MAX_NAMESPACE_RATIO, MAX_FULL_RATIO = 1.0, 15.0  # of the time of verify --contents
 MAX_GROWTH_RATIO = 1.25  # of the time per MiB of the small snapshot
 # A process inherits the peak memory of its parent, so a small one starts the program.
@@ -45,8 +46,7 @@ def _compare_with_verify(title: str, usage: Usage, verify: Usage, max_ratio: flo
     ratio = usage.seconds / verify.seconds
     raw = [f"extract {usage.seconds:.2f} s, verify --contents {verify.seconds:.2f} s", describe_load()]
     yield Result(title, f"{ratio:.2f} × verify", f"≤ {max_ratio:g}", ratio <= max_ratio, raw)
-    is_small = usage.megabytes < MAX_MEGABYTES
-    yield Result(f"memory of {title}", f"{usage.megabytes:.0f} MB", f"< {MAX_MEGABYTES} MB", is_small)
+    yield compare_memory(f"memory of {title}", usage.megabytes, MAX_MEMORY_RATIO)
 
 
 def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:

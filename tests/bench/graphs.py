@@ -8,42 +8,32 @@ from pathlib import Path
 
 from etcdtui.lab.demo import Lab
 from tests.bench import process_usage
+from tests.bench.baseline import (
+    SETTLE_SECONDS,
+)
+from tests.bench.idle_cpu import measure_core_share
 from tests.bench.launch import make_environment, start_dashboard
-from tests.bench.report import Result, describe_load
+from tests.bench.report import Result, median
 from tests.bench.startup import HEALTHY_VERDICT
 
-NAME, GOAL = "all graphs open, 160×50", "≤ 6 % of a core, ≤ 2 MB more"
-SETTLE_SECONDS = 30.0  # until every graph has a line
+MAX_CPU_RATIO, MAX_MEMORY_GROWTH = 1.5, 1.02
 
 
 def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
     with start_dashboard(lab.config, make_environment(directory), columns=160, lines=50) as program:
-        program.wait_for_text(*HEALTHY_VERDICT, timeout=20)
-        program.send("5")
-        if program.wait_for_text("Database size", timeout=20) is None:
-            yield Result(NAME, f"no graphs: {program.get_output_tail()}", GOAL, None)
-            return
+        program.expect_text(*HEALTHY_VERDICT)
         time.sleep(SETTLE_SECONDS)
-        cpu_before, memory_before, started = (
-            process_usage.read_cpu_seconds(program.pid),
-            process_usage.read_resident_megabytes(program.pid),
-            time.monotonic(),
-        )
-        time.sleep(20 if quick else 90)
-        cpu_after, memory_after = (
-            process_usage.read_cpu_seconds(program.pid),
-            process_usage.read_resident_megabytes(program.pid),
-        )
-        elapsed = time.monotonic() - started
-    if cpu_before is None or cpu_after is None or memory_before is None or memory_after is None:
-        yield Result(NAME, "not measured: the program is gone, or there is no /proc", GOAL, None)
-        return
-    share = (cpu_after - cpu_before) / elapsed
-    measured = f"{share * 100:.1f} % of a core, {memory_before:.1f} → {memory_after:.1f} MB"
-    yield Result(
-        NAME,
-        measured,
-        GOAL,
-        share <= 0.06 and memory_after - memory_before <= 2,
-        [f"over {elapsed:.0f} s", describe_load()],
+        dashboard_share = measure_core_share(program)  # meanwhile, every graph gets a line
+        program.time_key("5", "Database size")
+        before = process_usage.read_resident_megabytes(program.pid)
+        share = median([measure_core_share(program) for _ in range(1 if quick else 5)])
+        after = process_usage.read_resident_megabytes(program.pid)
+    raw = [f"{share:.1%} of a core against {dashboard_share:.1%}"]
+    yield Result.from_ratio(
+        "CPU with all graphs open, 160×50", share / dashboard_share, "the dashboard", MAX_CPU_RATIO, raw
     )
+    if before and after:
+        raw = [f"{before:.1f} → {after:.1f} MB"]
+        yield Result.from_ratio(
+            "memory with all graphs open", after / before, "that at first", MAX_MEMORY_GROWTH, raw
+        )

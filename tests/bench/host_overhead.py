@@ -10,22 +10,25 @@ from pathlib import Path
 
 from etcdtui.lab.demo import Lab
 from tests.bench import process_usage
-from tests.bench.launch import make_environment, start_dashboard
-from tests.bench.report import Result, describe_load
+from tests.bench.baseline import (
+    CURRENT,
+    SETTLE_SECONDS,
+    run_version,
+)
+from tests.bench.report import Result
 from tests.bench.startup import HEALTHY_VERDICT
 
-SETTLE_SECONDS = 20.0  # until every host has been polled once
 POLL_INTERVAL = 15.0  # seconds
-MAX_CPU_SHARE = 0.005
+MAX_CPU_RATIO = 0.25  # of the host's idle etcd
 
 
 def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
-    """Measure goal 8. etcd's overhead is its CPU while monitored, minus the mean of before and after."""
-    name, goal = "8 CPU on the busiest host while it is watched", f"≤ {MAX_CPU_SHARE * 1e3:g} ms a second"
+    """etcd's overhead is its CPU while monitored, minus the mean of before and after."""
+    name, goal = "CPU on the busiest host while it is watched", f"≤ {MAX_CPU_RATIO:g} ×"
     etcd_pids = {node: host["pid"] for node, host in json.loads(lab.run_action("status"))["nodes"].items()}
     span = POLL_INTERVAL * (2 if quick else 8)
     before = _measure_shares(lab, etcd_pids, span / 2)
-    with start_dashboard(lab.config, make_environment(directory)) as program:
+    with run_version(CURRENT, directory, lab.config) as program:
         if program.wait_for_text(*HEALTHY_VERDICT, timeout=20) is None:
             yield Result(name, f"no verdict: {program.get_output_tail()}", goal, None)
             return
@@ -38,20 +41,16 @@ def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
     costs, raw = [], []
     for node, (ssh, etcd) in watched.items():
         (_, first), (_, last) = before[node], after[node]
-        extra = etcd - (first + last) / 2
-        costs.append(ssh + extra)
+        idle = (first + last) / 2
+        extra = etcd - idle
+        costs.append((ssh + extra, idle))
         raw.append(
             f"{node}: SSH and its children {ssh * 1e3:.1f}, etcd's extra {extra * 1e3:.1f} "
             f"(unwatched {first * 1e3:.1f} before, {last * 1e3:.1f} after)"
         )
-    highest_cost = max(costs)
-    yield Result(
-        name,
-        f"{highest_cost * 1e3:.1f} ms a second",
-        goal,
-        highest_cost <= MAX_CPU_SHARE,
-        [*raw, f"over {span:.0f} s", describe_load()],
-    )
+    cost, idle = max(costs)
+    raw.append(f"in ms a second, over {span:.0f} s")
+    yield Result.from_ratio(name, cost / idle, "its idle etcd", MAX_CPU_RATIO, raw)
 
 
 def _measure_shares(lab: Lab, etcd_pids: Mapping[str, int], span: float) -> dict[str, tuple[float, float]]:

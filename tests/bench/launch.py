@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from etcdtui.child_processes import processes
+from tests.bench.process_usage import read_resident_megabytes
+from tests.bench.report import Result
 from tests.bench.terminal import TerminalProgram
 
 PANE_TITLES = ("1 Members", "2 Latency", "3 Backups", "4 Findings")
@@ -52,3 +54,22 @@ def time_python_startup(env: Mapping[str, str]) -> float:
     started = time.perf_counter()
     subprocess.run([sys.executable, "-c", "pass"], env=dict(env), cwd=os.sep, check=True)
     return time.perf_counter() - started
+
+
+def time_empty_app(env: Mapping[str, str]) -> float:
+    """Return the seconds until the first frame of an empty Textual app."""
+    with start_empty_app(env) as program:
+        return program.expect_text(EMPTY_APP_TEXT) - program.started_at
+
+
+def compare_memory(name: str, megabytes: float, max_ratio: float, *raw: str) -> Result:
+    """Compare with the memory of an empty Textual app."""
+    with start_empty_app(processes.make_python_environment()) as program:
+        program.expect_text(EMPTY_APP_TEXT)
+        reference = read_resident_megabytes(program.pid)
+    if reference is None:
+        return Result(
+            name, f"{megabytes:.0f} MB, but there is no /proc to compare", f"≤ {max_ratio:g} ×", None
+        )
+    sizes = f"{megabytes:.0f} MB against {reference:.0f} MB"
+    return Result.from_ratio(name, megabytes / reference, "an empty Textual app", max_ratio, [sizes, *raw])

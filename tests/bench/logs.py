@@ -9,12 +9,20 @@ import subprocess
 import sys
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 
 from etcdtui.lab.demo import Lab
-from tests.bench.launch import make_environment, start_dashboard
+from tests.bench.baseline import (
+    CURRENT,
+    alternate_versions,
+    compare_times,
+    run_version,
+)
+from tests.bench.launch import compare_memory, make_environment, time_empty_app
 from tests.bench.report import Result, format_milliseconds, median, p95
 from tests.bench.terminal import TerminalProgram
 from tests.support.logs.sample_lines import add_runtime_time, generate_busy_log
@@ -24,6 +32,8 @@ LOADED_LINES = 200_000
 FOLLOWED_LINES_PER_SECOND = 2000
 START_TIME = 1_790_000_000.0
 TIMEOUT = 120.0  # seconds
+MAX_FIRST_SCREEN_RATIO, MAX_MEMORY_RATIO = 4.0, 7.0  # of an empty Textual app
+MAX_KEY_RATIO = 0.5  # of the baseline
 _FIRST_ROW_TEXT = "took too long"
 
 
@@ -38,9 +48,9 @@ def measure_saved_logs(directory: Path, quick: bool) -> Iterator[Result]:
     _time_view(large_logs, env, _FIRST_ROW_TEXT)  # compiles the modules
     times = [_time_view(large_logs, env, _FIRST_ROW_TEXT)[0] for _ in range(rounds)]
     raw = [format_milliseconds("start of the program to the first rows", times)]
-    yield Result(
-        "first screen of three logs of 50 MB", f"{median(times):.2f} s", "2 s", median(times) <= 2, raw
-    )
+    ratio = median(times) / median([time_empty_app(env) for _ in range(3)])
+    name = "first screen of three logs of 50 MB"
+    yield Result.from_ratio(name, ratio, "an empty Textual app", MAX_FIRST_SCREEN_RATIO, raw)
 
     log = directory / "loaded.log"
     with log.open("w") as file:
@@ -53,7 +63,7 @@ def measure_saved_logs(directory: Path, quick: bool) -> Iterator[Result]:
         peak_bytes = max(peak_bytes, memory_bytes)
         if lnav:
             lnav_times.append(_time_lnav(lnav, log, directory))
-    yield Result("memory for 200,000 lines", f"{peak_bytes / 1e6:.0f} MB", "250 MB", peak_bytes < 250e6)
+    yield compare_memory("memory for 200,000 lines", peak_bytes / 2**20, MAX_MEMORY_RATIO)
     raw = [format_milliseconds("start of the program to all lines on screen", times)]
     name, goal = "loading 200,000 lines", "3 × lnav"
     if lnav_times:
@@ -93,39 +103,34 @@ def _time_lnav(lnav: str, log: Path, directory: Path) -> float:
 def measure_following(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
     """Add lines to a member's log, and time a key in the dashboard's view of it, with every line unfolded."""
     log = next(lab.directory.glob("nodes/masternode1/var/log/pods/*etcd*/etcd/0.log"))
+    times: dict[str, list[float]] = defaultdict(list)
+    has_dropped = False
+    for version in alternate_versions(2):
+        os.truncate(log, 0)  # so that no run has to load the lines of an earlier one
+        with run_version(version, directory, lab.config) as program:
+            times[version] += _time_following(program, log, 15 if quick else 75)
+            has_dropped |= version == CURRENT and "were dropped" in program.text()
+    result = compare_times("key to screen while following 2,000 lines a second", times, p95, MAX_KEY_RATIO)
+    yield replace(result, met=False, raw=[*result.raw, "lines were dropped"]) if has_dropped else result
+
+
+def _time_following(program: TerminalProgram, log: Path, rounds: int) -> list[float]:
     stopped = threading.Event()
     writer = threading.Thread(target=_append_lines, args=(log, stopped))
+    program.expect_text("masternode3", "leader")
+    program.time_key("l", "following")
+    program.send("0z")
     times = []
-    with start_dashboard(lab.config, make_environment(directory)) as program:
-        assert program.wait_for_text("masternode3", "leader", timeout=TIMEOUT), program.get_output_tail()
-        program.send("l")
-        assert program.wait_for_text("following", timeout=TIMEOUT), program.get_output_tail()
-        program.send("0z")
-        writer.start()
-        try:
-            assert program.wait_for_text(_FIRST_ROW_TEXT, timeout=TIMEOUT), program.get_output_tail()
-            for _ in range(20 if quick else 150):
-                for expected, pause_seconds in (("paused", 0.05), ("following", 0.67)):
-                    position = program.get_position()
-                    pressed_at = program.send("f")
-                    shown_at = program.wait_for_text(expected, timeout=TIMEOUT, since=position)
-                    assert shown_at is not None, program.get_output_tail()
-                    times.append(shown_at - pressed_at)
-                    time.sleep(pause_seconds)
-        finally:
-            stopped.set()
-            writer.join()
-        text = program.text()
-    line_counts = [int(count.replace(",", "")) for count in re.findall(r"([\d,]+) lines", text)]
-    has_dropped = "were dropped" in text
-    raw = [
-        format_milliseconds("key to screen", times),
-        f"up to {max(line_counts):,} lines; dropped: {has_dropped}",
-    ]
-    is_met = p95(times) < 0.05 and not has_dropped
-    yield Result(
-        "keys while following 2,000 lines a second", f"p95 {p95(times) * 1e3:.0f} ms", "50 ms", is_met, raw
-    )
+    writer.start()
+    try:
+        program.expect_text(_FIRST_ROW_TEXT)
+        for expected, pause_seconds in (("paused", 0.05), ("following", 0.67)) * rounds:
+            times.append(program.time_key("f", expected))
+            time.sleep(pause_seconds)
+    finally:
+        stopped.set()
+        writer.join()
+    return times
 
 
 def _append_lines(log: Path, stopped: threading.Event) -> None:

@@ -21,19 +21,14 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.ui.app import EtcdTui
 from etcdtui.ui.dashboard.backups import YEARLESS_DATE_MAX_AGE_SECONDS
 from tests.bench.launch import PANE_TITLES, make_environment
-from tests.bench.report import Result, describe_load, format_milliseconds
+from tests.bench.report import Result, format_milliseconds, p95
 from tests.bench.terminal import TerminalProgram
 from tests.support.ui import fakes
 
-BACKUP_COUNT, MAX_RESPONSE_SECONDS = 5000, 0.1
+BACKUP_COUNT, REFERENCE_COUNT = 5000, 100
+MAX_KEY_RATIO = 2.0
 NEWEST = datetime(2026, 11, 23, 2)
 UPDATE_INTERVAL = 2.0  # seconds
-# Each key, and the day that it brings into view.
-KEYS = (("j", 1), ("k", 0), ("G", BACKUP_COUNT - 1), ("g", 0), ("S", 1), ("S", 1))
-NAME, GOAL = (
-    f"10 key to screen with {BACKUP_COUNT} backups, updated every {UPDATE_INTERVAL:g} s",
-    "each ≤ 100 ms",
-)
 
 
 def make_view_with_backups(count: int, turn: int = 0) -> ClusterView:
@@ -78,47 +73,26 @@ def _format_day(day: int) -> str:
 
 
 def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
-    """Goal 10. Every key must display a day that was not visible before, or repaint all."""
-    argv = [sys.executable, "-m", "tests.bench.many_backups", str(BACKUP_COUNT)]
-    with TerminalProgram(argv, make_environment(directory), columns=120, lines=36) as program:
-        if program.wait_for_text(_format_day(0), timeout=30) is None:
-            yield Result(NAME, f"never shown: {program.get_output_tail()}", GOAL, None)
-            return
-        time.sleep(UPDATE_INTERVAL)
-        program.send("3")
-        program.wait_for_text(PANE_TITLES[2], timeout=5)
-        times_by_key: dict[str, list[float]] = {}
-        missed = 0
-        for _ in range(4 if quick else 25):
-            for key, day in KEYS:
-                seconds = _time_key(program, key, day)
-                if seconds is None:
-                    missed += 1
-                else:
-                    times_by_key.setdefault(key, []).append(seconds)
-                time.sleep(0.0737)  # not a divisor of the time between updates
-    if not times_by_key:
-        yield Result(NAME, "no key got a response", GOAL, None)
-        return
-    slowest = max(max(times) for times in times_by_key.values())
-    yield Result(
-        NAME,
-        f"slowest {slowest * 1e3:.0f} ms",
-        GOAL,
-        slowest <= MAX_RESPONSE_SECONDS and not missed,
-        [
-            *(format_milliseconds(key, times) for key, times in times_by_key.items()),
-            f"not seen within 3 s: {missed}; {describe_load()}",
-        ],
+    few, many = (
+        _time_keys(directory, count, 4 if quick else 25) for count in (REFERENCE_COUNT, BACKUP_COUNT)
     )
+    name = f"key to screen with {BACKUP_COUNT} backups, updated every {UPDATE_INTERVAL:g} s"
+    raw = [format_milliseconds(str(BACKUP_COUNT), many), format_milliseconds(str(REFERENCE_COUNT), few)]
+    yield Result.from_ratio(name, p95(many) / p95(few), f"the p95 with {REFERENCE_COUNT}", MAX_KEY_RATIO, raw)
 
 
-def _time_key(program: TerminalProgram, key: str, day: int) -> float | None:
-    """Seconds from a key until this day is displayed."""
-    since = program.get_position()
-    pressed = program.send(key)
-    displayed_at = program.wait_for_text(_format_day(day), timeout=3, since=since)
-    return None if displayed_at is None else displayed_at - pressed
+def _time_keys(directory: Path, count: int, rounds: int) -> list[float]:
+    """Every key must display a day that was not visible before, or repaint all."""
+    argv = [sys.executable, "-m", "tests.bench.many_backups", str(count)]
+    times = []
+    with TerminalProgram(argv, make_environment(directory), columns=120, lines=36) as program:
+        program.expect_text(_format_day(0))
+        time.sleep(UPDATE_INTERVAL)
+        program.time_key("3", PANE_TITLES[2])
+        for key, day in (("j", 1), ("k", 0), ("G", count - 1), ("g", 0), ("S", 1), ("S", 1)) * rounds:
+            times.append(program.time_key(key, _format_day(day)))
+            time.sleep(0.0737)  # not a divisor of the time between updates
+    return times
 
 
 if __name__ == "__main__":

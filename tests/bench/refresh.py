@@ -26,6 +26,7 @@ from tests.bench import process_usage
 from tests.bench.delay_proxy import LOOPBACK, run_delay_proxy
 from tests.bench.report import Result, describe_load, format_milliseconds, median
 
+MAX_ROUND_TRIPS = 1.7
 ONE_WAY_DELAY = 0.010  # seconds
 REFRESH_INTERVAL = (
     0.05  # seconds between refreshes whose CPU time is counted, so that none uses a warm cache by accident
@@ -180,12 +181,11 @@ def _measure_with_delay(refresher: Refresher, rounds: int) -> Result:
         refreshes.append(time_call(refresher.refresh))
     echo.close()
     round_trip, refresh = median(round_trips), median(refreshes)
-    goal = 1.5 * 2 * ONE_WAY_DELAY + 0.015
     return Result(
         f"3 refresh {2 * ONE_WAY_DELAY * 1e3:.0f} ms away",
         f"{refresh * 1e3:.1f} ms = {refresh / round_trip:.2f} round trips",
-        f"≤ {goal * 1e3:.0f} ms",
-        refresh <= goal,
+        f"≤ {MAX_ROUND_TRIPS:g} round trips",
+        refresh / round_trip <= MAX_ROUND_TRIPS,
         [
             format_milliseconds("round trip", round_trips),
             format_milliseconds("refresh", refreshes),

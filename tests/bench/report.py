@@ -18,6 +18,18 @@ class Result:
     met: bool | None
     raw: Sequence[str] = field(default=())
 
+    @classmethod
+    def from_ratio(
+        cls, name: str, ratio: float, reference: str, max_ratio: float, raw: Sequence[str]
+    ) -> Result:
+        return cls(
+            name,
+            f"{ratio:.2f} × {reference}",
+            f"≤ {max_ratio:g} ×",
+            ratio <= max_ratio,
+            [*raw, describe_load()],
+        )
+
     def format_lines(self) -> list[str]:
         sign = {True: "✓", False: "✗", None: "?"}[self.met]
         return [f"{sign} {self.name}: {self.measured}   (goal: {self.goal})", *(f"    {r}" for r in self.raw)]

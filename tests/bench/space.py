@@ -8,11 +8,12 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+from tests.bench.launch import compare_memory
 from tests.bench.report import Result, describe_load
 from tests.bench.verification import CASES, ensure_snapshot
 from tests.data.record import find_etcd_binaries
 
-MAX_SLOWDOWN, MAX_MEGABYTES = 1.5, 300.0
+MAX_SLOWDOWN, MAX_MEMORY_RATIO = 1.5, 8.0
 
 
 def run_program(*args: str) -> tuple[float, float]:
@@ -46,9 +47,4 @@ def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
             space_seconds <= verify_seconds * MAX_SLOWDOWN,
             raw,
         )
-        yield Result(
-            f"memory of {title}",
-            f"{max(peaks):.0f} MB",
-            f"< {MAX_MEGABYTES:.0f} MB",
-            max(peaks) < MAX_MEGABYTES,
-        )
+        yield compare_memory(f"memory of {title}", max(peaks), MAX_MEMORY_RATIO)

@@ -1,83 +1,57 @@
-"""Time from the start of the process until the first frame, and until the verdict.
-
-Both are compared with the first frame of an empty Textual app, which is started in turns with the dashboard.
-"""
+"""Time from the start of the process until the first frame, and until the verdict."""
 
 from __future__ import annotations
 
 import sys
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from etcdtui.lab.demo import Lab
-from tests.bench.launch import EMPTY_APP_TEXT, PANE_TITLES, make_environment, start_dashboard, start_empty_app
-from tests.bench.report import Result, describe_load, format_milliseconds, median
+from tests.bench.baseline import (
+    CURRENT,
+    VERSIONS,
+    alternate_versions,
+    compare_times,
+    run_version,
+)
+from tests.bench.launch import (
+    PANE_TITLES,
+    make_environment,
+    time_empty_app,
+)
+from tests.bench.report import Result, format_milliseconds, median
 from tests.bench.terminal import TerminalProgram
 
 HEALTHY_VERDICT = ("HEALTHY", "3/3 healthy")
 HEAVY_MODULES = ("paramiko", "kubernetes")
-MAX_FRAME_RATIO, MAX_VERDICT_RATIO = 1.5, 3.0
-START_TIMEOUT = 30.0  # seconds
+MAX_FRAME_RATIO = 1.5  # of an empty Textual app
+MAX_VERDICT_RATIO = 1.0  # of the baseline
 
 
 def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
-    """Goals 4 and 5."""
     env = make_environment(directory)
-    frame_goal = f"≤ {MAX_FRAME_RATIO:g} ×, without {' and '.join(HEAVY_MODULES)}"
-    with start_dashboard(lab.config, env) as program:  # compiles the program and leaves an inventory
-        cold = program.wait_for_text(*HEALTHY_VERDICT, timeout=START_TIMEOUT)
-        cold_start_text = (
-            f"{cold - program.started_at:.2f} s" if cold else f"no verdict: {program.get_output_tail()}"
-        )
-    _time_empty_app(env)  # compiles whatever only the empty app imports
-    frames, verdicts, baseline_times, missed, machine_load = [], [], [], 0, describe_load()
-    for _ in range(4 if quick else 12):
-        empty_app_seconds = _time_empty_app(env)
-        with start_dashboard(lab.config, env) as program:
-            frame = program.wait_for_text(*PANE_TITLES, timeout=START_TIMEOUT)
-            verdict = program.wait_for_text(*HEALTHY_VERDICT, timeout=START_TIMEOUT)
-        if frame is None or verdict is None or empty_app_seconds is None:
-            missed += 1
-            continue
-        baseline_times.append(empty_app_seconds)
-        frames.append(frame - program.started_at)
-        verdicts.append(verdict - program.started_at)
-    if not frames:
-        yield Result("4 first frame", f"never seen, {cold_start_text}", frame_goal, None)
-        return
-    baseline = median(baseline_times)
+    for version in VERSIONS:  # compiles the program and leaves an inventory
+        with run_version(version, directory, lab.config) as program:
+            program.expect_text(*HEALTHY_VERDICT)
+    time_empty_app(env)  # compiles whatever only the empty app imports
+    frames, empty_frames, verdicts = [], [], defaultdict(list)
+    for version in alternate_versions(6 if quick else 16):
+        with run_version(version, directory, lab.config) as program:
+            verdicts[version].append(program.expect_text(*HEALTHY_VERDICT) - program.started_at)
+        if version == CURRENT:
+            frames.append(program.expect_text(*PANE_TITLES) - program.started_at)
+            empty_frames.append(time_empty_app(env))
     loaded = _list_heavy_imports(lab.config, directory, env)
-    frame_ratio, verdict_ratio = median(frames) / baseline, median(verdicts) / baseline
+    frame_ratio = median(frames) / median(empty_frames)
     yield Result(
-        "4 first frame after the start of the process",
+        "first frame",
         f"{frame_ratio:.2f} × an empty Textual app; imported by then: {', '.join(loaded) or 'neither'}",
-        frame_goal,
+        f"≤ {MAX_FRAME_RATIO:g} ×, without {' and '.join(HEAVY_MODULES)}",
         frame_ratio <= MAX_FRAME_RATIO and not loaded,
-        [
-            format_milliseconds("first frame", frames),
-            format_milliseconds("empty Textual app", baseline_times),
-            machine_load,
-        ],
+        [format_milliseconds("first frame", frames), format_milliseconds("empty Textual app", empty_frames)],
     )
-    yield Result(
-        "5 verdict on the screen, when started again",
-        f"{verdict_ratio:.2f} × the first frame of an empty Textual app",
-        f"≤ {MAX_VERDICT_RATIO:g} ×",
-        verdict_ratio <= MAX_VERDICT_RATIO,
-        [
-            format_milliseconds("verdict", verdicts),
-            f"the very first start (no inventory, nothing compiled): {cold_start_text}; never seen: "
-            f"{missed} times",
-            describe_load(),
-        ],
-    )
-
-
-def _time_empty_app(env: Mapping[str, str]) -> float | None:
-    """Return the seconds until the first frame of an empty Textual app, or None if it shows none."""
-    with start_empty_app(env) as program:
-        frame = program.wait_for_text(EMPTY_APP_TEXT, timeout=START_TIMEOUT)
-    return None if frame is None else frame - program.started_at
+    yield compare_times("first verdict", verdicts, median, MAX_VERDICT_RATIO)
 
 
 def _list_heavy_imports(config: Path, directory: Path, env: Mapping[str, str]) -> list[str]:

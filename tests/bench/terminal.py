@@ -17,6 +17,7 @@ from collections.abc import Mapping, Sequence
 from types import TracebackType
 from typing import Self
 
+EXPECT_TIMEOUT = 90.0  # seconds
 _ESCAPES = re.compile(
     rb"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)|\x1bP.*?\x1b\\|\x1b[ -/]*[0-~]"
 )
@@ -84,6 +85,18 @@ class TerminalProgram:
                 if remaining <= 0 or self._is_closed:
                     return None
                 self._changed.wait(remaining)
+
+    def expect_text(self, *marks: str | re.Pattern[str], since: int = 0) -> float:
+        """Return the monotonic time at which the last of these texts appeared. They must appear."""
+        shown_at = self.wait_for_text(*marks, timeout=EXPECT_TIMEOUT, since=since)
+        assert shown_at is not None, f"{marks} did not appear: {self.get_output_tail()}"
+        return shown_at
+
+    def time_key(self, key: str, mark: str | re.Pattern[str]) -> float:
+        """Press a key, and return the seconds until the text appears."""
+        position = self.get_position()
+        pressed_at = self.send(key)
+        return self.expect_text(mark, since=position) - pressed_at
 
     def text(self) -> str:
         """Complete output without escape sequences."""

@@ -21,11 +21,12 @@ from pathlib import Path
 from time import perf_counter
 from typing import TypeVar
 
+from tests.bench.launch import compare_memory
 from tests.bench.report import Result, describe_load
 from tests.live.ssh_servers import SSHD, Sshd, get_user_name, stop_on_exit
 
 SNAPSHOT_BYTES = (1 << 30) + (5 << 20)  # bytes before the digest; paramiko would renew its keys twice
-MIN_SCP_RATIO, MIN_SFTP_RATIO, MAX_MEGABYTES = 0.85, 2.5, 150.0  # multiples of the others' rates; MB
+MIN_SCP_RATIO, MIN_SFTP_RATIO, MAX_MEMORY_RATIO = 0.85, 2.5, 4.0
 T = TypeVar("T")
 SCRIPT_TIMEOUT = 90.0  # seconds; paramiko's get can hang if a key renewal coincides with the end
 GOAL = f"≥ {MIN_SCP_RATIO} × scp, ≥ {MIN_SFTP_RATIO} × sftp.get"
@@ -183,12 +184,11 @@ def _compare_in_memory(downloaders: _Downloaders, rounds: int) -> Iterator[Resul
     peak = max(downloaders.peaks)
     small_downloaders = _Downloaders(downloaders.server, small, downloaders.target_directory)
     small_downloaders.time_fetch()
-    yield Result(
-        "9 memory of the download",
-        f"{peak:.0f} MB",
-        f"≤ {MAX_MEGABYTES:.0f} MB, whatever the size",
-        peak <= MAX_MEGABYTES,
-        [f"a sixteenth of the size: {small_downloaders.peaks[0]:.0f} MB"],
+    yield compare_memory(
+        "memory of the download",
+        peak,
+        MAX_MEMORY_RATIO,
+        f"a sixteenth of the size: {small_downloaders.peaks[0]:.0f} MB",
     )
 
 

@@ -23,11 +23,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.bench.launch import compare_memory
 from tests.bench.report import Result, describe_load
 from tests.data.record import find_etcd_binaries, find_free_ports
 
 CASES = {"large": (10_000, 100 << 10), "small": (500_000, 200)}  # number of keys, bytes of each value
-MAX_SLOWDOWN, MAX_MEGABYTES = 1.5, 150.0
+MAX_SLOWDOWN, MAX_MEMORY_RATIO = 1.5, 4.0
 _VERIFY_SCRIPT = """
 import resource, sys, time
 from pathlib import Path
@@ -148,12 +149,7 @@ def _compare_with_etcdutl(path: Path, etcdutl: Path, rounds: int) -> Iterator[Re
         verify_seconds <= etcdutl_seconds * MAX_SLOWDOWN,
         raw,
     )
-    yield Result(
-        f"11 peak memory, {size}",
-        f"{max(peaks):.0f} MB",
-        f"≤ {MAX_MEGABYTES:.0f} MB",
-        max(peaks) <= MAX_MEGABYTES,
-    )
+    yield compare_memory(f"peak memory, {size}", max(peaks), MAX_MEMORY_RATIO)
 
 
 def _time_hashing(path: Path) -> float:
