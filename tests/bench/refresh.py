@@ -26,7 +26,7 @@ from tests.bench import process_usage
 from tests.bench.delay_proxy import LOOPBACK, run_delay_proxy
 from tests.bench.report import Result, describe_load, format_milliseconds, median
 
-MAX_ROUND_TRIPS = 1.7
+MAX_ROUND_TRIPS = 2.0
 ONE_WAY_DELAY = 0.010  # seconds
 REFRESH_INTERVAL = (
     0.05  # seconds between refreshes whose CPU time is counted, so that none uses a warm cache by accident

@@ -11,6 +11,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Container
 from textual.content import Content
+from textual.reactive import Reactive
 from textual.widget import Widget
 from textual.widgets import Input
 
@@ -79,6 +80,9 @@ class DashboardScreen(BaseScreen, CachedWidget):
 
     BINDINGS: ClassVar[list[BindingType]] = [*keys.DASHBOARD, *keys.DASHBOARD_UNLISTED]
     AUTO_FOCUS = "#members"
+
+    # The two panes repaint themselves when the focus moves. By default, the whole screen would too.
+    focused: Reactive[Widget | None] = Reactive(None, repaint=False)
 
     def __init__(self, colour: str = "") -> None:
         super().__init__()

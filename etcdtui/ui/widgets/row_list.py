@@ -59,13 +59,14 @@ class RowList(ScrollView, can_focus=True, inherit_bindings=False):
         """Move the cursor to a row, and scroll it into view."""
         if not self.row_count:
             return
-        self.refresh_line(self.cursor)
-        self.cursor = max(0, min(index, self.row_count - 1))
+        previous, self.cursor = self.cursor, max(0, min(index, self.row_count - 1))
         top, height = self.scroll_offset.y, self.size.height
         if not top <= self.cursor < top + height:
             nearest_top = self.cursor if self.cursor < top else self.cursor - height + 1
             self.scroll_to_row(self.cursor - height // 2 if centre else nearest_top)
-        self.refresh_line(self.cursor)
+        if self.cursor != previous:
+            self.refresh_line(previous)
+            self.refresh_line(self.cursor)
         self.post_message(self.CursorMoved())
 
     def scroll_to_row(self, top: int) -> None:

@@ -83,10 +83,16 @@ class WrappedView(ScrollView, CachedWidget, can_focus=True):
         if len(old_lines) == len(self._wrapped_lines):
             self.refresh_rows([row for row, line in enumerate(self._wrapped_lines) if line != old_lines[row]])
         else:
-            self.virtual_size = Size(width, len(self._wrapped_lines))
-            refresh_scrollbars(self)
+            self._set_text_size(Size(width, len(self._wrapped_lines)))
             self.refresh()
             self.handle_line_count_change()
+
+    def _set_text_size(self, size: Size) -> None:
+        if self.styles.auto_dimensions or max(size.height, self.virtual_size.height) > self.size.height:
+            self.virtual_size = size
+        else:  # nothing moves or scrolls, so the screen needs no new layout
+            self.set_reactive(ScrollView.virtual_size, size)
+        refresh_scrollbars(self)
 
     def _wrap_paragraphs(self, width: int) -> list[tuple[int, Line]]:
         return [
